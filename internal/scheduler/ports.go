@@ -33,7 +33,7 @@ type PodClaims interface {
 
 // VolumeScorer is an optional interface of PodClaims for which the storage of some feasible nodes is better.
 type VolumeScorer interface {
-	// ScoreVolumes returns a value between 0 and 100, the best.
+	// ScoreVolumes returns a value between 0 and 100, the best, for a node that Filter has accepted.
 	ScoreVolumes(node *v1.Node) int64
 }
 

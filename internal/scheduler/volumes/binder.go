@@ -68,7 +68,7 @@ func New(client kubernetes.Interface, factory informer.Factory) (*Binder, error)
 
 // PodClaims sorts the pod's claims into bound ones and those that wait for their first consumer.
 func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
-	n := &podVolumes{Binder: b, pod: pod}
+	n := &podVolumes{Binder: b, pod: pod, choices: map[string]choice{}}
 	immediate := false
 	for i := range pod.Spec.Volumes {
 		claim, allNodes, err := b.claimOf(pod, &pod.Spec.Volumes[i])

@@ -1,12 +1,13 @@
 package volumes
 
 import (
+	"slices"
+
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
-	"slices"
 
 	"github.com/proa-project/proa/internal/scheduler"
 )
@@ -19,6 +20,7 @@ type podVolumes struct {
 	// inUse is true if another pod uses one of the claims with access mode ReadWriteOncePod.
 	inUse   bool
 	devices []device
+	choices map[string]choice // what Filter found for the unbound claims, by node
 }
 
 var (
@@ -67,17 +69,16 @@ func (n *podVolumes) Filter(node *v1.Node) []scheduler.Reason {
 	if reasons := n.checkAttachLimits(node); len(reasons) > 0 {
 		return reasons
 	}
-	_, reasons := n.claims.fit(node, n.storageCapacity())
+	chosen, reasons := n.claims.fit(node, n.storageCapacity())
+	if len(reasons) == 0 && len(n.claims.unbound) > 0 {
+		n.choices[node.Name] = chosen
+	}
 	return reasons
 }
 
-// ScoreVolumes prefers nodes with more storage than the claims need.
+// ScoreVolumes prefers nodes with more storage than the claims need, by what Filter found there.
 func (n *podVolumes) ScoreVolumes(node *v1.Node) int64 {
-	if len(n.claims.unbound) == 0 {
-		return 0
-	}
-	chosen, _ := n.claims.fit(node, n.storageCapacity())
-	return chosen.score()
+	return n.choices[node.Name].score()
 }
 
 // checkAttachLimits counts the node's devices only if one of its drivers has a limit.
