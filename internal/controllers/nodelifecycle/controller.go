@@ -15,6 +15,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/clock"
+	"k8s.io/utils/lru"
 
 	"github.com/proa-project/proa/internal/controllers/reconcile"
 	"github.com/proa-project/proa/internal/kit/informer"
@@ -27,11 +28,12 @@ type controller struct {
 	loop   *reconcile.Loop
 	known  *registry
 	heard  *heartbeats
+	marked *lru.Cache // the versions of pods that markNotReady has changed
 }
 
 // New returns a controller that watches nodes and their leases.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
-	c := &controller{client: client, pods: informer.Pods(factory).Lister(), clock: clock, heard: &heartbeats{clock: clock, last: map[string]heartbeat{}}}
+	c := &controller{client: client, pods: informer.Pods(factory).Lister(), clock: clock, heard: &heartbeats{clock: clock, last: map[string]heartbeat{}}, marked: lru.New(markedVersions)}
 	c.known = &registry{recorder: recorder, nodes: map[string]types.UID{}}
 	nodes := informer.Nodes(factory)
 	c.loop = reconcile.New("nodelifecycle", 2, func(ctx context.Context, key string) error {

@@ -53,8 +53,7 @@ func TestEventsOfANode(t *testing.T) {
 			"Warning NodeNotReady Node is not ready",
 			"Normal RemovingNode Node n event: Removing Node n from Controller",
 		}
-		// A look at the node before the cache has the pod's change repeats the pod's event.
-		if !slices.Equal(slices.Compact(events), want) {
+		if !slices.Equal(events, want) {
 			t.Errorf("events %q, want %q", events, want)
 		}
 	})

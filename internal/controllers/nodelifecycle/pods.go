@@ -12,6 +12,15 @@ import (
 	"github.com/proa-project/proa/internal/controllers/podcontrol"
 )
 
+// markedVersions is the size of the cache for marked pods. Without an entry a pod is at worst marked once more.
+const markedVersions = 10_000
+
+// podVersion is a key of controller.marked.
+type podVersion struct {
+	uid             types.UID
+	resourceVersion string
+}
+
 // markNotReady sets the Ready condition of a silent node's pods to false, which removes them from their Services.
 // The node agent sets it again after its return.
 func (c *controller) markNotReady(ctx context.Context, node string) error {
@@ -20,6 +29,10 @@ func (c *controller) markNotReady(ctx context.Context, node string) error {
 		return err
 	}
 	return podcontrol.InParallel(readyPods(pods, node), func(p *v1.Pod) error {
+		version := podVersion{p.UID, p.ResourceVersion}
+		if _, isMarked := c.marked.Get(version); isMarked {
+			return nil // the pods' cache does not show the change yet
+		}
 		patch, err := json.Marshal(map[string]any{
 			"metadata": map[string]any{"uid": p.UID},
 			"status": map[string]any{"conditions": []v1.PodCondition{{
@@ -29,6 +42,9 @@ func (c *controller) markNotReady(ctx context.Context, node string) error {
 		if err == nil {
 			c.known.recorder.Event(p, v1.EventTypeWarning, "NodeNotReady", "Node is not ready")
 			_, err = c.client.CoreV1().Pods(p.Namespace).Patch(ctx, p.Name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
+		}
+		if err == nil {
+			c.marked.Add(version, nil)
 		}
 		return ignoreRace(err)
 	})
