@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
@@ -112,9 +111,7 @@ func (s *Server) bootstrapRoles(ctx context.Context) error {
 
 // awaitRoles returns when the authorizer knows the roles and their bindings, which it learns by watches.
 func (s *Server) awaitRoles(ctx context.Context, roles []rbacv1.ClusterRole, bindings []rbacv1.ClusterRoleBinding) error {
-	tick := time.NewTicker(hookPollInterval)
-	defer tick.Stop()
-	known := func() bool {
+	return poll(ctx, func() bool {
 		for i := range roles {
 			if _, err := s.rbac.ClusterRoles.Get(roles[i].Name); err != nil {
 				return false
@@ -126,15 +123,7 @@ func (s *Server) awaitRoles(ctx context.Context, roles []rbacv1.ClusterRole, bin
 			}
 		}
 		return true
-	}
-	for !known() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
+	})
 }
 
 // isAutoUpdated reports whether obj is kept equal to the default of its name.

@@ -81,7 +81,7 @@ func (s *Server) watchCustomGroups(changed func()) error {
 	informer := s.crds.Informers.Apiextensions().V1().CustomResourceDefinitions()
 	update := func() {
 		now := time.Now()
-		s.definitionChanged.Store(&now)
+		s.definitionChangeAt.Store(&now)
 		if all, err := informer.Lister().List(labels.Everything()); err == nil { // a lister in memory has no errors
 			s.groups.set(fromCustomResources, customGroups(all))
 			changed()

@@ -53,7 +53,7 @@ const settlingTime = 5 * time.Second
 
 // schemasUnsettled reports whether definitions of custom resources are being changed, and no mutating policy exists.
 func (s *Server) schemasUnsettled() bool {
-	changed := s.definitionChanged.Load()
+	changed := s.definitionChangeAt.Load()
 	policies := s.informers.Admissionregistration().V1().MutatingAdmissionPolicies().Informer()
 	return changed != nil && time.Since(*changed) < settlingTime && len(policies.GetStore().ListKeys()) == 0
 }

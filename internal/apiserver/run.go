@@ -135,9 +135,23 @@ func (s *Server) bootstrapAndMaintain(ctx context.Context) error {
 	return nil
 }
 
-// hookPollInterval is how often the library's start hooks are looked at; they have
-// no other signal than their health check.
-const hookPollInterval = 2 * time.Millisecond
+// pollInterval is how often poll looks at what gives no signal, such as the library's
+// start hooks, which have only a health check.
+const pollInterval = 2 * time.Millisecond
+
+// poll returns when done reports true.
+func poll(ctx context.Context, done func() bool) error {
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for !done() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
 
 // customResourceHooks are the checks of the hooks that publish custom resources.
 var customResourceHooks = []string{"poststarthook/start-apiextensions-controllers", "poststarthook/crd-informer-synced"}
@@ -151,18 +165,12 @@ func (s *Server) waitForPaths(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	tick := time.NewTicker(hookPollInterval)
-	defer tick.Stop()
 	for _, check := range s.generic.HealthzChecks() {
 		if !slices.Contains(customResourceHooks, check.Name()) {
 			continue
 		}
-		for check.Check(nil) != nil {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
+		if err := poll(ctx, func() bool { return check.Check(nil) == nil }); err != nil {
+			return err
 		}
 	}
 	return nil

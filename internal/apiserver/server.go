@@ -57,7 +57,7 @@ type Server struct {
 	builtinVersions    map[schema.GroupVersion]publishedVersion // built-in group versions; read-only once New has returned
 	aggregator         *aggregation.Aggregator
 	definitionsChanged chan struct{}             // buffered: one pending signal
-	definitionChanged  atomic.Pointer[time.Time] // when the last one has changed; nil: none has
+	definitionChangeAt atomic.Pointer[time.Time] // when the last one has changed; nil: none has
 	ready              chan struct{}
 	bootstrapped       chan struct{} // closed when the default roles exist too
 	pathsKnown         chan struct{} // closed when no API path can be missing any more

@@ -320,9 +320,15 @@ func (s service) known(ctx context.Context) bool {
 	return err == nil && state != "not-found"
 }
 
+// knownService returns the cluster's unit, if systemd has one.
+func knownService(ctx context.Context, l layout.Layout) (s service, known bool) {
+	s = serviceOf(l)
+	return s, s.possible() && s.known(ctx)
+}
+
 // stopService ends the cluster's unit, if there is one.
 func stopService(ctx context.Context, l layout.Layout) error {
-	if s := serviceOf(l); s.possible() && s.known(ctx) {
+	if s, known := knownService(ctx, l); known {
 		return s.remove(ctx)
 	}
 	return nil

@@ -100,7 +100,7 @@ func up(ctx context.Context, out, progress io.Writer, c ServerConfig, args []str
 	status, err = awaitReady(ctx, progress, client)
 	if errors.Is(err, errEndedEarly) {
 		log := c.Layout.ServerLog()
-		if s := serviceOf(c.Layout); s.possible() && s.known(ctx) {
+		if s, known := knownService(ctx, c.Layout); known {
 			log = s.log()
 		}
 		return fmt.Errorf("%w\nThe server's log: %s", err, log)
@@ -177,9 +177,9 @@ func restartCommand(ctx context.Context, l layout.Layout, pid int) string {
 
 // serviceCommand returns the systemctl command with a verb for the server's service, or "" if it has none.
 func serviceCommand(ctx context.Context, l layout.Layout, verb string) string {
-	s := serviceOf(l)
+	s, known := knownService(ctx, l)
 	switch {
-	case !s.possible() || !s.known(ctx):
+	case !known:
 		return ""
 	case s.manager == systemd.User:
 		return "systemctl --user " + verb + " " + s.name()

@@ -68,9 +68,9 @@ type collector struct {
 	// a controller was just creating them, stay too.
 	released *lru.Cache
 	loop     *reconcile.Loop
+	next     time.Time // before which discover does not ask again; for discover alone, which never runs twice at a time
 
 	mu       sync.Mutex
-	next     time.Time // before which the resources are not discovered again
 	kinds    map[schema.GroupKind]kind
 	monitors map[schema.GroupVersionKind]*monitor
 	all      context.Context // parent context of all monitors
@@ -139,14 +139,11 @@ const discoverShare = 20
 
 // discover starts and stops monitors, so that there is one for every resource.
 func (c *collector) discover() error {
-	began := time.Now()
-	c.mu.Lock()
-	next := c.next
-	c.mu.Unlock()
-	if began.Before(next) {
-		c.loop.AddAfter(discoverKey, next.Sub(began))
+	if wait := time.Until(c.next); wait > 0 {
+		c.loop.AddAfter(discoverKey, wait)
 		return nil
 	}
+	began := time.Now()
 	lists, failure := c.Discovery.ServerPreferredResources()
 	if failure != nil && !discovery.IsGroupDiscoveryFailedError(failure) {
 		return fmt.Errorf("discover the API's kinds: %w", failure)

@@ -54,72 +54,70 @@ func resourceOfVolume(v *v1.Volume) string {
 	return ""
 }
 
-// ConfigMapNames returns the names of the ConfigMaps that the pod refers to.
-func ConfigMapNames(p *v1.Pod) (names []string) {
-	environments(p, func(env []v1.EnvVar, from []v1.EnvFromSource) {
-		for _, e := range env {
-			if e.ValueFrom != nil && e.ValueFrom.ConfigMapKeyRef != nil {
-				names = append(names, e.ValueFrom.ConfigMapKeyRef.Name)
-			}
-		}
-		for _, f := range from {
-			if f.ConfigMapRef != nil {
-				names = append(names, f.ConfigMapRef.Name)
-			}
-		}
-	})
-	for _, v := range p.Spec.Volumes {
-		if v.ConfigMap != nil {
-			names = append(names, v.ConfigMap.Name)
-		}
-		if v.Projected != nil {
-			for _, s := range v.Projected.Sources {
-				if s.ConfigMap != nil {
-					names = append(names, s.ConfigMap.Name)
-				}
-			}
-		}
-	}
-	return withoutEmpty(names)
+// SecretNames returns the names of the Secrets that the pod refers to.
+func SecretNames(p *v1.Pod) []string {
+	secrets, _ := objectNames(p)
+	return secrets
 }
 
-// SecretNames returns the names of the Secrets that the pod refers to.
-func SecretNames(p *v1.Pod) (names []string) {
+// ConfigMapNames returns the names of the ConfigMaps that the pod refers to.
+func ConfigMapNames(p *v1.Pod) []string {
+	_, configMaps := objectNames(p)
+	return configMaps
+}
+
+// objectNames returns the names of the Secrets and ConfigMaps that the pod refers to.
+func objectNames(p *v1.Pod) (secrets, configMaps []string) {
 	for _, s := range p.Spec.ImagePullSecrets {
-		names = append(names, s.Name)
+		secrets = append(secrets, s.Name)
 	}
 	environments(p, func(env []v1.EnvVar, from []v1.EnvFromSource) {
 		for _, e := range env {
 			if e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil {
-				names = append(names, e.ValueFrom.SecretKeyRef.Name)
+				secrets = append(secrets, e.ValueFrom.SecretKeyRef.Name)
+			}
+			if e.ValueFrom != nil && e.ValueFrom.ConfigMapKeyRef != nil {
+				configMaps = append(configMaps, e.ValueFrom.ConfigMapKeyRef.Name)
 			}
 		}
 		for _, f := range from {
 			if f.SecretRef != nil {
-				names = append(names, f.SecretRef.Name)
+				secrets = append(secrets, f.SecretRef.Name)
+			}
+			if f.ConfigMapRef != nil {
+				configMaps = append(configMaps, f.ConfigMapRef.Name)
 			}
 		}
 	})
 	for i := range p.Spec.Volumes {
-		names = append(names, secretsOfVolume(&p.Spec.Volumes[i])...)
+		v := &p.Spec.Volumes[i]
+		secrets = append(secrets, secretOfVolume(v))
+		if v.ConfigMap != nil {
+			configMaps = append(configMaps, v.ConfigMap.Name)
+		}
+		if v.Projected == nil {
+			continue
+		}
+		for _, s := range v.Projected.Sources {
+			if s.Secret != nil {
+				secrets = append(secrets, s.Secret.Name)
+			}
+			if s.ConfigMap != nil {
+				configMaps = append(configMaps, s.ConfigMap.Name)
+			}
+		}
 	}
-	return withoutEmpty(names)
+	return withoutEmpty(secrets), withoutEmpty(configMaps)
 }
 
-func secretsOfVolume(v *v1.Volume) (names []string) {
+// secretOfVolume returns the name of a volume's Secret, or "". It leaves out those of projected volumes.
+func secretOfVolume(v *v1.Volume) string {
 	var ref *v1.LocalObjectReference
 	switch {
 	case v.Secret != nil:
-		return []string{v.Secret.SecretName}
+		return v.Secret.SecretName
 	case v.AzureFile != nil:
-		return []string{v.AzureFile.SecretName}
-	case v.Projected != nil:
-		for _, s := range v.Projected.Sources {
-			if s.Secret != nil {
-				names = append(names, s.Secret.Name)
-			}
-		}
-		return names
+		return v.AzureFile.SecretName
 	case v.CephFS != nil:
 		ref = v.CephFS.SecretRef
 	case v.Cinder != nil:
@@ -138,9 +136,9 @@ func secretsOfVolume(v *v1.Volume) (names []string) {
 		ref = v.StorageOS.SecretRef
 	}
 	if ref == nil {
-		return nil
+		return ""
 	}
-	return []string{ref.Name}
+	return ref.Name
 }
 
 // environments calls visit with the environment variables of every container.
