@@ -3,8 +3,8 @@ package apiserver
 import (
 	"context"
 	"fmt"
-	"io"
 
+	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/admission/initializer"
 	policymutating "k8s.io/apiserver/pkg/admission/plugin/policy/mutating"
@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/component-base/tracing"
 )
 
@@ -37,13 +38,16 @@ func (s *Server) policyPlugins(a authorizer.Authorizer) ([]admission.Interface, 
 		webhook.NewDefaultAuthenticationInfoResolverWrapper(nil, nil, s.LoopbackConfig(), tracing.NewNoopTracerProvider()), s.services())
 
 	var out []admission.Interface
-	for _, add := range []func(io.Reader) (admission.Interface, error){
-		func(r io.Reader) (admission.Interface, error) { return policymutating.NewPlugin(r) },
-		func(r io.Reader) (admission.Interface, error) { return mutating.NewMutatingWebhook(r) },
-		func(r io.Reader) (admission.Interface, error) { return policyvalidating.NewPlugin(r) },
-		func(r io.Reader) (admission.Interface, error) { return validating.NewValidatingAdmissionWebhook(r) },
+	for _, p := range []struct {
+		resource string // whose objects configure the plugin
+		create   func() (admission.Interface, error)
+	}{
+		{"mutatingadmissionpolicies", func() (admission.Interface, error) { return policymutating.NewPlugin(nil) }},
+		{"mutatingwebhookconfigurations", func() (admission.Interface, error) { return mutating.NewMutatingWebhook(nil) }},
+		{"validatingadmissionpolicies", func() (admission.Interface, error) { return policyvalidating.NewPlugin(nil) }},
+		{"validatingwebhookconfigurations", func() (admission.Interface, error) { return validating.NewValidatingAdmissionWebhook(nil) }},
 	} {
-		plugin, err := add(nil)
+		plugin, err := p.create()
 		if err != nil {
 			return nil, err
 		}
@@ -54,32 +58,40 @@ func (s *Server) policyPlugins(a authorizer.Authorizer) ([]admission.Interface, 
 				return nil, fmt.Errorf("admission plugin %T: %w", plugin, err)
 			}
 		}
-		if webhooks, ok := plugin.(*mutating.Plugin); ok {
-			plugin = s.skipWithoutWebhooks(webhooks)
-		}
-		out = append(out, plugin)
+		out = append(out, skipWithout(s.informer(admissionregistrationv1.SchemeGroupVersion.WithResource(p.resource)), plugin))
 	}
 	return out, nil
 }
 
-// skipWithoutWebhooks returns the plugin of mutating webhooks, which is called only if there are any: it copies each object that is
-// written, also without webhooks.
-func (s *Server) skipWithoutWebhooks(plugin admission.MutationInterface) admission.Interface {
-	configurations := s.informers.Admissionregistration().V1().MutatingWebhookConfigurations().Informer()
+// skipWithout returns a plugin that is called only while there are objects that configure it. Without any, the
+// library's plugins still copy each object that is written, and delay the first writes of a server by up to 200 ms.
+func skipWithout(configurations cache.SharedIndexInformer, plugin admission.Interface) admission.Interface {
 	return whenNeeded{plugin, func() bool {
 		return !configurations.HasSynced() || len(configurations.GetStore().ListKeys()) > 0
 	}}
 }
 
-// whenNeeded is a mutating plugin that does nothing unless needed returns true.
+// whenNeeded is a plugin that does nothing unless needed returns true.
 type whenNeeded struct {
-	admission.MutationInterface
+	admission.Interface
 	needed func() bool
 }
 
+var (
+	_ admission.MutationInterface   = whenNeeded{}
+	_ admission.ValidationInterface = whenNeeded{}
+)
+
 func (w whenNeeded) Admit(ctx context.Context, a admission.Attributes, o admission.ObjectInterfaces) error {
-	if !w.needed() {
-		return nil
+	if plugin, mutates := w.Interface.(admission.MutationInterface); mutates && w.needed() {
+		return plugin.Admit(ctx, a, o)
 	}
-	return w.MutationInterface.Admit(ctx, a, o)
+	return nil
+}
+
+func (w whenNeeded) Validate(ctx context.Context, a admission.Attributes, o admission.ObjectInterfaces) error {
+	if plugin, validates := w.Interface.(admission.ValidationInterface); validates && w.needed() {
+		return plugin.Validate(ctx, a, o)
+	}
+	return nil
 }

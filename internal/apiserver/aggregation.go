@@ -14,14 +14,10 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metainternalversion "k8s.io/apimachinery/pkg/apis/meta/internalversion"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/apiserver/pkg/endpoints/discovery"
-	"k8s.io/client-go/tools/cache"
 	registrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 	metricsv1beta1 "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 
@@ -34,7 +30,7 @@ const apiServices = "apiservices.apiregistration.k8s.io"
 // newAggregator returns the proxy to the API servers that APIService objects name.
 func (s *Server) newAggregator() *aggregation.Aggregator {
 	return aggregation.New(aggregation.Config{
-		Watch: s.watchStore(apiServices), SetStatus: s.setAPIServiceStatus, Cluster: aggregatedServices{s},
+		APIServices: s.newInformer(apiServices), SetStatus: s.setAPIServiceStatus, Cluster: aggregatedServices{s},
 		Resolve: s.services().ResolveEndpoint, ClientCert: s.config.Proxy.Cert, ClientKey: s.config.Proxy.Key,
 		Discovery: &aggregatedDiscovery{s: s, published: map[schema.GroupVersion]publishedVersion{}}, Log: s.log,
 	})
@@ -53,44 +49,6 @@ func (s *Server) withAggregatedAPIs(local http.Handler) http.Handler {
 		local.ServeHTTP(w, r)
 	})
 	return s.aggregator.Handler(groups)
-}
-
-// watchStore lists and watches one of the server's own stores, past the handler chain.
-func (s *Server) watchStore(resource string) *cache.ListWatch {
-	return &cache.ListWatch{
-		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			asked, err := toInternalOptions(o)
-			if err != nil {
-				return nil, err
-			}
-			return s.stores[resource].List(requestContext(ctx, ""), asked)
-		},
-		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-			asked, err := toInternalOptions(o)
-			if err != nil {
-				return nil, err
-			}
-			w, err := s.stores[resource].Watch(requestContext(ctx, ""), asked)
-			if err != nil {
-				return nil, err
-			}
-			return watch.Filter(w, unwrapCached), nil
-		},
-	}
-}
-
-func toInternalOptions(o metav1.ListOptions) (*metainternalversion.ListOptions, error) {
-	out := &metainternalversion.ListOptions{}
-	return out, metainternalversion.Convert_v1_ListOptions_To_internalversion_ListOptions(&o, out, nil)
-}
-
-// unwrapCached returns the object itself where the watch cache shares one between
-// watchers.
-func unwrapCached(e watch.Event) (watch.Event, bool) {
-	if c, ok := e.Object.(runtime.CacheableObject); ok {
-		e.Object = c.GetObject()
-	}
-	return e, true
 }
 
 func (s *Server) setAPIServiceStatus(ctx context.Context, name string, change func(*registrationv1.APIServiceStatus) bool) error {

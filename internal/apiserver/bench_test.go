@@ -17,8 +17,8 @@ import (
 )
 
 // BenchmarkPostToInformer is the way from a component's POST to another's
-// handler, in wall and CPU time: in process through the handler chain, as the
-// components have it; the same with the informer fed by the store itself; and over
+// handler, in wall and CPU time: in process through the handler chain; the same
+// with the informer fed by the store itself, as the components have it; and over
 // TLS, as a remote component has it. docs/adr/0007 decides by it.
 func BenchmarkPostToInformer(b *testing.B) {
 	s := apitest.Start(b)
@@ -29,20 +29,19 @@ func BenchmarkPostToInformer(b *testing.B) {
 	remote := s.TLSConfig(b, "admin", "system:masters")
 	remote.ContentType, remote.AcceptContentTypes = "application/vnd.kubernetes.protobuf", "application/vnd.kubernetes.protobuf"
 	b.Run("in process", func(b *testing.B) { postToInformer(b, s.LoopbackConfig(), nil) })
-	b.Run("direct feed", func(b *testing.B) { postToInformer(b, s.LoopbackConfig(), s.WatchStore("pods")) })
+	b.Run("direct feed", func(b *testing.B) { postToInformer(b, s.LoopbackConfig(), s.NewInformer("pods")) })
 	b.Run("TLS", func(b *testing.B) { postToInformer(b, remote, nil) })
 }
 
-// postToInformer makes pods, one after the other; feed nil: the informer lists and
+// postToInformer makes pods, one after the other. If pods is nil, the informer lists and
 // watches by the client.
-func postToInformer(b *testing.B, config *rest.Config, feed cache.ListerWatcher) {
+func postToInformer(b *testing.B, config *rest.Config, pods cache.SharedIndexInformer) {
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		b.Fatal(err)
 	}
-	pods := informer.Pods(informer.New(client)).Informer()
-	if feed != nil {
-		pods = cache.NewSharedInformer(feed, &corev1.Pod{}, 0).(cache.SharedIndexInformer)
+	if pods == nil {
+		pods = informer.Pods(informer.New(client)).Informer()
 	}
 	added := make(chan struct{}, 1)
 	if _, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { added <- struct{}{} }}); err != nil {

@@ -4,7 +4,7 @@
 // v1.37. All its state is in etcd.
 //
 // The package of an API group (core, apps, batch …) describes its resources as values of
-// package resource. Package registry creates their storage, storage.go and install.go their
+// package resource. Package registry creates their storage, package routing their
 // routes and discovery. What is more than storing objects has its own package: subresource
 // (binding, eviction, exec, scale …), authn, authz, admit (admission), alloc (cluster IPs and
 // node ports), aggregation, openapi.

@@ -3,14 +3,24 @@ package apiserver
 import (
 	"context"
 
+	"github.com/emicklei/go-restful/v3"
 	"k8s.io/client-go/tools/cache"
 )
 
-// WatchStore is for the benchmark of feeding informers directly.
-func (s *Server) WatchStore(resource string) *cache.ListWatch { return s.watchStore(resource) }
+// NewInformer is for the benchmark of feeding informers directly.
+func (s *Server) NewInformer(resource string) cache.SharedIndexInformer {
+	return s.newInformer(resource)
+}
 
 // CheckEncryptionFile reports what a server would refuse in an EncryptionConfiguration.
 func CheckEncryptionFile(ctx context.Context, file string) error {
 	_, err := loadEncryption(ctx, file, Resources())
 	return err
+}
+
+// Containers returns the container that serves requests, its router, and one with all routes as the library makes them.
+func (s *Server) Containers() (own *restful.Container, router restful.RouteSelector, all *restful.Container, err error) {
+	own = s.generic.Handler.GoRestfulContainer
+	all, err = s.router.All(own)
+	return own, &s.router, all, err
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	apidiscoveryv2 "k8s.io/api/apidiscovery/v2"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -30,30 +29,15 @@ func (s *Server) installGroups(c *genericserver.Config) error {
 	if err != nil {
 		return err
 	}
-	// Registering routes takes half of the start, since every route compiles regular
-	// expressions. The groups are registered in parallel.
-	var g errgroup.Group
-	served := make([]metav1.APIGroup, len(groups))
 	for i, group := range groups {
-		g.Go(func() (err error) {
-			if served[i], err = s.installGroup(c, group, all, groupPriorityBase+len(groups)-i); err != nil {
-				return fmt.Errorf("API group %q: %w", group.Name, err)
-			}
-			return nil
-		})
-	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	for _, group := range served {
-		if group.Name != "" && len(group.Versions) > 0 {
-			s.generic.DiscoveryGroupManager.AddGroup(group) // lists them in this order
+		if err := s.installGroup(c, group, all, groupPriorityBase+len(groups)-i); err != nil {
+			return fmt.Errorf("API group %q: %w", group.Name, err)
 		}
 	}
 	return nil
 }
 
-func (s *Server) installGroup(c *genericserver.Config, g registry.Group, all map[schema.GroupVersion]storageByPath, priority int) (metav1.APIGroup, error) {
+func (s *Server) installGroup(c *genericserver.Config, g registry.Group, all map[schema.GroupVersion]storageByPath, priority int) error {
 	root, manager := genericserver.APIGroupPrefix, s.generic.AggregatedDiscoveryGroupManager
 	if g.Name == "" {
 		root, manager = genericserver.DefaultLegacyAPIPrefix, s.generic.AggregatedLegacyDiscoveryGroupManager
@@ -66,34 +50,28 @@ func (s *Server) installGroup(c *genericserver.Config, g registry.Group, all map
 		}
 		v := s.groupVersion(c, gv, all)
 		v.Root = root
-		found, _, err := v.InstallREST(s.generic.Handler.GoRestfulContainer)
+		found, err := s.router.Install(s.generic.Handler.GoRestfulContainer, v)
 		if err != nil {
-			return info, err
+			return err
 		}
 		manager.AddGroupVersion(g.Name, apidiscoveryv2.APIVersionDiscovery{
 			Freshness: apidiscoveryv2.DiscoveryFreshnessCurrent, Version: version, Resources: found,
 		})
 		own := publishedVersion{found, priority, len(g.Versions) - i}
 		manager.SetGroupVersionPriority(metav1.GroupVersion(gv), own.groupPriority, own.versionPriority)
-		s.addBuiltinVersion(gv, own)
+		s.builtinVersions[gv] = own
 		info.Versions = append(info.Versions, metav1.GroupVersionForDiscovery{GroupVersion: gv.String(), Version: version})
 	}
 	if len(info.Versions) > 0 {
 		info.PreferredVersion = info.Versions[0]
 		s.installDiscovery(info)
 	}
-	return info, nil
+	return nil
 }
 
 // groupPriorityBase ranks the built-in groups before those of CRDs and aggregated APIs.
 // A kind that is asked for without its group is taken from the highest one.
 const groupPriorityBase = 17000
-
-func (s *Server) addBuiltinVersion(gv schema.GroupVersion, own publishedVersion) {
-	s.builtinMutex.Lock()
-	defer s.builtinMutex.Unlock()
-	s.builtinVersions[gv] = own
-}
 
 func (s *Server) installDiscovery(group metav1.APIGroup) {
 	container := s.generic.Handler.GoRestfulContainer
@@ -105,6 +83,7 @@ func (s *Server) installDiscovery(group metav1.APIGroup) {
 			GenerateWebService(genericserver.DefaultLegacyAPIPrefix, metav1.APIVersions{}))
 		return
 	}
+	s.generic.DiscoveryGroupManager.AddGroup(group) // lists them in this order
 	container.Add(discovery.NewAPIGroupHandler(s.scheme.Codecs, group).WebService())
 }
 

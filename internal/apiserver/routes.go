@@ -52,7 +52,10 @@ func Routes(ctx context.Context, etcd *clientv3.Client) (*restful.Container, *ru
 	if err := apiextensionsv1.AddToScheme(scheme); err != nil {
 		return nil, nil, err
 	}
-	routes := s.generic.Handler.GoRestfulContainer
+	routes, err := s.router.All(s.generic.Handler.GoRestfulContainer)
+	if err != nil {
+		return nil, nil, err
+	}
 	for _, w := range s.crds.GenericAPIServer.Handler.GoRestfulContainer.RegisteredWebServices() {
 		if strings.HasPrefix(w.RootPath(), "/apis/"+apiextensionsv1.GroupName) {
 			routes.Add(w)

@@ -11,7 +11,6 @@ import (
 
 	extensionserver "k8s.io/apiextensions-apiserver/pkg/apiserver"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/authentication/user"
 	genericserver "k8s.io/apiserver/pkg/server"
@@ -25,8 +24,8 @@ import (
 	"github.com/proa-project/proa/internal/apiserver/inprocess"
 	"github.com/proa-project/proa/internal/apiserver/openapi"
 	"github.com/proa-project/proa/internal/apiserver/registry"
+	"github.com/proa-project/proa/internal/apiserver/routing"
 	"github.com/proa-project/proa/internal/apiserver/token"
-	"github.com/proa-project/proa/internal/kit/informer"
 	"github.com/proa-project/proa/internal/kit/version"
 )
 
@@ -50,10 +49,10 @@ type Server struct {
 	nodePorts *alloc.Ports
 	lookup    token.Stores // set when the stores have been created
 	handler   deferredHandler
+	router    routing.Router
 	serving   servingCert
 
-	groups             *groupList // groups that are added and removed at run time
-	builtinMutex       sync.Mutex
+	groups             *groupList                               // groups that are added and removed at run time
 	builtinVersions    map[schema.GroupVersion]publishedVersion // built-in group versions; read-only once New has returned
 	aggregator         *aggregation.Aggregator
 	definitionsChanged chan struct{}             // buffered: one pending signal
@@ -117,7 +116,7 @@ func (s *Server) build(context.Context) (err error) {
 		return err
 	}
 	s.generic.ShutdownTimeout = shutdownTimeout
-	s.generic.Handler.GoRestfulContainer.Router(&router{})
+	s.generic.Handler.GoRestfulContainer.Router(&s.router)
 	if err := s.generic.RegisterMuxAndDiscoveryCompleteSignal("PathsKnown", s.pathsKnown); err != nil {
 		return err
 	}
@@ -141,7 +140,7 @@ func (s *Server) buildClients() (err error) {
 	if s.client, err = kubernetes.NewForConfig(s.LoopbackConfig()); err != nil {
 		return err
 	}
-	s.informers = informers.NewSharedInformerFactoryWithOptions(s.client, 0, informers.WithTransform(dropManagedFields))
+	s.buildInformers()
 	roles := s.informers.Rbac().V1()
 	s.rbac = &authz.RBAC{
 		Roles: roles.Roles().Lister(), RoleBindings: roles.RoleBindings().Lister(),
@@ -169,20 +168,6 @@ func (s *Server) installOpenID() error {
 	s.generic.Handler.NonGoRestfulMux.Handle(token.KeysPath, keys)
 	return nil
 }
-
-// dropManagedFields removes the managed fields from cached objects: no component reads
-// them, and they are a large part of an object.
-func dropManagedFields(obj any) (any, error) {
-	if m, ok := obj.(metav1.Object); ok {
-		m.SetManagedFields(nil)
-	}
-	return obj, nil
-}
-
-// Informers returns the informer factory that all components of the process share. Its
-// objects are read-only and have no managed fields. Run starts the informers that were
-// requested before; whoever requests one later must call Start on the factory.
-func (s *Server) Informers() informer.Factory { return informer.Of(s.informers) }
 
 // Issuer returns the issuer of service account tokens.
 func (s *Server) Issuer() *token.Issuer { return s.issuer }

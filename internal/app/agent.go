@@ -235,7 +235,7 @@ func (s *server) followServers(ctx context.Context, clients *kubeClients, compon
 		return err
 	}
 	components.Go(func() error {
-		if !cache.WaitForCacheSync(ctx.Done(), registration.HasSynced) {
+		if !cache.WaitFor(ctx, "", registration.HasSyncedChecker()) {
 			return nil
 		}
 		for {

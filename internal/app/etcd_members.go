@@ -97,7 +97,7 @@ func (s *server) removeMembers(ctx context.Context, shared informer.Factory) err
 	if err != nil {
 		return err
 	}
-	if !cache.WaitForCacheSync(ctx.Done(), registration.HasSynced) {
+	if !cache.WaitFor(ctx, "", registration.HasSyncedChecker()) {
 		return nil
 	}
 	remove := func(name string) {

@@ -31,7 +31,7 @@ type informerCatalog struct {
 	slicesOf   func(namespace, service string) []*discovery.EndpointSlice
 	servicesAt func(address string) []*v1.Service
 	slicesAt   func(address string) []*discovery.EndpointSlice
-	synced     []cache.InformerSynced
+	synced     []cache.DoneChecker
 }
 
 var _ Catalog = (*informerCatalog)(nil)
@@ -53,7 +53,7 @@ func newCatalog(factory informer.Factory) (*informerCatalog, error) {
 	return &informerCatalog{
 		namespaces: informer.Namespaces(factory).Lister(), services: informer.Services(factory).Lister(),
 		slicesOf: slicesOf, servicesAt: servicesAt, slicesAt: slicesAt,
-		synced: []cache.InformerSynced{informer.Namespaces(factory).Informer().HasSynced, services.HasSynced, slices.HasSynced},
+		synced: []cache.DoneChecker{informer.Namespaces(factory).Informer().HasSyncedChecker(), services.HasSyncedChecker(), slices.HasSyncedChecker()},
 	}, nil
 }
 

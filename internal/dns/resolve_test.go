@@ -49,7 +49,7 @@ func testZone(t *testing.T) *Zone {
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(func() { cancel(); factory.Shutdown() })
 	factory.Start(ctx.Done())
-	if !cache.WaitForCacheSync(ctx.Done(), catalog.synced...) {
+	if !cache.WaitFor(ctx, "", catalog.synced...) {
 		t.Fatal("no sync")
 	}
 	return &Zone{

@@ -56,7 +56,7 @@ func (c Config) Validate() error {
 // Server answers on UDP and TCP.
 type Server struct {
 	zone    *Zone
-	synced  []cache.InformerSynced
+	synced  []cache.DoneChecker
 	forward *forwarder
 	sockets []sockets // one for each address
 	log     *slog.Logger
@@ -143,7 +143,7 @@ func (s *Server) Addrs() (addrs []netip.AddrPort) {
 // in the socket.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.close()
-	if !cache.WaitForCacheSync(ctx.Done(), s.synced...) {
+	if !cache.WaitFor(ctx, "", s.synced...) {
 		return nil
 	}
 	g, ctx := errgroup.WithContext(ctx)

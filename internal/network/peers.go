@@ -67,7 +67,7 @@ type PeersConfig struct {
 type Peers struct {
 	PeersConfig
 	changed           chan struct{}
-	synced            cache.InformerSynced
+	synced            cache.DoneChecker
 	unencryptedLogged bool
 }
 
@@ -96,13 +96,13 @@ func NewPeers(c PeersConfig) (*Peers, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.synced = registration.HasSynced
+	p.synced = registration.HasSyncedChecker()
 	return p, nil
 }
 
 // Run keeps the tunnel's peers equal to the cluster's other nodes until ctx ends.
 func (p *Peers) Run(ctx context.Context) error {
-	if !cache.WaitForCacheSync(ctx.Done(), p.synced) {
+	if !cache.WaitFor(ctx, "", p.synced) {
 		return nil
 	}
 	removals, err := watchRemovals(ctx)

@@ -35,7 +35,7 @@ type Config struct {
 // Controller keeps the table in step with the policies.
 type Controller struct {
 	config  Config
-	synced  []cache.InformerSynced
+	synced  []cache.DoneChecker
 	changed chan struct{}
 	ready   chan struct{} // closed when the first table is in force
 
@@ -91,7 +91,7 @@ func watch[T any](p *Controller, informer cache.SharedIndexInformer, set func(o 
 		},
 	})
 	if err == nil {
-		p.synced = append(p.synced, r.HasSynced)
+		p.synced = append(p.synced, r.HasSyncedChecker())
 	}
 	return err
 }
@@ -137,7 +137,7 @@ func (p *Controller) setPolicy(o *networking.NetworkPolicy, exists bool) {
 
 // Run enforces the policies until ctx ends. The table stays.
 func (p *Controller) Run(ctx context.Context) error {
-	if !cache.WaitForCacheSync(ctx.Done(), p.synced...) {
+	if !cache.WaitFor(ctx, "", p.synced...) {
 		return nil
 	}
 	for first := true; ; first = false {

@@ -242,7 +242,7 @@ func (a *Agent) serve(ctx context.Context, seen map[types.UID]observe.Snapshot, 
 		close(static)
 	}
 	wg.Go(func() {
-		if cache.WaitForCacheSync(ctx.Done(), registration.HasSynced) && waitFor(ctx, static) {
+		if cache.WaitFor(ctx, "", registration.HasSyncedChecker()) && waitFor(ctx, static) {
 			a.terminateOrphans(ctx, seen, kept)
 			a.deleteOrphanedMirrors(ctx)
 			a.loop.CloseHistories()

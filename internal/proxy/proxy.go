@@ -74,7 +74,7 @@ type Proxy struct {
 	services corelisters.ServiceLister
 	nodes    corelisters.NodeLister
 	slices   cache.Indexer
-	synced   []cache.InformerSynced
+	synced   []cache.DoneChecker
 	changed  chan struct{}
 	applied  applied
 
@@ -142,7 +142,7 @@ func (p *Proxy) watch(i cache.SharedIndexInformer, touch func(any)) error {
 		},
 	})
 	if err == nil {
-		p.synced = append(p.synced, r.HasSynced)
+		p.synced = append(p.synced, r.HasSyncedChecker())
 	}
 	return err
 }
@@ -165,7 +165,7 @@ func (p *Proxy) notify() {
 // the server is replaced.
 func (p *Proxy) Run(ctx context.Context) error {
 	defer p.health.close()
-	if !cache.WaitForCacheSync(ctx.Done(), p.synced...) {
+	if !cache.WaitFor(ctx, "", p.synced...) {
 		return nil
 	}
 	again := time.NewTicker(usedPortsPeriod)

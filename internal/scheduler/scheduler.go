@@ -122,7 +122,7 @@ func (s *Scheduler) waitForSync(ctx context.Context, registrations ...cache.Reso
 	go func() {
 		defer close(synced)
 		for _, r := range registrations {
-			cache.WaitForCacheSync(ctx.Done(), r.HasSynced)
+			cache.WaitFor(ctx, "", r.HasSyncedChecker())
 		}
 	}()
 	for {

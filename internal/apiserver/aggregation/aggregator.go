@@ -18,8 +18,8 @@ import (
 
 // Config configures an Aggregator. All fields are required.
 type Config struct {
-	// Watch lists and watches the APIServices.
-	Watch *cache.ListWatch
+	// APIServices is an informer that Run starts.
+	APIServices cache.SharedIndexInformer
 	// SetStatus applies change to the status of an APIService, if it exists.
 	SetStatus func(ctx context.Context, name string, change func(*registrationv1.APIServiceStatus) bool) error
 	Cluster   Cluster
@@ -84,7 +84,7 @@ func (a *Aggregator) updateRoutes(f func(routes) routes) {
 // Run follows the APIServices until ctx ends. It returns when all monitors have ended.
 func (a *Aggregator) Run(ctx context.Context) {
 	defer a.wg.Wait()
-	informer := cache.NewSharedIndexInformer(a.config.Watch, &registrationv1.APIService{}, 0, nil)
+	informer := a.config.APIServices
 	handler, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: func(o any) {
 			availability().SetUnavailableGauge(o.(*registrationv1.APIService))

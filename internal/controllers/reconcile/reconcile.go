@@ -54,7 +54,7 @@ type Loop struct {
 	reconcile Func
 	workers   int
 	queue     workqueue.TypedRateLimitingInterface[string]
-	synced    []cache.InformerSynced
+	synced    []cache.DoneChecker
 	alongside []func(context.Context)
 
 	mu    sync.Mutex
@@ -140,7 +140,7 @@ func (l *Loop) WatchChanges(informer cache.SharedIndexInformer, keys func(old, c
 	if err != nil {
 		return fmt.Errorf("%s controller: %w", l.Name, err)
 	}
-	l.synced = append(l.synced, registration.HasSynced)
+	l.synced = append(l.synced, registration.HasSyncedChecker())
 	return nil
 }
 
@@ -160,7 +160,7 @@ func (l *Loop) WatchOwners(informer cache.SharedIndexInformer, forget ...func(ty
 
 // WaitFor makes Run wait until an informer that the controller only reads has synced.
 func (l *Loop) WaitFor(informer cache.SharedIndexInformer) {
-	l.synced = append(l.synced, informer.HasSynced)
+	l.synced = append(l.synced, informer.HasSyncedChecker())
 }
 
 // RunAlongside runs a function while the loop runs. Run returns after the function has returned.
@@ -183,7 +183,7 @@ func (l *Loop) Run(ctx context.Context) error {
 	for _, run := range l.alongside {
 		workers.Go(func() { run(ctx) })
 	}
-	if !cache.WaitForCacheSync(ctx.Done(), l.synced...) {
+	if !cache.WaitFor(ctx, "", l.synced...) {
 		return nil
 	}
 	for range l.workers {

@@ -7,4 +7,5 @@
 //	factory.go    the factory, and where its informers come from
 //	kinds.go      one function a kind
 //	term.go       informers for a component that ends before they do
+//	group.go      event handlers that share a listener
 package informer

@@ -11,18 +11,40 @@ import (
 
 // Term has the informers of a factory for a component that ends before they do. Close removes the event handlers
 // that the component has added. Only one component at a time may add the same indexers.
+//
+// The handlers that are added to an informer before Start get their events from then on, one after the other, so none
+// of them may wait for another. They share one listener, which costs two goroutines and 18 kB.
 type Term struct {
 	Factory
 
 	mu     sync.Mutex
 	remove []func()
+	groups map[schema.GroupVersionResource]*handlerGroup // nil after Start
 }
 
 // NewTerm returns the informers of shared, for one run of a component.
-func NewTerm(shared Factory) *Term { return &Term{Factory: shared} }
+func NewTerm(shared Factory) *Term {
+	return &Term{Factory: shared, groups: map[schema.GroupVersionResource]*handlerGroup{}}
+}
+
+// Start starts the informers, and the delivery of events to the handlers.
+func (t *Term) Start(stop <-chan struct{}) {
+	t.completeGroups()
+	t.Factory.Start(stop)
+}
+
+func (t *Term) completeGroups() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, g := range t.groups {
+		close(g.complete)
+	}
+	t.groups = nil
+}
 
 // Close removes all event handlers that were added through t.
 func (t *Term) Close() {
+	t.completeGroups()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, remove := range t.remove {
@@ -37,13 +59,14 @@ func (t *Term) Informer(r schema.GroupVersionResource) cache.SharedIndexInformer
 	if shared == nil {
 		return nil
 	}
-	return &termInformer{shared, t}
+	return &termInformer{shared, t, r}
 }
 
 // termInformer remembers the event handlers that are added to a shared informer.
 type termInformer struct {
 	cache.SharedIndexInformer
-	term *Term
+	term     *Term
+	resource schema.GroupVersionResource
 }
 
 func (i *termInformer) AddEventHandler(h cache.ResourceEventHandler) (cache.ResourceEventHandlerRegistration, error) {
@@ -55,14 +78,39 @@ func (i *termInformer) AddEventHandlerWithResyncPeriod(h cache.ResourceEventHand
 }
 
 func (i *termInformer) AddEventHandlerWithOptions(h cache.ResourceEventHandler, o cache.HandlerOptions) (cache.ResourceEventHandlerRegistration, error) {
+	i.term.mu.Lock()
+	defer i.term.mu.Unlock()
+	if i.term.groups == nil || o != (cache.HandlerOptions{}) {
+		return i.listen(h, o)
+	}
+	g := i.term.groups[i.resource]
+	if g == nil {
+		g = &handlerGroup{complete: make(chan struct{})}
+		var err error
+		if g.registration, err = i.listen(g, o); err != nil {
+			return nil, err
+		}
+		i.term.groups[i.resource] = g
+	}
+	return g.add(h), nil
+}
+
+// listen adds a listener to the shared informer until the term ends. The caller holds the term's lock.
+func (i *termInformer) listen(h cache.ResourceEventHandler, o cache.HandlerOptions) (cache.ResourceEventHandlerRegistration, error) {
 	r, err := i.SharedIndexInformer.AddEventHandlerWithOptions(h, o)
 	if err != nil {
 		return nil, err
 	}
-	i.term.mu.Lock()
-	defer i.term.mu.Unlock()
 	i.term.remove = append(i.term.remove, func() { _ = i.RemoveEventHandler(r) }) // fails only for a stopped informer
 	return r, nil
+}
+
+func (i *termInformer) RemoveEventHandler(r cache.ResourceEventHandlerRegistration) error {
+	if m, inGroup := r.(*groupMember); inGroup {
+		m.removed.Store(true)
+		return nil
+	}
+	return i.SharedIndexInformer.RemoveEventHandler(r)
 }
 
 // AddIndexers adds the indexers that an earlier run of the component has not left behind.

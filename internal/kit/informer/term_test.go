@@ -2,6 +2,7 @@ package informer
 
 import (
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/fake"
@@ -27,5 +28,35 @@ func TestTermsFollowOneAnother(t *testing.T) {
 	}
 	if Pods(shared).Informer().GetIndexer().GetIndexers()["i"] == nil {
 		t.Error("the informers are not the shared ones")
+	}
+}
+
+// TestHandlersOfATerm adds handlers to an informer that runs already, as a new leader does.
+func TestHandlersOfATerm(t *testing.T) {
+	shared := New(fake.NewClientset(&v1.Pod{}))
+	Pods(shared).Informer()
+	shared.Start(t.Context().Done())
+	shared.WaitForCacheSync(t.Context().Done())
+	own := NewTerm(shared)
+	defer own.Close()
+	pods := Pods(own).Informer()
+	var seen [4]int
+	add := func(i int) cache.ResourceEventHandlerRegistration {
+		r, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { seen[i]++ }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	first := add(0)
+	time.Sleep(20 * time.Millisecond) // the listener has the pod by now
+	removed, third := add(1), add(2)
+	if err := pods.RemoveEventHandler(removed); err != nil {
+		t.Fatal(err)
+	}
+	own.Start(t.Context().Done())
+	cache.WaitFor(t.Context(), "", first.HasSyncedChecker(), third.HasSyncedChecker(), add(3).HasSyncedChecker())
+	if want := [4]int{1, 0, 1, 1}; seen != want {
+		t.Errorf("the handlers saw the pod %v times, want %v", seen, want)
 	}
 }

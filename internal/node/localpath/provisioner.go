@@ -106,7 +106,7 @@ func (p *Provisioner) Run(ctx context.Context) error {
 		defer func() { _ = informers[i].RemoveEventHandler(registration) }()
 	}
 	for _, informer := range informers {
-		if !cache.WaitForCacheSync(ctx.Done(), informer.HasSynced) {
+		if !cache.WaitFor(ctx, "", informer.HasSyncedChecker()) {
 			return nil
 		}
 	}

@@ -1,4 +1,4 @@
-package apiserver
+package routing
 
 import (
 	"net/http"
@@ -28,7 +28,7 @@ func TestSelectsTheSameRoutes(t *testing.T) {
 			"/namespaces/{namespace}/pods/{name}/proxy/{path:*}": {"GET"},
 		}),
 	}
-	r, paths := &router{}, []string{
+	r, paths := newSelector(services), []string{
 		"/", "/api", "/api/", "/api/v1/pods", "/api/v1//pods", "/api/v1/namespaces/a/pods", "/api/v1/namespaces/pods/pods", "/api/v1/namespaces/b/pods/",
 		"/api/v1/namespaces/a/pods/a", "/api/v1/namespaces/a/pods/b", "/api/v1/namespaces/a/pods/status", "/api/v1/namespaces/a/status",
 		"/api/v1/namespaces/a/pods/a/status", "/api/v1/namespaces/a/pods/a/other", "/api/v1/namespaces/a/pods/a/proxy/b/c", "/api/v1/namespaces/a/pods/a/proxy/pods",
@@ -41,7 +41,7 @@ func TestSelectsTheSameRoutes(t *testing.T) {
 					request := httptest.NewRequestWithContext(t.Context(), method, path, http.NoBody)
 					request.Header.Set("Accept", accept)
 					wantService, want, wantErr := restful.CurlyRouter{}.SelectRoute(services, request)
-					gotService, got, err := r.SelectRoute(services, request)
+					gotService, got, err := r.selectRoute(request)
 					if gotService != wantService || (err == nil) != (wantErr == nil) || err != nil && err.Error() != wantErr.Error() {
 						t.Fatalf("%s %s: got %v and error %v, want %v and %v", method, path, gotService, err, wantService, wantErr)
 					}
@@ -52,11 +52,7 @@ func TestSelectsTheSameRoutes(t *testing.T) {
 			}
 		}
 	}
-	if r.known.Load().size.Load() == 0 {
+	if r.selected.Len() == 0 {
 		t.Error("nothing is remembered")
-	}
-	services = append(services, service("/apis/v1", map[string][]string{"/pods": {"GET"}}))
-	if _, _, err := r.SelectRoute(services, httptest.NewRequestWithContext(t.Context(), "GET", "/apis/v1/pods", http.NoBody)); err != nil {
-		t.Errorf("a service that is added later: %v", err)
 	}
 }

@@ -1,0 +1,125 @@
+package routing
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/emicklei/go-restful/v3"
+	apidiscoveryv2 "k8s.io/api/apidiscovery/v2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/endpoints"
+	"k8s.io/apiserver/pkg/endpoints/discovery"
+	"k8s.io/apiserver/pkg/endpoints/request"
+	"k8s.io/apiserver/pkg/registry/rest"
+)
+
+// Router is the route selector of a container in which it has installed API versions. The zero value is ready for use.
+type Router struct {
+	versions  map[string]*endpoints.APIGroupVersion // by the root path of their web service
+	endpoints map[endpoint]func() (*selector, error)
+}
+
+var _ restful.RouteSelector = (*Router)(nil)
+
+// endpoint names a resource or one of its subresources.
+type endpoint struct {
+	schema.GroupVersionResource
+	subresource string
+}
+
+// Install has the effect of v.InstallREST on a container whose router is r, and returns the resources for aggregated
+// discovery. It must not be called while requests are served.
+func (r *Router) Install(container *restful.Container, v *endpoints.APIGroupVersion) ([]apidiscoveryv2.APIResourceDiscovery, error) {
+	if r.versions == nil {
+		r.versions, r.endpoints = map[string]*endpoints.APIGroupVersion{}, map[endpoint]func() (*selector, error){}
+	}
+	var resources []metav1.APIResource
+	for _, name := range slices.Sorted(maps.Keys(v.Storage)) {
+		described, kind, err := describe(v, name)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		resources = append(resources, described)
+		resource, subresource, _ := strings.Cut(name, "/")
+		e := endpoint{v.GroupVersion.WithResource(resource), subresource}
+		v.EquivalentResourceRegistry.RegisterKindFor(e.GroupVersionResource, subresource, kind)
+		r.endpoints[e] = sync.OnceValues(func() (*selector, error) { return makeRoutes(*v, e) })
+	}
+	service := new(restful.WebService).Path(path.Join(v.Root, v.GroupVersion.Group, v.GroupVersion.Version))
+	discovery.NewAPIVersionHandler(v.Serializer, v.GroupVersion, discovery.APIResourceListerFunc(func() []metav1.APIResource { return resources })).AddToWebService(service)
+	container.Add(service)
+	r.versions[service.RootPath()] = v
+	return endpoints.ConvertGroupVersionIntoToDiscovery(resources)
+}
+
+// SelectRoute returns the route of a request.
+func (r *Router) SelectRoute(services []*restful.WebService, req *http.Request) (*restful.WebService, *restful.Route, error) {
+	routes := r.endpoints[endpointOf(req)]
+	if routes == nil {
+		return restful.CurlyRouter{}.SelectRoute(services, req)
+	}
+	s, err := routes()
+	if err != nil {
+		return nil, nil, restful.NewError(http.StatusInternalServerError, err.Error())
+	}
+	return s.selectRoute(req)
+}
+
+// endpointOf returns what a request was authorized for.
+func endpointOf(req *http.Request) endpoint {
+	info, ok := request.RequestInfoFrom(req.Context())
+	if !ok {
+		return endpoint{}
+	}
+	return endpoint{schema.GroupVersionResource{Group: info.APIGroup, Version: info.APIVersion, Resource: info.Resource}, info.Subresource}
+}
+
+// All returns a container like the given one, in which the library has made all routes of the installed versions.
+func (r *Router) All(container *restful.Container) (*restful.Container, error) {
+	all := restful.NewContainer()
+	for _, service := range container.RegisteredWebServices() {
+		if v := r.versions[service.RootPath()]; v == nil {
+			all.Add(service)
+		} else if _, _, err := v.InstallREST(all); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// makeRoutes has the library make the routes of one endpoint.
+func makeRoutes(v endpoints.APIGroupVersion, e endpoint) (*selector, error) {
+	name, parent := path.Join(e.Resource, e.subresource), v.Storage[e.Resource]
+	v.Storage = map[string]rest.Storage{name: v.Storage[name]}
+	if e.subresource != "" {
+		v.Storage[e.Resource] = struct{ resourceWithoutVerbs }{parent.(resourceWithoutVerbs)}
+	}
+	v.EquivalentResourceRegistry = completeRegistry{v.EquivalentResourceRegistry}
+	container := restful.NewContainer()
+	if _, _, err := v.InstallREST(container); err != nil {
+		return nil, fmt.Errorf("routes of %s: %w", name, err)
+	}
+	return newSelector(container.RegisteredWebServices()), nil
+}
+
+// resourceWithoutVerbs is what the library needs of a resource to make the routes of its subresources.
+type resourceWithoutVerbs interface {
+	rest.Storage
+	rest.Scoper
+	rest.SingularNameProvider
+}
+
+// completeRegistry has all kinds already. Webhooks match requests by it, also those for a version whose routes don't exist yet.
+type completeRegistry struct {
+	runtime.EquivalentResourceMapper
+}
+
+func (completeRegistry) RegisterKindFor(schema.GroupVersionResource, string, schema.GroupVersionKind) {
+}

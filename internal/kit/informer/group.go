@@ -1,0 +1,51 @@
+package informer
+
+import (
+	"sync/atomic"
+
+	"k8s.io/client-go/tools/cache"
+)
+
+// handlerGroup passes each event of an informer to several handlers. It holds the events back until the group is
+// complete, so that every member sees all objects.
+type handlerGroup struct {
+	registration cache.ResourceEventHandlerRegistration
+	members      []*groupMember
+	complete     chan struct{} // closed when members does not change any more
+}
+
+var _ cache.ResourceEventHandler = (*handlerGroup)(nil)
+
+// groupMember is the registration of a handler in a group.
+type groupMember struct {
+	cache.ResourceEventHandlerRegistration
+	handler cache.ResourceEventHandler
+	removed atomic.Bool
+}
+
+func (g *handlerGroup) add(h cache.ResourceEventHandler) *groupMember {
+	m := &groupMember{ResourceEventHandlerRegistration: g.registration, handler: h}
+	g.members = append(g.members, m)
+	return m
+}
+
+func (g *handlerGroup) OnAdd(obj any, initial bool) {
+	g.each(func(h cache.ResourceEventHandler) { h.OnAdd(obj, initial) })
+}
+
+func (g *handlerGroup) OnUpdate(old, current any) {
+	g.each(func(h cache.ResourceEventHandler) { h.OnUpdate(old, current) })
+}
+
+func (g *handlerGroup) OnDelete(obj any) {
+	g.each(func(h cache.ResourceEventHandler) { h.OnDelete(obj) })
+}
+
+func (g *handlerGroup) each(call func(cache.ResourceEventHandler)) {
+	<-g.complete
+	for _, m := range g.members {
+		if !m.removed.Load() {
+			call(m.handler)
+		}
+	}
+}
