@@ -72,7 +72,7 @@ func run() error {
 		fmt.Fprintln(os.Stderr, "proa-keeper: exit codes may get lost when the keeper is killed:", startReaper(cfg.Run, cfg.Pause))
 	}
 	// Starting a container leaves much garbage. The server frees it when it is idle.
-	debug.SetGCPercent(50)
+	debug.SetGCPercent(200)
 	cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	cfg.Args = []string{os.Args[0], "-run", cfg.Run, "-pause", cfg.Pause, "-pool", fmt.Sprint(cfg.Pool), "-cgroup", cfg.Cgroup,
 		underReaperFlag + "=" + strconv.FormatBool(cfg.UnderReaper), "-exit-log-only=" + strconv.FormatBool(cfg.ExitLogOnly)}

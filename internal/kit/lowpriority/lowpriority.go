@@ -2,9 +2,9 @@
 package lowpriority
 
 import (
-	"runtime"
-
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/kit/osthread"
 )
 
 // niceness leaves such work a tenth of a processor that others want too.
@@ -12,12 +12,9 @@ const niceness = 10
 
 // Do calls f with a low priority, which processes that f starts inherit. It returns when f has.
 func Do(f func()) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread() // never unlocked, so that the thread ends with the goroutine
+	_ = osthread.Do(func() error {
 		_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), niceness)
 		f()
-	}()
-	<-done
+		return nil
+	})
 }

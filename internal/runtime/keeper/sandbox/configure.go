@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/kit/osthread"
 )
 
 // Configure sets what can only be set from inside a sandbox's namespaces: it brings up the loopback
@@ -44,26 +45,21 @@ func Configure(pid int, ns Namespaces, hostname string, sysctls map[string]strin
 // inNamespaces runs f on a thread in the namespaces of a process. The thread ends afterwards, because no
 // other goroutine may run in these namespaces.
 func inNamespaces(pid int, ns Namespaces, f func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread() // never unlocked, so that the thread ends with the goroutine
-		done <- func() error {
-			for _, each := range []struct {
-				own  bool
-				name string
-				flag int
-			}{{ns.Net, "net", unix.CLONE_NEWNET}, {ns.IPC, "ipc", unix.CLONE_NEWIPC}, {ns.UTS, "uts", unix.CLONE_NEWUTS}} {
-				if !each.own {
-					continue
-				}
-				if err := join(fmt.Sprintf("/proc/%d/ns/%s", pid, each.name), each.flag); err != nil {
-					return err
-				}
+	return osthread.Do(func() error {
+		for _, each := range []struct {
+			own  bool
+			name string
+			flag int
+		}{{ns.Net, "net", unix.CLONE_NEWNET}, {ns.IPC, "ipc", unix.CLONE_NEWIPC}, {ns.UTS, "uts", unix.CLONE_NEWUTS}} {
+			if !each.own {
+				continue
 			}
-			return f()
-		}()
-	}()
-	return <-done
+			if err := join(fmt.Sprintf("/proc/%d/ns/%s", pid, each.name), each.flag); err != nil {
+				return err
+			}
+		}
+		return f()
+	})
 }
 
 func join(path string, flag int) error {

@@ -10,6 +10,9 @@ import (
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/kit/mountns"
+	"github.com/proa-project/proa/internal/kit/osthread"
 )
 
 // Namespaces says which namespaces a sandbox has for itself; the others are the host's. Its JSON form is
@@ -96,12 +99,7 @@ func (p *Program) Start(ns Namespaces) (_ *Pause, err error) {
 			_ = recorded.Close()
 		}
 	}()
-	process, err := os.StartProcess(fmt.Sprintf("/proc/self/fd/%d", p.file.Fd()), []string{"/pause"}, &os.ProcAttr{
-		Env:   []string{},
-		Dir:   "/",
-		Files: []*os.File{nil, nil, nil, fds.send, fds.receive, report, wait},
-		Sys:   ns.attributes(),
-	})
+	process, err := p.execute(ns, []*os.File{nil, nil, nil, fds.send, fds.receive, report, wait})
 	_, _ = report.Close(), wait.Close()
 	if err != nil {
 		return nil, fmt.Errorf("start pause: %w", err)
@@ -114,6 +112,18 @@ func (p *Program) Start(ns Namespaces) (_ *Pause, err error) {
 	pause := &Pause{process.Pid, fds, recorded}
 	_ = process.Release()
 	return pause, nil
+}
+
+// execute starts the process, with a mount namespace that it empties itself.
+func (p *Program) execute(ns Namespaces, files []*os.File) (process *os.Process, err error) {
+	err = osthread.Do(func() (err error) {
+		_ = mountns.JoinBare() // a copy of the host's namespace does too, and only takes longer
+		process, err = os.StartProcess(fmt.Sprintf("/proc/self/fd/%d", p.file.Fd()), []string{"/pause"}, &os.ProcAttr{
+			Env: []string{}, Dir: "/", Files: files, Sys: ns.attributes(),
+		})
+		return err
+	})
+	return process, err
 }
 
 func (ns Namespaces) attributes() *syscall.SysProcAttr {

@@ -83,6 +83,30 @@ func TestLaunchIsLikeLibcontainer(t *testing.T) {
 	}
 }
 
+// TestMountsDoNotReachTheHost nests one volume in another whose source is a shared mount, as all are under systemd.
+func TestMountsDoNotReachTheHost(t *testing.T) {
+	k, shared := keepertest.Start(t), t.TempDir()
+	if err := unix.Mount("none", shared, "tmpfs", 0, ""); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Unmount(shared, unix.MNT_DETACH) }()
+	if err := unix.Mount("", shared, "", unix.MS_SHARED, ""); err != nil {
+		t.Fatal(err)
+	}
+	inner := t.TempDir()
+	if err := os.WriteFile(filepath.Join(inner, "file"), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	seen := output(t, k, k.Sandbox(t), "c", "ls /outer/inner", func(c *keeper.Container) {
+		c.Spec.Mounts = append(c.Spec.Mounts,
+			specs.Mount{Destination: "/outer", Type: "bind", Source: shared, Options: []string{"rbind"}},
+			specs.Mount{Destination: "/outer/inner", Type: "bind", Source: inner, Options: []string{"rbind"}})
+	})
+	if onHost, err := os.ReadDir(filepath.Join(shared, "inner")); err != nil || len(onHost) > 0 || strings.TrimSpace(seen) != "file" {
+		t.Errorf("the container sees %q, the host %v; %v", seen, onHost, err)
+	}
+}
+
 // viewOf returns what a container sees, and a process that is started in it later, without the names of the test's own
 // folders. Half of the containers share their processes with the pod.
 func viewOf(t *testing.T, k *keepertest.Real, change func(*specs.Spec)) string {

@@ -11,6 +11,8 @@ import (
 	"github.com/opencontainers/runc/libcontainer"
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/kit/mountns"
 )
 
 // Name is the name of a process until it executes its command.
@@ -36,7 +38,7 @@ type Container struct {
 
 // Start makes a container. Its process, which is a child of this one, runs the command when a FIFO is opened for reading.
 func (l *Launcher) Start(c *Container, fifo string) (pid int, err error) {
-	if err := errors.Join(c.supported(), supportedNamespaces(c.Config.Namespaces), supportedMounts(c.Config.Mounts)); err != nil {
+	if err := errors.Join(c.supported(), supportedNamespaces(c.Config.Namespaces), supportedMounts(c.Config)); err != nil {
 		return 0, err
 	}
 	t := newThread()
@@ -99,7 +101,10 @@ func (l *Launcher) startIn(c *Container, files []*os.File) (*process, error) {
 			}
 		}
 	}
-	if err := unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS); err != nil {
+	if err := mountns.JoinBare(); err != nil {
+		return nil, err
+	}
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return nil, fmt.Errorf("new mount namespace: %w", err)
 	}
 	unix.Umask(0) // of this thread alone: the modes of files are as they are given

@@ -68,12 +68,8 @@ func (r *rootfs) mayMount(at int, m *configs.Mount) error {
 
 // bind returns a copy of the mount at the source, with the flags of m.
 func (r *rootfs) bind(m *configs.Mount) (tree int, isFile bool, err error) {
-	flags := unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC
-	if m.Flags&unix.MS_REC != 0 {
-		flags |= unix.AT_RECURSIVE
-	}
-	if tree, err = r.keep(unix.OpenTree(unix.AT_FDCWD, m.Source, uint(flags))); err != nil {
-		return -1, false, fmt.Errorf("open %s: %w", m.Source, err)
+	if tree, err = r.hostMount(m.Source, m.Flags, unix.MS_SLAVE); err != nil {
+		return -1, false, err
 	}
 	var st unix.Stat_t
 	if err := unix.Fstat(tree, &st); err != nil {

@@ -3,10 +3,14 @@ package launch
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/kit/mountns"
 )
 
 // rootfs is a container's root file system while it is being built. Its methods run on a thread in the container's mount
@@ -32,35 +36,38 @@ func (r *rootfs) keep(fd int, err error) (int, error) {
 	return fd, err
 }
 
-// enter prepares the mount namespace, which is a copy of the host's, and opens the root file system in it.
-func (r *rootfs) enter(config *configs.Config) error {
-	propagation := config.RootPropagation
-	if propagation == 0 {
-		propagation = unix.MS_SLAVE | unix.MS_REC
+// hostMount returns a copy of the host's mount at a path, and with MS_REC in flags of those below it. The copy of a shared
+// mount is its peer at first, through which mounts in the container would reach the host: it gets another propagation.
+func (r *rootfs) hostMount(path string, flags int, propagation uint64) (tree int, err error) {
+	how := uint(unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC)
+	if flags&unix.MS_REC != 0 {
+		how |= unix.AT_RECURSIVE
 	}
-	if err := unix.Mount("", "/", "", uintptr(propagation), ""); err != nil {
-		return fmt.Errorf("propagation of /: %w", err)
+	var onHost sync.WaitGroup // any other goroutine is in the host's mount namespace
+	onHost.Go(func() { tree, err = r.keep(unix.OpenTree(unix.AT_FDCWD, path, how)) })
+	onHost.Wait()
+	if err == nil {
+		err = setAttributes(tree, unix.MS_REC, &unix.MountAttr{Propagation: propagation})
 	}
-	// pivot_root(2) refuses a root whose parent mount is shared.
-	parent := uintptr(unix.MS_PRIVATE)
+	if err != nil {
+		return -1, &os.PathError{Op: "copy the mount of", Path: path, Err: err}
+	}
+	return tree, nil
+}
+
+// enter mounts the root file system in the container's mount namespace, which is a copy of the bare one.
+func (r *rootfs) enter(config *configs.Config) (err error) {
+	propagation := uint64(unix.MS_PRIVATE)
 	if config.RootPropagation&unix.MS_SLAVE != 0 {
-		parent = unix.MS_SLAVE
+		propagation = unix.MS_SLAVE
 	}
-	for path := config.Rootfs; ; path = filepath.Dir(path) {
-		err := unix.Mount("", path, "", parent, "")
-		if err == nil {
-			break
-		}
-		if err != unix.EINVAL || path == "/" { // EINVAL: not a mount point
-			return fmt.Errorf("propagation of %s: %w", path, err)
-		}
+	if r.dir, err = r.hostMount(config.Rootfs, unix.MS_REC, propagation); err != nil {
+		return err
 	}
-	if err := unix.Mount(config.Rootfs, config.Rootfs, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
-		return fmt.Errorf("mount %s: %w", config.Rootfs, err)
+	if err := unix.MoveMount(r.dir, "", unix.AT_FDCWD, mountns.Spare, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		return fmt.Errorf("mount the root file system: %w", err)
 	}
-	var err error
-	r.dir, err = r.keep(unix.Open(config.Rootfs, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0))
-	return err
+	return nil
 }
 
 // find opens a path inside the root file system.
@@ -129,9 +136,9 @@ func (r *rootfs) target(m *configs.Mount, isFile bool) (int, error) {
 	return r.find(m.Destination, resolve)
 }
 
-// pivot makes the root file system the root of all processes in the mount namespace, and removes the host's mounts from it.
+// pivot makes the root file system the root of all processes in the mount namespace, and removes the old root from it.
 func (r *rootfs) pivot(config *configs.Config) error {
-	host, err := r.keep(unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0))
+	old, err := r.keep(unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0))
 	if err != nil {
 		return err
 	}
@@ -141,11 +148,7 @@ func (r *rootfs) pivot(config *configs.Config) error {
 	if err := unix.PivotRoot(".", "."); err != nil {
 		return fmt.Errorf("pivot_root: %w", err)
 	}
-	if err := unix.Fchdir(host); err != nil {
-		return err
-	}
-	// The host must not hear of the unmount.
-	if err := unix.Mount("", ".", "", unix.MS_SLAVE|unix.MS_REC, ""); err != nil {
+	if err := unix.Fchdir(old); err != nil {
 		return err
 	}
 	if err := unix.Unmount(".", unix.MNT_DETACH); err != nil {
@@ -153,11 +156,6 @@ func (r *rootfs) pivot(config *configs.Config) error {
 	}
 	if err := unix.Chdir("/"); err != nil {
 		return err
-	}
-	if p := config.RootPropagation; p != 0 && p&(unix.MS_PRIVATE|unix.MS_SLAVE) == 0 {
-		if err := unix.Mount("", "/", "", uintptr(p), ""); err != nil {
-			return fmt.Errorf("propagation of the container's root: %w", err)
-		}
 	}
 	readOnly := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY}
 	for _, mount := range r.readOnly {

@@ -78,9 +78,12 @@ func supportedNamespaces(all configs.Namespaces) error {
 	return nil
 }
 
-func supportedMounts(all []*configs.Mount) error {
+func supportedMounts(config *configs.Config) error {
+	if p := config.RootPropagation; p != 0 && p != unix.MS_SLAVE|unix.MS_REC {
+		return unsupported("propagation of mounts to the host")
+	}
 	hasProc := false
-	for _, m := range all {
+	for _, m := range config.Mounts {
 		at := filepath.Clean("/" + m.Destination)
 		switch {
 		case m.Flags&^knownFlags != 0 || m.Extensions != 0 || m.IDMapping != nil:

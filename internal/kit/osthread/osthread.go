@@ -1,0 +1,14 @@
+// Package osthread runs functions that change their thread for good, such as its namespaces or its priority.
+package osthread
+
+import "runtime"
+
+// Do calls f on a thread that runs nothing else afterwards, and returns its error.
+func Do(f func() error) error {
+	done := make(chan error, 1)
+	go func() {
+		runtime.LockOSThread() // never unlocked, so that the thread ends with the goroutine
+		done <- f()
+	}()
+	return <-done
+}
