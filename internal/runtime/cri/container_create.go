@@ -45,7 +45,7 @@ func (s *Service) CreateContainer(ctx context.Context, req *runtimeapi.CreateCon
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.containers[id], sb.containers[id] = c, c
+	s.addContainer(c)
 	s.emit(runtimeapi.ContainerEventType_CONTAINER_CREATED_EVENT, id, sb)
 	return &runtimeapi.CreateContainerResponse{ContainerId: id}, nil
 }

@@ -117,6 +117,7 @@ func (s *Service) removeContainer(ctx context.Context, c *container) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.containers, c.id)
+	s.containersOfPods.remove(c.record.Config.GetLabels(), c)
 	delete(c.sandbox.containers, c.id)
 	delete(s.names, containerName(c.sandbox.id, c.record.Config.Metadata))
 	s.emit(runtimeapi.ContainerEventType_CONTAINER_DELETED_EVENT, c.id, c.sandbox)

@@ -115,7 +115,7 @@ func (s *Service) listContainers(f *runtimeapi.ContainerFilter) []*runtimeapi.Co
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := []*runtimeapi.Container{}
-	for _, c := range s.containers {
+	for c := range s.containersOfPods.candidates(f.GetLabelSelector(), s.containers) {
 		cfg := c.record.Config
 		if !strings.HasPrefix(c.id, f.GetId()) || !strings.HasPrefix(c.sandbox.id, f.GetPodSandboxId()) ||
 			f.GetState() != nil && f.State.State != c.state() || !selects(f.GetLabelSelector(), cfg.Labels) {

@@ -133,7 +133,7 @@ func (s *Service) restore(ctx context.Context) error {
 	todo := reconcile(p)
 	for _, id := range todo.adoptSandboxes {
 		r := p.sandboxes[id]
-		s.sandboxes[id] = &sandbox{id: id, record: *r, status: p.keeperSandboxes[id], containers: map[string]*container{}}
+		s.addSandbox(&sandbox{id: id, record: *r, status: p.keeperSandboxes[id], containers: map[string]*container{}})
 		s.names[podName(r.Config.Metadata)] = id
 		selinux.ReserveLabel(r.SELinuxLabel) // no other pod gets its MCS level
 	}
@@ -141,7 +141,7 @@ func (s *Service) restore(ctx context.Context) error {
 		r := p.containers[id]
 		sb := s.sandboxes[r.SandboxID]
 		c := newContainer(sb, *r, p.keeperContainers[id])
-		s.containers[id], sb.containers[id] = c, c
+		s.addContainer(c)
 		s.names[containerName(sb.id, r.Config.Metadata)] = id
 	}
 	s.clean(ctx, todo)

@@ -52,7 +52,7 @@ func (s *Service) RunPodSandbox(ctx context.Context, req *runtimeapi.RunPodSandb
 	if err == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.sandboxes[sb.id] = sb
+		s.addSandbox(sb)
 		s.emit(runtimeapi.ContainerEventType_CONTAINER_CREATED_EVENT, sb.id, sb)
 		s.emit(runtimeapi.ContainerEventType_CONTAINER_STARTED_EVENT, sb.id, sb)
 		return &runtimeapi.RunPodSandboxResponse{PodSandboxId: sb.id}, nil
@@ -64,7 +64,7 @@ func (s *Service) RunPodSandbox(ctx context.Context, req *runtimeapi.RunPodSandb
 		s.cfg.Log.Error("Failed to remove a sandbox whose creation failed", "sandbox", sb.id, "err", left)
 		s.mu.Lock()
 		sb.status.Running = false
-		s.sandboxes[sb.id] = sb
+		s.addSandbox(sb)
 		s.mu.Unlock()
 	} else {
 		s.release(name)

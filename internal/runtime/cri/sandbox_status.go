@@ -108,7 +108,7 @@ func (s *Service) listSandboxes(f *runtimeapi.PodSandboxFilter) []*runtimeapi.Po
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := []*runtimeapi.PodSandbox{}
-	for _, sb := range s.sandboxes {
+	for sb := range s.sandboxesOfPods.candidates(f.GetLabelSelector(), s.sandboxes) {
 		c := sb.config()
 		if !strings.HasPrefix(sb.id, f.GetId()) || f.GetState() != nil && f.State.State != sb.state() || !selects(f.GetLabelSelector(), c.Labels) {
 			continue

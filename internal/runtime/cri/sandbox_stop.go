@@ -128,6 +128,7 @@ func (s *Service) removeSandbox(ctx context.Context, sb *sandbox) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.sandboxes, sb.id)
+	s.sandboxesOfPods.remove(sb.config().GetLabels(), sb)
 	delete(s.names, podName(sb.config().Metadata))
 	s.emit(runtimeapi.ContainerEventType_CONTAINER_DELETED_EVENT, sb.id, sb)
 	return nil

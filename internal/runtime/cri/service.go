@@ -25,10 +25,12 @@ type Service struct {
 	events   broadcaster
 
 	// mu guards the maps and the values in them. It is never held during slow work.
-	mu         sync.Mutex
-	sandboxes  map[string]*sandbox
-	containers map[string]*container
-	names      map[string]string // reserved name → ID
+	mu               sync.Mutex
+	sandboxes        map[string]*sandbox
+	containers       map[string]*container
+	sandboxesOfPods  podIndex[*sandbox]
+	containersOfPods podIndex[*container]
+	names            map[string]string // reserved name → ID
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -49,6 +51,7 @@ func New(ctx context.Context, cfg Config) (*Service, error) {
 	s := &Service{
 		cfg: cfg, store: store{cfg.StateDir}, host: host,
 		sandboxes: map[string]*sandbox{}, containers: map[string]*container{}, names: map[string]string{},
+		sandboxesOfPods: podIndex[*sandbox]{}, containersOfPods: podIndex[*container]{},
 	}
 	if err := s.store.init(); err != nil {
 		return nil, fmt.Errorf("cri state: %w", err)

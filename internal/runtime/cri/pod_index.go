@@ -1,0 +1,45 @@
+package cri
+
+import (
+	"iter"
+	"maps"
+	"slices"
+)
+
+// labelPodUID is the label by which a node agent lists the sandboxes and containers of one pod, after each change of it.
+const labelPodUID = "io.kubernetes.pod.uid"
+
+// podIndex has sandboxes or containers by the value of labelPodUID, so that such a list takes no longer among many pods.
+type podIndex[T comparable] map[string][]T
+
+func (x podIndex[T]) add(labels map[string]string, item T) {
+	uid := labels[labelPodUID]
+	x[uid] = append(x[uid], item)
+}
+
+func (x podIndex[T]) remove(labels map[string]string, item T) {
+	uid := labels[labelPodUID]
+	if x[uid] = slices.DeleteFunc(x[uid], func(other T) bool { return other == item }); len(x[uid]) == 0 {
+		delete(x, uid)
+	}
+}
+
+// candidates returns those of all items that a label selector may match.
+func (x podIndex[T]) candidates(selector map[string]string, all map[string]T) iter.Seq[T] {
+	if uid, ok := selector[labelPodUID]; ok {
+		return slices.Values(x[uid])
+	}
+	return maps.Values(all)
+}
+
+// addSandbox makes a sandbox known. The caller holds Service.mu.
+func (s *Service) addSandbox(sb *sandbox) {
+	s.sandboxes[sb.id] = sb
+	s.sandboxesOfPods.add(sb.config().GetLabels(), sb)
+}
+
+// addContainer makes a container known. The caller holds Service.mu.
+func (s *Service) addContainer(c *container) {
+	s.containers[c.id], c.sandbox.containers[c.id] = c, c
+	s.containersOfPods.add(c.record.Config.GetLabels(), c)
+}
