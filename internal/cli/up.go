@@ -197,11 +197,10 @@ func checkMachine(w io.Writer, c ServerConfig) error {
 	if c.Parent != 0 || c.Layout.HoldsCluster() && keptSettings(c.Layout).APIPort == 0 {
 		port = c.APIPort // 0: a free one, or the one that a damaged cluster.json had, of which the server tells
 	}
-	for _, p := range doctor.Run(doctor.Checks(doctor.Config{DataDir: c.Layout.Data, Exists: c.Layout.HoldsCluster(), APIPort: port})) {
-		if p.Fatal() { // `proa doctor` tells the rest, and a first pod that is not Ready
-			fmt.Fprintln(w, p)
-			fatal = true
-		}
+	checks := doctor.Checks(doctor.Config{DataDir: c.Layout.Data, Exists: c.Layout.HoldsCluster(), APIPort: port})
+	for _, p := range doctor.Run(doctor.Required(checks)) { // `proa doctor` tells the rest, and a first pod that is not Ready
+		fmt.Fprintln(w, p)
+		fatal = true
 	}
 	if fatal {
 		return errSilent

@@ -108,7 +108,11 @@ func overlay(dataDir string) (err error) {
 		}
 	}
 	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", paths["lower"], paths["upper"], paths["work"])
-	if err := unix.Mount("overlay", paths["merged"], "overlay", 0, options); err != nil {
+	// Unmounting one that is not volatile (Linux 5.10) waits until all that anybody has written to this disk is on it.
+	if err = unix.Mount("overlay", paths["merged"], "overlay", 0, options+",volatile"); errors.Is(err, unix.EINVAL) {
+		err = unix.Mount("overlay", paths["merged"], "overlay", 0, options)
+	}
+	if err != nil {
 		err = fmt.Errorf("mount overlay in %s: %w", dir, err)
 		if errors.Is(err, unix.EPERM) && userns.RunningInUserNS() {
 			return remedied{err, "Use Linux 5.11 or newer, which allows it to ordinary users, or run proa with sudo"}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // Check tests one requirement of a node.
@@ -43,6 +44,11 @@ func (p Problem) String() string {
 
 // Fatal reports whether the problem keeps the node from running.
 func (p Problem) Fatal() bool { return p.Check.Without == "" }
+
+// Required returns the checks whose problems are fatal.
+func Required(checks []Check) []Check {
+	return slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Without != "" })
+}
 
 // Run runs the checks and returns the problems in the same order.
 func Run(checks []Check) []Problem {

@@ -3,7 +3,6 @@ package doctor
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 
 	"github.com/google/nftables"
@@ -11,20 +10,18 @@ import (
 	"github.com/google/nftables/expr"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/kit/osthread"
 )
 
 // inNewNamespace calls do in a new network namespace that is deleted afterwards.
 func inNewNamespace(do func() error) error {
-	result := make(chan error)
-	go func() {
-		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
-		err := unix.Unshare(unix.CLONE_NEWNET)
-		if err == nil {
-			err = do()
+	return osthread.Do(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+			return err
 		}
-		result <- err
-	}()
-	return <-result
+		return do()
+	})
 }
 
 // feature is a capability of the kernel's network stack that proa uses.
