@@ -11,8 +11,12 @@ import (
 // for each kind.
 type alignedClock struct{ clock.RealClock }
 
-// step is the time between two of these moments. Timers that are shorter are exact.
+// step is the time between two of these moments.
 const step = time.Second
+
+// progressPeriod replaces the only shorter timer of a cache: the 100 ms between two requests for etcd's progress. A list
+// waits for one if anything else was written since the last, so a client that writes and lists in turns waits each time.
+const progressPeriod = 20 * time.Millisecond
 
 // epoch has a monotonic reading, so changes of the wall clock have no effect.
 var epoch = time.Now()
@@ -27,10 +31,11 @@ func (t alignedTimer) Reset(d time.Duration) bool {
 	return t.Timer.Reset(align(time.Since(epoch), d))
 }
 
-// align returns the time from now, which is counted from the epoch, to the last common moment within d.
+// align returns the time from now, which is counted from the epoch, to the last common moment within d. Shorter timers
+// end after progressPeriod.
 func align(now, d time.Duration) time.Duration {
 	if d < step {
-		return d
+		return min(d, progressPeriod)
 	}
 	return (now + d).Truncate(step) - now
 }

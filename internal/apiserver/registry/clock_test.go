@@ -7,7 +7,8 @@ import (
 
 func TestTogether(t *testing.T) {
 	for _, c := range []struct{ now, d, want time.Duration }{
-		{now: 0, d: 100 * time.Millisecond, want: 100 * time.Millisecond},
+		{now: 0, d: 100 * time.Millisecond, want: progressPeriod},
+		{now: 0, d: 0, want: 0},
 		{now: 5300 * time.Millisecond, d: 1100 * time.Millisecond, want: 700 * time.Millisecond},
 		{now: 5001 * time.Millisecond, d: 1250 * time.Millisecond, want: 999 * time.Millisecond},
 		{now: 5900 * time.Millisecond, d: 15 * time.Second, want: 14100 * time.Millisecond},
