@@ -9,7 +9,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
-	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
@@ -21,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/controllers"
 	"github.com/proa-project/proa/internal/controllers/noderange"
 	"github.com/proa-project/proa/internal/join"
+	"github.com/proa-project/proa/internal/kit/eventsink"
 	"github.com/proa-project/proa/internal/kit/informer"
 	"github.com/proa-project/proa/internal/kit/version"
 	"github.com/proa-project/proa/internal/network"
@@ -69,7 +69,7 @@ func newKubeClients(ctx context.Context, program string, config *rest.Config, sh
 		events:    record.NewBroadcaster(record.WithContext(ctx)),
 		clock:     clock.RealClock{},
 	}
-	clients.events.StartRecordingToSink(&corev1client.EventSinkImpl{Interface: client.CoreV1().Events("")})
+	clients.events.StartRecordingToSink(eventsink.New(client.CoreV1()))
 	return clients, nil
 }
 

@@ -156,20 +156,16 @@ func addPodLink(a attachment, path string, gateways []netip.Addr) error {
 	if err := netlink.LinkAdd(veth); err != nil {
 		return fmt.Errorf("make link %s: %w", a.Link, err)
 	}
-	hostEnd, err := netlink.LinkByName(a.Link)
-	if err != nil {
-		return fmt.Errorf("find link %s: %w", a.Link, err)
-	}
 	if err := configurePodEnd(ns, a, gateways); err != nil {
 		return err
 	}
-	return configureHostEnd(hostEnd, a, gateways)
+	return configureHostEnd(veth, a, gateways) // LinkAdd has set its index
 }
 
 // configurePodEnd sets the addresses and default routes through the node. The node's
 // hardware address is a permanent neighbour entry, so no packet waits for ARP.
 func configurePodEnd(ns netns.NsHandle, a attachment, gateways []netip.Addr) error {
-	h, err := netlink.NewHandleAt(ns)
+	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
 		return fmt.Errorf("enter network namespace: %w", err)
 	}

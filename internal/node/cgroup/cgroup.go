@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -202,6 +203,9 @@ func (t *Tree) hierarchies() []string {
 
 // removeTree removes leaves first; in cgroupfs only directories can be removed.
 func removeTree(dir string) error {
+	if syscall.Rmdir(dir) == nil { // most have no cgroups below them
+		return nil
+	}
 	list, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -10,9 +10,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/proa-project/proa/internal/kit/eventsink"
 	"github.com/proa-project/proa/internal/kit/pods"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
@@ -29,7 +29,7 @@ type Recorder struct {
 // New returns a recorder that sends events to the API server until Shutdown.
 func New(ctx context.Context, client kubernetes.Interface, nodeName string) *Recorder {
 	b := record.NewBroadcaster(record.WithContext(ctx))
-	b.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
+	b.StartRecordingToSink(eventsink.New(client.CoreV1()))
 	return &Recorder{broadcaster: b, recorder: b.NewRecorder(scheme.Scheme, v1.EventSource{Component: component, Host: nodeName})}
 }
 

@@ -26,9 +26,13 @@ const (
 
 // A status that is not urgent waits for mergeWindow, so that one patch covers several
 // changes: most pods run by then. Such patches of one pod are at least minInterval apart.
+// Pods that start together take longer, so the window grows with the number of other pods
+// whose status waits too.
 const (
-	mergeWindow = 250 * time.Millisecond
-	minInterval = time.Second
+	mergeWindow  = 250 * time.Millisecond
+	windowPerPod = 50 * time.Millisecond
+	maxWindow    = 3 * time.Second
+	minInterval  = time.Second
 )
 
 // StatusManager sends the pods' statuses to the API server as patches: one at a time for each pod,
@@ -41,8 +45,9 @@ type StatusManager struct {
 	ctx    context.Context
 	wg     sync.WaitGroup
 
-	mu   sync.Mutex
-	pods map[types.UID]*pendingStatus
+	mu      sync.Mutex
+	pods    map[types.UID]*pendingStatus
+	senders int // goroutines that are sending
 }
 
 // pendingStatus is the state of sending one pod's status. StatusManager.mu guards it.
@@ -87,6 +92,7 @@ func (s *StatusManager) Set(object *v1.Pod, status v1.PodStatus, transient bool)
 	p.signal()
 	if !p.sending && s.ctx.Err() == nil {
 		p.sending, p.idle = true, make(chan struct{})
+		s.senders++
 		s.wg.Go(func() { s.send(p) })
 	}
 }
@@ -99,12 +105,12 @@ func (p *pendingStatus) signal() {
 	}
 }
 
-// delay returns how long the status may wait for a newer one.
-func (p *pendingStatus) delay(now time.Time) time.Duration {
+// delay returns how long the status may wait for a newer one, while so many other pods have one to send.
+func (p *pendingStatus) delay(now time.Time, others int) time.Duration {
 	if !p.transient && isUrgent(&p.object.Status, &p.status) {
 		return 0
 	}
-	until := p.unsentSince.Add(mergeWindow)
+	until := p.unsentSince.Add(min(mergeWindow+time.Duration(others)*windowPerPod, maxWindow))
 	if next := p.lastSent.Add(minInterval); next.After(until) {
 		until = next
 	}
@@ -149,9 +155,13 @@ func (s *StatusManager) send(p *pendingStatus) {
 	wait := retryInitial
 	for {
 		s.mu.Lock()
-		linger := p.delay(s.clock.Now())
+		var linger time.Duration
+		if p.unsent {
+			linger = p.delay(s.clock.Now(), s.senders-1)
+		}
 		if !p.unsent || s.ctx.Err() != nil || p.final && linger > 0 {
 			p.unsent, p.sending, p.final = false, false, false
+			s.senders--
 			close(p.idle)
 			s.mu.Unlock()
 			return

@@ -48,6 +48,7 @@ func (r *Registrar) getOrCreate(ctx context.Context, desired *v1.Node, now time.
 	switch {
 	case err == nil:
 		r.cfg.Log.Info("Node registered", "node", r.cfg.Name)
+		r.reported = now
 		return created, nil
 	case apierrors.IsAlreadyExists(err), apierrors.IsForbidden(err):
 		return nodes.Get(ctx, r.cfg.Name, metav1.GetOptions{})
