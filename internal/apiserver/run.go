@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/cache"
-
-	"github.com/proa-project/proa/internal/kit/lowpriority"
 )
 
 // Ready is closed when every request can be answered: the default objects exist
@@ -109,7 +107,6 @@ func (s *Server) bootstrapAndMaintain(ctx context.Context) error {
 		wg.Wait()
 	}()
 	wg.Go(func() { s.aggregator.Run(ctx) })
-	wg.Go(func() { lowpriority.Do(prepareFirstPod) })
 	if err := s.bootstrap(ctx); err != nil {
 		return err
 	}

@@ -91,6 +91,11 @@ func (s *Server) build(context.Context) (err error) {
 	if s.scheme, err = newScheme(s.config.Resources); err != nil {
 		return err
 	}
+	s.converter = openapi.NewConverter(s.scheme.Scheme)
+	go func() { // uses the processor that is free until the server runs
+		_ = s.converter.Warm() // Run reports the error
+		prepareFirstPod()
+	}()
 	if err := s.buildClients(); err != nil {
 		return err
 	}
@@ -99,7 +104,6 @@ func (s *Server) build(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	s.converter = openapi.NewConverter(s.scheme.Scheme)
 	s.aggregator = s.newAggregator()
 	generic, err := s.genericConfig()
 	if err != nil {

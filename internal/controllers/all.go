@@ -189,8 +189,8 @@ func All(d Deps) ([]*reconcile.Loop, error) {
 	return loops, nil
 }
 
-// cached are the resources that the API server, the scheduler and the controllers have informers for anyway. The garbage
-// collector uses these informers instead of watches of its own.
+// cached are the resources that the API server, the scheduler and the controllers have informers for anyway, and those
+// with few and small objects. The garbage collector uses these informers instead of watches of its own, which cost more.
 var cached = []schema.GroupVersionResource{
 	{Version: "v1", Resource: "namespaces"},
 	{Version: "v1", Resource: "nodes"},
@@ -240,6 +240,12 @@ var cached = []schema.GroupVersionResource{
 	{Group: "flowcontrol.apiserver.k8s.io", Version: "v1", Resource: "flowschemas"},
 	{Group: "flowcontrol.apiserver.k8s.io", Version: "v1", Resource: "prioritylevelconfigurations"},
 	{Group: "storagemigration.k8s.io", Version: "v1", Resource: "storageversionmigrations"},
+	{Version: "v1", Resource: "limitranges"},
+	{Group: "networking.k8s.io", Version: "v1", Resource: "ingressclasses"},
+	{Group: "networking.k8s.io", Version: "v1", Resource: "ipaddresses"},
+	{Group: "networking.k8s.io", Version: "v1", Resource: "servicecidrs"},
+	{Group: "node.k8s.io", Version: "v1", Resource: "runtimeclasses"},
+	{Group: "scheduling.k8s.io", Version: "v1", Resource: "priorityclasses"},
 }
 
 // cachedInformers returns the informer of each cached resource, and nil for other resources.
