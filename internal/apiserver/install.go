@@ -109,7 +109,7 @@ func (s *Server) groupVersion(c *genericserver.Config, gv schema.GroupVersion, a
 		ConvertabilityChecker:       s.scheme,
 		Defaulter:                   s.scheme,
 		Namer:                       runtime.Namer(meta.NewAccessor()),
-		UnsafeConvertor:             runtime.UnsafeObjectConvertor(s.scheme.Scheme),
+		UnsafeConvertor:             patchConvertor{runtime.UnsafeObjectConvertor(s.scheme.Scheme)},
 		TypeConverter:               s.converter,
 		EquivalentResourceRegistry:  s.generic.EquivalentResourceRegistry,
 		Authorizer:                  s.generic.Authorizer,

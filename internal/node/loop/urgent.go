@@ -1,10 +1,10 @@
 package loop
 
 import (
+	"bytes"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -13,11 +13,18 @@ import (
 // other changes are intermediate states of a pod's start (ContainerCreating, the pod's address),
 // which most pods leave within milliseconds, so they can be merged with the next change.
 func isUrgent(before, after *v1.PodStatus) bool {
-	return !equality.Semantic.DeepEqual(urgentPart(before), urgentPart(after))
+	return !sameStatus(urgentPart(before), urgentPart(after))
+}
+
+// sameStatus reports whether two statuses would be stored alike. Encoding them takes less time than a comparison by reflection.
+func sameStatus(a, b *v1.PodStatus) bool {
+	x, errA := a.Marshal()
+	y, errB := b.Marshal()
+	return errA == nil && errB == nil && bytes.Equal(x, y)
 }
 
 // urgentPart returns the status without the fields whose changes can wait.
-func urgentPart(s *v1.PodStatus) v1.PodStatus {
+func urgentPart(s *v1.PodStatus) *v1.PodStatus {
 	out := *s
 	out.ObservedGeneration, out.StartTime, out.QOSClass = 0, nil, ""
 	out.HostIP, out.HostIPs, out.PodIP, out.PodIPs = "", nil, "", nil
@@ -31,7 +38,7 @@ func urgentPart(s *v1.PodStatus) v1.PodStatus {
 	if out.Phase == v1.PodPending {
 		out.Resources = nil
 	}
-	return out
+	return &out
 }
 
 // trueConditions returns the conditions with status True. Initialized is left out because the

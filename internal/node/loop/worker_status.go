@@ -5,7 +5,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/proa-project/proa/internal/node/podlife"
 	"github.com/proa-project/proa/internal/node/podstatus"
@@ -46,13 +45,13 @@ func (w *worker) updateStatus(changed bool) {
 		Pod: podlife.AllocatedPod(object, w.memory), Previous: w.previousStatus(), Observed: w.observed, Memory: w.memory, HostIPs: w.loop.cfg.HostIPs(),
 		Devices: w.deviceHealth(), Runtime: w.loop.cfg.RuntimeName, RecursiveReadOnly: w.loop.cfg.RecursiveReadOnly, Now: w.loop.cfg.Clock.Now(),
 	})
-	same := w.reported && equality.Semantic.DeepEqual(status, w.status)
+	same := w.reported && sameStatus(&status, &w.status)
 	w.status, w.reported = status, true
 	w.countStart()
 	shown := *w.allocatedPod()
 	shown.Status = status
 	w.loop.setLatest(w, &shown)
-	if w.orphaned || same && equality.Semantic.DeepEqual(status, object.Status) {
+	if w.orphaned || same && sameStatus(&status, &object.Status) {
 		return
 	}
 	if podlife.IsStatic(w.pod) {
