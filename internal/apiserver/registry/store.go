@@ -37,8 +37,16 @@ var (
 func (s *Store) ShortNames() []string { return s.r.ShortNames }
 func (s *Store) Categories() []string { return s.r.Categories }
 
+// Update updates an object, or creates it where that is allowed.
+func (s *Store) Update(ctx context.Context, name string, info rest.UpdatedObjectInfo, create rest.ValidateObjectFunc,
+	update rest.ValidateObjectUpdateFunc, forceCreate bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
+	stack.Grow()
+	return s.Store.Update(ctx, name, info, create, update, forceCreate, o)
+}
+
 // Delete deletes an object.
 func (s *Store) Delete(ctx context.Context, name string, check rest.ValidateObjectFunc, o *metav1.DeleteOptions) (runtime.Object, bool, error) {
+	stack.Grow()
 	s.warnOfOrphans(ctx, o)
 	return s.Store.Delete(ctx, name, withAskedGrace(check, o), o)
 }

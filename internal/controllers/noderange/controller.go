@@ -53,6 +53,8 @@ type controller struct {
 	nodes    corelisters.NodeLister
 	loop     *reconcile.Loop
 	held     map[string]held // by the name of the node; nil before the first reconciliation
+	// taken has the reserved ranges and those in held. It is kept in order, because the search for a free range sorts it.
+	taken []netip.Prefix
 	// waiting has the names of the nodes for which no range was left, or only a smaller one than they need.
 	waiting sets.Set[string]
 	full    bool // no range is left, which has been logged
@@ -82,6 +84,9 @@ func New(client kubernetes.Interface, factory informer.Factory, c Config) (*reco
 	n := &controller{
 		families: c, client: client, nodes: nodes.Lister(), waiting: sets.New[string](), last: make([]netip.Prefix, len(c)),
 	}
+	for _, f := range c {
+		n.take(f.Reserved)
+	}
 	n.loop = reconcile.New("noderange", 1, n.reconcile)
 	return n.loop, n.loop.Watch(nodes.Informer(), nil)
 }
@@ -95,7 +100,7 @@ func (n *controller) reconcile(ctx context.Context, name string) error {
 		}
 		n.held = make(map[string]held, len(all))
 		for _, node := range all {
-			n.held[node.Name] = heldBy(node)
+			n.hold(node.Name, heldBy(node))
 		}
 	}
 	node, err := n.nodes.Get(name)
@@ -112,7 +117,7 @@ func (n *controller) reconcile(ctx context.Context, name string) error {
 		return nil // the cache is late
 	}
 	if h.isNew || !same {
-		n.held[name] = heldBy(node)
+		n.hold(name, heldBy(node))
 	}
 	pods, _ := strconv.Atoi(node.Annotations[PodsAnnotation])
 	if node.Spec.PodCIDR == "" {
@@ -130,6 +135,7 @@ func (n *controller) reconcile(ctx context.Context, name string) error {
 
 // release forgets a deleted node. Its range may be what others wait for.
 func (n *controller) release(name string) {
+	n.hold(name, held{})
 	delete(n.held, name)
 	for other := range n.waiting {
 		n.loop.Add(other)
@@ -138,23 +144,27 @@ func (n *controller) release(name string) {
 	n.full = false
 }
 
-// taken returns the ranges that a node can't get.
-func (n *controller) taken() []netip.Prefix {
-	taken := make([]netip.Prefix, 0, (len(n.held)+1)*len(n.families))
-	for _, f := range n.families {
-		taken = append(taken, f.Reserved)
+// hold replaces what a node has.
+func (n *controller) hold(name string, h held) {
+	for _, share := range n.held[name].shares {
+		at, _ := slices.BinarySearchFunc(n.taken, share, netip.Prefix.Compare)
+		n.taken = slices.Delete(n.taken, at, at+1)
 	}
-	for _, h := range n.held {
-		taken = append(taken, h.shares...)
+	for _, share := range h.shares {
+		n.take(share)
 	}
-	return taken
+	n.held[name] = h
+}
+
+func (n *controller) take(share netip.Prefix) {
+	at, _ := slices.BinarySearchFunc(n.taken, share, netip.Prefix.Compare)
+	n.taken = slices.Insert(n.taken, at, share)
 }
 
 func (n *controller) assign(ctx context.Context, node *v1.Node, pods int) error {
-	taken := n.taken()
 	var shares []netip.Prefix
 	for i, f := range n.families {
-		share, ok := f.newRange(pods, n.last[i], taken)
+		share, ok := f.newRange(pods, n.last[i], n.taken)
 		if !ok {
 			if !n.full {
 				slog.Warn("No pod addresses are left for further nodes", "node", node.Name, "range", f.Cluster)
@@ -178,9 +188,8 @@ func (n *controller) grow(ctx context.Context, node *v1.Node, pods int) error {
 	if len(shares) != len(n.families) {
 		return nil
 	}
-	taken := n.taken()
 	for i, f := range n.families {
-		if shares[i] = f.Grown(shares[i], pods, taken); shares[i].Bits() > f.Bits(pods) {
+		if shares[i] = f.Grown(shares[i], pods, n.taken); shares[i].Bits() > f.Bits(pods) {
 			n.waiting.Insert(node.Name)
 		}
 	}
@@ -210,7 +219,7 @@ func (n *controller) patch(ctx context.Context, node *v1.Node, shares []netip.Pr
 		}
 		return fmt.Errorf("give node %s its pod addresses: %w", node.Name, err)
 	}
-	n.held[node.Name] = held{node.UID, texts(shares), shares, true}
+	n.hold(node.Name, held{node.UID, texts(shares), shares, true})
 	return nil
 }
 

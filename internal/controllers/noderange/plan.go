@@ -98,7 +98,11 @@ func nthRange(whole netip.Prefix, bits int, i uint64) netip.Prefix {
 
 // number returns the first 64 bits of an address, which contain every node's prefix.
 func number(a netip.Addr) uint64 {
-	return binary.BigEndian.Uint64(append(a.AsSlice(), 0, 0, 0, 0)[:8])
+	b := a.As16()
+	if a.Is4() {
+		return uint64(binary.BigEndian.Uint32(b[12:])) << 32
+	}
+	return binary.BigEndian.Uint64(b[:])
 }
 
 // RangesOf returns the ranges of all nodes. Invalid values are ignored.
