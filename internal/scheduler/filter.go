@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -88,8 +87,22 @@ func tolerates(pod *v1.Pod, taint *v1.Taint) bool {
 // filter returns the reasons why a node can't run a pod; none if it can.
 type filter func(p *placement, n *node) []Reason
 
-// filters in the order in which they run. Only the reasons of the first filter that rejects a node are reported.
-var filters = []filter{filterNode, filterHostPorts, filterResources, filterClaims, filterTopologySpread, filterPodAffinity}
+// applicableFilters returns the filters that can reject a node for the pod, in the order in which they run. Only the reasons
+// of the first filter that rejects a node are reported.
+func (p *placement) applicableFilters() []filter {
+	filters := append(make([]filter, 0, 6), filterNode)
+	if len(p.pod.ports) > 0 {
+		filters = append(filters, filterHostPorts)
+	}
+	filters = append(filters, filterResources)
+	if len(p.request.Claims) > 0 {
+		filters = append(filters, filterClaims)
+	}
+	if len(p.required.spread) > 0 {
+		filters = append(filters, filterTopologySpread)
+	}
+	return append(filters, filterPodAffinity) // other pods may have terms about this one
+}
 
 // filter runs all filters against a node. Pods of the same or higher priority that are nominated for the node are
 // counted as if they ran there. They may still go elsewhere, so the pod must fit without them, too.
@@ -119,7 +132,7 @@ func (p *placement) nominatedPods(n *node) (pods []*podInfo) {
 }
 
 func (p *placement) runFilters(n *node) []Reason {
-	for _, f := range filters {
+	for _, f := range p.filters {
 		if reasons := f(p, n); len(reasons) > 0 {
 			return reasons
 		}
@@ -134,9 +147,6 @@ func filterNode(p *placement, n *node) []Reason {
 var reasonPorts = []Reason{{"node(s) didn't have free ports for the requested pod ports", true, NodePorts}}
 
 func filterHostPorts(p *placement, n *node) []Reason {
-	if len(p.pod.ports) == 0 {
-		return nil
-	}
 	for _, other := range n.pods {
 		for _, taken := range other.ports {
 			if slices.ContainsFunc(p.pod.ports, taken.conflicts) {
@@ -147,14 +157,23 @@ func filterHostPorts(p *placement, n *node) []Reason {
 	return nil
 }
 
-func filterResources(p *placement, n *node) (reasons []Reason) {
+func filterResources(p *placement, n *node) []Reason {
+	want, all, used := &p.pod.requests, &n.allocatable, &n.requested
+	if len(want.others) == 0 && int64(len(n.pods)) < n.maxPods &&
+		want.cpu <= all.cpu-used.cpu && want.memory <= all.memory-used.memory && want.ephemeralStorage <= all.ephemeralStorage-used.ephemeralStorage {
+		return nil // as for most nodes
+	}
+	return insufficientResources(p, n)
+}
+
+func insufficientResources(p *placement, n *node) (reasons []Reason) {
 	if int64(len(n.pods))+1 > n.maxPods {
 		reasons = append(reasons, Reason{"Too many pods", true, NodeResourcesFit})
 	}
 	insufficient := func(name v1.ResourceName, request, allocatable, requested int64) {
 		if request > 0 && request > allocatable-requested {
 			// A request for more than the node's allocatable amount can't be met by preemption.
-			reasons = append(reasons, Reason{fmt.Sprintf("Insufficient %s", name), request <= allocatable, NodeResourcesFit})
+			reasons = append(reasons, Reason{"Insufficient " + string(name), request <= allocatable, NodeResourcesFit})
 		}
 	}
 	want, all, used := &p.pod.requests, &n.allocatable, &n.requested

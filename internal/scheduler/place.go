@@ -44,20 +44,20 @@ type rejectedNode struct {
 func (p *placement) findFeasible() (feasible []*node, rejected []rejectedNode) {
 	c := p.cluster
 	nodes := c.existingNodes()
-	most, examined := feasibleNodesToFind(len(nodes)), 0
+	most, next := feasibleNodesToFind(len(nodes)), c.nextStart%max(1, len(nodes))
 	feasible = c.scratch.feasible[:0]
-	for ; examined < len(nodes) && len(feasible) < most; examined++ {
-		n := nodes[(c.nextStart+examined)%len(nodes)]
+	for left := len(nodes); left > 0 && len(feasible) < most; left-- {
+		n := nodes[next]
+		if next++; next == len(nodes) {
+			next = 0
+		}
 		if reasons := p.filter(n); len(reasons) == 0 {
 			feasible = append(feasible, n)
 		} else if len(feasible) == 0 {
 			rejected = append(rejected, rejectedNode{n, reasons})
 		}
 	}
-	if len(nodes) > 0 {
-		c.nextStart = (c.nextStart + examined) % len(nodes)
-	}
-	c.scratch.feasible = feasible
+	c.nextStart, c.scratch.feasible = next, feasible
 	if len(feasible) > 0 || len(nodes) == 0 {
 		return feasible, nil
 	}

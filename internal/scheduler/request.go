@@ -42,6 +42,7 @@ type placement struct {
 	required *constraintCounts // those of the class, or a copy in a simulation
 	pod      *podInfo
 	request  PodRequest
+	filters  []filter
 }
 
 func (c *Cluster) newPlacement(r PodRequest) *placement {
@@ -49,7 +50,9 @@ func (c *Cluster) newPlacement(r PodRequest) *placement {
 		r.info = newPodInfo(r.Pod)
 	}
 	class := c.classOf(r)
-	return &placement{cluster: c, class: class, required: &class.required, pod: r.info, request: r}
+	p := &placement{cluster: c, class: class, required: &class.required, pod: r.info, request: r}
+	p.filters = p.applicableFilters()
+	return p
 }
 
 // resolve replaces the terms' namespace selectors by the names of the selected namespaces, so that terms can be matched
