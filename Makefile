@@ -81,11 +81,13 @@ fix: ## format, and what the linter can mend itself
 # PAGE=docs/bench.md writes the last results' page, ONLY=pods,memory measures a part.
 # ONLY=density runs 500 pods on this machine.
 # ONLY=scale simulates a large cluster; NODES=n and PODS=n are its size.
-# ONLY=podman compares with podman and runc, in turns; both are installed if they are missing.
+# ONLY=churn measures the memory that stays after 1,800 pods.
+# ONLY=podman and ONLY=containerd compare with these and runc, in turns; they are installed if they are missing.
+# ONLY=kube-apiserver compares with the official API server and etcd, which are built first: some minutes, once.
 # AGAINST=file compares with the program of another release, in turns, and says what is worse: for every release, with the last one.
 # ONLY=network compares services with those of kube-proxy, which is built first: some minutes, once.
-bench: build ## measure start, pods, deletion, memory and services, beside the goals, podman and kube-proxy
-	@hack/setup.sh podman runc catatonit network
+bench: build ## measure start, pods, deletion, memory and services, beside the goals, podman, containerd and kube-proxy
+	@hack/setup.sh podman runc catatonit containerd network
 	go run ./test/bench $(if $(PAGE),-page $(PAGE)) $(if $(ONLY),-only $(ONLY)) $(if $(NODES),-nodes $(NODES)) $(if $(PODS),-pods $(PODS)) $(if $(AGAINST),-against $(AGAINST))
 
 critest: build ## the official tests of container runtimes: make critest [FOCUS=regexp] [SKIP=regexp]

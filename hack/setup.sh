@@ -25,6 +25,7 @@ for what in "$@"; do
       services=([nginx-light]=nginx [docker-registry]=docker-registry)
       ;;
     network) want iperf3; want nft nftables; want ip iproute2 ;;
+    containerd) want containerd; services[containerd]=containerd ;;
     *) want "$what" ;;
   esac
 done
@@ -43,6 +44,8 @@ if [[ " $* " = *" test "* ]]; then
   if [ -z "$busybox" ] || ! is_static "$busybox"; then
     missing+=(busybox-static)
   fi
+fi
+if [[ " $* " = *" test "* || " $* " = *" containerd "* ]]; then
   # The package has no program on the PATH.
   [ -e /opt/cni/bin/bridge ] || [ -e /usr/lib/cni/bridge ] || missing+=(containernetworking-plugins)
 fi

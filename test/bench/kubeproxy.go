@@ -11,7 +11,6 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/proa-project/proa/internal/kit/checkout"
 	"github.com/proa-project/proa/test/cluster"
 )
 
@@ -23,30 +22,10 @@ type kubeProxy struct {
 	stop    func()
 }
 
-// buildKubeProxy builds the program of the version that test/conformance has: that module alone knows upstream's source.
-// It does not have the sums of all modules that kube-proxy needs: Go adds them to a copy of its go.sum.
-func buildKubeProxy(ctx context.Context, program string) error {
-	root, err := checkout.Root()
-	if err != nil {
-		return err
-	}
-	module := filepath.Join(root, "test", "conformance")
-	for from, to := range map[string]string{"go.mod": ".mod", "go.sum": ".sum"} {
-		text, err := os.ReadFile(filepath.Join(module, from))
-		if err == nil {
-			err = os.WriteFile(program+to, text, 0o644)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return build(ctx, module, "k8s.io/kubernetes/cmd/kube-proxy", program, "-mod=mod", "-modfile", program+".mod")
-}
-
 // startKubeProxy starts it as if it ran on the node.
 func startKubeProxy(ctx context.Context, c *cluster.Cluster, node, dir string) (*kubeProxy, error) {
 	program := filepath.Join(dir, "kube-proxy")
-	if err := buildKubeProxy(ctx, program); err != nil {
+	if err := buildUpstream(ctx, "k8s.io/kubernetes/cmd/kube-proxy", program); err != nil {
 		return nil, err
 	}
 	machine, err := cluster.NewMachine(fmt.Sprintf("kube-proxy-bench-%d", os.Getpid()))
@@ -68,16 +47,10 @@ func (k *kubeProxy) start(ctx context.Context, c *cluster.Cluster, program, node
 	if err := writeKubeconfig(c, k.machine.Host, kubeconfig); err != nil {
 		return err
 	}
-	log, err := os.Create(k.log)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
 	// As kubeadm runs it, but for the machine's limits, which it leaves alone.
 	cmd := k.machine.Command(ctx, program, "--proxy-mode", "nftables", "--kubeconfig", kubeconfig, "--hostname-override", node,
 		"--detect-local-mode", "NodeCIDR", "--conntrack-max-per-core", "0", "--conntrack-min", "0", "--oom-score-adj", "0")
-	cmd.Stdout, cmd.Stderr = log, log
-	stop, err := startProcess(cmd)
+	stop, err := startProcess(cmd, k.log)
 	if err != nil {
 		return err
 	}

@@ -69,6 +69,30 @@ func (b *bench) pss() (total float64, by map[string]sizes) {
 	return total, by
 }
 
+// pssOfRuntime returns the MiB of the processes that have a program and a folder in their command lines, and of their
+// children that hold the namespaces of pods, whose name is pause.
+func pssOfRuntime(program, dir, pause string) float64 {
+	monitors := map[string]bool{}
+	var total float64
+	commands, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+	for _, path := range commands {
+		if line, err := os.ReadFile(path); err == nil && strings.Contains(string(line), program) && strings.Contains(string(line), dir) {
+			pid := filepath.Base(filepath.Dir(path))
+			monitors[pid] = true
+			total += pssOf(pid).all
+		}
+	}
+	for _, path := range commands {
+		pid := filepath.Base(filepath.Dir(path))
+		stat, _ := os.ReadFile(filepath.Join("/proc", pid, "stat"))
+		_, after, _ := strings.Cut(string(stat), ") ")
+		if fields := strings.Fields(after); len(fields) > 1 && monitors[fields[1]] && between(string(stat), "(", ")") == pause {
+			total += pssOf(pid).all
+		}
+	}
+	return total
+}
+
 // settle is how long after the last work memory is idle: what the work has left
 // behind is collected by then.
 const settle = 15 * time.Second
@@ -76,7 +100,7 @@ const settle = 15 * time.Second
 func (b *bench) memory(context.Context) ([]Figure, error) {
 	time.Sleep(settle)
 	total, by := b.pss()
-	figures := []Figure{atMost("memory idle, all processes (PSS)", total, "MiB", 150).beside("690–734")}
+	figures := []Figure{atMost("memory idle, all processes (PSS)", total, "MiB", 80).beside("690–734")}
 	for _, name := range []string{"proa", "keeper", "pause"} {
 		s := by[name]
 		figures = append(figures, partOf(Figure{Name: name, Value: s.all, Unit: "MiB"}))
@@ -93,15 +117,8 @@ func (b *bench) memoryPerPod(ctx context.Context) ([]Figure, error) {
 	const pods = 30
 	time.Sleep(settle)
 	before, _ := b.pss()
-	var names []string
-	for range pods {
-		name, err := b.create(ctx, false)
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, name)
-	}
-	if _, err := b.await(ctx, b.ready, names...); err != nil {
+	names, _, err := b.runPods(ctx, pods)
+	if err != nil {
 		return nil, err
 	}
 	time.Sleep(settle)
@@ -110,6 +127,36 @@ func (b *bench) memoryPerPod(ctx context.Context) ([]Figure, error) {
 		return nil, err
 	}
 	return []Figure{atMost("memory a pod beside its processes (PSS)", max(0, after-before)/pods, "MiB", 0.3).beside("3.7")}, nil
+}
+
+// idle measures the CPU time of a node whose pods do nothing.
+func (b *bench) idle(ctx context.Context) ([]Figure, error) {
+	const pods, window = 10, 2 * time.Minute // in which Go collects garbage at least once
+	names, _, err := b.runPods(ctx, pods)
+	if err != nil {
+		return nil, err
+	}
+	time.Sleep(settle)
+	before := b.cpu()
+	time.Sleep(window)
+	share := b.cpu().since(before).all().Seconds() / window.Seconds()
+	_, err = b.delete(ctx, names...)
+	return []Figure{atMost(fmt.Sprintf("CPU idle, with %d pods", pods), share*100, "% of a core", 0.5)}, err
+}
+
+// churn measures how much memory stays after many pods have come and gone.
+func (b *bench) churn(ctx context.Context) ([]Figure, error) {
+	const rounds, pods, rest = 18, 100, 15 * time.Minute // in which every informer begins a new watch
+	time.Sleep(settle)
+	before, _ := b.pss()
+	for range rounds {
+		if _, err := b.burst(ctx, pods); err != nil {
+			return nil, err
+		}
+	}
+	time.Sleep(rest)
+	after, _ := b.pss()
+	return []Figure{atMost(fmt.Sprintf("memory %.0f minutes after %d pods came and went (PSS)", rest.Minutes(), rounds*pods), after/before, "× before", 1.3)}, nil
 }
 
 // spent is CPU time used so far.

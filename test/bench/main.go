@@ -107,13 +107,17 @@ type part struct {
 var parts = []part{
 	{name: "memory", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.memory(ctx) }},
 	{name: "pods", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.oneByOne(ctx, o.rounds) }},
+	{name: "idle", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.idle(ctx) }},
 	{name: "delete", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.deletions(ctx) }},
 	{name: "perpod", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.memoryPerPod(ctx) }},
 	{name: "creates", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.creates(ctx) }},
 	{name: "burst", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.allBursts(ctx, o.bursts) }},
 	{name: "growth", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.growth(ctx) }},
 	{name: "podman", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besidePodman(ctx) }},
+	{name: "containerd", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideContainerd(ctx) }},
+	{name: "kube-apiserver", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideOfficial(ctx) }, onRequest: true},
 	{name: "network", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideKubeProxy(ctx) }},
+	{name: "churn", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.churn(ctx) }, onRequest: true},
 	{name: "density", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.density(ctx) }, onRequest: true},
 	{name: "scale", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.scale(ctx, o) }, onRequest: true},
 }
@@ -195,8 +199,8 @@ func measureStarts(ctx context.Context, c *cluster.Cluster, wanted bool) ([]Figu
 	}
 	warm, err := up()
 	return []Figure{
-		atMost("empty disk to node Ready", empty, "s", 1).beside("5.3–8.2"),
-		atMost("warm data folder to node Ready", warm, "s", 1),
+		atMost("empty disk to node Ready", empty, "s", 0.3).beside("5.3–8.2"),
+		atMost("warm data folder to node Ready", warm, "s", 0.3),
 	}, err
 }
 
@@ -211,14 +215,17 @@ func importImage(ctx context.Context, c *cluster.Cluster, dir string) error {
 		return err
 	}
 	path := filepath.Join(dir, imageArchive)
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := built.WriteOCIArchive(f, image); err != nil {
+	if err := writeArchive(built, image, path); err != nil {
 		return err
 	}
 	_, err = c.Proa(ctx, "image", "import", path)
 	return err
+}
+
+func writeArchive(built *imagetest.Built, name, path string) error {
+	f, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(built.WriteOCIArchive(f, name), f.Close())
 }

@@ -183,7 +183,7 @@ func (n *networkBench) startServers(ctx context.Context) error {
 			s.on.Command(ctx, n.httpload, web...),
 			s.on.Command(ctx, "iperf3", "--server", "--bind", s.addr.String(), "--port", strconv.Itoa(int(s.iperf))),
 		} {
-			stop, err := startProcess(cmd)
+			stop, err := startProcess(cmd, os.DevNull)
 			if err != nil {
 				return err
 			}

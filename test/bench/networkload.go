@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -128,7 +129,7 @@ func (n *networkBench) changeEndpoint(ctx context.Context, r route) (float64, er
 	if err != nil {
 		return 0, err
 	}
-	stop, err := startProcess(cmd)
+	stop, err := startProcess(cmd, os.DevNull)
 	if err != nil {
 		return 0, err
 	}

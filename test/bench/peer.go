@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
 	"time"
 )
 
@@ -104,16 +102,10 @@ func awaitLog(ctx context.Context, s side) error {
 	}
 }
 
-// besidePodman gives the same work to the cluster and to podman, in turns, so that a change of the machine's speed
+// inTurns gives the same work to the cluster and to a peer, in turns, so that a change of the machine's speed
 // concerns both.
-func (b *bench) besidePodman(ctx context.Context) (figures []Figure, err error) {
-	dir := filepath.Dir(b.cluster.Data)
-	peer, err := newPodman(ctx, filepath.Join(dir, "podman"), filepath.Join(dir, imageArchive))
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, peer.close(context.WithoutCancel(ctx))) }()
-	sides := [2]side{&ownSide{bench: b}, peer}
+func (b *bench) inTurns(ctx context.Context, p peer, other side) ([]Figure, error) {
+	sides := [2]side{&ownSide{bench: b}, other}
 	var times [2]laps
 	var bursts [2][]float64
 	var memory [2]float64
@@ -135,14 +127,14 @@ func (b *bench) besidePodman(ctx context.Context) (figures []Figure, err error) 
 		}
 	}
 	compare := func(name string, of func(laps) []float64) Figure {
-		return Figure{Name: name, Value: quantile(of(times[0]), 0.5), Podman: quantile(of(times[1]), 0.5), Unit: "ms"}
+		return p.figure(name, "ms", of(times[0]), of(times[1]))
 	}
 	return []Figure{
 		compare("a pod is created and runs", func(l laps) []float64 { return l.start }),
-		{Name: fmt.Sprintf("%d pods are created at once and run", peerPods), Value: bursts[0][0], Podman: bursts[1][0], Unit: "ms"},
+		p.figure(fmt.Sprintf("%d pods are created at once and run", peerPods), "ms", bursts[0], bursts[1]),
 		compare("a pod that ends on TERM is deleted", func(l laps) []float64 { return l.stop }),
 		compare("the command `exec POD true`", func(l laps) []float64 { return l.exec }),
 		compare("the command `logs POD`, 1 MB", func(l laps) []float64 { return l.logs }),
-		{Name: fmt.Sprintf("memory with %d idle pods (PSS)", peerPods), Value: memory[0], Podman: memory[1], Unit: "MiB"},
+		p.figure(fmt.Sprintf("memory with %d idle pods (PSS)", peerPods), "MiB", memory[:1], memory[1:]),
 	}, nil
 }

@@ -37,6 +37,17 @@ events_logger = "file"
 network_config_dir = %q
 `
 
+// besidePodman compares the cluster with podman.
+func (b *bench) besidePodman(ctx context.Context) (figures []Figure, err error) {
+	dir := filepath.Dir(b.cluster.Data)
+	p, err := newPodman(ctx, filepath.Join(dir, "podman"), filepath.Join(dir, imageArchive))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, p.close(context.WithoutCancel(ctx))) }()
+	return b.inTurns(ctx, podmanPeer, p)
+}
+
 func newPodman(ctx context.Context, dir, archive string) (*podman, error) {
 	for _, command := range []string{"podman", "runc", "catatonit"} {
 		if _, err := exec.LookPath(command); err != nil {
@@ -127,24 +138,4 @@ func (p *podman) stop(ctx context.Context) error {
 
 // memory of the processes that stay beside those of the containers: a conmon for each container, and one process that
 // holds the namespaces of each pod.
-func (p *podman) memory() float64 {
-	monitors := map[string]bool{}
-	var total float64
-	commands, _ := filepath.Glob("/proc/[0-9]*/cmdline")
-	for _, path := range commands {
-		if line, err := os.ReadFile(path); err == nil && strings.Contains(string(line), "conmon") && strings.Contains(string(line), p.dir) {
-			pid := filepath.Base(filepath.Dir(path))
-			monitors[pid] = true
-			total += pssOf(pid).all
-		}
-	}
-	for _, path := range commands {
-		pid := filepath.Base(filepath.Dir(path))
-		stat, _ := os.ReadFile(filepath.Join("/proc", pid, "stat"))
-		_, after, _ := strings.Cut(string(stat), ") ")
-		if fields := strings.Fields(after); len(fields) > 1 && monitors[fields[1]] && between(string(stat), "(", ")") == "catatonit" {
-			total += pssOf(pid).all
-		}
-	}
-	return total
-}
+func (p *podman) memory() float64 { return pssOfRuntime("conmon", p.dir, "catatonit") }

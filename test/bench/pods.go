@@ -164,9 +164,9 @@ func (b *bench) oneByOne(ctx context.Context, rounds int) ([]Figure, error) {
 	spent := b.cpu().since(before)
 	each := func(d time.Duration) float64 { return d.Seconds() * 1000 / float64(rounds) }
 	return []Figure{
-		atMost("create → Ready, p50", quantile(took, 0.5), "ms", 80).beside("840–1,060"),
-		{Name: "create → Ready, p99", Value: quantile(took, 0.99), Unit: "ms", Upstream: "1,325"},
-		atMost("CPU to start and stop a pod", each(spent.all()), "ms", 150).beside("970"),
+		atMost("create → Ready, p50", quantile(took, 0.5), "ms", 20).beside("840–1,060"),
+		atMost("create → Ready, p99", quantile(took, 0.99), "ms", 50).beside("1,325"),
+		atMost("CPU to start and stop a pod", each(spent.all()), "ms", 40).beside("970"),
 		partOf(Figure{Name: "server", Value: each(spent.server), Unit: "ms"}),
 		partOf(Figure{Name: "keeper", Value: each(spent.keeper), Unit: "ms"}),
 		partOf(Figure{Name: "what becomes the container", Value: each(spent.children), Unit: "ms"}),
@@ -205,16 +205,21 @@ func (b *bench) allBursts(ctx context.Context, sizes []int) (figures []Figure, e
 	return figures, nil
 }
 
-func (b *bench) burst(ctx context.Context, n int) (Figure, error) {
-	names := make([]string, n)
-	began := time.Now()
+// runPods creates pods that sleep, and returns when the last one was Ready.
+func (b *bench) runPods(ctx context.Context, n int) (names []string, last time.Time, err error) {
+	names = make([]string, n)
 	for i := range names {
-		var err error
 		if names[i], err = b.create(ctx, false); err != nil {
-			return Figure{}, err
+			return nil, last, err
 		}
 	}
-	last, err := b.await(ctx, b.ready, names...)
+	last, err = b.await(ctx, b.ready, names...)
+	return names, last, err
+}
+
+func (b *bench) burst(ctx context.Context, n int) (Figure, error) {
+	began := time.Now()
+	names, last, err := b.runPods(ctx, n)
 	if err != nil {
 		return Figure{}, err
 	}
@@ -223,36 +228,13 @@ func (b *bench) burst(ctx context.Context, n int) (Figure, error) {
 		return Figure{}, err
 	}
 	f := Figure{Name: fmt.Sprintf("pods/s in a burst of %d", n), Value: rate, Unit: "1/s"}
-	if n == 30 {
-		f = atLeast(f.Name, rate, "1/s", 15).beside("1.9–2.2")
+	switch n {
+	case 30:
+		f = f.beside("1.9–2.2")
+	case 100:
+		f = atLeast(f.Name, rate, "1/s", 80)
 	}
 	return f, nil
-}
-
-// creates is how many ConfigMaps 32 clients make in a second.
-func (b *bench) creates(ctx context.Context) ([]Figure, error) {
-	const clients, window = 32, 3 * time.Second
-	var made atomic.Int64
-	var failed atomic.Value
-	var wg sync.WaitGroup
-	deadline := time.Now().Add(window)
-	for i := range clients {
-		wg.Go(func() {
-			for n := 0; time.Now().Before(deadline); n++ {
-				m := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("bench-%d-%d", i, n)}, Data: map[string]string{"k": "v"}}
-				if _, err := b.client.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, m, metav1.CreateOptions{}); err != nil {
-					failed.Store(err)
-					return
-				}
-				made.Add(1)
-			}
-		})
-	}
-	wg.Wait()
-	if err, ok := failed.Load().(error); ok {
-		return nil, err
-	}
-	return []Figure{{Name: "API creates", Value: float64(made.Load()) / window.Seconds(), Unit: "1/s"}}, nil
 }
 
 // quantile of values, by nearest rank.

@@ -28,6 +28,9 @@ type Figure struct {
 	Upstream string `json:"upstream,omitempty"`
 	// Podman is what podman with runc took for the same work in the same minutes; 0 = not measured.
 	Podman float64 `json:"podman,omitempty"`
+	// Containerd and Official are the same for containerd with runc, and for kube-apiserver with etcd.
+	Containerd float64 `json:"containerd,omitempty"`
+	Official   float64 `json:"official,omitempty"`
 	// Network has the rounds of a figure of the network part, whose median is Value; nil = a figure of another part.
 	Network *networkRounds `json:"network,omitempty"`
 }
@@ -81,19 +84,15 @@ type Report struct {
 
 func (r Report) table(to io.Writer) {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	alone, beside, network := r.split()
+	alone, network := r.split()
 	if len(alone) > 0 {
 		fmt.Fprintln(w, "FIGURE\tVALUE\tGOAL\t\tUPSTREAM")
 	}
 	for _, f := range alone {
 		fmt.Fprintf(w, "%s\t%.4g %s\t%s\t%s\t%s\n", f.Name, f.Value, f.Unit, f.goal(), f.met(), f.Upstream)
 	}
-	if len(beside) > 0 {
-		w.Flush()
-		fmt.Fprintln(w, "BESIDE PODMAN\tPROA\tPODMAN\tRATIO")
-	}
-	for _, f := range beside {
-		fmt.Fprintf(w, "%s\t%.4g %s\t%.4g %s\t%.2g\n", f.Name, f.Value, f.Unit, f.Podman, f.Unit, f.Value/f.Podman)
+	for _, p := range peers {
+		p.table(w, r.Figures)
 	}
 	if len(network) > 0 {
 		w.Flush()
@@ -105,19 +104,17 @@ func (r Report) table(to io.Writer) {
 	w.Flush()
 }
 
-// split returns the figures of proa alone, those that were measured beside podman, and those of the network part.
-func (r Report) split() (alone, beside, network []Figure) {
+// split returns the figures of proa alone, and those of the network part.
+func (r Report) split() (alone, network []Figure) {
 	for _, f := range r.Figures {
 		switch {
 		case f.Network != nil:
 			network = append(network, f)
-		case f.Podman != 0:
-			beside = append(beside, f)
-		default:
+		case !slices.ContainsFunc(peers, func(p peer) bool { return *p.value(&f) != 0 }):
 			alone = append(alone, f)
 		}
 	}
-	return alone, beside, network
+	return alone, network
 }
 
 // page is the report as docs/bench.md.
@@ -144,7 +141,7 @@ PSS shares a page's size among those who map it.
 // rows writes the figures as a Markdown table.
 func (r Report) rows(b *bytes.Buffer) {
 	b.WriteString("| figure | value | goal | | upstream |\n|---|---|---|---|---|\n")
-	alone, _, _ := r.split()
+	alone, _ := r.split()
 	for _, f := range alone {
 		name := strings.Replace(f.Name, "  of it ", "– of it ", 1)
 		fmt.Fprintf(b, "| %s | %.4g %s | %s | %s | %s |\n", name, f.Value, f.Unit, f.goal(), f.met(), f.Upstream)
@@ -158,12 +155,14 @@ const scaleHeading = "\n## Simulated nodes\n"
 const densityHeading = "\n## Many pods on one node\n"
 
 // update returns the page with these figures in place of the old ones: those of the section of the scale or density part if
-// only that was measured, and otherwise those above the first section. Ratios to podman and the network have sections of their own.
+// only that was measured, and otherwise those above the first section. Ratios to peers and the network have sections of their own.
 func (r Report) update(page []byte, only string) []byte {
 	general, sections := cutSection(page)
-	alone, beside, network := r.split()
-	if len(beside) > 0 {
-		sections = replaceSection(sections, podmanHeading, r.podmanSection(beside))
+	alone, network := r.split()
+	for _, p := range peers {
+		if len(p.measured(r.Figures)) > 0 {
+			sections = replaceSection(sections, p.heading(), p.section(r))
+		}
 	}
 	if len(network) > 0 {
 		sections = replaceSection(sections, networkHeading, r.networkSection(network))
@@ -192,28 +191,6 @@ func cutSection(page []byte) (before, rest []byte) {
 		return page[:i], page[i:]
 	}
 	return page, nil
-}
-
-// podmanHeading begins the section of docs/bench.md that compares with podman.
-const podmanHeading = "\n## Beside podman\n"
-
-func (r Report) podmanSection(figures []Figure) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, `
-What `+"`make bench ONLY=podman`"+` measured last, with `+"`PAGE=docs/bench.md`"+`: %s, commit %s, on %s.
-
-`+"`podman play kube`"+` with runc, both as Debian packages them, gets the same pods from the same image, in turns with proa: %d rounds of one pod, whose median
-counts, and then %d pods at once, by one manifest. The ratio is proa's figure divided by podman's; it is below 1 where proa is faster or lighter, and depends less on the
-machine than the times do. Podman has no API server, scheduler or controllers, so that its memory grows with the pods alone.
-With cgroup v1 it spends seconds of a deletion on the removal of the pod's cgroup.
-
-| figure | proa | podman | ratio |
-|---|---|---|---|
-`, r.Date, r.Commit, r.Machine, peerRounds, peerPods)
-	for _, f := range figures {
-		fmt.Fprintf(&b, "| %s | %.4g %s | %.4g %s | %.2g |\n", f.Name, f.Value, f.Unit, f.Podman, f.Unit, f.Value/f.Podman)
-	}
-	return b.Bytes()
 }
 
 func (r Report) scaleSection() []byte {

@@ -25,7 +25,7 @@ func TestRatiosHaveTheirOwnSection(t *testing.T) {
 	ratio := Report{Figures: []Figure{{Name: "a pod runs", Value: 40, Podman: 400, Unit: "ms"}}}
 	page := Report{Figures: []Figure{{Name: "start", Value: 1, Unit: "s"}}}.update(nil, "")
 	page = ratio.update(ratio.update(page, ""), "")
-	for text, want := range map[string]int{"| start |": 1, podmanHeading: 1, "| a pod runs | 40 ms | 400 ms | 0.1 |": 1} {
+	for text, want := range map[string]int{"| start |": 1, "\n## Beside podman\n": 1, "| a pod runs | 40 ms | 400 ms | 0.1 |": 1} {
 		if got := strings.Count(string(page), text); got != want {
 			t.Errorf("%q is there %d times, want %d:\n%s", text, got, want, page)
 		}

@@ -9,8 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"syscall"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -86,42 +84,7 @@ func runKwok(ctx context.Context, kubeconfig, dir, annotation string) (stop func
 	for _, stage := range kwokStages {
 		args = append(args, "--config", filepath.Join(module.Dir, "kustomize/stage", stage))
 	}
-	log, err := os.Create(filepath.Join(dir, "kwok.log"))
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close()
-	kwok := exec.CommandContext(ctx, program, args...)
-	kwok.Stdout, kwok.Stderr = log, log
-	return startProcess(kwok)
-}
-
-// startProcess starts a command that ends with this process, or with stop.
-func startProcess(cmd *exec.Cmd) (stop func(), err error) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	return func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
-	}, nil
-}
-
-// goCommand runs in dir, and installs programs there.
-func goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0", "GOFLAGS=-trimpath")
-	return cmd
-}
-
-// build a program from the module in a folder.
-func build(ctx context.Context, module, program, to string, flags ...string) error {
-	args := slices.Concat([]string{"build", "-o", to}, flags, []string{program})
-	if out, err := goCommand(ctx, module, args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s: %w\n%s", program, err, out)
-	}
-	return nil
+	return startProcess(exec.CommandContext(ctx, program, args...), filepath.Join(dir, "kwok.log"))
 }
 
 // createNodes creates simulated nodes in three zones and returns when all are Ready.

@@ -61,14 +61,27 @@ func New(dir string) (*Cluster, error) {
 	if _, err := os.Stat(binary); err != nil {
 		return nil, fmt.Errorf("%w; run `make build` first", err)
 	}
+	ports, err := FreePorts(1)
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{Binary: binary, Data: filepath.Join(dir, "data"), Port: ports[0], Manifests: filepath.Join(dir, "manifests")}
+	c.Args = []string{"--pod-manifest-path", c.Manifests}
+	return c, os.MkdirAll(c.Manifests, 0o755)
+}
+
+// FreePorts returns different TCP ports on which nothing listens at the loopback address.
+func FreePorts(n int) ([]int, error) {
+	if n == 0 {
+		return nil, nil
+	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 	defer l.Close()
-	c := &Cluster{Binary: binary, Data: filepath.Join(dir, "data"), Port: l.Addr().(*net.TCPAddr).Port, Manifests: filepath.Join(dir, "manifests")}
-	c.Args = []string{"--pod-manifest-path", c.Manifests}
-	return c, os.MkdirAll(c.Manifests, 0o755)
+	others, err := FreePorts(n - 1)
+	return append(others, l.Addr().(*net.TCPAddr).Port), err
 }
 
 // ID is in the name of everything that the kernel sees of the cluster.

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+)
+
+// So many clients create objects, for so long.
+const (
+	creators     = 32
+	createWindow = 3 * time.Second
+)
+
+// creates is how many ConfigMaps the clients make in a second.
+func (b *bench) creates(ctx context.Context) ([]Figure, error) {
+	took, err := b.createLoad(ctx, b.client)
+	if err != nil {
+		return nil, err
+	}
+	return []Figure{{Name: "API creates", Value: float64(len(took)) / createWindow.Seconds(), Unit: "1/s"}}, nil
+}
+
+// createLoad returns the milliseconds that each request took.
+func (b *bench) createLoad(ctx context.Context, client kubernetes.Interface) ([]float64, error) {
+	var took [creators][]float64
+	var clients errgroup.Group
+	create := func() error {
+		m := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("bench-", b.next.Add(1))}, Data: map[string]string{"k": "v"}}
+		_, err := client.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, m, metav1.CreateOptions{})
+		return err
+	}
+	deadline := time.Now().Add(createWindow)
+	for i := range took {
+		clients.Go(func() (err error) {
+			for err == nil && time.Now().Before(deadline) {
+				err = timed(&took[i], create)
+			}
+			return err
+		})
+	}
+	err := clients.Wait()
+	return slices.Concat(took[:]...), err
+}
+
+// besideOfficial puts the same load on the cluster and on kube-apiserver, in turns.
+func (b *bench) besideOfficial(ctx context.Context) ([]Figure, error) {
+	official := officialServer{dir: filepath.Dir(b.cluster.Data)}
+	defer official.stop()
+	other, err := official.start(ctx, b.cluster)
+	if err != nil {
+		return nil, err
+	}
+	var rate, p50, p99 [2][]float64
+	for range peerRounds {
+		for i, client := range []kubernetes.Interface{b.client, other} {
+			took, err := b.createLoad(ctx, client)
+			if err != nil {
+				return nil, err
+			}
+			rate[i] = append(rate[i], float64(len(took))/createWindow.Seconds())
+			p50[i], p99[i] = append(p50[i], quantile(took, 0.5)), append(p99[i], quantile(took, 0.99))
+		}
+	}
+	return []Figure{
+		officialPeer.figure("objects created", "1/s", rate[0], rate[1]),
+		officialPeer.figure("a create under this load, p50", "ms", p50[0], p50[1]),
+		officialPeer.figure("a create under this load, p99", "ms", p99[0], p99[1]),
+	}, nil
+}

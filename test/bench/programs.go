@@ -1,0 +1,84 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/proa-project/proa/internal/kit/checkout"
+)
+
+// startProcess starts a command that ends with this process, or with stop. Outputs that are not set go to a log file.
+func startProcess(cmd *exec.Cmd, logFile string) (stop func(), err error) {
+	log, err := os.Create(logFile)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr = cmp.Or[io.Writer](cmd.Stdout, log), cmp.Or[io.Writer](cmd.Stderr, log)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	return func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // it was killed
+	}, nil
+}
+
+// goCommand runs in dir, and installs programs there.
+func goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0", "GOFLAGS=-trimpath")
+	return cmd
+}
+
+// build a program from the module in a folder.
+func build(ctx context.Context, module, program, to string, flags ...string) error {
+	args := slices.Concat([]string{"build", "-o", to}, flags, []string{program})
+	if out, err := goCommand(ctx, module, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("build %s: %w\n%s", program, err, out)
+	}
+	return nil
+}
+
+// buildUpstream builds a program of the version that test/conformance has: that module alone knows upstream's source.
+// It does not have the sums of all modules that the programs need: Go adds them to a copy of its go.sum.
+func buildUpstream(ctx context.Context, source, program string) error {
+	root, err := checkout.Root()
+	if err != nil {
+		return err
+	}
+	module := filepath.Join(root, "test", "conformance")
+	for from, to := range map[string]string{"go.mod": ".mod", "go.sum": ".sum"} {
+		text, err := os.ReadFile(filepath.Join(module, from))
+		if err == nil {
+			err = os.WriteFile(program+to, text, 0o644)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return build(ctx, module, source, program, "-mod=mod", "-modfile", program+".mod")
+}
+
+// untilStarted calls ask until a program that has just been started answers. An error has the end of its log.
+func untilStarted(ctx context.Context, logFile string, ask func() error) error {
+	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		err := ask()
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil || time.Now().After(deadline) {
+			log, _ := os.ReadFile(logFile)
+			return fmt.Errorf("%w\nThe log ends with:\n%s", err, log[max(0, len(log)-2048):])
+		}
+	}
+}
