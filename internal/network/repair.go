@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -99,7 +101,7 @@ func (n *Network) podsWithoutRoute() (ids []string, err error) {
 	return ids, nil
 }
 
-// restoreRoutes is false for a pod that has gone, or whose link has.
+// restoreRoutes is false for a pod that has gone, or whose link has, and for one that was just being attached.
 func (n *Network) restoreRoutes(sandboxID string) (bool, error) {
 	defer n.lock(sandboxID)()
 	n.mu.Lock()
@@ -112,8 +114,13 @@ func (n *Network) restoreRoutes(sandboxID string) (bool, error) {
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
 		return false, nil
 	}
-	if err == nil {
-		err = configureHostEnd(link, a, n.NodeAddrs())
+	if err != nil {
+		return false, err
 	}
-	return err == nil, err
+	missing := slices.ContainsFunc(a.addrs(), func(addr netip.Addr) bool {
+		routes, err := netlink.RouteGet(addr.AsSlice())
+		return err != nil || len(routes) == 0 || routes[0].LinkIndex != link.Attrs().Index
+	})
+	err = configureHostEnd(link, a, n.NodeAddrs())
+	return missing && err == nil, err
 }
