@@ -7,7 +7,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// NewInformer is for the benchmark of feeding informers directly.
+// NewInformer returns an informer like the shared ones, which the test runs itself.
 func (s *Server) NewInformer(resource string) cache.SharedIndexInformer {
 	return s.newInformer(resource)
 }

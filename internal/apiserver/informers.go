@@ -101,7 +101,15 @@ func (s *Server) watchStore(resource string) *cache.ListWatch {
 			if err != nil {
 				return nil, err
 			}
-			return s.stores[resource].Watch(requestContext(ctx, ""), asked)
+			w, err := s.stores[resource].Watch(requestContext(ctx, ""), asked)
+			if err == nil && o.TimeoutSeconds != nil { // a watch that never ends would keep a replaced cache in memory
+				limited, cancel := context.WithTimeout(ctx, time.Duration(*o.TimeoutSeconds)*time.Second)
+				context.AfterFunc(limited, func() {
+					cancel()
+					w.Stop()
+				})
+			}
+			return w, err
 		},
 	}
 }

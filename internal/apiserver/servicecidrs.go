@@ -64,7 +64,7 @@ func (s *Server) signalChanges(ctx context.Context, changed chan<- struct{}, res
 
 // signalWhileWatching does the same for one resource, and returns when the watch ends.
 func (s *Server) signalWhileWatching(ctx context.Context, changed chan<- struct{}, resource string) {
-	w, err := s.watchStore(resource).WatchWithContext(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	w, err := s.watchStore(resource).WatchWithContext(ctx, metav1.ListOptions{ResourceVersion: "0", TimeoutSeconds: new(int64(600))})
 	if err != nil {
 		return
 	}

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"crypto/rand"
 	"sync"
 	"time"
 
@@ -65,7 +66,7 @@ func NewBackend(client *clientv3.Client) *Backend {
 // Stop ends the compaction of etcd. The storages must have been destroyed before.
 func (b *Backend) Stop() { b.compactor.Stop() }
 
-// WaitReady returns when every watch cache made so far has its content, or an
+// WaitReady returns when every watch cache made since the last call has its content, or an
 // UnreadableError if one of them can't be filled.
 func (b *Backend) WaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -79,6 +80,7 @@ func (b *Backend) WaitReady(ctx context.Context) error {
 	}()
 	b.mu.Lock()
 	all := b.cachers
+	b.cachers = nil // they may be replaced later
 	b.mu.Unlock()
 	for _, c := range all {
 		if err := c.Wait(ctx); err != nil {
@@ -166,12 +168,7 @@ func (b *Backend) store(c *storagebackend.ConfigForResource, prefix string, newF
 func (b *Backend) cached(watchStream string, created func(*cacher.Cacher)) generic.StorageDecorator {
 	return func(c *storagebackend.ConfigForResource, prefix string, key func(runtime.Object) (string, error),
 		newFunc, newList func() runtime.Object, attrs storage.AttrFunc, triggers storage.IndexerFuncs, indexers *cache.Indexers) (storage.Interface, factory.DestroyFunc, error) {
-		raw, destroy, err := b.store(c, prefix, newFunc, newList, watchStream)
-		if err != nil {
-			return nil, nil, err
-		}
-		cached, err := cacher.NewCacherFromConfig(cacher.Config{
-			Storage:             raw,
+		config := cacher.Config{
 			Versioner:           storage.APIObjectVersioner{},
 			GroupResource:       c.GroupResource,
 			EventsHistoryWindow: c.EventsHistoryWindow,
@@ -184,19 +181,41 @@ func (b *Backend) cached(watchStream string, created func(*cacher.Cacher)) gener
 			Indexers:            indexers,
 			Codec:               c.Codec,
 			Clock:               alignedClock{},
-		})
+		}
+		first, err := b.newWatchCache(c, config, watchStream)
 		if err != nil {
-			destroy()
 			return nil, nil, err
 		}
-		created(cached)
-		delegator := cacher.NewCacheDelegator(cached, raw)
-		return delegator, sync.OnceFunc(func() {
-			delegator.Stop()
-			cached.Stop()
-			destroy()
-		}), nil
+		created(first.cacher)
+		r := &renewedCache{create: func() (*watchCache, error) { return b.newWatchCache(c, config, rand.Text()) }}
+		r.current.Store(first)
+		return r, r.start(), nil
 	}
+}
+
+// newWatchCache starts a cache with a storage of its own, which config lacks.
+func (b *Backend) newWatchCache(c *storagebackend.ConfigForResource, config cacher.Config, watchStream string) (*watchCache, error) {
+	raw, destroy, err := b.store(c, config.ResourcePrefix, config.NewFunc, config.NewListFunc, watchStream)
+	if err != nil {
+		return nil, err
+	}
+	w, key := &watchCache{}, config.KeyFunc
+	config.Storage = raw
+	config.KeyFunc = func(obj runtime.Object) (string, error) { // called once for each object that the cache stores
+		w.changes.Add(1)
+		return key(obj)
+	}
+	if w.cacher, err = cacher.NewCacherFromConfig(config); err != nil {
+		destroy()
+		return nil, err
+	}
+	delegator := cacher.NewCacheDelegator(w.cacher, raw)
+	w.Interface, w.destroy = delegator, func() {
+		delegator.Stop()
+		w.cacher.Stop()
+		destroy()
+	}
+	return w, nil
 }
 
 func (b *Backend) addCacher(c *cacher.Cacher) {

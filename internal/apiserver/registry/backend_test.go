@@ -22,19 +22,12 @@ import (
 func TestCustomResourceDoesNotDelayOthers(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	store, err := etcd.Start(ctx, etcd.Config{Dir: t.TempDir(), NoFsync: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { store.Close() })
-	b := NewBackend(store.Client())
-	t.Cleanup(b.Stop)
-
+	b := newBackend(t)
 	builtin := open(t, b.Options(schema.GroupResource{Resource: "configmaps"}, "configmaps", unstructured.UnstructuredJSONScheme, nil, true))
 	if err := b.WaitReady(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := store.Client().Put(ctx, "another/key", ""); err != nil {
+	if _, err := b.client.Put(ctx, "another/key", ""); err != nil {
 		t.Fatal(err)
 	}
 	custom := open(t, b.CustomOptions(schema.GroupResource{Group: "sea.example", Resource: "boats"}, "boats"))
@@ -56,7 +49,7 @@ func TestCustomResourceDoesNotDelayOthers(t *testing.T) {
 func open(t *testing.T, o generic.RESTOptions) storage.Interface {
 	t.Helper()
 	prefix := "/" + o.ResourcePrefix
-	key := func(object runtime.Object) (string, error) { return storage.NamespaceKeyFunc(prefix, object) }
+	key := func(object runtime.Object) (string, error) { return storage.NamespaceKeyFunc(prefix+"/", object) }
 	newObject := func() runtime.Object { return &unstructured.Unstructured{} }
 	newList := func() runtime.Object { return &unstructured.UnstructuredList{} }
 	s, destroy, err := o.Decorator(o.StorageConfig, prefix, key, newObject, newList, storage.DefaultNamespaceScopedAttr, nil, nil)
@@ -65,4 +58,16 @@ func open(t *testing.T, o generic.RESTOptions) storage.Interface {
 	}
 	t.Cleanup(destroy)
 	return s
+}
+
+func newBackend(t *testing.T) *Backend {
+	t.Helper()
+	store, err := etcd.Start(t.Context(), etcd.Config{Dir: t.TempDir(), NoFsync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { store.Close() })
+	b := NewBackend(store.Client())
+	t.Cleanup(b.Stop)
+	return b
 }

@@ -15,7 +15,7 @@ import (
 //
 // etcd doesn't answer before every watch of the stream has reached its first revision. The watch of a new cache does
 // so when the next object is stored, and until then the other caches can't tell that they are up to date. The caches
-// of custom resources, which are created at any time, have a stream each.
+// of custom resources, which are created at any time, have a stream each, and so have those that replace another.
 const (
 	cachedStream   = "cached"
 	uncachedStream = "uncached"

@@ -38,7 +38,7 @@ type Container struct {
 
 // Start makes a container. Its process, which is a child of this one, runs the command when a FIFO is opened for reading.
 func (l *Launcher) Start(c *Container, fifo string) (pid int, err error) {
-	if err := errors.Join(c.supported(), supportedNamespaces(c.Config.Namespaces), supportedMounts(c.Config)); err != nil {
+	if err := errors.Join(c.supported(), supportedNamespaces(c.Config.Namespaces), supportedMounts(c.Config.Mounts), supportedPropagation(c.Config.RootPropagation)); err != nil {
 		return 0, err
 	}
 	t := newThread()

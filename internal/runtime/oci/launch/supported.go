@@ -78,12 +78,17 @@ func supportedNamespaces(all configs.Namespaces) error {
 	return nil
 }
 
-func supportedMounts(config *configs.Config) error {
-	if p := config.RootPropagation; p != 0 && p != unix.MS_SLAVE|unix.MS_REC {
+// supportedPropagation refuses a root whose mounts are to reach the host: that needs a copy of the host's mount namespace.
+func supportedPropagation(root int) error {
+	if root != 0 && root != unix.MS_SLAVE|unix.MS_REC {
 		return unsupported("propagation of mounts to the host")
 	}
+	return nil
+}
+
+func supportedMounts(all []*configs.Mount) error {
 	hasProc := false
-	for _, m := range config.Mounts {
+	for _, m := range all {
 		at := filepath.Clean("/" + m.Destination)
 		switch {
 		case m.Flags&^knownFlags != 0 || m.Extensions != 0 || m.IDMapping != nil:
