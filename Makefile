@@ -87,7 +87,7 @@ fix: ## format, and what the linter can mend itself
 # AGAINST=file compares with the program of another release, in turns, and says what is worse: for every release, with the last one.
 # ONLY=network compares services with those of kube-proxy, which is built first: some minutes, once.
 bench: build ## measure start, pods, deletion, memory and services, beside the goals, podman, containerd and kube-proxy
-	@hack/setup.sh podman runc catatonit containerd network
+	@hack/setup.sh busybox podman runc catatonit containerd network
 	go run ./test/bench $(if $(PAGE),-page $(PAGE)) $(if $(ONLY),-only $(ONLY)) $(if $(NODES),-nodes $(NODES)) $(if $(PODS),-pods $(PODS)) $(if $(AGAINST),-against $(AGAINST))
 
 critest: build ## the official tests of container runtimes: make critest [FOCUS=regexp] [SKIP=regexp]

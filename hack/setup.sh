@@ -4,6 +4,7 @@
 #   setup.sh build            what building and running proa takes
 #   setup.sh test             what its tests take besides
 #   setup.sh network          what measuring the network takes besides
+#   setup.sh busybox          a static busybox, of which images are made
 #   setup.sh COMMAND…         commands whose packages have the same names
 set -euo pipefail
 
@@ -26,6 +27,7 @@ for what in "$@"; do
       ;;
     network) want iperf3; want nft nftables; want ip iproute2 ;;
     containerd) want containerd; services[containerd]=containerd ;;
+    busybox) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -37,7 +39,7 @@ done
 if [[ " $* " = *" build "* && ! -e /usr/include/seccomp.h ]]; then
   missing+=(libseccomp-dev)
 fi
-if [[ " $* " = *" test "* ]]; then
+if [[ " $* " = *" test "* || " $* " = *" busybox "* ]]; then
   # ldd fails on a static program, and says so on some systems only in words.
   is_static() { ! LC_ALL=C ldd "$1" >/dev/null 2>&1 || LC_ALL=C ldd "$1" 2>&1 | grep -q 'not a dynamic'; }
   busybox=$(command -v busybox || true)
