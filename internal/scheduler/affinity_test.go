@@ -241,13 +241,22 @@ func TestDefaultTopologySpread(t *testing.T) {
 	}
 }
 
+func onNodeNamed(name string) func(*v1.Pod) {
+	return func(p *v1.Pod) {
+		affinityOf(p).NodeAffinity = &v1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{
+			{MatchFields: []v1.NodeSelectorRequirement{{Key: "metadata.name", Operator: v1.NodeSelectorOpIn, Values: []string{name}}}},
+		}}}
+	}
+}
+
 func TestNodeAffinityByName(t *testing.T) {
 	cluster := NewCluster()
 	cluster.SetNode(makeNode("a", "4"))
 	cluster.SetNode(makeNode("b", "1"))
-	pod := makePod("p", "2")
-	pod.Spec.Affinity = &v1.Affinity{NodeAffinity: &v1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{
-		{MatchFields: []v1.NodeSelectorRequirement{{Key: "metadata.name", Operator: v1.NodeSelectorOpIn, Values: []string{"b"}}}}}}}}
+	expectPlaced(t, cluster, makePod("small", "100m", onNodeNamed("b")), "b")
+	expectPlaced(t, cluster, makePod("lost", "100m", onNodeNamed("c")),
+		"0/2 nodes are available: 2 node(s) didn't satisfy plugin(s) [NodeAffinity]. preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling.")
+	pod := makePod("p", "2", onNodeNamed("b"))
 	expectPlaced(t, cluster, pod, "0/2 nodes are available: 1 Insufficient cpu, 1 node(s) didn't satisfy plugin(s) [NodeAffinity]. preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling.")
 }
 

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ var workloads = map[string]workload{
 	"TopologySpreading":                  {nodes: 5000, first: 5000, measured: 5000, pod: perfPod(blue, spreading(v1.LabelTopologyZone, 5, color("blue")))},
 	"PreferredTopologySpreading":         {nodes: 5000, first: 5000, measured: 5000, pod: perfPod(blue, spreading(v1.LabelTopologyZone, 5, color("blue"), anyway))},
 	"DefaultTopologySpreading":           {nodes: 5000, first: 5000, measured: 10000, pod: perfPod(blue), defaultSelector: selectorOf(color("blue"))},
+	"SchedulingDaemonset":                {nodes: 5000, measured: 5000, pod: perfPod(onOwnNode)},
 
 	// The same with fewer nodes, and with more pods: the time per pod must hardly differ.
 	"SchedulingBasic1000Nodes":          {nodes: 1000, first: 1000, measured: 10000},
@@ -50,6 +52,9 @@ func inZones(zones ...string) func(*v1.Pod) {
 		}}}
 	}
 }
+
+// onOwnNode ties a measured pod to the node with its number, as a DaemonSet does.
+func onOwnNode(p *v1.Pod) { onNodeNamed("n" + strings.TrimPrefix(p.Name, "measured"))(p) }
 
 // perfCluster returns nodes like those of scheduler_perf: 4 CPUs, 32 GiB and 110 pods, in three zones.
 func perfCluster(nodes int) *Cluster {

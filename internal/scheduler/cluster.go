@@ -62,7 +62,7 @@ func (c *Cluster) SetNode(object *v1.Node) {
 	n := c.node(object.Name)
 	old := n.object
 	n.object, n.allocatable = object, quantitiesOf(object.Status.Allocatable)
-	n.maxPods = object.Status.Allocatable.Pods().Value()
+	n.maxPods, n.scored.valid = object.Status.Allocatable.Pods().Value(), false
 	if old == nil {
 		c.orderedNodes = nil
 	}

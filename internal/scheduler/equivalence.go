@@ -23,10 +23,11 @@ type equivalenceClass struct {
 	nodeNames      sets.Set[string]                       // names from the pod's affinity to metadata.name; nil if it has none
 	images         []string
 
-	nodes     []nodeFacts // by node.index
-	required  constraintCounts
-	preferred []spreadCounts
-	affinity  affinityScores
+	nodes        []nodeFacts // by node.index
+	avoidsTaints bool        // one of the nodes with known facts has avoidedTaints
+	required     constraintCounts
+	preferred    []spreadCounts
+	affinity     affinityScores
 }
 
 // constraintCounts are the counts that decide whether a pod fits on a node.
@@ -151,19 +152,24 @@ func (r *constraintCounts) count(c *Cluster, class *equivalenceClass, p *podInfo
 // factsOf returns the facts about an existing node. They stay valid as long as the class, which is dropped when a node
 // changes.
 func (e *equivalenceClass) factsOf(n *node) *nodeFacts {
+	if n.index < len(e.nodes) && e.nodes[n.index].known {
+		return &e.nodes[n.index]
+	}
+	return e.computeFacts(n)
+}
+
+func (e *equivalenceClass) computeFacts(n *node) *nodeFacts {
 	if n.index >= len(e.nodes) {
 		e.nodes = append(e.nodes, make([]nodeFacts, n.index+1-len(e.nodes))...)
 	}
 	f := &e.nodes[n.index]
-	if f.known {
-		return f
-	}
 	matches, err := e.nodeAffinity.Match(n.object)
 	*f = nodeFacts{known: true, matchesAffinity: matches && err == nil, toleratesTaints: !hasUntoleratedTaint(e.pod.Pod, n.object)}
 	f.rejection = e.rejectionBy(n, f)
 	for i := range n.object.Spec.Taints {
 		if t := &n.object.Spec.Taints[i]; t.Effect == v1.TaintEffectPreferNoSchedule && !tolerates(e.pod.Pod, t) {
 			f.avoidedTaints++
+			e.avoidsTaints = true
 		}
 	}
 	if e.preferredNodes != nil {

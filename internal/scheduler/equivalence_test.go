@@ -30,14 +30,14 @@ func defaultSelectorOf(pod *v1.Pod) func() (labels.Selector, bool) {
 }
 
 // Whatever comes, changes and goes, an equivalence class that was updated by each change has the same counts as a new
-// one.
+// one, and the scores that nodes remember are right.
 func TestEquivalenceClassesAreUpToDate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := NewCluster()
 		c.SetNamespace("", nil)
 		c.SetNamespace("other", map[string]string{"team": "blue"})
 		addNode := func(i int) {
-			c.SetNode(makeNode(fmt.Sprint("n", i), "4", inZone(fmt.Sprint("z", i%3)), func(n *v1.Node) {
+			c.SetNode(makeNode(fmt.Sprint("n", i), fmt.Sprint(rapid.IntRange(2, 4).Draw(t, "CPUs")), inZone(fmt.Sprint("z", i%3)), func(n *v1.Node) {
 				n.Spec.Unschedulable = i == 4
 				if i == 3 {
 					tainted("k", v1.TaintEffectNoSchedule)(n)
@@ -71,6 +71,11 @@ func TestEquivalenceClassesAreUpToDate(t *testing.T) {
 				c.RemovePod(rapid.SampledFrom(pods).Draw(t, "removed").UID)
 			default:
 				addNode(rapid.IntRange(0, 6).Draw(t, "node"))
+			}
+		}
+		for _, n := range c.existingNodes() {
+			if s := n.scored; s.valid && s.score != leastAllocated(n, s.requests)+balancedAllocation(n, s.requests) {
+				t.Fatalf("node %s has the score of an earlier state", n.name)
 			}
 		}
 		for _, class := range c.classes {

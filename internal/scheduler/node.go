@@ -15,6 +15,7 @@ type node struct {
 	nonZeroRequested quantities // see requestsOf
 	allocatable      quantities
 	maxPods          int64
+	scored           resourceScore
 	pods             []*podInfo
 	nominations      int              // number of pods for which the node is nominated
 	domains          []int            // in each of Cluster.topologies
@@ -32,6 +33,7 @@ func (n *node) addPod(p *podInfo) {
 	n.pods = append(n.pods, p)
 	n.requested.add(p.requests, 1)
 	n.nonZeroRequested.add(p.nonZeroRequests, 1)
+	n.scored.valid = false
 }
 
 func (n *node) removePod(p *podInfo) {
@@ -41,6 +43,7 @@ func (n *node) removePod(p *podInfo) {
 	n.pods = n.pods[:last]
 	n.requested.add(p.requests, -1)
 	n.nonZeroRequested.add(p.nonZeroRequests, -1)
+	n.scored.valid = false
 }
 
 // clone returns a copy that pods can be added to and removed from.

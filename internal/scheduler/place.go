@@ -26,11 +26,26 @@ func (c *Cluster) Place(r PodRequest) (nodeName string, fitErr *FitError) {
 	if nominated, ok := c.nominated[r.Pod.UID]; ok && nominated.node.object != nil && len(p.filter(nominated.node)) == 0 {
 		return nominated.node.name, nil
 	}
+	if named := p.feasibleNamed(); len(named) > 0 {
+		return p.bestNode(named).name, nil
+	}
 	feasible, rejected := p.findFeasible()
 	if len(feasible) == 0 {
 		return "", &FitError{placement: p, rejected: rejected}
 	}
 	return p.bestNode(feasible).name, nil
+}
+
+// feasibleNamed returns the feasible ones of the nodes that the pod's affinity names. No other node can be feasible, so a
+// DaemonSet's pods need no search.
+func (p *placement) feasibleNamed() (feasible []*node) {
+	for name := range p.class.nodeNames {
+		if n := p.cluster.nodes[name]; n != nil && n.object != nil && len(p.filter(n)) == 0 {
+			feasible = append(feasible, n)
+		}
+	}
+	slices.SortFunc(feasible, compareNames)
+	return feasible
 }
 
 // rejectedNode is a node that can't run the pod.

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"math"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -21,10 +20,9 @@ type scorer struct {
 var scorers = []scorer{
 	{3, scoreTaints},
 	{2, scoreNodeAffinity},
-	{1, scoreLeastAllocated},
+	{1, scoreResources},
 	{2, scoreTopologySpread},
 	{2, scorePodAffinity},
-	{1, scoreBalancedAllocation},
 	{1, scoreImageLocality},
 	{1, scoreVolumes},
 	{2, scoreDevices},
@@ -83,6 +81,9 @@ func normalize(scores []int64, reverse bool) bool {
 
 // scoreTaints prefers nodes with fewer PreferNoSchedule taints that the pod does not tolerate.
 func scoreTaints(p *placement, nodes []*node, scores []int64) bool {
+	if !p.class.avoidsTaints {
+		return false
+	}
 	for i, n := range nodes {
 		scores[i] = int64(p.class.factsOf(n).avoidedTaints)
 	}
@@ -97,49 +98,6 @@ func scoreNodeAffinity(p *placement, nodes []*node, scores []int64) bool {
 		scores[i] = p.class.factsOf(n).preference
 	}
 	return normalize(scores, false)
-}
-
-// scoreLeastAllocated is the percentage of CPU and memory that stays unrequested, averaged.
-func scoreLeastAllocated(p *placement, nodes []*node, scores []int64) bool {
-	want := &p.pod.nonZeroRequests
-	for i, n := range nodes {
-		cpu, hasCPU := unrequested(n.allocatable.cpu, n.nonZeroRequested.cpu+want.cpu)
-		memory, hasMemory := unrequested(n.allocatable.memory, n.nonZeroRequested.memory+want.memory)
-		scores[i] = (cpu + memory) / max(1, hasCPU+hasMemory)
-	}
-	return true
-}
-
-// unrequested returns the percentage of a resource that is not requested. counts is 0 if the node does not have the
-// resource.
-func unrequested(allocatable, requested int64) (percent, counts int64) {
-	if allocatable == 0 {
-		return 0, 0
-	}
-	return max(0, allocatable-requested) * maxScore / allocatable, 1
-}
-
-// scoreBalancedAllocation prefers nodes on which the pod brings the shares of requested CPU and memory closer together.
-func scoreBalancedAllocation(p *placement, nodes []*node, scores []int64) bool {
-	want := &p.pod.requests
-	if want.cpu == 0 && want.memory == 0 {
-		return false
-	}
-	for i, n := range nodes {
-		with, without := balance(n, want.cpu, want.memory), balance(n, 0, 0)
-		scores[i] = maxScore/2 + (maxScore/2+with-without)/2
-	}
-	return true
-}
-
-// balance is maxScore if CPU and memory are requested to the same share.
-func balance(n *node, moreCPU, moreMemory int64) int64 {
-	if n.allocatable.cpu <= 0 || n.allocatable.memory <= 0 {
-		return maxScore
-	}
-	cpu := min(1, float64(n.requested.cpu+moreCPU)/float64(n.allocatable.cpu))
-	memory := min(1, float64(n.requested.memory+moreMemory)/float64(n.allocatable.memory))
-	return int64((1 - math.Abs(cpu-memory)/2) * maxScore)
 }
 
 // An image counts between these sizes, in bytes.

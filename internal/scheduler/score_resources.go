@@ -1,0 +1,58 @@
+package scheduler
+
+import "math"
+
+// scoredRequests are the requests of a pod that scores depend on.
+type scoredRequests struct{ cpu, memory, nonZeroCPU, nonZeroMemory int64 }
+
+// resourceScore is a node's last result of scoreResources. The pods of a burst have the same requests, and each of them
+// changes only one node.
+type resourceScore struct {
+	valid    bool // false after a change of the node or of its pods
+	requests scoredRequests
+	score    int64
+}
+
+// scoreResources is the sum of two scores of equal weight, so its maximum is twice maxScore.
+func scoreResources(p *placement, nodes []*node, scores []int64) bool {
+	want := scoredRequests{p.pod.requests.cpu, p.pod.requests.memory, p.pod.nonZeroRequests.cpu, p.pod.nonZeroRequests.memory}
+	for i, n := range nodes {
+		if !n.scored.valid || n.scored.requests != want {
+			n.scored = resourceScore{true, want, leastAllocated(n, want) + balancedAllocation(n, want)}
+		}
+		scores[i] = n.scored.score
+	}
+	return true
+}
+
+// leastAllocated is the percentage of CPU and memory that stays unrequested, averaged.
+func leastAllocated(n *node, want scoredRequests) int64 {
+	cpu, hasCPU := unrequested(n.allocatable.cpu, n.nonZeroRequested.cpu+want.nonZeroCPU)
+	memory, hasMemory := unrequested(n.allocatable.memory, n.nonZeroRequested.memory+want.nonZeroMemory)
+	return (cpu + memory) / max(1, hasCPU+hasMemory)
+}
+
+// unrequested returns the percentage of a resource that is not requested. counts is 0 if the node does not have the
+// resource.
+func unrequested(allocatable, requested int64) (percent, counts int64) {
+	if allocatable == 0 {
+		return 0, 0
+	}
+	return max(0, allocatable-requested) * maxScore / allocatable, 1
+}
+
+// balancedAllocation is higher for nodes on which the pod brings the shares of requested CPU and memory closer together.
+func balancedAllocation(n *node, want scoredRequests) int64 {
+	with, without := balance(n, want.cpu, want.memory), balance(n, 0, 0)
+	return maxScore/2 + (maxScore/2+with-without)/2
+}
+
+// balance is maxScore if CPU and memory are requested to the same share.
+func balance(n *node, moreCPU, moreMemory int64) int64 {
+	if n.allocatable.cpu <= 0 || n.allocatable.memory <= 0 {
+		return maxScore
+	}
+	cpu := min(1, float64(n.requested.cpu+moreCPU)/float64(n.allocatable.cpu))
+	memory := min(1, float64(n.requested.memory+moreMemory)/float64(n.allocatable.memory))
+	return int64((1 - math.Abs(cpu-memory)/2) * maxScore)
+}
