@@ -37,7 +37,7 @@ const retryDelay = 10 * time.Second
 
 type controller struct {
 	client      kubernetes.Interface
-	pods        corelisters.PodLister
+	podsOn      func(node string) []*v1.Pod
 	index       cache.Indexer
 	nodes       corelisters.NodeLister
 	claims      corelisters.PersistentVolumeClaimLister
@@ -51,8 +51,12 @@ type controller struct {
 
 // New returns a controller that watches pods with claims, nodes and attachments. Its keys are node names.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
+	podsOn, err := informer.PodsOfNodes(informer.Pods(factory).Informer())
+	if err != nil {
+		return nil, err
+	}
 	c := &controller{
-		client: client, recorder: recorder, clock: clock, pods: informer.Pods(factory).Lister(), index: informer.Pods(factory).Informer().GetIndexer(), nodes: informer.Nodes(factory).Lister(),
+		client: client, recorder: recorder, clock: clock, podsOn: podsOn, index: informer.Pods(factory).Informer().GetIndexer(), nodes: informer.Nodes(factory).Lister(),
 		claims: informer.PersistentVolumeClaims(factory).Lister(), volumes: informer.PersistentVolumes(factory).Lister(),
 		drivers: informer.CSIDrivers(factory).Lister(), attachments: informer.VolumeAttachments(factory).Lister(),
 	}
@@ -196,12 +200,8 @@ func (c *controller) newView(name string, all []*storagev1.VolumeAttachment) (vi
 			v.attachments = append(v.attachments, a)
 		}
 	}
-	pods, err := c.pods.List(labels.Everything())
-	if err != nil {
-		return v, err
-	}
-	for _, p := range pods {
-		if p.Spec.NodeName == name && !podclaims.Ended(p) {
+	for _, p := range c.podsOn(name) {
+		if !podclaims.Ended(p) {
 			c.addWanted(v.wanted, p)
 		}
 	}

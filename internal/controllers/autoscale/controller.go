@@ -20,7 +20,6 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	autoscalinglisters "k8s.io/client-go/listers/autoscaling/v2"
-	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/scale"
 	"k8s.io/client-go/tools/cache"
@@ -41,7 +40,7 @@ const period = 15 * time.Second
 type controller struct {
 	client      kubernetes.Interface
 	autoscalers autoscalinglisters.HorizontalPodAutoscalerLister
-	pods        corelisters.PodLister
+	podsOf      informer.PodFinder
 	scales      scale.ScalesGetter
 	mapper      meta.ResettableRESTMapper
 	metrics     metrics
@@ -59,8 +58,12 @@ func New(client kubernetes.Interface, f informer.Factory, recorder record.EventR
 	mapper := restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(client.Discovery()))
 	rest := client.Discovery().RESTClient()
 	autoscalers := informer.HorizontalPodAutoscalers(f)
+	podsOf, err := informer.SelectedPods(informer.Pods(f).Informer())
+	if err != nil {
+		return nil, err
+	}
 	c := &controller{
-		client: client, autoscalers: autoscalers.Lister(), pods: informer.Pods(f).Lister(), recorder: recorder, clock: clk,
+		client: client, autoscalers: autoscalers.Lister(), podsOf: podsOf, recorder: recorder, clock: clk,
 		scales: scale.New(rest, mapper, dynamic.LegacyAPIPathResolverFunc, scale.NewDiscoveryScaleKindResolver(client.Discovery())),
 		mapper: mapper, metrics: metrics{rest, mapper},
 		histories: map[string]History{}, selectors: map[string]labels.Selector{},
@@ -159,9 +162,7 @@ func (c *controller) selectPods(key string, in *Input) (labels.Selector, error) 
 		message := fmt.Sprintf("couldn't convert selector into a corresponding internal selector object: %v", err)
 		return nil, &Refusal{"InvalidSelector", "InvalidSelector", message, message}
 	}
-	if in.Pods, err = c.pods.Pods(in.Autoscaler.Namespace).List(selector); err != nil {
-		return nil, err
-	}
+	in.Pods = c.podsOf(in.Autoscaler.Namespace, selector)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.selectors[key] = selector

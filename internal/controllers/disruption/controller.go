@@ -39,6 +39,7 @@ type controller struct {
 	budgets     policylisters.PodDisruptionBudgetLister
 	budgetsOf   func(namespace string, pod map[string]string) []*policyv1.PodDisruptionBudget
 	pods        corelisters.PodLister
+	podsOf      informer.PodFinder
 	sets        appslisters.ReplicaSetLister
 	deployments appslisters.DeploymentLister
 	stateful    appslisters.StatefulSetLister
@@ -54,8 +55,12 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	if err != nil {
 		return nil, err
 	}
+	podsOf, err := informer.SelectedPods(informer.Pods(factory).Informer())
+	if err != nil {
+		return nil, err
+	}
 	c := &controller{
-		client: client, recorder: recorder, clock: clock, budgetsOf: budgetsOf,
+		client: client, recorder: recorder, clock: clock, budgetsOf: budgetsOf, podsOf: podsOf,
 		budgets: informer.PodDisruptionBudgets(factory).Lister(), pods: informer.Pods(factory).Lister(), sets: informer.ReplicaSets(factory).Lister(),
 		deployments: informer.Deployments(factory).Lister(), stateful: informer.StatefulSets(factory).Lister(), rcs: informer.ReplicationControllers(factory).Lister(),
 	}
@@ -130,10 +135,7 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 }
 
 func (c *controller) evaluate(ctx context.Context, b *policyv1.PodDisruptionBudget) (outcome, error) {
-	pods, err := c.pods.Pods(b.Namespace).List(selectorOf(b))
-	if err != nil {
-		return outcome{}, err
-	}
+	pods := c.podsOf(b.Namespace, selectorOf(b))
 	c.loop.SetSize(reconcile.KeyOf(b), len(pods))
 	if len(pods) == 0 {
 		c.recorder.Event(b, v1.EventTypeNormal, "NoPods", "No matching pods found")
@@ -141,6 +143,7 @@ func (c *controller) evaluate(ctx context.Context, b *policyv1.PodDisruptionBudg
 	wanted := 0
 	if isRelative(b) {
 		var unmanaged bool
+		var err error
 		if wanted, unmanaged, err = c.expectedPods(ctx, pods); err != nil {
 			c.recorder.Eventf(b, v1.EventTypeWarning, "CalculateExpectedPodCountFailed", "Failed to calculate the number of expected pods: %v", err)
 			return outcome{}, err

@@ -27,7 +27,7 @@ const Component = "endpoint-controller"
 type controller struct {
 	client    kubernetes.Interface
 	services  listers.ServiceLister
-	pods      listers.PodLister
+	podsOf    informer.PodFinder
 	endpoints listers.EndpointsLister
 	triggers  *util.TriggerTimeTracker
 	recorder  record.EventRecorder
@@ -39,10 +39,14 @@ type controller struct {
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder,
 	podServices func(old, current any) []string,
 ) (*reconcile.Loop, error) {
+	podsOf, err := informer.SelectedPods(informer.Pods(factory).Informer())
+	if err != nil {
+		return nil, err
+	}
 	c := &controller{
 		client:    client,
 		services:  informer.Services(factory).Lister(),
-		pods:      informer.Pods(factory).Lister(),
+		podsOf:    podsOf,
 		endpoints: informer.Endpoints(factory).Lister(),
 		triggers:  util.NewTriggerTimeTracker(),
 		recorder:  recorder,
@@ -78,10 +82,7 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 	if err != nil || service.Spec.Type == v1.ServiceTypeExternalName || service.Spec.Selector == nil {
 		return err
 	}
-	pods, err := c.pods.Pods(namespace).List(labels.Set(service.Spec.Selector).AsSelectorPreValidated())
-	if err != nil {
-		return err
-	}
+	pods := c.podsOf(namespace, labels.Set(service.Spec.Selector).AsSelectorPreValidated())
 	c.loop.SetSize(key, len(pods))
 	have, err := c.endpoints.Endpoints(namespace).Get(name)
 	if apierrors.IsNotFound(err) {

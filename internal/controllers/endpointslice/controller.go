@@ -34,7 +34,7 @@ const Component = "endpoint-slice-controller"
 
 type controller struct {
 	services   corelisters.ServiceLister
-	pods       corelisters.PodLister
+	podsOf     informer.PodFinder
 	slicesOf   func(namespace, service string) []*discoveryv1.EndpointSlice
 	tracker    *util.EndpointSliceTracker
 	triggers   *util.TriggerTimeTracker
@@ -50,9 +50,13 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	if err != nil {
 		return nil, err
 	}
+	podsOf, err := informer.SelectedPods(informer.Pods(factory).Informer())
+	if err != nil {
+		return nil, err
+	}
 	c := &controller{
 		services: informer.Services(factory).Lister(),
-		pods:     informer.Pods(factory).Lister(),
+		podsOf:   podsOf,
 		slicesOf: slicesOf,
 		tracker:  util.NewEndpointSliceTracker(),
 		triggers: util.NewTriggerTimeTracker(),
@@ -109,10 +113,7 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 	if err != nil || service.Spec.Type == v1.ServiceTypeExternalName || service.Spec.Selector == nil {
 		return err
 	}
-	pods, err := c.pods.Pods(namespace).List(labels.Set(service.Spec.Selector).AsSelectorPreValidated())
-	if err != nil {
-		return err
-	}
+	pods := c.podsOf(namespace, labels.Set(service.Spec.Selector).AsSelectorPreValidated())
 	c.loop.SetSize(key, len(pods))
 	existing := c.existing(service)
 	if c.tracker.StaleSlices(service, existing) {

@@ -8,7 +8,6 @@ package namespace
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -21,6 +20,7 @@ import (
 	"k8s.io/client-go/metadata"
 	"k8s.io/utils/clock"
 
+	"github.com/proa-project/proa/internal/controllers/podcontrol"
 	"github.com/proa-project/proa/internal/controllers/reconcile"
 	"github.com/proa-project/proa/internal/kit/informer"
 )
@@ -94,30 +94,26 @@ func (c *controller) deleteAll(ctx context.Context, namespace string, resource s
 	if err != nil {
 		return r, err
 	}
-	var failed []error
-	background := metav1.DeletePropagationBackground
+	r.count = len(list.Items)
 	for _, o := range list.Items {
-		r.count++
 		for _, f := range o.Finalizers {
 			r.finalizers[f]++
 		}
-		if o.DeletionTimestamp != nil {
-			continue
-		}
-		err := objects.Delete(ctx, o.Name, metav1.DeleteOptions{PropagationPolicy: &background, Preconditions: metav1.NewUIDPreconditions(string(o.UID))})
-		switch {
-		case apierrors.IsNotFound(err):
-			r.count--
-		case err != nil && !apierrors.IsConflict(err):
-			failed = append(failed, err)
-		}
 	}
+	undeleted := slices.DeleteFunc(list.Items, func(o metav1.PartialObjectMetadata) bool { return o.DeletionTimestamp != nil })
+	failed := podcontrol.InParallel(undeleted, func(o metav1.PartialObjectMetadata) error {
+		err := objects.Delete(ctx, o.Name, metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground), Preconditions: metav1.NewUIDPreconditions(string(o.UID))})
+		if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
+			return nil
+		}
+		return err
+	})
 	if r.count > 0 { // objects without finalizers and grace period are already deleted
 		if list, err = objects.List(ctx, metav1.ListOptions{}); err == nil {
 			r.count = len(list.Items)
 		}
 	}
-	return r, errors.Join(failed...)
+	return r, failed
 }
 
 func (c *controller) finalize(ctx context.Context, ns *v1.Namespace) error {

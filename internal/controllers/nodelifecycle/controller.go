@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
-	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/clock"
 	"k8s.io/utils/lru"
@@ -23,7 +22,7 @@ import (
 
 type controller struct {
 	client kubernetes.Interface
-	pods   corelisters.PodLister
+	podsOn func(node string) []*v1.Pod
 	clock  clock.PassiveClock
 	loop   *reconcile.Loop
 	known  *registry
@@ -33,7 +32,11 @@ type controller struct {
 
 // New returns a controller that watches nodes and their leases.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
-	c := &controller{client: client, pods: informer.Pods(factory).Lister(), clock: clock, heard: &heartbeats{clock: clock, last: map[string]heartbeat{}}, marked: lru.New(markedVersions)}
+	podsOn, err := informer.PodsOfNodes(informer.Pods(factory).Informer())
+	if err != nil {
+		return nil, err
+	}
+	c := &controller{client: client, podsOn: podsOn, clock: clock, heard: &heartbeats{clock: clock, last: map[string]heartbeat{}}, marked: lru.New(markedVersions)}
 	c.known = &registry{recorder: recorder, nodes: map[string]types.UID{}}
 	nodes := informer.Nodes(factory)
 	c.loop = reconcile.New("nodelifecycle", 2, func(ctx context.Context, key string) error {

@@ -16,18 +16,21 @@ import (
 	"github.com/proa-project/proa/internal/kit/informer"
 )
 
-// TestEventsOfANode follows a node that joins, is silent for too long, and is deleted.
+// TestEventsOfANode follows a node that joins, is silent for too long, and is deleted. Only its ready pod is marked.
 func TestEventsOfANode(t *testing.T) {
+	pod := func(name, node string, ready v1.ConditionStatus) *v1.Pod {
+		return &v1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default", UID: types.UID(name)}, Spec: v1.PodSpec{NodeName: node},
+			Status: v1.PodStatus{Conditions: []v1.PodCondition{{Type: v1.PodReady, Status: ready}}},
+		}
+	}
 	synctest.Test(t, func(t *testing.T) {
 		client := fake.NewClientset(
 			&v1.Node{
 				ObjectMeta: metav1.ObjectMeta{Name: "n", UID: types.UID("1"), CreationTimestamp: metav1.Now()},
 				Status:     v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue, LastHeartbeatTime: metav1.Now()}}},
 			},
-			&v1.Pod{
-				ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: "default"}, Spec: v1.PodSpec{NodeName: "n"},
-				Status: v1.PodStatus{Conditions: []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionTrue}}},
-			},
+			pod("ready", "n", v1.ConditionTrue), pod("unready", "n", v1.ConditionFalse), pod("elsewhere", "other", v1.ConditionTrue),
 		)
 		recorder := record.NewFakeRecorder(10)
 		factory := informer.New(client)

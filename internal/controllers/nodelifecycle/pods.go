@@ -6,7 +6,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/proa-project/proa/internal/controllers/podcontrol"
@@ -24,11 +23,7 @@ type podVersion struct {
 // markNotReady sets the Ready condition of a silent node's pods to false, which removes them from their Services.
 // The node agent sets it again after its return.
 func (c *controller) markNotReady(ctx context.Context, node string) error {
-	pods, err := c.pods.List(labels.Everything())
-	if err != nil {
-		return err
-	}
-	return podcontrol.InParallel(readyPods(pods, node), func(p *v1.Pod) error {
+	return podcontrol.InParallel(podcontrol.Filter(c.podsOn(node), podcontrol.IsReady), func(p *v1.Pod) error {
 		version := podVersion{p.UID, p.ResourceVersion}
 		if _, isMarked := c.marked.Get(version); isMarked {
 			return nil // the pods' cache does not show the change yet
@@ -48,19 +43,4 @@ func (c *controller) markNotReady(ctx context.Context, node string) error {
 		}
 		return ignoreRace(err)
 	})
-}
-
-// readyPods returns the pods of a node whose Ready condition is true.
-func readyPods(pods []*v1.Pod, node string) (ready []*v1.Pod) {
-	for _, p := range pods {
-		if p.Spec.NodeName != node {
-			continue
-		}
-		for _, condition := range p.Status.Conditions {
-			if condition.Type == v1.PodReady && condition.Status == v1.ConditionTrue {
-				ready = append(ready, p)
-			}
-		}
-	}
-	return ready
 }

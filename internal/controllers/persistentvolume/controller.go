@@ -167,10 +167,22 @@ func (c *controller) reconcileVolume(ctx context.Context, name string) (next []s
 	return o.next, c.write(ctx, volume, claim, o)
 }
 
+// candidatesFor returns the volume that a claim names, or all volumes if it names none.
+func (c *controller) candidatesFor(claim *v1.PersistentVolumeClaim) ([]*v1.PersistentVolume, error) {
+	if claim.Spec.VolumeName == "" {
+		return c.volumes.List(labels.Everything())
+	}
+	volume, err := c.volumes.Get(claim.Spec.VolumeName)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	return []*v1.PersistentVolume{volume}, err
+}
+
 // newClaimView gathers everything that concerns a claim.
 func (c *controller) newClaimView(claim *v1.PersistentVolumeClaim) (claimView, error) {
 	view := claimView{claim: claim}
-	volumes, err := c.volumes.List(labels.Everything())
+	volumes, err := c.candidatesFor(claim)
 	if err != nil {
 		return view, err
 	}

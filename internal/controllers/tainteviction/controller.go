@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
 	listers "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/record"
@@ -30,6 +29,7 @@ const workers = 16
 type controller struct {
 	client   kubernetes.Interface
 	pods     listers.PodLister
+	podsOn   func(node string) []*v1.Pod
 	nodes    listers.NodeLister
 	recorder record.EventRecorder
 	clock    clock.PassiveClock
@@ -39,7 +39,11 @@ type controller struct {
 
 // New returns a controller that watches nodes and pods.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
-	c := &controller{client: client, pods: informer.Pods(factory).Lister(), nodes: informer.Nodes(factory).Lister(), recorder: recorder, clock: clock, seen: seenTaints{byNode: map[string][]v1.Taint{}}}
+	podsOn, err := informer.PodsOfNodes(informer.Pods(factory).Informer())
+	if err != nil {
+		return nil, err
+	}
+	c := &controller{client: client, pods: informer.Pods(factory).Lister(), podsOn: podsOn, nodes: informer.Nodes(factory).Lister(), recorder: recorder, clock: clock, seen: seenTaints{byNode: map[string][]v1.Taint{}}}
 	c.loop = reconcile.New("noexec_taint_pod", workers, reconcile.ForEach(func(namespace, name string) (*v1.Pod, error) { return c.pods.Pods(namespace).Get(name) }, c.reconcile))
 	return c.loop, errors.Join(
 		c.loop.WatchChanges(informer.Nodes(factory).Informer(), c.nodeChanged),
@@ -62,14 +66,8 @@ func (c *controller) nodeChanged(old, current any) (keys []string) {
 	if len(taints) == 0 || had && equality.Semantic.DeepEqual(noExecuteTaints(before), taints) {
 		return nil
 	}
-	pods, err := c.pods.List(labels.Everything())
-	if err != nil {
-		return nil
-	}
-	for _, p := range pods {
-		if p.Spec.NodeName == now.Name {
-			keys = append(keys, p.Namespace+"/"+p.Name)
-		}
+	for _, p := range c.podsOn(now.Name) {
+		keys = append(keys, reconcile.KeyOf(p))
 	}
 	return keys
 }
