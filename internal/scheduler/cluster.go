@@ -16,7 +16,8 @@ type Cluster struct {
 	pods       map[types.UID]*assignedPod
 	nominated  map[types.UID]*assignedPod // pods for which a node was nominated by preemption
 	namespaces map[string]labels.Set
-	imageNodes map[string]int // number of nodes that have an image
+	imageNodes map[string]int               // number of nodes that have an image
+	claimUses  map[types.NamespacedName]int // number of volumes of pods that name a PersistentVolumeClaim
 
 	// Indexes of pods, so that affinity is evaluated only against the pods that it can concern.
 	podsByNamespace      map[string]map[types.UID]*assignedPod
@@ -36,7 +37,7 @@ type Cluster struct {
 func NewCluster() *Cluster {
 	return &Cluster{
 		nodes: map[string]*node{}, pods: map[types.UID]*assignedPod{}, nominated: map[types.UID]*assignedPod{},
-		namespaces: map[string]labels.Set{}, imageNodes: map[string]int{}, classes: map[uint64]*equivalenceClass{},
+		namespaces: map[string]labels.Set{}, imageNodes: map[string]int{}, claimUses: map[types.NamespacedName]int{}, classes: map[uint64]*equivalenceClass{},
 		podsByNamespace: map[string]map[types.UID]*assignedPod{}, podsWithAntiAffinity: map[types.UID]*assignedPod{}, podsWithAffinity: map[types.UID]*assignedPod{},
 	}
 }
@@ -172,6 +173,7 @@ func (c *Cluster) addPod(info *podInfo) {
 		c.podsWithAffinity[info.UID] = p
 	}
 	c.updateClasses(p, 1)
+	c.countClaimUses(info, 1)
 }
 
 func (c *Cluster) updateClasses(p *assignedPod, change int64) {
@@ -187,6 +189,7 @@ func (c *Cluster) RemovePod(uid types.UID) {
 		return
 	}
 	c.updateClasses(p, -1)
+	c.countClaimUses(p.podInfo, -1)
 	p.node.removePod(p.podInfo)
 	delete(c.pods, uid)
 	delete(c.podsWithAntiAffinity, uid)

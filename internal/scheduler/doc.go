@@ -18,8 +18,8 @@
 //	topology.go        counts per topology domain
 //	equivalence.go     results that are the same for all replicas of a workload
 //	request.go         a pod to schedule, evaluated against the cache
-//	filter.go          the filters; spread.go and affinity.go have the larger ones
-//	score.go           the scores of feasible nodes; score_pods.go has those by pods
+//	filter.go          the filters; spread.go, affinity.go and claim_filters.go have the larger ones
+//	score.go           the scores of feasible nodes; score_pods.go and score_resources.go have more
 //	place.go           the search for a node
 //	fit_error.go       the message for a pod that fits nowhere
 //	preempt.go         which pods to delete, and on which node

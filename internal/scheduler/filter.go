@@ -90,11 +90,14 @@ type filter func(p *placement, n *node) []Reason
 // applicableFilters returns the filters that can reject a node for the pod, in the order in which they run. Only the reasons
 // of the first filter that rejects a node are reported.
 func (p *placement) applicableFilters() []filter {
-	filters := append(make([]filter, 0, 6), filterNode)
+	filters := append(make([]filter, 0, 7), filterNode)
 	if len(p.pod.ports) > 0 {
 		filters = append(filters, filterHostPorts)
 	}
 	filters = append(filters, filterResources)
+	if p.volumes.limits != nil {
+		filters = append(filters, filterVolumeConflicts)
+	}
 	if len(p.request.Claims) > 0 {
 		filters = append(filters, filterClaims)
 	}
@@ -190,13 +193,4 @@ func insufficientResources(p *placement, n *node) (reasons []Reason) {
 		slices.SortFunc(reasons, func(a, b Reason) int { return strings.Compare(a.Text, b.Text) })
 	}
 	return reasons
-}
-
-func filterClaims(p *placement, n *node) []Reason {
-	for _, claims := range p.request.Claims {
-		if reasons := claims.Filter(n.object); len(reasons) > 0 {
-			return reasons
-		}
-	}
-	return nil
 }

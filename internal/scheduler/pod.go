@@ -4,6 +4,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	corev1 "k8s.io/component-helpers/scheduling/corev1"
 )
@@ -16,6 +17,7 @@ type podInfo struct {
 	requests             quantities
 	nonZeroRequests      quantities // see requestsOf
 	ports                []hostPort
+	volumeClaims         []types.NamespacedName
 	requiredAffinity     []affinityTerm
 	requiredAntiAffinity []affinityTerm
 	preferredAffinity    []weightedAffinityTerm // anti-affinity has a negative weight
@@ -43,7 +45,7 @@ func (t *affinityTerm) matches(pod *v1.Pod, namespace labels.Set) bool {
 }
 
 func newPodInfo(pod *v1.Pod) *podInfo {
-	info := &podInfo{Pod: pod, priority: corev1.PodPriority(pod), ports: hostPortsOf(pod)}
+	info := &podInfo{Pod: pod, priority: corev1.PodPriority(pod), ports: hostPortsOf(pod), volumeClaims: volumeClaimsOf(pod)}
 	info.requests, info.nonZeroRequests = requestsOf(pod)
 	affinity := pod.Spec.Affinity
 	if affinity == nil {

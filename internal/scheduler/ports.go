@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // ErrClaimsMissing is returned by PodClaims for a pod whose claims a controller is about to create. The pod is scheduled
@@ -29,6 +30,15 @@ type PodClaims interface {
 	// Reserve assumes what the pod will use on the node, so that no other pod gets it. It runs in the scheduler's
 	// goroutine and must not block.
 	Reserve(nodeName string) (Reservation, error)
+}
+
+// VolumeLimiter is an optional interface of PodClaims whose volumes other pods may be in the way of. The scheduler says which
+// pods count: also assumed and nominated ones, but not those that a preemption would delete.
+type VolumeLimiter interface {
+	// ExclusiveClaims returns the PersistentVolumeClaims that no other pod may use, each of them once.
+	ExclusiveClaims() []types.NamespacedName
+	// FilterAttachLimits returns the reasons why a node can't attach the volumes beside those of its other pods' claims.
+	FilterAttachLimits(nodeName string, others []types.NamespacedName) []Reason
 }
 
 // VolumeScorer is an optional interface of PodClaims for which the storage of some feasible nodes is better.

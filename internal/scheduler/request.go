@@ -42,6 +42,7 @@ type placement struct {
 	required *constraintCounts // those of the class, or a copy in a simulation
 	pod      *podInfo
 	request  PodRequest
+	volumes  volumeConflicts
 	filters  []filter
 }
 
@@ -50,7 +51,7 @@ func (c *Cluster) newPlacement(r PodRequest) *placement {
 		r.info = newPodInfo(r.Pod)
 	}
 	class := c.classOf(r)
-	p := &placement{cluster: c, class: class, required: &class.required, pod: r.info, request: r}
+	p := &placement{cluster: c, class: class, required: &class.required, pod: r.info, request: r, volumes: c.newVolumeConflicts(r.Claims)}
 	p.filters = p.applicableFilters()
 	return p
 }
@@ -120,9 +121,11 @@ func (p *placement) simulate(n *node) simulation {
 func (s simulation) add(p *podInfo) {
 	s.node.addPod(p)
 	s.required.count(s.cluster, s.class, p, s.node, 1)
+	s.volumes.count(p, 1)
 }
 
 func (s simulation) remove(p *podInfo) {
 	s.node.removePod(p)
 	s.required.count(s.cluster, s.class, p, s.node, -1)
+	s.volumes.count(p, -1)
 }

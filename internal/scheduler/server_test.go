@@ -1,7 +1,6 @@
 package scheduler_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/apiserver/apitest"
 	"github.com/proa-project/proa/internal/scheduler"
 	"github.com/proa-project/proa/internal/scheduler/devices"
+	"github.com/proa-project/proa/internal/scheduler/volumes"
 )
 
 const ns = "default"
@@ -39,29 +39,24 @@ func start(t testing.TB) cluster {
 	c := cluster{Server: s, t: t}
 	_, err := s.Client.CoreV1().ServiceAccounts(ns).Create(t.Context(), &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{})
 	c.must(err)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx := t.Context()
 	events := record.NewBroadcaster(record.WithContext(ctx))
 	events.StartRecordingToSink(&corev1client.EventSinkImpl{Interface: s.Client.CoreV1().Events("")})
 	factory, startInformers := s.Informers(t)
 	allocator, err := devices.New(ctx, s.Client, factory)
-	if err != nil {
-		cancel()
-		t.Fatal(err)
-	}
+	c.must(err)
+	binder, err := volumes.New(s.Client, factory)
+	c.must(err)
 	sched, err := scheduler.New(scheduler.Config{
-		Client: s.Client, Informers: factory, Clock: clock.RealClock{}, Devices: allocator,
+		Client: s.Client, Informers: factory, Clock: clock.RealClock{}, Devices: allocator, Volumes: binder,
 		Recorder: events.NewRecorder(scheme.Scheme, v1.EventSource{Component: scheduler.Name}),
 	})
-	if err != nil {
-		cancel()
-		t.Fatal(err)
-	}
+	c.must(err)
 	c.scheduler = sched
 	startInformers()
 	done := make(chan error, 1)
 	go func() { done <- sched.Run(ctx) }()
 	t.Cleanup(func() {
-		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
@@ -173,20 +168,26 @@ func TestPendingPodsAreExplainedAndRetried(t *testing.T) {
 	}
 }
 
+// addHighPriority creates a priority class, and returns what gives it to a pod.
+func (c cluster) addHighPriority() func(*v1.Pod) {
+	c.t.Helper()
+	_, err := c.Client.SchedulingV1().PriorityClasses().Create(c.t.Context(), &schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: "high"}, Value: 7}, metav1.CreateOptions{})
+	c.must(err)
+	c.eventually("the class is known", func() bool {
+		_, err := c.Client.CoreV1().Pods(ns).Create(c.t.Context(), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x"}, Spec: v1.PodSpec{PriorityClassName: "high", Containers: []v1.Container{{Name: "c", Image: "i"}}}},
+			metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return err == nil
+	})
+	return func(p *v1.Pod) { p.Spec.PriorityClassName = "high" }
+}
+
 func TestPreemptionOnServer(t *testing.T) {
 	c := start(t)
-	_, err := c.Client.SchedulingV1().PriorityClasses().Create(t.Context(), &schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: "high"}, Value: 7}, metav1.CreateOptions{})
-	c.must(err)
 	c.addNode("n", "2")
 	keep := func(p *v1.Pod) { p.Finalizers = []string{"example.com/watched"} }
 	c.addPod("low", "2", keep)
 	c.eventuallyOn("low", "n")
-	c.eventually("the class is known", func() bool {
-		_, err := c.Client.CoreV1().Pods(ns).Create(t.Context(), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x"}, Spec: v1.PodSpec{PriorityClassName: "high", Containers: []v1.Container{{Name: "c", Image: "i"}}}},
-			metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-		return err == nil
-	})
-	c.addPod("high", "1", func(p *v1.Pod) { p.Spec.PriorityClassName = "high" })
+	c.addPod("high", "1", c.addHighPriority())
 	c.eventually("the node is nominated", func() bool { return c.pod("high").Status.NominatedNodeName == "n" })
 	c.eventually("the pod in the way is ended", func() bool { return c.pod("low").DeletionTimestamp != nil })
 	disrupted := false
@@ -201,7 +202,7 @@ func TestPreemptionOnServer(t *testing.T) {
 	}
 	low := c.pod("low")
 	low.Finalizers = nil
-	_, err = c.Client.CoreV1().Pods(ns).Update(t.Context(), low, metav1.UpdateOptions{})
+	_, err := c.Client.CoreV1().Pods(ns).Update(t.Context(), low, metav1.UpdateOptions{})
 	c.must(err)
 	zero := int64(0)
 	c.must(c.Client.CoreV1().Pods(ns).Delete(t.Context(), "low", metav1.DeleteOptions{GracePeriodSeconds: &zero}))

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -33,13 +34,12 @@ type Binder struct {
 	client                   kubernetes.Interface
 	claims                   corelisters.PersistentVolumeClaimLister
 	volumes                  corelisters.PersistentVolumeLister
-	pods                     corelisters.PodLister
 	nodes                    corelisters.NodeLister
 	classes                  storagelisters.StorageClassLister
 	drivers                  storagelisters.CSIDriverLister
 	csiNodes                 storagelisters.CSINodeLister
-	attachments              storagelisters.VolumeAttachmentLister
-	capacities               storagelisters.CSIStorageCapacityLister
+	attachmentsOf            func(node string) []*storagev1.VolumeAttachment
+	capacity                 storageCapacity
 	assumedVolumes           assumed.Objects[*v1.PersistentVolume]
 	assumedClaims            assumed.Objects[*v1.PersistentVolumeClaim]
 }
@@ -48,11 +48,17 @@ var _ scheduler.Claims = (*Binder)(nil)
 
 // New registers with the informers, so it must be called before they start.
 func New(client kubernetes.Interface, factory informer.Factory) (*Binder, error) {
-	b := &Binder{
-		client: client, claims: informer.PersistentVolumeClaims(factory).Lister(), volumes: informer.PersistentVolumes(factory).Lister(), pods: informer.Pods(factory).Lister(),
-		nodes: informer.Nodes(factory).Lister(), classes: informer.StorageClasses(factory).Lister(), drivers: informer.CSIDrivers(factory).Lister(), csiNodes: informer.CSINodes(factory).Lister(),
-		attachments: informer.VolumeAttachments(factory).Lister(), capacities: informer.CSIStorageCapacities(factory).Lister(),
+	attachmentsOf, errAttachments := informer.Index(informer.VolumeAttachments(factory).Informer(), "node", func(a *storagev1.VolumeAttachment) []string { return []string{a.Spec.NodeName} })
+	capacities, errCapacities := informer.SelectingIn(informer.CSIStorageCapacities(factory).Informer(), classOfCapacity, nodesOfCapacity)
+	if err := errors.Join(errAttachments, errCapacities); err != nil {
+		return nil, fmt.Errorf("scheduler's volumes: %w", err)
 	}
+	b := &Binder{
+		client: client, claims: informer.PersistentVolumeClaims(factory).Lister(), volumes: informer.PersistentVolumes(factory).Lister(),
+		nodes: informer.Nodes(factory).Lister(), classes: informer.StorageClasses(factory).Lister(), drivers: informer.CSIDrivers(factory).Lister(), csiNodes: informer.CSINodes(factory).Lister(),
+		attachmentsOf: attachmentsOf,
+	}
+	b.capacity = storageCapacity{b.driver, capacities}
 	for _, informer := range []cache.SharedIndexInformer{
 		informer.PersistentVolumeClaims(factory).Informer(), informer.PersistentVolumes(factory).Informer(), informer.StorageClasses(factory).Informer(),
 		informer.CSIDrivers(factory).Informer(), informer.CSINodes(factory).Informer(), informer.VolumeAttachments(factory).Informer(), informer.CSIStorageCapacities(factory).Informer(),
@@ -68,7 +74,7 @@ func New(client kubernetes.Interface, factory informer.Factory) (*Binder, error)
 
 // PodClaims sorts the pod's claims into bound ones and those that wait for their first consumer.
 func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
-	n := &podVolumes{Binder: b, pod: pod, choices: map[string]choice{}}
+	n := &podVolumes{Binder: b, choices: map[string]choice{}}
 	immediate := false
 	for i := range pod.Spec.Volumes {
 		claim, allNodes, err := b.claimOf(pod, &pod.Spec.Volumes[i])
@@ -78,6 +84,7 @@ func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
 		if claim == nil {
 			continue
 		}
+		n.addLimited(claim)
 		unbound, err := n.addClaim(claim)
 		if err != nil {
 			return nil, "", err
@@ -94,7 +101,7 @@ func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
 		x, y := a.claim.Spec.Resources.Requests[v1.ResourceStorage], b.claim.Spec.Resources.Requests[v1.ResourceStorage]
 		return x.Cmp(y)
 	})
-	return n, "", n.prepare()
+	return n, "", nil
 }
 
 // claimOf returns the claim of a volume, or nil for a volume without one.
@@ -147,7 +154,7 @@ func (n *podVolumes) addClaim(claim *v1.PersistentVolumeClaim) (immediate bool, 
 		ptr.Deref(class.VolumeBindingMode, storagev1.VolumeBindingImmediate) != storagev1.VolumeBindingWaitForFirstConsumer {
 		return true, nil
 	}
-	free, err := n.volumesOfClass(name)
+	free, err := n.volumesFor(claim, name)
 	n.claims.unbound = append(n.claims.unbound, unboundClaim{claim, class, free})
 	return false, err
 }
@@ -157,32 +164,19 @@ func isFullyBound(claim *v1.PersistentVolumeClaim) bool {
 	return complete && claim.Spec.VolumeName != ""
 }
 
-func (b *Binder) volumesOfClass(name string) ([]*v1.PersistentVolume, error) {
+// volumesFor returns the volumes of a class that no other claim has. Each of them is compared with every node.
+func (b *Binder) volumesFor(claim *v1.PersistentVolumeClaim, class string) ([]*v1.PersistentVolume, error) {
 	all, err := b.volumes.List(labels.Everything())
 	if err != nil {
 		return nil, err
 	}
 	var free []*v1.PersistentVolume
 	for _, v := range all {
-		if storagehelpers.GetPersistentVolumeClass(v) == name {
+		if storagehelpers.GetPersistentVolumeClass(v) == class && (v.Spec.ClaimRef == nil || storagehelpers.IsVolumeBoundToClaim(v, claim)) {
 			free = append(free, b.assumedVolumes.Latest(v))
 		}
 	}
 	return free, nil
-}
-
-// storageCapacity reads what CSI drivers publish about their capacity.
-func (b *Binder) storageCapacity() storageCapacity {
-	return storageCapacity{
-		drivers: b.driver,
-		capacities: func() []*storagev1.CSIStorageCapacity {
-			all, err := b.capacities.List(labels.Everything())
-			if err != nil {
-				return nil
-			}
-			return all
-		},
-	}
 }
 
 func (b *Binder) driver(name string) *storagev1.CSIDriver {

@@ -9,8 +9,8 @@ import (
 
 // storageCapacity gives access to the capacity that CSI drivers publish.
 type storageCapacity struct {
-	drivers    func(name string) *storagev1.CSIDriver // nil if the driver is unknown
-	capacities func() []*storagev1.CSIStorageCapacity
+	drivers    func(name string) *storagev1.CSIDriver                                     // nil if the driver is unknown
+	capacities func(class string, node map[string]string) []*storagev1.CSIStorageCapacity // those that a node with these labels can access
 }
 
 // find reports whether the claim's provisioner has enough capacity on a node, and returns where. For drivers that don't
@@ -24,22 +24,25 @@ func (s storageCapacity) find(claim *v1.PersistentVolumeClaim, class *storagev1.
 	if !asks {
 		return nil, true
 	}
-	for _, c := range s.capacities() {
+	for _, c := range s.capacities(class.Name, node.Labels) {
 		most := c.MaximumVolumeSize
 		if most == nil {
 			most = c.Capacity
 		}
-		if c.StorageClassName == class.Name && most != nil && most.Cmp(want) >= 0 && isAccessibleFrom(c, node) {
+		if most != nil && most.Cmp(want) >= 0 {
 			return c, true
 		}
 	}
 	return nil, false
 }
 
-func isAccessibleFrom(c *storagev1.CSIStorageCapacity, node *v1.Node) bool {
-	if c.NodeTopology == nil {
-		return false
-	}
+func classOfCapacity(c *storagev1.CSIStorageCapacity) string { return c.StorageClassName }
+
+// nodesOfCapacity selects the nodes that can access the storage; none if its topology is missing or invalid.
+func nodesOfCapacity(c *storagev1.CSIStorageCapacity) labels.Selector {
 	selector, err := metav1.LabelSelectorAsSelector(c.NodeTopology)
-	return err == nil && selector.Matches(labels.Set(node.Labels))
+	if err != nil {
+		return labels.Nothing()
+	}
+	return selector
 }

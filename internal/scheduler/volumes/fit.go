@@ -10,15 +10,14 @@ import (
 	"github.com/proa-project/proa/internal/scheduler"
 )
 
-// The reasons, in the wording of kube-scheduler. Preemption can free an attachment slot or a volume that only one
-// pod may use, but it can't move a volume to another node.
+// The reasons, in the wording of kube-scheduler. Preemption can free an attachment slot, but it can't move
+// a volume to another node.
 var (
 	reasonNodeAffinity   = scheduler.Reason{Text: "node(s) didn't match PersistentVolume's node affinity", Filter: scheduler.VolumeBinding}
 	reasonNoneToBind     = scheduler.Reason{Text: "node(s) didn't find available persistent volumes to bind", Filter: scheduler.VolumeBinding}
 	reasonNoCapacity     = scheduler.Reason{Text: "node(s) did not have enough free storage", Filter: scheduler.VolumeBinding}
 	reasonMissingVolume  = scheduler.Reason{Text: "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)", Filter: scheduler.VolumeBinding}
 	reasonZone           = scheduler.Reason{Text: "node(s) had no available volume zone", Filter: scheduler.VolumeBinding}
-	reasonInUse          = scheduler.Reason{Text: "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod", Resolvable: true, Filter: scheduler.VolumeBinding}
 	reasonTooManyVolumes = scheduler.Reason{Text: "node(s) exceed max volume count", Resolvable: true, Filter: scheduler.VolumeBinding}
 )
 
@@ -28,7 +27,7 @@ type boundClaim struct {
 	volume *v1.PersistentVolume
 }
 
-// unboundClaim is a claim that waits for its first consumer, with the volumes of its class.
+// unboundClaim is a claim that waits for its first consumer, with the volumes that it may get.
 type unboundClaim struct {
 	claim   *v1.PersistentVolumeClaim
 	class   *storagev1.StorageClass

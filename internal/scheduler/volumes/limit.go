@@ -76,11 +76,11 @@ func lacksDriver(node *storagev1.CSINode, driver *storagev1.CSIDriver) bool {
 	return true
 }
 
-// attachedTo returns the devices that are attached to a node according to its VolumeAttachments.
-func attachedTo(node string, attachments []*storagev1.VolumeAttachment, volume func(string) *v1.PersistentVolume) map[device]bool {
+// attachedDevices returns the devices of VolumeAttachments.
+func attachedDevices(attachments []*storagev1.VolumeAttachment, volume func(string) *v1.PersistentVolume) map[device]bool {
 	attached := map[device]bool{}
 	for _, a := range attachments {
-		if a.Spec.NodeName != node || a.Spec.Source.PersistentVolumeName == nil {
+		if a.Spec.Source.PersistentVolumeName == nil {
 			continue
 		}
 		if v := volume(*a.Spec.Source.PersistentVolumeName); v != nil && v.Spec.CSI != nil {

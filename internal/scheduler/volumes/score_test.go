@@ -1,12 +1,16 @@
 package volumes
 
 import (
+	"errors"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kit/informer"
 )
 
 func TestScore(t *testing.T) {
@@ -39,16 +43,22 @@ func TestScore(t *testing.T) {
 }
 
 func TestScoreOfPublishedCapacity(t *testing.T) {
-	at := func(node, free string) *storagev1.CSIStorageCapacity {
-		return &storagev1.CSIStorageCapacity{StorageClassName: "disks", Capacity: new(resource.MustParse(free)), NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{"host": node}}}
+	published := cache.NewSharedIndexInformer(nil, &storagev1.CSIStorageCapacity{}, 0, cache.Indexers{})
+	capacities, err := informer.SelectingIn(published, classOfCapacity, nodesOfCapacity)
+	for node, free := range map[string]string{"small": "10Gi", "large": "100Gi"} {
+		err = errors.Join(err, published.GetStore().Add(&storagev1.CSIStorageCapacity{
+			ObjectMeta: metav1.ObjectMeta{Name: node}, StorageClassName: "disks", Capacity: new(resource.MustParse(free)),
+			NodeTopology: &metav1.LabelSelector{MatchLabels: map[string]string{"host": node}},
+		}))
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 	space := storageCapacity{
 		drivers: func(string) *storagev1.CSIDriver {
 			return &storagev1.CSIDriver{Spec: storagev1.CSIDriverSpec{StorageCapacity: new(true)}}
 		},
-		capacities: func() []*storagev1.CSIStorageCapacity {
-			return []*storagev1.CSIStorageCapacity{at("small", "10Gi"), at("large", "100Gi")}
-		},
+		capacities: capacities,
 	}
 	pod := claims{unbound: []unboundClaim{{
 		claim: &v1.PersistentVolumeClaim{Spec: v1.PersistentVolumeClaimSpec{Resources: v1.VolumeResourceRequirements{Requests: v1.ResourceList{v1.ResourceStorage: resource.MustParse("5Gi")}}}},
