@@ -50,6 +50,7 @@ func TestStatusOfClaimsIsForTheirDrivers(t *testing.T) {
 		report     = `{"devices": [{"driver": "a.example", "pool": "p", "device": "d"}]}`
 	)
 	allow("status", rbacv1.PolicyRule{APIGroups: []string{resourceapi.GroupName}, Resources: []string{"resourceclaims/status"}, Verbs: []string{"patch"}})
+	eventually(t, "the driver may write the status", func() bool { return write(driver, "{}") == "" })
 	for _, c := range []struct {
 		as           kubernetes.Interface
 		status, want string
@@ -63,7 +64,5 @@ func TestStatusOfClaimsIsForTheirDrivers(t *testing.T) {
 		}
 	}
 	allow("report", rbacv1.PolicyRule{APIGroups: []string{resourceapi.GroupName}, Resources: []string{"resourceclaims/driver"}, ResourceNames: []string{"a.example"}, Verbs: []string{"arbitrary-node:patch"}})
-	if got := write(driver, report); got != "" {
-		t.Error(got)
-	}
+	eventually(t, "the driver may report on its devices", func() bool { return write(driver, report) == "" })
 }
