@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
@@ -33,7 +35,12 @@ type Control struct {
 	recorder record.EventRecorder
 	pods     Controlled[*v1.Pod]
 	recent   *reconcile.RecentWrites[*v1.Pod]
+	refused  *utilcache.LRUExpireCache // by UID, the owners whose namespace is being deleted
 }
+
+// A namespace loses its pods before their owners, each of which would try to replace all of its pods after every deletion.
+// A refusal holds for refusalPeriod, and is remembered for at most maxRefusals owners.
+const refusalPeriod, maxRefusals = time.Second, 1024
 
 // New returns a Control for owners of the given kind.
 func New(client kubernetes.Interface, pods cache.SharedIndexInformer, recorder record.EventRecorder, kind schema.GroupVersionKind, c clock.PassiveClock) (*Control, error) {
@@ -41,7 +48,7 @@ func New(client kubernetes.Interface, pods cache.SharedIndexInformer, recorder r
 	if err != nil {
 		return nil, err
 	}
-	control := &Control{Kind: kind, client: client, recorder: recorder, pods: controlled}
+	control := &Control{Kind: kind, client: client, recorder: recorder, pods: controlled, refused: utilcache.NewLRUExpireCacheWithClock(maxRefusals, c)}
 	control.recent = reconcile.NewRecentWrites(pods.GetIndexer().LastStoreSyncResourceVersion, func(p *v1.Pod) *v1.Pod {
 		leaving := *p
 		leaving.DeletionTimestamp = &metav1.Time{Time: c.Now()}
@@ -83,8 +90,12 @@ func (c *Control) Create(ctx context.Context, owner Owner, pod *v1.Pod) error {
 
 // CreateWithoutEvent returns nil for a namespace that is being deleted.
 func (c *Control) CreateWithoutEvent(ctx context.Context, owner Owner, pod *v1.Pod) (*v1.Pod, error) {
+	if _, refused := c.refused.Get(owner.GetUID()); refused {
+		return nil, nil
+	}
 	made, err := c.client.CoreV1().Pods(owner.GetNamespace()).Create(ctx, pod, metav1.CreateOptions{})
 	if apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) {
+		c.refused.Add(owner.GetUID(), nil, refusalPeriod)
 		return nil, nil
 	}
 	if err != nil {
