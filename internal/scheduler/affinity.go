@@ -25,7 +25,7 @@ var (
 	reasonAntiAffinity         = []Reason{{"node(s) didn't match pod anti-affinity rules", true, InterPodAffinity}}
 )
 
-// newInterPodAffinity counts over the whole cluster. The pod's terms must be resolved (see podInfo.resolve).
+// newInterPodAffinity returns counts of zero for the terms of a pod.
 func (c *Cluster) newInterPodAffinity(pod *podInfo) (a interPodAffinity) {
 	for i := range pod.requiredAffinity {
 		a.matchAffinity = append(a.matchAffinity, domainCounts{topology: c.topology(pod.requiredAffinity[i].topologyKey)})
@@ -33,33 +33,7 @@ func (c *Cluster) newInterPodAffinity(pod *podInfo) (a interPodAffinity) {
 	for i := range pod.requiredAntiAffinity {
 		a.matchAntiAffinity = append(a.matchAntiAffinity, domainCounts{topology: c.topology(pod.requiredAntiAffinity[i].topologyKey)})
 	}
-	for _, p := range c.podsWithAntiAffinity {
-		a.countExisting(c, pod, p.podInfo, p.node, 1)
-	}
-	for _, p := range c.podsInNamespacesOf(pod.requiredAffinity) {
-		a.countAffinity(pod, p.podInfo, p.node, 1)
-	}
-	for _, p := range c.podsInNamespacesOf(pod.requiredAntiAffinity) {
-		a.countAntiAffinity(pod, p.podInfo, p.node, 1)
-	}
 	return a
-}
-
-// podsInNamespacesOf returns the pods of all namespaces that the terms select.
-func (c *Cluster) podsInNamespacesOf(terms []affinityTerm) (out []*assignedPod) {
-	seen := map[string]bool{}
-	for i := range terms {
-		for namespace := range terms[i].namespaces {
-			if seen[namespace] {
-				continue
-			}
-			seen[namespace] = true
-			for _, p := range c.podsByNamespace[namespace] {
-				out = append(out, p)
-			}
-		}
-	}
-	return out
 }
 
 // count adds change (1 or -1) to all counts for another pod on node n.
@@ -152,18 +126,11 @@ func (s *affinityScores) add(c *Cluster, t *affinityTerm, weight int64, n *node)
 	counts.add(n, weight)
 }
 
-// newAffinityScores sums up the weights of the pod's preferred terms that match existing pods, and of the existing
-// pods' terms that match the pod.
-func (c *Cluster) newAffinityScores(pod *podInfo) (s affinityScores) {
-	if len(pod.preferredAffinity) > 0 {
-		for _, p := range c.pods {
-			s.countPreferred(c, pod, p.podInfo, p.node, 1)
-		}
-	}
-	for _, p := range c.podsWithAffinity {
-		s.countExisting(c, pod, p.podInfo, p.node, 1)
-	}
-	return s
+// count adds, change (1 or -1) times, the weights of the pod's preferred terms that match another pod on node n, and of that
+// pod's terms that match the pod.
+func (s *affinityScores) count(c *Cluster, pod, other *podInfo, n *node, change int64) {
+	s.countPreferred(c, pod, other, n, change)
+	s.countExisting(c, pod, other, n, change)
 }
 
 func (s *affinityScores) countPreferred(c *Cluster, pod, other *podInfo, n *node, change int64) {

@@ -37,6 +37,16 @@ var workloads = map[string]workload{
 	"SchedulingBasic1000Nodes":          {nodes: 1000, first: 1000, measured: 10000},
 	"DefaultTopologySpreading1000Nodes": {nodes: 1000, first: 5000, measured: 10000, pod: perfPod(blue), defaultSelector: selectorOf(color("blue"))},
 	"DefaultTopologySpreading50000Pods": {nodes: 5000, first: 50000, measured: 10000, pod: perfPod(blue), firstPod: perfPod(blue), defaultSelector: selectorOf(color("blue"))},
+
+	// No two pods are of the same equivalence class.
+	"SmallWorkloads30000Pods": {nodes: 5000, first: 30000, measured: 5000, pod: perfPod(ownWorkload), firstPod: perfPod(ownWorkload)},
+}
+
+// ownWorkload gives a pod a label of its own, by which it prefers to be spread and to be alone on its node.
+func ownWorkload(p *v1.Pod) {
+	labeled("color", p.Name)(p)
+	spreading(v1.LabelTopologyZone, 5, color(p.Name), anyway)(p)
+	rather(-1, v1.LabelHostname, color(p.Name))(p)
 }
 
 func perfPod(change ...func(*v1.Pod)) []func(*v1.Pod) { return change }

@@ -19,10 +19,8 @@ type Cluster struct {
 	imageNodes map[string]int               // number of nodes that have an image
 	claimUses  map[types.NamespacedName]int // number of volumes of pods that name a PersistentVolumeClaim
 
-	// Indexes of pods, so that affinity is evaluated only against the pods that it can concern.
-	podsByNamespace      map[string]map[types.UID]*assignedPod
-	podsWithAntiAffinity map[types.UID]*assignedPod // pods with required anti-affinity
-	podsWithAffinity     map[types.UID]*assignedPod // pods with required or preferred affinity, or preferred anti-affinity
+	podsByLabel podIndex // by labelKeys
+	podsByTerm  podIndex // by termKeys
 
 	topologies []*topology
 	classes    map[uint64]*equivalenceClass
@@ -38,7 +36,7 @@ func NewCluster() *Cluster {
 	return &Cluster{
 		nodes: map[string]*node{}, pods: map[types.UID]*assignedPod{}, nominated: map[types.UID]*assignedPod{},
 		namespaces: map[string]labels.Set{}, imageNodes: map[string]int{}, claimUses: map[types.NamespacedName]int{}, classes: map[uint64]*equivalenceClass{},
-		podsByNamespace: map[string]map[types.UID]*assignedPod{}, podsWithAntiAffinity: map[types.UID]*assignedPod{}, podsWithAffinity: map[types.UID]*assignedPod{},
+		podsByLabel: podIndex{}, podsByTerm: podIndex{},
 	}
 }
 
@@ -160,18 +158,8 @@ func (c *Cluster) addPod(info *podInfo) {
 	p := &assignedPod{info, c.node(info.Spec.NodeName)}
 	p.node.addPod(info)
 	c.pods[info.UID] = p
-	in := c.podsByNamespace[info.Namespace]
-	if in == nil {
-		in = map[types.UID]*assignedPod{}
-		c.podsByNamespace[info.Namespace] = in
-	}
-	in[info.UID] = p
-	if len(info.requiredAntiAffinity) > 0 {
-		c.podsWithAntiAffinity[info.UID] = p
-	}
-	if len(info.requiredAffinity) > 0 || len(info.preferredAffinity) > 0 {
-		c.podsWithAffinity[info.UID] = p
-	}
+	c.podsByLabel.add(p, labelKeys(p.Namespace, p.Labels))
+	c.podsByTerm.add(p, termKeys(info))
 	c.updateClasses(p, 1)
 	c.countClaimUses(info, 1)
 }
@@ -192,12 +180,8 @@ func (c *Cluster) RemovePod(uid types.UID) {
 	c.countClaimUses(p.podInfo, -1)
 	p.node.removePod(p.podInfo)
 	delete(c.pods, uid)
-	delete(c.podsWithAntiAffinity, uid)
-	delete(c.podsWithAffinity, uid)
-	in := c.podsByNamespace[p.Namespace]
-	if delete(in, uid); len(in) == 0 {
-		delete(c.podsByNamespace, p.Namespace)
-	}
+	c.podsByLabel.remove(p, labelKeys(p.Namespace, p.Labels))
+	c.podsByTerm.remove(p, termKeys(p.podInfo))
 	c.removeIfUnused(p.node)
 }
 

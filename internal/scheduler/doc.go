@@ -14,7 +14,7 @@
 //
 // These files have no side effects:
 //
-//	cluster.go         the cache: nodes, their pods, and indexes; node.go, pod.go its parts
+//	cluster.go         the cache: nodes, their pods, and indexes; node.go, pod.go, pod_index.go its parts
 //	topology.go        counts per topology domain
 //	equivalence.go     results that are the same for all replicas of a workload
 //	request.go         a pod to schedule, evaluated against the cache

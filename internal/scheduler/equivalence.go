@@ -128,7 +128,13 @@ func (c *Cluster) newClass(r PodRequest) (class *equivalenceClass, final bool) {
 	selector, final := r.defaultSelector()
 	class.required = constraintCounts{c.newSpreadCounts(class, hardConstraints(r.Pod)), c.newInterPodAffinity(class.pod)}
 	class.preferred = c.newSpreadCounts(class, softConstraints(r.Pod, selector))
-	class.affinity = c.newAffinityScores(class.pod)
+	for i := range class.required.spread {
+		class.required.spread[i].countNodes(class, c.existingNodes())
+	}
+	for p := range c.podsRelatedByAffinity(class.pod) {
+		class.required.affinity.count(c, class.pod, p.podInfo, p.node, 1)
+		class.affinity.count(c, class.pod, p.podInfo, p.node, 1)
+	}
 	return class, final
 }
 
@@ -138,8 +144,7 @@ func (e *equivalenceClass) count(c *Cluster, p *podInfo, n *node, change int64) 
 	for i := range e.preferred {
 		e.preferred[i].count(e, p, n, change)
 	}
-	e.affinity.countPreferred(c, e.pod, p, n, change)
-	e.affinity.countExisting(c, e.pod, p, n, change)
+	e.affinity.count(c, e.pod, p, n, change)
 }
 
 func (r *constraintCounts) count(c *Cluster, class *equivalenceClass, p *podInfo, n *node, change int64) {

@@ -13,6 +13,9 @@ import (
 // drawPod returns a pod with random labels, requests and constraints.
 func drawPod(t *rapid.T, name string) *v1.Pod {
 	app := selecting("app", rapid.SampledFrom([]string{"a", "b"}).Draw(t, "selected"))
+	if rapid.Bool().Draw(t, "without an exact label") {
+		app = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "app", Operator: metav1.LabelSelectorOpNotIn, Values: []string{"a"}}}}
+	}
 	key := rapid.SampledFrom([]string{"zone", v1.LabelHostname}).Draw(t, "topology key")
 	pod := makePod(name, fmt.Sprintf("%dm", rapid.IntRange(0, 500).Draw(t, "cpu")), labeled("app", rapid.SampledFrom([]string{"a", "b"}).Draw(t, "app")))
 	pod.Generation = 1
@@ -85,6 +88,12 @@ func TestEquivalenceClassesAreUpToDate(t *testing.T) {
 					t.Fatalf("node %s, pod %s: %s, want %s", n.name, class.pod.Name, got, want)
 				}
 			}
+		}
+		for _, pod := range pods {
+			c.RemovePod(pod.UID)
+		}
+		if len(c.podsByLabel)+len(c.podsByTerm) > 0 {
+			t.Fatalf("indexes without pods: %v, %v", c.podsByLabel, c.podsByTerm)
 		}
 	})
 }

@@ -107,17 +107,21 @@ func (c *Cluster) newSpreadCounts(class *equivalenceClass, constraints []spreadC
 		s := &out[i]
 		*s = spreadCounts{spreadConstraint: constraint, least: -1}
 		s.pods.topology = c.topology(constraint.key)
-		s.nodes.topology = s.pods.topology
-		for _, n := range c.existingNodes() {
-			if s.isEligible(class, n) {
-				s.nodes.add(n, 1)
-			}
-		}
-		for _, p := range c.podsByNamespace[class.pod.Namespace] {
+		for p := range c.podsThatMayMatch(class.pod.Namespace, constraint.selector) {
 			s.count(class, p.podInfo, p.node, 1)
 		}
 	}
 	return out
+}
+
+// countNodes finds the domains that have eligible nodes. Only minCount needs them.
+func (s *spreadCounts) countNodes(class *equivalenceClass, nodes []*node) {
+	s.nodes.topology = s.pods.topology
+	for _, n := range nodes {
+		if s.isEligible(class, n) {
+			s.nodes.add(n, 1)
+		}
+	}
 }
 
 // isEligible reports whether the constraint spreads pods over a node, according to its nodeAffinityPolicy and

@@ -26,10 +26,6 @@ type PodFinder func(namespace string, selector labels.Selector) []*v1.Pod
 func SelectedPods(pods cache.SharedIndexInformer) (PodFinder, error) {
 	labeled, err := Index(pods, byLabel, func(p *v1.Pod) []string { return labelKeys(p.Namespace, p.Labels) })
 	return func(namespace string, selector labels.Selector) []*v1.Pod {
-		requirements, selectable := selector.Requirements()
-		if !selectable {
-			return nil
-		}
-		return slices.DeleteFunc(labeled(selectorKey(namespace, requirements)), func(p *v1.Pod) bool { return !selector.Matches(labels.Set(p.Labels)) })
+		return slices.DeleteFunc(labeled(selectorKey(namespace, selector)), func(p *v1.Pod) bool { return !selector.Matches(labels.Set(p.Labels)) })
 	}, err
 }

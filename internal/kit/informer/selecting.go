@@ -5,8 +5,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/selection"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kit/selectors"
 )
 
 // selected is an index of the objects that select others, by one of the labels that they ask for.
@@ -21,11 +22,11 @@ func Selecting[T metav1.Object](informer cache.SharedIndexInformer, selectorOf f
 // SelectingIn is like Selecting, for objects that are grouped by something else than their namespace. A scope has no slash.
 func SelectingIn[T any](informer cache.SharedIndexInformer, scopeOf func(T) string, selectorOf func(T) labels.Selector) (find func(scope string, set map[string]string) []T, err error) {
 	asking, err := Index(informer, selected, func(o T) []string {
-		requirements, selectable := selectorOf(o).Requirements()
-		if !selectable {
+		selector := selectorOf(o)
+		if labels.MatchesNothing(selector) {
 			return nil
 		}
-		return []string{selectorKey(scopeOf(o), requirements)}
+		return []string{selectorKey(scopeOf(o), selector)}
 	})
 	return func(scope string, set map[string]string) (candidates []T) {
 		for _, key := range labelKeys(scope, set) {
@@ -45,11 +46,9 @@ func labelKeys(scope string, set map[string]string) []string {
 }
 
 // selectorKey returns the key of a label that everything selected has, or that of the whole scope if there is none.
-func selectorKey(scope string, requirements labels.Requirements) string {
-	for _, r := range requirements {
-		if o := r.Operator(); len(r.ValuesUnsorted()) == 1 && (o == selection.Equals || o == selection.DoubleEquals || o == selection.In) {
-			return scope + "/" + r.Key() + "=" + r.ValuesUnsorted()[0]
-		}
+func selectorKey(scope string, selector labels.Selector) string {
+	for name, value := range selectors.ExactLabels(selector) {
+		return scope + "/" + name + "=" + value
 	}
 	return scope
 }
