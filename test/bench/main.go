@@ -182,26 +182,28 @@ func run(ctx context.Context, o options) (figures []Figure, err error) {
 	return figures, nil
 }
 
-// measureStarts takes the whole command's time, as a user would; the second start
-// only if the figures are wanted.
+// measureStarts leaves the cluster running. If figures are wanted, they are medians of the whole command's time, as a user
+// would take it.
 func measureStarts(ctx context.Context, c *cluster.Cluster, wanted bool) ([]Figure, error) {
-	up := func() (float64, error) {
-		began := time.Now()
-		err := c.Up(ctx)
-		return time.Since(began).Seconds(), err
-	}
-	empty, err := up()
-	if err != nil || !wanted {
+	if err := c.Up(ctx); err != nil || !wanted {
 		return nil, err
 	}
-	if err := c.Down(ctx, false); err != nil {
-		return nil, err
+	restart := func(took *[]float64, purge bool) error {
+		if err := c.Down(ctx, purge); err != nil {
+			return err
+		}
+		return timed(took, func() error { return c.Up(ctx) })
 	}
-	warm, err := up()
+	var empty, warm []float64
+	for range 5 {
+		if err := errors.Join(restart(&empty, true), restart(&warm, false)); err != nil {
+			return nil, err
+		}
+	}
 	return []Figure{
-		atMost("empty disk to node Ready", empty, "s", 0.3).beside("5.3–8.2"),
-		atMost("warm data folder to node Ready", warm, "s", 0.3),
-	}, err
+		atMost("empty disk to node Ready", quantile(empty, 0.5)/1000, "s", 0.3).beside("5.3–8.2"),
+		atMost("warm data folder to node Ready", quantile(warm, 0.5)/1000, "s", 0.3),
+	}, nil
 }
 
 const (

@@ -60,11 +60,10 @@ func (p peer) table(w *tabwriter.Writer, figures []Figure) {
 }
 
 // heading begins the peer's section of docs/bench.md.
-func (p peer) heading() string { return "\n## Beside " + p.name + "\n" }
+func (p peer) heading() string { return heading("Beside " + p.name) }
 
 func (p peer) section(r Report) []byte {
-	b := fmt.Appendf(nil, "\nWhat `make bench ONLY=%s` measured last, with `PAGE=docs/bench.md`: %s, commit %s, on %s.\n\n%s\n\n", p.name, r.Date, r.Commit, r.Machine, p.method)
-	b = fmt.Appendf(b, "| figure | proa | %s | ratio |\n|---|---|---|---|\n", p.name)
+	b := fmt.Appendf(r.sectionHead(p.name, p.method), "| figure | proa | %s | ratio |\n|---|---|---|---|\n", p.name)
 	for _, row := range p.measured(r.Figures) {
 		b = fmt.Appendf(b, "| %s |\n", strings.Join(row, " | "))
 	}

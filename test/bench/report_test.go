@@ -13,8 +13,9 @@ func TestThePageKeepsWhatWasNotMeasured(t *testing.T) {
 	page = append(page, "\n## By hand\n\nkept\n"...)
 	page = report("dense").update(page, "density")
 	page = report("start again").update(page, "")
+	page = report("memory").update(page, "churn")
 	page = report("nodes again").update(page, "scale")
-	for text, want := range map[string]int{"| start |": 0, "| start again |": 1, "| nodes |": 0, "| nodes again |": 1, "| dense |": 1, scaleHeading: 1, "\n## By hand\n\nkept\n": 1, "# Figures\n": 1} {
+	for text, want := range map[string]int{"| start |": 0, "| start again |": 1, "| nodes |": 0, "| nodes again |": 1, "| dense |": 1, "\n## Simulated nodes\n": 1, "\n## By hand\n\nkept\n": 1, "# Figures\n": 1} {
 		if got := strings.Count(string(page), text); got != want {
 			t.Errorf("%q is there %d times, want %d:\n%s", text, got, want, page)
 		}

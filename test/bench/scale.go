@@ -54,9 +54,11 @@ func (b *bench) scale(ctx context.Context, o options) (figures []Figure, err err
 	figures = append(figures, after.since(before).figures()...)
 	idle = b.idleCPU()
 	memory, _ := b.pss()
-	return append(figures,
+	figures = append(figures,
 		Figure{Name: fmt.Sprintf("idle with %d pods", o.pods), Value: idle, Unit: "cores"},
-		Figure{Name: fmt.Sprintf("memory with %d pods (PSS)", o.pods), Value: memory, Unit: "MiB"}), nil
+		Figure{Name: fmt.Sprintf("memory with %d pods (PSS)", o.pods), Value: memory, Unit: "MiB"})
+	more, err := b.workloads(ctx, o)
+	return append(figures, more...), err
 }
 
 // idleCPU returns how many cores the server uses when nothing changes.
@@ -85,8 +87,7 @@ func (b *bench) scheduling(ctx context.Context, o options) ([]Figure, error) {
 	cpu, began := b.cpu(), time.Now()
 	for made, size := 0, largeDeployment; made < o.pods; made, size = made+size, deploymentSize {
 		size = min(size, o.pods-made)
-		d := deployment(fmt.Sprintf("d%d", made), size)
-		d.Spec.Template.Spec.NodeSelector = map[string]string{simulatedLabel: "simulated"}
+		d := simulatedDeployment(fmt.Sprintf("d%d", made), size)
 		if _, err := b.client.AppsV1().Deployments(scaleNamespace).Create(ctx, d, metav1.CreateOptions{}); err != nil {
 			return nil, err
 		}
@@ -112,7 +113,14 @@ func (b *bench) scheduling(ctx context.Context, o options) ([]Figure, error) {
 	), stop()
 }
 
-// deployment returns one whose pods run on simulated nodes.
+// simulatedDeployment returns a Deployment whose pods run only on the nodes of createNodes.
+func simulatedDeployment(name string, replicas int) *appsv1.Deployment {
+	d := deployment(name, replicas)
+	d.Spec.Template.Spec.NodeSelector = map[string]string{simulatedLabel: "simulated"}
+	return d
+}
+
+// deployment returns one whose pods tolerate simulated nodes.
 func deployment(name string, replicas int) *appsv1.Deployment {
 	size, selected := int32(replicas), map[string]string{"app": name}
 	return &appsv1.Deployment{

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
+
+// workloadSize is the number of pods of each workload but the DaemonSet; appSize is that of each small Deployment.
+const workloadSize, appSize = 1000, 2
+
+// workload is work on pods of simulated nodes. run returns when it is done.
+type workload struct {
+	name, what string
+	pods       int
+	run        func(ctx context.Context, pods int) error
+}
+
+// workloads adds other kinds than large Deployments to the full namespace, and deletes that in the end. A cost that grows with
+// the cluster shows in the CPU time for each pod.
+func (b *bench) workloads(ctx context.Context, o options) (figures []Figure, err error) {
+	for _, w := range []workload{
+		{"daemonset", "a DaemonSet is available", o.nodes, b.runDaemonSet},
+		{"statefulset", "a parallel StatefulSet is available", workloadSize, b.runStatefulSet},
+		{"job", "an indexed Job is complete", workloadSize, b.runJob},
+		{"apps", "small Deployments, each with a Service and a PodDisruptionBudget, are available", workloadSize, b.runApps},
+		{"deletion", "the namespace is deleted", o.pods + o.nodes + 3*workloadSize, b.deleteNamespace},
+	} {
+		profiled, err := b.profile(ctx, o.profiles, "scale-"+w.name)
+		if err != nil {
+			return figures, err
+		}
+		cpu, began := b.cpu(), time.Now()
+		if err := w.run(ctx, w.pods); err != nil {
+			return figures, fmt.Errorf("%s: %w", w.name, err)
+		}
+		figures = append(figures,
+			Figure{Name: fmt.Sprintf("%s, %d pods", w.what, w.pods), Value: time.Since(began).Seconds(), Unit: "s"},
+			Figure{Name: "CPU of the server for each", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(w.pods), Unit: "ms"})
+		if err := profiled(); err != nil {
+			return figures, err
+		}
+	}
+	return figures, nil
+}
+
+// resourceClient is what the typed clients of all kinds have in common.
+type resourceClient[T any] interface {
+	Create(context.Context, T, metav1.CreateOptions) (T, error)
+	Get(context.Context, string, metav1.GetOptions) (T, error)
+}
+
+// createAndAwait returns when count has reached 99 % of the pods, for the reason that awaitDeployments gives.
+func createAndAwait[T metav1.Object](ctx context.Context, client resourceClient[T], object T, pods int, count func(T) int32) error {
+	if _, err := client.Create(ctx, object, metav1.CreateOptions{}); err != nil {
+		return err
+	}
+	return poll(ctx, 100*time.Millisecond, func() (bool, error) {
+		now, err := client.Get(ctx, object.GetName(), metav1.GetOptions{})
+		return err == nil && int(count(now)) >= pods*99/100, err
+	})
+}
+
+func (b *bench) runDaemonSet(ctx context.Context, pods int) error {
+	d := simulatedDeployment("daemon", pods)
+	set := &appsv1.DaemonSet{ObjectMeta: d.ObjectMeta, Spec: appsv1.DaemonSetSpec{Selector: d.Spec.Selector, Template: d.Spec.Template}}
+	return createAndAwait(ctx, b.client.AppsV1().DaemonSets(scaleNamespace), set, pods, func(s *appsv1.DaemonSet) int32 { return s.Status.NumberAvailable })
+}
+
+func (b *bench) runStatefulSet(ctx context.Context, pods int) error {
+	d := simulatedDeployment("stateful", pods)
+	set := &appsv1.StatefulSet{ObjectMeta: d.ObjectMeta, Spec: appsv1.StatefulSetSpec{
+		Replicas: d.Spec.Replicas, Selector: d.Spec.Selector, Template: d.Spec.Template, PodManagementPolicy: appsv1.ParallelPodManagement,
+	}}
+	return createAndAwait(ctx, b.client.AppsV1().StatefulSets(scaleNamespace), set, pods, func(s *appsv1.StatefulSet) int32 { return s.Status.AvailableReplicas })
+}
+
+func (b *bench) runJob(ctx context.Context, pods int) error {
+	d := simulatedDeployment("batch", pods)
+	d.Spec.Template.Spec.RestartPolicy = v1.RestartPolicyNever
+	job := &batchv1.Job{ObjectMeta: d.ObjectMeta, Spec: batchv1.JobSpec{
+		Completions: d.Spec.Replicas, Parallelism: d.Spec.Replicas, CompletionMode: new(batchv1.IndexedCompletion), Template: d.Spec.Template,
+	}}
+	return createAndAwait(ctx, b.client.BatchV1().Jobs(scaleNamespace), job, pods, func(j *batchv1.Job) int32 { return j.Status.Succeeded })
+}
+
+func (b *bench) runApps(ctx context.Context, pods int) error {
+	err := inParallel(pods/appSize, func(i int) error {
+		d := simulatedDeployment(fmt.Sprint("app", i), appSize)
+		d.Labels = map[string]string{"size": "small"}
+		service := &v1.Service{ObjectMeta: d.ObjectMeta, Spec: v1.ServiceSpec{Selector: d.Spec.Selector.MatchLabels, Ports: []v1.ServicePort{{Port: 80}}}}
+		budget := &policyv1.PodDisruptionBudget{ObjectMeta: d.ObjectMeta, Spec: policyv1.PodDisruptionBudgetSpec{Selector: d.Spec.Selector, MaxUnavailable: new(intstr.FromInt32(1))}}
+		_, errService := b.client.CoreV1().Services(scaleNamespace).Create(ctx, service, metav1.CreateOptions{})
+		_, errBudget := b.client.PolicyV1().PodDisruptionBudgets(scaleNamespace).Create(ctx, budget, metav1.CreateOptions{})
+		_, err := b.client.AppsV1().Deployments(scaleNamespace).Create(ctx, d, metav1.CreateOptions{})
+		return errors.Join(errService, errBudget, err)
+	})
+	if err != nil {
+		return err
+	}
+	return b.awaitDeployments(ctx, pods, metav1.ListOptions{LabelSelector: "size=small"})
+}
+
+func (b *bench) deleteNamespace(ctx context.Context, _ int) error {
+	namespaces := b.client.CoreV1().Namespaces()
+	if err := namespaces.Delete(ctx, scaleNamespace, metav1.DeleteOptions{}); err != nil {
+		return err
+	}
+	return poll(ctx, 500*time.Millisecond, func() (bool, error) {
+		_, err := namespaces.Get(ctx, scaleNamespace, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			return true, nil
+		}
+		return false, err
+	})
+}
