@@ -32,6 +32,14 @@ type cluster struct {
 
 func start(t testing.TB) cluster {
 	t.Helper()
+	c := startServer(t)
+	c.runScheduler()
+	return c
+}
+
+// startServer returns a cluster whose scheduler does not run yet.
+func startServer(t testing.TB) cluster {
+	t.Helper()
 	if t, ok := t.(*testing.T); ok {
 		t.Parallel()
 	}
@@ -42,7 +50,7 @@ func start(t testing.TB) cluster {
 	ctx := t.Context()
 	events := record.NewBroadcaster(record.WithContext(ctx))
 	events.StartRecordingToSink(&corev1client.EventSinkImpl{Interface: s.Client.CoreV1().Events("")})
-	factory, startInformers := s.Informers(t)
+	factory := s.Server.Informers()
 	allocator, err := devices.New(ctx, s.Client, factory)
 	c.must(err)
 	binder, err := volumes.New(s.Client, factory)
@@ -53,16 +61,16 @@ func start(t testing.TB) cluster {
 	})
 	c.must(err)
 	c.scheduler = sched
-	startInformers()
-	done := make(chan error, 1)
-	go func() { done <- sched.Run(ctx) }()
-	t.Cleanup(func() {
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-		events.Shutdown()
-	})
+	factory.Start(ctx.Done())
+	factory.WaitForCacheSync(ctx.Done())
+	t.Cleanup(events.Shutdown)
 	return c
+}
+
+func (c cluster) runScheduler() {
+	done := make(chan error, 1)
+	go func() { done <- c.scheduler.Run(c.t.Context()) }()
+	c.t.Cleanup(func() { c.must(<-done) })
 }
 
 func (c cluster) must(err error) {
