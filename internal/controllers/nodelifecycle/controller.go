@@ -1,10 +1,12 @@
 // Package nodelifecycle sets the conditions of nodes that no longer report to Unknown, and derives the taints of
-// all nodes from their conditions.
+// all nodes from their conditions. It limits the rate at which failed nodes lose their pods.
 package nodelifecycle
 
 import (
 	"context"
 	"errors"
+	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -27,6 +29,7 @@ type controller struct {
 	loop   *reconcile.Loop
 	known  *registry
 	heard  *heartbeats
+	zones  *zones
 	marked *lru.Cache // the versions of pods that markNotReady has changed
 }
 
@@ -38,6 +41,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	}
 	c := &controller{client: client, podsOn: podsOn, clock: clock, heard: &heartbeats{clock: clock, last: map[string]heartbeat{}}, marked: lru.New(markedVersions)}
 	c.known = &registry{recorder: recorder, nodes: map[string]types.UID{}}
+	c.zones = &zones{byName: map[string]zone{}, notReady: map[string]bool{}}
 	nodes := informer.Nodes(factory)
 	c.loop = reconcile.New("nodelifecycle", 2, func(ctx context.Context, key string) error {
 		node, err := nodes.Lister().Get(key)
@@ -52,16 +56,16 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		c.known.add(node)
 		return c.reconcile(ctx, node.DeepCopy())
 	})
-	return c.loop, errors.Join(c.loop.Watch(nodes.Informer(), nil), c.loop.WatchChanges(informer.Leases(factory).Informer(), c.heard.observeLease))
+	return c.loop, errors.Join(c.loop.WatchChanges(nodes.Informer(), c.zones.observe), c.loop.WatchChanges(informer.Leases(factory).Informer(), c.heard.observeLease))
 }
 
 func (c *controller) reconcile(ctx context.Context, node *v1.Node) error {
 	now := c.clock.Now()
 	heard := c.heard.lastHeard(node)
-	c.loop.AddAfter(node.Name, max(heard.Add(gracePeriod).Sub(now), gracePeriod/10))
+	c.loop.AddAfter(node.Name, max(heard.Add(gracePeriod).Sub(now), monitorPeriod))
 	if now.Sub(heard) >= gracePeriod {
 		if conditions := unknownConditions(node, now); !equality.Semantic.DeepEqual(conditions, node.Status.Conditions) {
-			wasReady := status(node, v1.NodeReady) == v1.ConditionTrue
+			wasReady := isReady(node)
 			node.Status.Conditions = conditions
 			updated, err := c.client.CoreV1().Nodes().UpdateStatus(ctx, node, metav1.UpdateOptions{})
 			if err != nil {
@@ -76,7 +80,17 @@ func (c *controller) reconcile(ctx context.Context, node *v1.Node) error {
 			return err
 		}
 	}
+	return c.updateTaints(ctx, node, now)
+}
+
+func (c *controller) updateTaints(ctx context.Context, node *v1.Node, now time.Time) error {
 	taints := taintsFor(node, now)
+	if !isReady(node) {
+		c.loop.AddAfter(node.Name, monitorPeriod)
+		if !c.zones.mayEvict(node, now) {
+			taints = slices.DeleteFunc(taints, evictsForFailure)
+		}
+	}
 	if equality.Semantic.DeepEqual(taints, node.Spec.Taints) {
 		return nil
 	}

@@ -11,6 +11,9 @@ import (
 // gracePeriod is how long a node may be silent before it counts as unreachable (node-monitor-grace-period).
 const gracePeriod = 50 * time.Second
 
+// monitorPeriod is the time between two looks at a node that is not ready (node-monitor-period).
+const monitorPeriod = 5 * time.Second
+
 // taintsByCondition has the conditions that keep new pods away while they are true.
 var taintsByCondition = []struct {
 	condition v1.NodeConditionType
@@ -65,6 +68,15 @@ func withTimeAdded(node *v1.Node, t v1.Taint, now time.Time) v1.Taint {
 	t.TimeAdded = &metav1.Time{Time: now}
 	return t
 }
+
+// evictsForFailure reports whether a taint is one by which pods leave a node that is not ready.
+func evictsForFailure(t v1.Taint) bool {
+	return t.Effect == v1.TaintEffectNoExecute && (t.Key == v1.TaintNodeNotReady || t.Key == v1.TaintNodeUnreachable)
+}
+
+func isEvicting(node *v1.Node) bool { return slices.ContainsFunc(node.Spec.Taints, evictsForFailure) }
+
+func isReady(node *v1.Node) bool { return status(node, v1.NodeReady) == v1.ConditionTrue }
 
 func status(node *v1.Node, kind v1.NodeConditionType) v1.ConditionStatus {
 	for _, c := range node.Status.Conditions {
