@@ -108,7 +108,7 @@ func (c *controller) deleteAll(ctx context.Context, namespace string, resource s
 		}
 		return err
 	})
-	if r.count > 0 { // objects without finalizers and grace period are already deleted
+	if len(undeleted) > 0 { // objects without finalizers and grace period are already deleted
 		if list, err = objects.List(ctx, metav1.ListOptions{}); err == nil {
 			r.count = len(list.Items)
 		}
