@@ -41,17 +41,11 @@ func (b *bench) density(ctx context.Context) (figures []Figure, err error) {
 		Figure{Name: "memory of the cluster's own processes (PSS)", Value: memory, Unit: "MiB"},
 		Figure{Name: "kubectl get pods", Value: time.Since(began).Seconds(), Unit: "s"})
 
-	if err := syscall.Kill(b.status.PID, syscall.SIGKILL); err != nil {
+	restart, err := b.killAndRestart(ctx)
+	if err != nil {
 		return figures, err
 	}
-	began = time.Now()
-	if err := b.cluster.Up(ctx); err != nil {
-		return figures, err
-	}
-	figures = append(figures, Figure{Name: "after kill -9 of the server: node Ready", Value: time.Since(began).Seconds(), Unit: "s"})
-	if b.status, err = b.cluster.Status(ctx); err != nil {
-		return figures, err
-	}
+	figures = append(figures, restart)
 	if err := b.checkDense(ctx); err != nil {
 		return figures, err
 	}
@@ -66,6 +60,19 @@ func (b *bench) density(ctx context.Context) (figures []Figure, err error) {
 	return append(figures,
 		Figure{Name: "all are deleted", Value: time.Since(began).Seconds(), Unit: "s"},
 		partOf(Figure{Name: "CPU of the server for each", Value: each(b.cpu().since(cpu).server), Unit: "ms"})), nil
+}
+
+func (b *bench) killAndRestart(ctx context.Context) (f Figure, err error) {
+	if err := syscall.Kill(b.status.PID, syscall.SIGKILL); err != nil {
+		return f, err
+	}
+	began := time.Now()
+	if err := b.cluster.Up(ctx); err != nil {
+		return f, err
+	}
+	f = Figure{Name: "after kill -9 of the server: node Ready", Value: time.Since(began).Seconds(), Unit: "s"}
+	b.status, err = b.cluster.Status(ctx)
+	return f, err
 }
 
 func (b *bench) createDense(ctx context.Context) error {

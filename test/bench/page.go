@@ -43,7 +43,7 @@ var ownSections = map[string]struct{ title, method string }{
 	"churn":   {"Memory after many pods", "Bursts of 100 pods are started and deleted. The API server frees their history once all watches have been begun again."},
 	"density": {"Many pods on one node", "Each pod has one container and a readiness probe every 10 s. The server's restart ends no pod and makes none unready."},
 	"scale": {"Simulated nodes", "[kwok](https://kwok.sigs.k8s.io) " + kwokVersion + " plays the nodes, with its stages node/fast, node/heartbeat-with-lease and pod/fast, on the same machine; its\n" +
-		"own work is not in the server's CPU time. `NODES` and `PODS` choose another size. The workloads after the memory are added to the same namespace."},
+		"own work is not in the server's CPU time. `NODES` and `PODS` choose another size. The workloads after the restart are added to the same namespace."},
 }
 
 func heading(title string) string { return "\n## " + title + "\n" }

@@ -57,6 +57,12 @@ func (b *bench) scale(ctx context.Context, o options) (figures []Figure, err err
 	figures = append(figures,
 		Figure{Name: fmt.Sprintf("idle with %d pods", o.pods), Value: idle, Unit: "cores"},
 		Figure{Name: fmt.Sprintf("memory with %d pods (PSS)", o.pods), Value: memory, Unit: "MiB"})
+	restart, err := b.killAndRestart(ctx)
+	if err != nil {
+		return figures, err
+	}
+	time.Sleep(30 * time.Second) // kwok lists everything again
+	figures = append(figures, restart)
 	more, err := b.workloads(ctx, o)
 	return append(figures, more...), err
 }
