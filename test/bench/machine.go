@@ -112,21 +112,28 @@ func (b *bench) memory(context.Context) ([]Figure, error) {
 	return figures, nil
 }
 
-// memoryPerPod compares with no pods, a moment after they are all Ready.
+// memoryPerPod compares with no pods, a moment after they are all Ready. It leaves out the pages of the program files, which
+// the server releases at times of its own.
 func (b *bench) memoryPerPod(ctx context.Context) ([]Figure, error) {
 	const pods = 30
-	time.Sleep(settle)
-	before, _ := b.pss()
+	anonymous := func() (total float64) {
+		time.Sleep(settle)
+		_, by := b.pss()
+		for _, s := range by {
+			total += s.anonymous
+		}
+		return total
+	}
+	before := anonymous()
 	names, _, err := b.runPods(ctx, pods)
 	if err != nil {
 		return nil, err
 	}
-	time.Sleep(settle)
-	after, _ := b.pss()
+	after := anonymous()
 	if _, err := b.delete(ctx, names...); err != nil {
 		return nil, err
 	}
-	return []Figure{atMost("memory a pod beside its processes (PSS)", max(0, after-before)/pods, "MiB", 0.3).beside("3.7")}, nil
+	return []Figure{atMost("memory a pod beside its processes (PSS)", (after-before)/pods, "MiB", 0.3).beside("3.7")}, nil
 }
 
 // idle measures the CPU time of a node whose pods do nothing.

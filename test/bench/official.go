@@ -11,6 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/util/keyutil"
 
 	"github.com/proa-project/proa/test/cluster"
 )
@@ -28,7 +29,8 @@ func (s *officialServer) start(ctx context.Context, c *cluster.Cluster) (kuberne
 		return nil, err
 	}
 	ports, err := cluster.FreePorts(3)
-	err = errors.Join(err, os.WriteFile(filepath.Join(s.dir, "ca.pem"), config.CAData, 0o600), os.WriteFile(filepath.Join(s.dir, "key.pem"), config.KeyData, 0o600))
+	key, errKey := keyutil.MakeEllipticPrivateKeyPEM() // for the tokens of service accounts
+	err = errors.Join(err, errKey, os.WriteFile(filepath.Join(s.dir, "ca.pem"), config.CAData, 0o600), os.WriteFile(filepath.Join(s.dir, "key.pem"), key, 0o600))
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,8 @@ the same client, without service proxy and DNS, which proa's figures include.
 	b.WriteString(`
 Times are of the wall clock, seen by a client with a watch over TLS on the same machine, so that the client's own
 work is in them. CPU time is what the server, the keeper and all processes that the keeper has waited for have used.
-A start is the median of five. PSS shares a page's size among those who map it.
+A start is the median of five. PSS shares a page's size among those who map it. The memory "of files" is the program itself, which the kernel can drop at any
+time; it is between 30 and 85 MiB, and highest for a file that was just built. The memory of a pod leaves it out.
 `)
 	return b.Bytes()
 }
