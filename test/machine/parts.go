@@ -77,6 +77,7 @@ func runPods(s *session) error {
 	s.run("sudo proa kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/profiles --timeout=5m")
 	s.expect("AppArmor confines by the named profile", "no-write .enforce", "sudo proa kubectl logs profiles -c named")
 	s.expect("AppArmor confines by default", "enforce", "sudo proa kubectl logs profiles -c default")
+	s.never("no container has needed libcontainer", "sudo grep 'with libcontainer' /var/lib/proa/log/keeper.log 2>&1")
 	s.expect("a service by name", "web", client(webByName))
 	s.expect("top", "client.*m ", "for i in $(seq 60); do sudo proa kubectl top pod 2>&1 | grep client && break; sleep 1; done")
 	return nil
