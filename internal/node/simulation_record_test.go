@@ -165,7 +165,7 @@ func (t *truth) checkStart(me run, live []string, ended map[string]int32) {
 		return
 	}
 	t.checkNever(me, who)
-	t.checkOrder(me, who, ended)
+	t.checkOrder(me, who, live, ended)
 }
 
 // checkNever checks that a container with restart policy Never runs once, and once more for each
@@ -190,7 +190,7 @@ func (t *truth) checkNever(me run, who string) {
 
 // checkOrder checks that the init containers before this one have succeeded in this sandbox, or,
 // for sidecars, have started in it.
-func (t *truth) checkOrder(me run, who string, ended map[string]int32) {
+func (t *truth) checkOrder(me run, who string, live []string, ended map[string]int32) {
 	initialized := false // a main container has started in this sandbox, so this is a restart
 	for _, o := range t.made {
 		initialized = initialized || o.sandbox == me.sandbox && strings.HasPrefix(o.name, "main") && !o.started.IsZero()
@@ -202,11 +202,13 @@ func (t *truth) checkOrder(me run, who string, ended map[string]int32) {
 		}
 		done := false
 		for id, o := range t.made {
-			if o.sandbox != me.sandbox || o.name != c.Name || o.started.IsZero() {
+			if o.sandbox != me.sandbox || o.name != c.Name {
 				continue
 			}
 			code, over := ended[id]
-			done = done || pods.IsSidecar(c) || over && code == 0
+			// The agent may see a container run before StartContainer has returned and recorded that.
+			started := !o.started.IsZero() || over || slices.Contains(live, id)
+			done = done || pods.IsSidecar(c) && started || over && code == 0
 		}
 		if !done {
 			t.breaks("%s started before %s was done", who, c.Name)
