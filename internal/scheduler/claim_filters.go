@@ -11,10 +11,8 @@ import (
 
 // volumeClaimsOf returns the PersistentVolumeClaims that a pod uses.
 func volumeClaimsOf(pod *v1.Pod) (claims []types.NamespacedName) {
-	for i := range pod.Spec.Volumes {
-		if name := pods.ClaimName(pod, &pod.Spec.Volumes[i]); name != "" {
-			claims = append(claims, types.NamespacedName{Namespace: pod.Namespace, Name: name})
-		}
+	for _, name := range pods.ClaimNames(pod) {
+		claims = append(claims, types.NamespacedName{Namespace: pod.Namespace, Name: name})
 	}
 	return claims
 }

@@ -8,6 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/proa-project/proa/internal/kit/selectors"
 )
 
 // Cluster is the scheduler's cache of the nodes and of the pods assigned to them. It is not safe for concurrent use.
@@ -19,7 +21,7 @@ type Cluster struct {
 	imageNodes map[string]int               // number of nodes that have an image
 	claimUses  map[types.NamespacedName]int // number of volumes of pods that name a PersistentVolumeClaim
 
-	podsByLabel podIndex // by labelKeys
+	podsByLabel podIndex // by selectors.LabelKeys
 	podsByTerm  podIndex // by termKeys
 
 	topologies []*topology
@@ -158,7 +160,7 @@ func (c *Cluster) addPod(info *podInfo) {
 	p := &assignedPod{info, c.node(info.Spec.NodeName)}
 	p.node.addPod(info)
 	c.pods[info.UID] = p
-	c.podsByLabel.add(p, labelKeys(p.Namespace, p.Labels))
+	c.podsByLabel.add(p, selectors.LabelKeys(p.Namespace, p.Labels))
 	c.podsByTerm.add(p, termKeys(info))
 	c.updateClasses(p, 1)
 	c.countClaimUses(info, 1)
@@ -180,7 +182,7 @@ func (c *Cluster) RemovePod(uid types.UID) {
 	c.countClaimUses(p.podInfo, -1)
 	p.node.removePod(p.podInfo)
 	delete(c.pods, uid)
-	c.podsByLabel.remove(p, labelKeys(p.Namespace, p.Labels))
+	c.podsByLabel.remove(p, selectors.LabelKeys(p.Namespace, p.Labels))
 	c.podsByTerm.remove(p, termKeys(p.podInfo))
 	c.removeIfUnused(p.node)
 }

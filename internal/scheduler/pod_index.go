@@ -10,15 +10,12 @@ import (
 	"github.com/proa-project/proa/internal/kit/selectors"
 )
 
-// labelKey is a label in a namespace. Without a name it stands for all labels.
-type labelKey struct{ namespace, name, value string }
-
 type podSet = sets.Set[*assignedPod]
 
 // podIndex finds assigned pods by labels, so that a new equivalence class is compared only with the pods that may concern it.
-type podIndex map[labelKey]podSet
+type podIndex map[string]podSet
 
-func (x podIndex) add(p *assignedPod, keys []labelKey) {
+func (x podIndex) add(p *assignedPod, keys []string) {
 	for _, key := range keys {
 		if x[key] == nil {
 			x[key] = podSet{}
@@ -27,7 +24,7 @@ func (x podIndex) add(p *assignedPod, keys []labelKey) {
 	}
 }
 
-func (x podIndex) remove(p *assignedPod, keys []labelKey) {
+func (x podIndex) remove(p *assignedPod, keys []string) {
 	for _, key := range keys {
 		if len(x[key].Delete(p)) == 0 {
 			delete(x, key)
@@ -35,23 +32,10 @@ func (x podIndex) remove(p *assignedPod, keys []labelKey) {
 	}
 }
 
-// labelKeys returns a key for each label, and the one for all labels.
-func labelKeys(namespace string, set map[string]string) []labelKey {
-	keys := append(make([]labelKey, 0, len(set)+1), labelKey{namespace: namespace})
-	for name, value := range set {
-		keys = append(keys, labelKey{namespace, name, value})
-	}
-	return keys
-}
-
 // termKeys returns for each of a pod's affinity terms a label that it requires, without a namespace.
-func termKeys(p *podInfo) (keys []labelKey) {
+func termKeys(p *podInfo) (keys []string) {
 	for _, t := range p.terms() {
-		var key labelKey
-		for name, value := range selectors.ExactLabels(t.selector) {
-			key = labelKey{name: name, value: value}
-		}
-		keys = append(keys, key)
+		keys = append(keys, selectors.Key("", t.selector))
 	}
 	return keys
 }
@@ -67,9 +51,9 @@ func (p *podInfo) terms() []affinityTerm {
 
 // podsThatMayMatch returns a set that has all pods of a namespace that match a selector. It must not be changed.
 func (c *Cluster) podsThatMayMatch(namespace string, selector labels.Selector) podSet {
-	fewest := c.podsByLabel[labelKey{namespace: namespace}]
-	for name, value := range selectors.ExactLabels(selector) {
-		if labeled := c.podsByLabel[labelKey{namespace, name, value}]; len(labeled) < len(fewest) {
+	fewest := c.podsByLabel[namespace]
+	for _, key := range selectors.RequiredKeys(namespace, selector) {
+		if labeled := c.podsByLabel[key]; len(labeled) < len(fewest) {
 			fewest = labeled
 		}
 	}
@@ -85,7 +69,7 @@ func (c *Cluster) podsRelatedByAffinity(pod *podInfo) podSet {
 			maps.Copy(related, c.podsThatMayMatch(namespace, t.selector))
 		}
 	}
-	for _, key := range labelKeys("", pod.Labels) {
+	for _, key := range selectors.LabelKeys("", pod.Labels) {
 		maps.Copy(related, c.podsByTerm[key])
 	}
 	return related

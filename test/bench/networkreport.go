@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"slices"
@@ -63,22 +62,16 @@ func (f Figure) ratio(rounds []float64) string {
 const networkHeading = "\n## Services beside kube-proxy\n"
 
 func (r Report) networkSection(figures []Figure) []byte {
-	var b bytes.Buffer
-	fmt.Fprintf(&b, `
-What `+"`make bench ONLY=network`"+` measured last, with `+"`PAGE=docs/bench.md`"+`: %s, commit %s, on %s.
-
-A client in one pod asks a server in another one by the cluster IP of a service, in turns through proa's rules and through those of the official kube-proxy of the
+	method := fmt.Sprintf(`A client in one pod asks a server in another one by the cluster IP of a service, in turns through proa's rules and through those of the official kube-proxy of the
 same Kubernetes version in its nftables mode, and then a client on the node asks the same server program on 127.0.0.1, without a service. kube-proxy reads the services
 from proa's API server and has a network namespace with no other rules, to which both pods have a second link; proa's figures also include its rules for network
 policies, host ports and other firewalls. Each value is the median of %d rounds (%d for the last line) of %s with the lowest and the highest in brackets; a ratio is that of the medians.
 
 %d clients open a new connection for each HTTP request, as fast as they can for connections a second, and together %d times a second for the latencies. Client and server share the
-machine. A changed endpoint is in use when a new connection reaches it, counted from the request to the API server.
-
-`, r.Date, r.Commit, r.Machine, networkTurns, attachRounds, networkWindow, networkClients, networkRate)
-	fmt.Fprintf(&b, "| figure | %s |\n|---%s|\n", strings.Join(networkColumns, " | "), strings.Repeat("|---", len(networkColumns)))
+machine. A changed endpoint is in use when a new connection reaches it, counted from the request to the API server.`, networkTurns, attachRounds, networkWindow, networkClients, networkRate)
+	b := fmt.Appendf(r.sectionHead("network", method), "| figure | %s |\n|---%s|\n", strings.Join(networkColumns, " | "), strings.Repeat("|---", len(networkColumns)))
 	for _, f := range figures {
-		fmt.Fprintf(&b, "| %s | %s |\n", f.Name, strings.Join(f.networkCells(), " | "))
+		b = fmt.Appendf(b, "| %s | %s |\n", f.Name, strings.Join(f.networkCells(), " | "))
 	}
-	return b.Bytes()
+	return b
 }

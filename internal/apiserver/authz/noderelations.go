@@ -66,7 +66,7 @@ func (r NodeRelations) refersTo(ctx context.Context, p *corev1.Pod, resource, na
 	case "serviceaccounts":
 		return p.Spec.ServiceAccountName == name
 	case "persistentvolumeclaims":
-		return slices.Contains(claimsOf(p), name)
+		return slices.Contains(pods.ClaimNames(p), name)
 	case "resourceclaims":
 		return slices.Contains(resourceClaimsOf(p), name)
 	case "secrets":
@@ -74,7 +74,7 @@ func (r NodeRelations) refersTo(ctx context.Context, p *corev1.Pod, resource, na
 			return true
 		}
 	}
-	for _, claim := range claimsOf(p) {
+	for _, claim := range pods.ClaimNames(p) {
 		c, err := r.Claim(ctx, p.Namespace, claim)
 		if err != nil || c.Spec.VolumeName == "" {
 			continue
@@ -91,15 +91,6 @@ func (r NodeRelations) refersTo(ctx context.Context, p *corev1.Pod, resource, na
 		}
 	}
 	return false
-}
-
-func claimsOf(p *corev1.Pod) (names []string) {
-	for i := range p.Spec.Volumes {
-		if name := pods.ClaimName(p, &p.Spec.Volumes[i]); name != "" {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 func resourceClaimsOf(p *corev1.Pod) (names []string) {

@@ -218,11 +218,7 @@ func (c *controller) volumeNamed(name string) *v1.PersistentVolume {
 
 // addWanted adds the volumes of a pod that a driver has to attach.
 func (c *controller) addWanted(wants map[string]wantedVolume, p *v1.Pod) {
-	for i := range p.Spec.Volumes {
-		name := pods.ClaimName(p, &p.Spec.Volumes[i])
-		if name == "" {
-			continue
-		}
+	for _, name := range pods.ClaimNames(p) {
 		claim, err := c.claims.PersistentVolumeClaims(p.Namespace).Get(name)
 		if err != nil || claim.Status.Phase != v1.ClaimBound {
 			continue

@@ -31,6 +31,7 @@ func TestEventsOfANode(t *testing.T) {
 				Status:     v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue, LastHeartbeatTime: metav1.Now()}}},
 			},
 			pod("ready", "n", v1.ConditionTrue), pod("unready", "n", v1.ConditionFalse), pod("elsewhere", "other", v1.ConditionTrue),
+			&v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "without-conditions", Namespace: "default"}, Spec: v1.PodSpec{NodeName: "n"}},
 		)
 		recorder := record.NewFakeRecorder(10)
 		factory := informer.New(client)

@@ -22,10 +22,8 @@ func Index(pods cache.SharedIndexInformer) error {
 
 // Keys returns the keys (namespace/name) of the claims that a pod uses, including those of its ephemeral volumes.
 func Keys(p *v1.Pod) (keys []string) {
-	for i := range p.Spec.Volumes {
-		if name := pods.ClaimName(p, &p.Spec.Volumes[i]); name != "" {
-			keys = append(keys, p.Namespace+"/"+name)
-		}
+	for _, name := range pods.ClaimNames(p) {
+		keys = append(keys, p.Namespace+"/"+name)
 	}
 	return keys
 }

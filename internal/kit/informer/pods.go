@@ -6,6 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kit/selectors"
 )
 
 // Indexes of pods that all components share.
@@ -24,8 +26,8 @@ type PodFinder func(namespace string, selector labels.Selector) []*v1.Pod
 
 // SelectedPods returns a PodFinder that looks at all pods of the namespace only if the selector asks for no exact label.
 func SelectedPods(pods cache.SharedIndexInformer) (PodFinder, error) {
-	labeled, err := Index(pods, byLabel, func(p *v1.Pod) []string { return labelKeys(p.Namespace, p.Labels) })
+	labeled, err := Index(pods, byLabel, func(p *v1.Pod) []string { return selectors.LabelKeys(p.Namespace, p.Labels) })
 	return func(namespace string, selector labels.Selector) []*v1.Pod {
-		return slices.DeleteFunc(labeled(selectorKey(namespace, selector)), func(p *v1.Pod) bool { return !selector.Matches(labels.Set(p.Labels)) })
+		return slices.DeleteFunc(labeled(selectors.Key(namespace, selector)), func(p *v1.Pod) bool { return !selector.Matches(labels.Set(p.Labels)) })
 	}, err
 }

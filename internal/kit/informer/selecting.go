@@ -26,29 +26,12 @@ func SelectingIn[T any](informer cache.SharedIndexInformer, scopeOf func(T) stri
 		if labels.MatchesNothing(selector) {
 			return nil
 		}
-		return []string{selectorKey(scopeOf(o), selector)}
+		return []string{selectors.Key(scopeOf(o), selector)}
 	})
 	return func(scope string, set map[string]string) (candidates []T) {
-		for _, key := range labelKeys(scope, set) {
+		for _, key := range selectors.LabelKeys(scope, set) {
 			candidates = append(candidates, asking(key)...)
 		}
 		return slices.DeleteFunc(candidates, func(o T) bool { return !selectorOf(o).Matches(labels.Set(set)) })
 	}, err
-}
-
-// labelKeys returns index keys for a set of labels. The selectorKey of each selector that matches the set is among them.
-func labelKeys(scope string, set map[string]string) []string {
-	keys := append(make([]string, 0, len(set)+1), scope)
-	for name, value := range set {
-		keys = append(keys, scope+"/"+name+"="+value)
-	}
-	return keys
-}
-
-// selectorKey returns the key of a label that everything selected has, or that of the whole scope if there is none.
-func selectorKey(scope string, selector labels.Selector) string {
-	for name, value := range selectors.ExactLabels(selector) {
-		return scope + "/" + name + "=" + value
-	}
-	return scope
 }

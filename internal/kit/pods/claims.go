@@ -16,3 +16,13 @@ func ClaimName(pod *v1.Pod, vol *v1.Volume) string {
 	}
 	return ""
 }
+
+// ClaimNames returns the ClaimName of each of the pod's volumes that has one.
+func ClaimNames(pod *v1.Pod) (names []string) {
+	for i := range pod.Spec.Volumes {
+		if name := ClaimName(pod, &pod.Spec.Volumes[i]); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}

@@ -1,22 +1,36 @@
-// Package selectors finds the labels by which the objects that match a label selector can be looked up in an index.
+// Package selectors has the keys of indexes that find objects by a label selector, or selectors by an object's labels.
+//
+// A key is a label within a scope, such as a namespace. A scope has no slash, and is itself the key for all labels.
 package selectors
 
 import (
-	"iter"
-
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
 )
 
-// ExactLabels yields the names and values of labels that everything has that matches the selector.
-func ExactLabels(selector labels.Selector) iter.Seq2[string, string] {
-	return func(yield func(name, value string) bool) {
-		requirements, _ := selector.Requirements()
-		for _, r := range requirements {
-			o, values := r.Operator(), r.ValuesUnsorted()
-			if len(values) == 1 && (o == selection.Equals || o == selection.DoubleEquals || o == selection.In) && !yield(r.Key(), values[0]) {
-				return
-			}
+// LabelKeys returns the keys of a set of labels.
+func LabelKeys(scope string, set map[string]string) []string {
+	keys := append(make([]string, 0, len(set)+1), scope)
+	for name, value := range set {
+		keys = append(keys, key(scope, name, value))
+	}
+	return keys
+}
+
+// RequiredKeys returns keys that are among the LabelKeys of everything that matches a selector: those of the labels that it
+// asks for exactly, and last that of the scope.
+func RequiredKeys(scope string, selector labels.Selector) (keys []string) {
+	requirements, _ := selector.Requirements()
+	for _, r := range requirements {
+		o, values := r.Operator(), r.ValuesUnsorted()
+		if len(values) == 1 && (o == selection.Equals || o == selection.DoubleEquals || o == selection.In) {
+			keys = append(keys, key(scope, r.Key(), values[0]))
 		}
 	}
+	return append(keys, scope)
 }
+
+// Key returns the first of RequiredKeys.
+func Key(scope string, selector labels.Selector) string { return RequiredKeys(scope, selector)[0] }
+
+func key(scope, name, value string) string { return scope + "/" + name + "=" + value }
