@@ -26,6 +26,9 @@ func (s *Scheduler) Refusals(ctx context.Context, pod *v1.Pod) []Refusal {
 }
 
 func (s *Scheduler) refusals(pod *v1.Pod) []Refusal {
+	if _, placed := s.cluster.NodeOf(pod.UID); placed { // it would be counted as being in its own way
+		return nil
+	}
 	request, rejected, err := s.newRequest(newPodInfo(pod))
 	if err != nil || rejected != nil {
 		return nil

@@ -109,3 +109,16 @@ func TestPreemptionFreesVolumes(t *testing.T) {
 		})
 	}
 }
+
+func TestAPodDoesNotConflictWithItself(t *testing.T) {
+	c := startWithStorage(t)
+	c.addVolumeClaim("a", v1.ReadWriteOncePod, false)
+	c.addPod("p", "1m", mounting("a"))
+	c.eventually("the pod waits for its volume", func() bool {
+		claim, err := c.Client.CoreV1().PersistentVolumeClaims(ns).Get(t.Context(), "a", metav1.GetOptions{})
+		return err == nil && claim.Annotations[storagehelpers.AnnSelectedNode] == "n"
+	})
+	if got := c.scheduler.Refusals(t.Context(), c.pod("p")); len(got) > 0 {
+		t.Errorf("a node has taken it, and %v", got)
+	}
+}
