@@ -119,8 +119,8 @@ func (r *Runtime) discard(c *libcontainer.Container) error {
 	return nil
 }
 
-// Start lets the prepared process run the container's command. The caller sets the CPU quota afterwards: the init process
-// compiles the seccomp profile, which would take hundreds of milliseconds with a small quota.
+// Start lets the prepared process run the container's command. The caller sets the CPU quota between Prepare and Start:
+// libcontainer's init process compiles the seccomp profile, which would take hundreds of milliseconds with a small quota.
 func (r *Runtime) Start(id string) error {
 	r.mu.Lock()
 	run := r.prepared[id]

@@ -69,12 +69,12 @@ func (s *Server) runCommand(c *containerEntry, start func() error) error {
 	st.State, st.PID, st.StartedAt, record.Starting = keeper.Running, record.PID, time.Now(), true
 	err := save(s.store.containerFile(c.id), record)
 	if err == nil {
+		err = s.setQuota(record)
+	}
+	if err == nil {
 		err = start()
 	}
 	st.StartedAt, record.Starting = time.Now(), false
-	if err == nil {
-		err = s.setQuota(record)
-	}
 	if err == nil {
 		err = save(s.store.containerFile(c.id), record)
 	}
@@ -88,8 +88,8 @@ func (s *Server) runCommand(c *containerEntry, start func() error) error {
 	return nil
 }
 
-// setQuota sets the container's CPU limit. That happens after the command has started, because a
-// small quota would slow down the start itself (oci.Runtime.Start).
+// setQuota sets the container's CPU limit. It is not set earlier, because a small quota would slow down the preparation
+// (oci.Runtime.Start), and not later, because runtimes such as Go's and Java's read it once, when they start.
 func (s *Server) setQuota(record containerRecord) error {
 	if record.Quota <= 0 || record.Status.Cgroup == "" {
 		return nil

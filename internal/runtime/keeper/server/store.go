@@ -28,7 +28,7 @@ type containerRecord struct {
 	StartTime uint64   // of the init process
 	Starting  bool     // the init process is being told to run the container's command
 	Runtime   []string `json:",omitempty"` // keeper.Container.Runtime
-	Quota     int64    // CPU limit, which is set when the command runs
+	Quota     int64    // CPU limit, which is set just before the command runs
 	Period    uint64
 	Burst     uint64
 }
