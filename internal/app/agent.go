@@ -48,6 +48,7 @@ func (s *server) startAgent(ctx context.Context, components *errgroup.Group) (er
 	if err != nil {
 		return err
 	}
+	components.Go(func() error { s.member.SuperviseServer(ctx, s.log); return nil })
 	if err := s.registerNode(ctx); err != nil {
 		return err
 	}

@@ -12,6 +12,8 @@
 // A machine that becomes a server gets the cluster's keys instead: its token has a key that
 // decrypts a Secret, see OfferSettings and FetchSettings.
 //
+// The node knows all servers of its cluster (servers.go), and leaves one that can't serve (failover.go).
+//
 // Hash and token are needed once: the node renews its certificates itself. A node that
 // was off until its client certificate had expired needs a new token.
 package join

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"net/netip"
 	"net/url"
@@ -184,13 +185,19 @@ func (m *Member) clientTemplate() *x509.CertificateRequest {
 // baseConfig is a client configuration without credentials.
 func (m *Member) baseConfig() *rest.Config {
 	c := ServerConfig(m.config.Server, m.caPEM)
-	c.Dial = m.servers.dial
+	c.Dial, c.WrapTransport = m.servers.dial, m.servers.observe
 	return c
 }
 
 // SetServers sets the addresses of the cluster's API servers, as HOST:PORT. Clients of Config change
 // over to another one when theirs does not answer.
 func (m *Member) SetServers(addrs []string) error { return m.servers.set(addrs) }
+
+// SuperviseServer moves the clients of Config to another server when theirs accepts connections but can't serve: it is cut off
+// from the other servers, hangs, or has a full disk. It returns when ctx ends.
+func (m *Member) SuperviseServer(ctx context.Context, log *slog.Logger) {
+	m.servers.supervise(ctx, func(ctx context.Context, addr string) error { return ready(ctx, addr, m.caPEM) }, log)
+}
 
 // Reachable returns an error if no server of the cluster answers.
 func (m *Member) Reachable(ctx context.Context) error {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+	"k8s.io/client-go/util/connrotation"
 
 	"github.com/proa-project/proa/internal/kit/atomicfile"
 )
@@ -30,6 +31,9 @@ const (
 type servers struct {
 	path  string
 	given string
+
+	connections *connrotation.ConnectionTracker // of dial
+	doubts      chan doubt                      // holds one, until supervise looks into it
 
 	mu    sync.Mutex
 	addrs []string
@@ -56,7 +60,7 @@ func ReachableServer(ctx context.Context, dir string) string {
 
 // openServers returns the kept servers and the given one, if that is not "".
 func openServers(dir, given string) *servers {
-	s := &servers{path: filepath.Join(dir, "servers.json"), given: given}
+	s := &servers{path: filepath.Join(dir, "servers.json"), given: given, connections: connrotation.NewConnectionTracker(), doubts: make(chan doubt, 1)}
 	if data, err := os.ReadFile(s.path); err == nil {
 		_ = json.Unmarshal(data, &s.addrs) // without it there is the given one
 	}
@@ -100,14 +104,16 @@ func (s *servers) dial(ctx context.Context, network, addr string) (net.Conn, err
 	if addr != s.given {
 		return (&net.Dialer{}).DialContext(ctx, network, addr)
 	}
-	return s.connect(ctx)
+	conn, err := s.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.connections.Track(conn), nil
 }
 
 // connect connects to the first server that answers.
 func (s *servers) connect(ctx context.Context) (net.Conn, error) {
-	s.mu.Lock()
-	addrs := slices.Clone(s.addrs)
-	s.mu.Unlock()
+	addrs := s.list()
 	if len(addrs) == 0 {
 		return nil, errors.New("no server of the cluster is known")
 	}
@@ -125,6 +131,12 @@ func (s *servers) connect(ctx context.Context) (net.Conn, error) {
 		failed = append(failed, err)
 	}
 	return nil, errors.Join(failed...)
+}
+
+func (s *servers) list() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.addrs)
 }
 
 func (s *servers) prefer(addr string) {

@@ -1,0 +1,58 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// answering is a server that answers every request with a status, after some time.
+type answering struct {
+	status int
+	after  time.Duration
+}
+
+func (a answering) RoundTrip(*http.Request) (*http.Response, error) {
+	time.Sleep(a.after)
+	return &http.Response{StatusCode: a.status}, nil
+}
+
+func TestAFailingServerIsLeft(t *testing.T) {
+	for name, c := range map[string]struct {
+		answer  answering
+		unready []string
+		want    string
+	}{
+		"it is cut off":            {answering{status: 503}, []string{"a"}, "c"},
+		"it hangs":                 {answering{200, time.Minute}, []string{"a"}, "c"},
+		"its disk is full":         {answering{status: 507}, nil, "c"},
+		"another one is down too":  {answering{status: 503}, []string{"a", "c"}, "b"},
+		"all are failing":          {answering{status: 503}, []string{"a", "b", "c"}, "a"},
+		"a webhook is failing":     {answering{status: 500}, nil, "a"},
+		"no request is its fault":  {answering{status: 409}, []string{"a"}, "a"},
+		"it is slow, but is ready": {answering{200, time.Minute}, nil, "a"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := openServers(t.TempDir(), "a")
+			s.addrs = []string{"a", "b", "c"}
+			go s.supervise(t.Context(), func(_ context.Context, addr string) error {
+				if slices.Contains(c.unready, addr) {
+					return errors.New("not ready")
+				}
+				return nil
+			}, slog.New(slog.DiscardHandler))
+			if _, err := s.observe(c.answer).RoundTrip(&http.Request{}); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if got := s.list()[0]; got != c.want {
+				t.Errorf("%s: server %s is used, want %s", name, got, c.want)
+			}
+		})
+	}
+}
