@@ -93,7 +93,7 @@ func startEmbedded(ctx context.Context, c Config) (*Store, error) {
 	client.Watcher = newWatcher(client, server)
 	guard := &diskGuard{dir: c.Dir}
 	client.KV = guardedKV{
-		KV: retryingKV{client.KV},
+		KV: lostWritesKV{retryingKV{client.KV}, server},
 		check: func(ctx context.Context, puts bool) error {
 			if puts {
 				if err := guard.check(); err != nil {

@@ -23,43 +23,43 @@ func (g guardedKV) Put(ctx context.Context, key, value string, opts ...clientv3.
 }
 
 func (g guardedKV) Txn(ctx context.Context) clientv3.Txn {
-	return &guardedTxn{Txn: g.KV.Txn(ctx), check: func(puts bool) error { return g.check(ctx, puts) }, limit: g.limit}
+	return &hookedTxn{Txn: g.KV.Txn(ctx), commit: func(txn clientv3.Txn, puts bool) (*clientv3.TxnResponse, error) {
+		if err := g.check(ctx, puts); err != nil {
+			return nil, err
+		}
+		done, err := txn.Commit()
+		return done, explainFull(err, g.limit)
+	}}
 }
 
-type guardedTxn struct {
+// hookedTxn is a transaction that a function commits, which also gets whether it stores anything.
+type hookedTxn struct {
 	clientv3.Txn
-	check func(puts bool) error
-	puts  bool
-	limit int64
+	commit func(txn clientv3.Txn, puts bool) (*clientv3.TxnResponse, error)
+	puts   bool
 }
 
-func (t *guardedTxn) If(conditions ...clientv3.Cmp) clientv3.Txn {
+func (t *hookedTxn) If(conditions ...clientv3.Cmp) clientv3.Txn {
 	t.Txn = t.Txn.If(conditions...)
 	return t
 }
 
-func (t *guardedTxn) Then(ops ...clientv3.Op) clientv3.Txn {
+func (t *hookedTxn) Then(ops ...clientv3.Op) clientv3.Txn {
 	t.note(ops)
 	t.Txn = t.Txn.Then(ops...)
 	return t
 }
 
-func (t *guardedTxn) Else(ops ...clientv3.Op) clientv3.Txn {
+func (t *hookedTxn) Else(ops ...clientv3.Op) clientv3.Txn {
 	t.note(ops)
 	t.Txn = t.Txn.Else(ops...)
 	return t
 }
 
-func (t *guardedTxn) note(ops []clientv3.Op) {
+func (t *hookedTxn) note(ops []clientv3.Op) {
 	for _, op := range ops {
 		t.puts = t.puts || op.IsPut() || op.IsTxn()
 	}
 }
 
-func (t *guardedTxn) Commit() (*clientv3.TxnResponse, error) {
-	if err := t.check(t.puts); err != nil {
-		return nil, err
-	}
-	done, err := t.Txn.Commit()
-	return done, explainFull(err, t.limit)
-}
+func (t *hookedTxn) Commit() (*clientv3.TxnResponse, error) { return t.commit(t.Txn, t.puts) }
