@@ -46,6 +46,7 @@ ip netns add %[1]s
 ip link add %[2]s type veth peer name eth0 netns %[1]s
 ip addr add %[3]s/%[5]d dev %[2]s %[6]s
 ip link set %[2]s up
+echo 1 > /proc/sys/net/ipv4/conf/%[2]s/forwarding
 ip -n %[1]s link set lo up
 ip -n %[1]s addr add %[4]s/%[5]d dev eth0 %[6]s
 ip -n %[1]s link set eth0 up
@@ -82,7 +83,16 @@ add chain netdev cut in { type filter hook ingress device eth0 priority 0; polic
 add chain netdev cut out { type filter hook egress device eth0 priority 0; policy drop; }`)
 }
 
-// Heal ends Cut.
+// CutFrom drops the packets between the machine and another one with IPv4, until Heal. The host still reaches both.
+func (m *Machine) CutFrom(ctx context.Context, other *Machine) error {
+	return m.filter(ctx, fmt.Sprintf(`add table netdev cut
+add chain netdev cut in { type filter hook ingress device eth0 priority 0; }
+add chain netdev cut out { type filter hook egress device eth0 priority 0; }
+add rule netdev cut in ip saddr %[1]s drop
+add rule netdev cut out ip daddr %[1]s drop`, other.Own))
+}
+
+// Heal ends Cut and CutFrom.
 func (m *Machine) Heal(ctx context.Context) error { return m.filter(ctx, "delete table netdev cut") }
 
 func (m *Machine) filter(ctx context.Context, rules string) error {
