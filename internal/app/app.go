@@ -153,6 +153,7 @@ func (s *server) run(ctx context.Context, start starter) error {
 	components, ctx := errgroup.WithContext(ctx)
 	mux := http.NewServeMux()
 	control.HandleWhy(mux, s.why)
+	control.HandlePod(mux, s.pod)
 	control.HandleRefusals(mux, s.refusals)
 	control.HandlePodNetwork(mux, s.checkPodNetwork)
 	control.HandleProfiles(mux)

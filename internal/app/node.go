@@ -17,7 +17,6 @@ import (
 	"k8s.io/client-go/tools/record"
 
 	"github.com/proa-project/proa/internal/apiserver/core"
-	"github.com/proa-project/proa/internal/control"
 	"github.com/proa-project/proa/internal/controllers/clusterdns"
 	provisioner "github.com/proa-project/proa/internal/kit/localpath"
 	"github.com/proa-project/proa/internal/kit/sysctl"
@@ -283,8 +282,6 @@ func (p *nodeAgent) newHTTPServer() (*httpapi.Server, error) {
 	if p.settings.LogFiles {
 		logs = p.layout.Logs()
 	}
-	explain := http.NewServeMux()
-	control.HandleWhy(explain, p.why)
 	return httpapi.New(httpapi.Config{
 		NodeName:     p.cluster.Node,
 		ServingCert:  p.servingCert,
@@ -298,7 +295,7 @@ func (p *nodeAgent) newHTTPServer() (*httpapi.Server, error) {
 		Metrics:      p.metricsPages(),
 		Configz:      p.settings.Configuration,
 		Flags:        p.config.Flags,
-		Explain:      explain,
+		AddRoutes:    p.addRemoteCommands,
 		PodLogs:      p.layout.PodLogs(),
 		NodeLogs:     logs,
 		LogQueries:   p.settings.LogQueries,

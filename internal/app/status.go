@@ -2,11 +2,15 @@ package app
 
 import (
 	"context"
+	"net/http"
 	"os"
+
+	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/control"
 	"github.com/proa-project/proa/internal/kit/version"
 	"github.com/proa-project/proa/internal/node"
+	"github.com/proa-project/proa/internal/runtime/images"
 )
 
 func (s *server) setStage(stage string) {
@@ -72,4 +76,26 @@ func (s *server) why(namespace, name string) []node.Explanation {
 		return nil
 	}
 	return s.agent.Why(namespace, name)
+}
+
+// pod returns a pod of this node; nil if it has none of that name.
+func (s *server) pod(ctx context.Context, namespace, name string) *v1.Pod {
+	s.mu.Lock()
+	agent := s.agent
+	s.mu.Unlock()
+	if agent == nil {
+		return nil
+	}
+	pod, _ := agent.Pod(ctx, namespace, name)
+	return pod
+}
+
+// addRemoteCommands adds the routes to the node's HTTPS server that commands on other machines use.
+func (s *server) addRemoteCommands(mux *http.ServeMux) {
+	control.HandleStatus(mux, s.status)
+	control.HandleWhy(mux, s.why)
+	control.HandleRefusals(mux, s.refusals)
+	if s.images != nil {
+		mux.Handle(control.ImageStorePath+"/", http.StripPrefix(control.ImageStorePath, images.NewHandler(s.images)))
+	}
 }

@@ -15,9 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/proa-project/proa/internal/control"
 	"github.com/proa-project/proa/internal/controllers/clusterdns"
-	"github.com/proa-project/proa/internal/kit/layout"
 	"github.com/proa-project/proa/internal/networkpolicy"
 )
 
@@ -37,18 +35,11 @@ type connection struct {
 
 // explainConnection asks the API for the pods, whose names may have a namespace, and for all
 // policies. Either end may be an IP address instead.
-func explainConnection(ctx context.Context, l layout.Layout, namespace, from, to string) (*connection, error) {
-	status, err := control.Dial(l.Control()).Status(ctx)
-	if err != nil {
+func explainConnection(ctx context.Context, access *clusterAccess, namespace, from, to string) (*connection, error) {
+	if err := access.requireAPI(); err != nil {
 		return nil, err
 	}
-	if status.Kubeconfig == "" {
-		return nil, errElsewhere(status)
-	}
-	api, err := clientFor(l.Kubeconfig())
-	if err != nil {
-		return nil, err
-	}
+	api := access.api
 	policies, err := api.NetworkingV1().NetworkPolicies(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err

@@ -25,7 +25,8 @@ func newImageCommand(findCluster clusterFinder) *cobra.Command {
 		Long: `Import, pull, list and remove the node's images.
 
 With a running server the commands speak to it; without one they work on the
-data folder itself, so that images can be there before the first start.`,
+data folder itself, so that images can be there before the first start.
+With --node or --all-nodes they work on other nodes of the cluster.`,
 	}
 	cmd.AddCommand(newImageImport(findCluster), newImagePull(findCluster), newImageList(findCluster), newImageRemove(findCluster))
 	return cmd
@@ -89,28 +90,33 @@ func newImageImport(findCluster clusterFinder) *cobra.Command {
 		Short:   "Bring in images from an archive",
 		Long: `Bring in images from an OCI archive, a docker archive ("docker save"), both
 also compressed, or a folder that is an OCI layout; - reads standard input.`,
-		Example: "  docker save app:1 | proa image import -\n  proa image import app.tar --name registry.example/app:1",
+		Example: "  docker save app:1 | proa image import -\n  proa image import app.tar --name registry.example/app:1\n  proa image import app.tar --all-nodes",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			archive, err := openArchive(cmd, args[0])
+	}
+	stores := newImageStores(cmd, findCluster)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		archive, err := openArchive(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		defer archive.Close()
+		reader, release, err := stores.archiveFor(archive)
+		if err != nil {
+			return err
+		}
+		defer release()
+		return stores.run(cmd, withImages, args[0], func(m images.Manager, progress func(images.Progress)) (lines []string, err error) {
+			opts := opts
+			opts.Progress = progress
+			imgs, err := m.Import(cmd.Context(), reader(), opts)
 			if err != nil {
-				return err
+				return nil, fmt.Errorf("%s: %w", args[0], err)
 			}
-			defer archive.Close()
-			return withImages(cmd.Context(), findCluster, func(m images.Manager) error {
-				line := newProgressLine(cmd.ErrOrStderr(), args[0])
-				opts.Progress = line.show
-				imgs, err := m.Import(cmd.Context(), archive, opts)
-				line.end()
-				if err != nil {
-					return fmt.Errorf("%s: %w", args[0], err)
-				}
-				for _, img := range imgs {
-					fmt.Fprintln(cmd.OutOrStdout(), strings.Join(append(img.Tags, img.ID), " "))
-				}
-				return nil
-			})
-		},
+			for _, img := range imgs {
+				lines = append(lines, strings.Join(append(img.Tags, img.ID), " "))
+			}
+			return lines, nil
+		})
 	}
 	cmd.Flags().StringArrayVar(&opts.Names, "name", nil, "name to give the image, instead of the archive's; may be repeated")
 	cmd.Flags().StringVar(&opts.Platform, "platform", "", "platform to take from a multi-platform image, like linux/arm64 (default: this machine's)")
@@ -132,26 +138,25 @@ func newImagePull(findCluster clusterFinder) *cobra.Command {
 		Short:   "Bring in an image from its registry",
 		Example: "  proa image pull nginx:1.29\n  proa image pull private.example/app --creds user:password",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if creds != "" {
-				user, password, ok := strings.Cut(creds, ":")
-				if !ok {
-					return errors.New("--creds: want user:password")
-				}
-				opts.Auth = &images.Auth{Username: user, Password: password}
+	}
+	stores := newImageStores(cmd, findCluster)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if creds != "" {
+			user, password, ok := strings.Cut(creds, ":")
+			if !ok {
+				return errors.New("--creds: want user:password")
 			}
-			return withImages(cmd.Context(), findCluster, func(m images.Manager) error {
-				line := newProgressLine(cmd.ErrOrStderr(), args[0])
-				opts.Progress = line.show
-				img, err := m.Pull(cmd.Context(), args[0], opts)
-				line.end()
-				if err != nil {
-					return err
-				}
-				fmt.Fprintln(cmd.OutOrStdout(), img.Ref())
-				return nil
-			})
-		},
+			opts.Auth = &images.Auth{Username: user, Password: password}
+		}
+		return stores.run(cmd, withImages, args[0], func(m images.Manager, progress func(images.Progress)) ([]string, error) {
+			opts := opts
+			opts.Progress = progress
+			img, err := m.Pull(cmd.Context(), args[0], opts)
+			if err != nil {
+				return nil, err
+			}
+			return []string{img.Ref()}, nil
+		})
 	}
 	cmd.Flags().StringVar(&creds, "creds", "", "user:password for the registry")
 	cmd.Flags().StringVar(&opts.Platform, "platform", "", "platform to take from a multi-platform image, like linux/arm64 (default: this machine's)")
@@ -165,26 +170,40 @@ func newImageList(findCluster clusterFinder) *cobra.Command {
 		Aliases: []string{"list"},
 		Short:   "List the node's images",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return withPresentImages(cmd.Context(), findCluster, func(m images.Manager) error {
-				all, err := m.List(cmd.Context())
-				if err != nil {
-					return err
-				}
-				if format == asJSON {
-					return writeJSON(cmd.OutOrStdout(), map[string]any{"images": all})
-				}
-				return printImages(cmd.OutOrStdout(), all, time.Now())
-			})
-		},
+	}
+	stores := newImageStores(cmd, findCluster)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		all, err := inStores(cmd.Context(), stores, withPresentImages, func(node string, m images.Manager) (listed []listedImage, err error) {
+			have, err := m.List(cmd.Context())
+			for _, img := range have {
+				listed = append(listed, listedImage{node, img})
+			}
+			return listed, err
+		})
+		switch {
+		case err != nil && len(all) == 0:
+			return err
+		case format == asJSON:
+			return errors.Join(err, writeJSON(cmd.OutOrStdout(), map[string]any{"images": append([]listedImage{}, all...)}))
+		}
+		return errors.Join(err, printImages(cmd.OutOrStdout(), all, time.Now()))
 	}
 	outputFlag(cmd, &format)
 	return cmd
 }
 
+// listedImage is an image with the name of its node, unless that is this machine's.
+type listedImage struct {
+	Node string `json:"node,omitempty"`
+	images.Image
+}
+
 // printImages prints a row for each tag; one without tags shows its digest.
-func printImages(w io.Writer, all []images.Image, now time.Time) error {
+func printImages(w io.Writer, all []listedImage, now time.Time) error {
 	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
+	if len(all) > 0 && all[0].Node != "" {
+		fmt.Fprint(t, "NODE\t")
+	}
 	fmt.Fprintln(t, "IMAGE\tTAG\tID\tPLATFORM\tAGE\tSIZE")
 	for _, img := range all {
 		names := img.Tags
@@ -195,6 +214,9 @@ func printImages(w io.Writer, all []images.Image, now time.Time) error {
 			names = []string{"<none>"}
 		}
 		for _, name := range names {
+			if img.Node != "" {
+				fmt.Fprint(t, img.Node, "\t")
+			}
 			repo, tag := splitTag(name)
 			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", repo, tag, shortImageID(img.ID), img.Platform, duration.HumanDuration(now.Sub(img.Created)), megabytes(img.Size))
 		}
@@ -227,76 +249,27 @@ func megabytes(n int64) string {
 }
 
 func newImageRemove(findCluster clusterFinder) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:     "rm NAME|ID...",
 		Aliases: []string{"remove"},
 		Short:   "Remove images, or one of an image's names",
 		Long: `Remove images. A name is taken away from an image that has others, too; with
 its last name, or by ID, the image goes. Running containers keep what they use.`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return withPresentImages(cmd.Context(), findCluster, func(m images.Manager) error {
-				var errs []error
-				for _, ref := range args {
-					gone, err := m.Untag(cmd.Context(), ref)
-					errs = append(errs, err)
-					for _, name := range gone {
-						fmt.Fprintln(cmd.OutOrStdout(), "removed", name)
-					}
+	}
+	stores := newImageStores(cmd, findCluster)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return stores.run(cmd, withPresentImages, "", func(m images.Manager, _ func(images.Progress)) (lines []string, _ error) {
+			var errs []error
+			for _, ref := range args {
+				gone, err := m.Untag(cmd.Context(), ref)
+				errs = append(errs, err)
+				for _, name := range gone {
+					lines = append(lines, "removed "+name)
 				}
-				return errors.Join(errs...)
-			})
-		},
+			}
+			return lines, errors.Join(errs...)
+		})
 	}
-}
-
-// progressLine shows the progress of a pull or an import on one terminal line that is
-// overwritten. It prints nothing when the output is not a terminal.
-type progressLine struct {
-	w     io.Writer
-	what  string
-	live  bool
-	began time.Time
-	shown bool
-}
-
-func newProgressLine(w io.Writer, what string) *progressLine {
-	f, ok := w.(*os.File)
-	live := false
-	if ok {
-		if fi, err := f.Stat(); err == nil {
-			live = fi.Mode()&os.ModeCharDevice != 0
-		}
-	}
-	return &progressLine{w: w, what: what, live: live, began: time.Now()}
-}
-
-func (l *progressLine) show(p images.Progress) {
-	// Short operations print nothing.
-	if !l.live || time.Since(l.began) < noticeDelay {
-		return
-	}
-	l.shown = true
-	fmt.Fprintf(l.w, "\r\033[K%s: %s", l.what, progressText(p))
-}
-
-func (l *progressLine) end() {
-	if l.shown {
-		fmt.Fprint(l.w, "\r\033[K")
-	}
-}
-
-func progressText(p images.Progress) string {
-	switch p.Stage {
-	case images.Downloading:
-		if p.Total == 0 {
-			return "downloading"
-		}
-		return fmt.Sprintf("downloading %s of %s (%d%%)", megabytes(p.Downloaded), megabytes(p.Total), 100*p.Downloaded/p.Total)
-	case images.Reading:
-		return "reading " + megabytes(p.Downloaded)
-	case images.Unpacking:
-		return fmt.Sprintf("unpacking, %d of %d layers done", p.Unpacked, p.Layers)
-	}
-	return string(p.Stage)
+	return cmd
 }

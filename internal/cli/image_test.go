@@ -22,10 +22,10 @@ import (
 func TestPrintImages(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	var out bytes.Buffer
-	err := printImages(&out, []images.Image{
-		{ID: "sha256:0123456789abcdef", Tags: []string{"docker.io/library/nginx:1", "localhost:5000/x:latest"}, Platform: "linux/amd64", Size: 12345678, Created: now.Add(-time.Hour)},
-		{ID: "sha256:fedcba9876543210", Digests: []string{"localhost:5000/y@sha256:00"}, Platform: "linux/arm64", Size: 900, Created: now.Add(-3 * time.Minute)},
-		{ID: "sha256:aaaaaaaaaaaaaaaa", Created: now},
+	err := printImages(&out, []listedImage{
+		{Image: images.Image{ID: "sha256:0123456789abcdef", Tags: []string{"docker.io/library/nginx:1", "localhost:5000/x:latest"}, Platform: "linux/amd64", Size: 12345678, Created: now.Add(-time.Hour)}},
+		{Image: images.Image{ID: "sha256:fedcba9876543210", Digests: []string{"localhost:5000/y@sha256:00"}, Platform: "linux/arm64", Size: 900, Created: now.Add(-3 * time.Minute)}},
+		{Image: images.Image{ID: "sha256:aaaaaaaaaaaaaaaa", Created: now}},
 	}, now)
 	if err != nil {
 		t.Fatal(err)

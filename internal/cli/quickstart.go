@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
+	"github.com/proa-project/proa/internal/cli/explain"
 	"github.com/proa-project/proa/internal/cli/kubeconfig"
 	"github.com/proa-project/proa/internal/control"
 	"github.com/proa-project/proa/internal/doctor"
@@ -244,7 +245,11 @@ No kubectl here? "%[6]s kubectl" is the real one, built in.
 // explainFailure says why the first pod does not become Ready: what its node does with it,
 // and what proa needs of the machine and does not have.
 func explainFailure(ctx context.Context, w io.Writer, l layout.Layout) {
-	answers, err := explainPod(ctx, l, metav1.NamespaceDefault, quickstart.Pod)
+	var answers []*explain.Answer
+	access, err := localAccess(ctx, l)
+	if err == nil {
+		answers, err = access.explainPod(ctx, metav1.NamespaceDefault, quickstart.Pod)
+	}
 	if err != nil {
 		fmt.Fprintf(w, "The pod can't be explained: %v\n", err)
 	}

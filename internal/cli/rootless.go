@@ -241,7 +241,7 @@ func imagesWithRootless(group *cobra.Command, findCluster clusterFinder) *cobra.
 		run := sub.RunE
 		sub.RunE = func(cmd *cobra.Command, args []string) error {
 			l, err := findCluster()
-			if os.Geteuid() == 0 || err != nil || l.Data == layout.DefaultData {
+			if os.Geteuid() == 0 || err != nil || l.Data == layout.DefaultData || cmd.Flags().Changed("kubeconfig") {
 				return run(cmd, args)
 			}
 			if _, ok := images.Dial(l.ImagesSocket()); ok {

@@ -15,11 +15,15 @@ import (
 
 func newStatus(findCluster clusterFinder) *cobra.Command {
 	var format output
+	var nodes nodeSelection
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Say whether the cluster runs, and where",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if nodes.given() {
+				return statusOfNodes(cmd.Context(), cmd.OutOrStdout(), findCluster, nodes, format)
+			}
 			l, err := findCluster()
 			if err != nil {
 				return err
@@ -40,6 +44,7 @@ func newStatus(findCluster clusterFinder) *cobra.Command {
 		},
 	}
 	outputFlag(cmd, &format)
+	nodes.addFlags(cmd)
 	return cmd
 }
 
@@ -51,11 +56,7 @@ func printStatus(w io.Writer, s control.Status, format output) error {
 		_, err := fmt.Fprintf(w, "proa is not running (data in %s). Start it with: proa up --data-dir %[1]s\n", s.DataDir)
 		return err
 	}
-	state := "starting"
-	if s.Ready {
-		state = "ready"
-	}
-	for _, line := range describe(s, state) {
+	for _, line := range describe(s, stateOf(s)) {
 		if line[1] == "" {
 			continue
 		}
@@ -64,6 +65,16 @@ func printStatus(w io.Writer, s control.Status, format output) error {
 		}
 	}
 	return nil
+}
+
+func stateOf(s control.Status) string {
+	switch {
+	case !s.Running:
+		return "no answer"
+	case !s.Ready:
+		return "starting"
+	}
+	return "ready"
 }
 
 // describe returns the lines of the status, each a name and a value. Lines with an empty

@@ -11,7 +11,7 @@ import (
 )
 
 func newTimeline(findCluster clusterFinder) *cobra.Command {
-	var namespace string
+	var namespace, kubeconfig string
 	var all bool
 	var width int
 	cmd := &cobra.Command{
@@ -25,11 +25,11 @@ Colours are left out where the output is no terminal or NO_COLOR is set; in a
 terminal without UTF-8 the chart is drawn in ASCII.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			l, err := findCluster()
+			access, err := openAccess(cmd.Context(), findCluster, kubeconfig)
 			if err != nil {
 				return err
 			}
-			answers, err := explainPod(cmd.Context(), l, namespace, args[0])
+			answers, err := access.explainPod(cmd.Context(), namespace, args[0])
 			if err != nil {
 				return err
 			}
@@ -54,5 +54,6 @@ terminal without UTF-8 the chart is drawn in ASCII.`,
 	f.StringVarP(&namespace, "namespace", "n", metav1.NamespaceDefault, "namespace of the pod")
 	f.BoolVarP(&all, "all", "a", false, "list everything that is kept, not only its beginning and end")
 	f.IntVar(&width, "width", 0, "columns of the chart (default: those of the terminal)")
+	kubeconfigFlag(cmd, &kubeconfig)
 	return cmd
 }

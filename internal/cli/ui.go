@@ -14,7 +14,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/proa-project/proa/internal/control"
@@ -75,15 +74,15 @@ func serveUI(cmd *cobra.Command, access clientcmd.ClientConfig, port uint16) err
 	if err != nil {
 		return fmt.Errorf("read kubeconfig: %w", err)
 	}
-	api, err := kubernetes.NewForConfig(config)
+	cluster, err := accessByConfig(config)
 	if err != nil {
 		return err
 	}
-	if _, err := api.Discovery().ServerVersion(); err != nil {
+	if _, err := cluster.api.Discovery().ServerVersion(); err != nil {
 		return fmt.Errorf("ask the API server: %w", err)
 	}
 	server, err := ui.New(ui.Config{API: config, Namespace: namespace, Explain: func(ctx context.Context, namespace, name string) (any, error) {
-		return explainByAPI(ctx, api, namespace, name)
+		return explainByAPI(ctx, cluster, namespace, name)
 	}})
 	if err != nil {
 		return err
@@ -100,23 +99,17 @@ func serveUI(cmd *cobra.Command, access clientcmd.ClientConfig, port uint16) err
 	return server.Serve(cmd.Context(), l)
 }
 
-// explainByAPI returns what explainPod does, except for the scheduler's words on each node.
-// It asks the API server alone, so it says no more than the user may read.
-func explainByAPI(ctx context.Context, api kubernetes.Interface, namespace, name string) (any, error) {
-	pod, err := apiPod(ctx, api, namespace, name)
+// explainByAPI returns what explainPod does, for a user who may not be allowed to ask the nodes.
+func explainByAPI(ctx context.Context, cluster *clusterAccess, namespace, name string) (any, error) {
+	answers, err := cluster.answers(ctx, namespace, name)
 	if err != nil {
 		return nil, err
 	}
-	var found []control.Explanation
-	for _, node := range otherNodes(ctx, api, pod, "") {
-		found = append(found, explanationsOf(ctx, api, node, namespace, name)...)
-	}
-	answers := matchObject(pod, found)
-	if pod != nil && answers[0].Explanation == nil && pod.Status.StartTime != nil {
-		answers[0].Explanation = statusAlone(pod)
-	}
 	if len(answers) == 0 {
 		return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "pods"}, name)
+	}
+	if a := answers[0]; a.Explanation == nil && a.Pod.Status.StartTime != nil {
+		a.Explanation = statusAlone(a.Pod)
 	}
 	for _, a := range answers {
 		a.Find()

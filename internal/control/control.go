@@ -5,7 +5,11 @@
 //	POST /stop      answers at once; the server then stops in order
 //	POST /shutdown  Shutdown; answers when the node's pods have ended
 //	GET  /why       [Explanation] of ?namespace=&name=
+//	GET  /pod       the node's Pod of ?namespace=&name=, or null
+//	GET  /refusals  [Refusal] of ?namespace=&name=
 //	GET  /debug/pprof/…  Go's profiles, see HandleProfiles
+//
+// The node's HTTPS server has /status, /why and /refusals too, for commands on other machines.
 package control
 
 import (
@@ -57,16 +61,26 @@ var ErrNotRunning = errors.New("proa is not running")
 // ErrNotRoot is returned when the caller may not open the socket.
 var ErrNotRoot = errors.New("the server answers root alone: run it again with sudo")
 
+// ImageStorePath is where the node's HTTPS server has the API of the image store.
+const ImageStorePath = "/imagestore"
+
+// HandleStatus adds GET /status to mux.
+func HandleStatus(mux *http.ServeMux, status func() Status) {
+	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, status()) })
+}
+
+func writeJSON(w http.ResponseWriter, value any) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(value) // fails only if the client has disconnected
+}
+
 // Serve serves mux and the routes /status and /stop on the socket until ctx ends.
 func Serve(ctx context.Context, socket string, mux *http.ServeMux, status func() Status, stop func()) error {
 	l, err := unixsocket.Listen(socket)
 	if err != nil {
 		return fmt.Errorf("control socket: %w", err)
 	}
-	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(status())
-	})
+	HandleStatus(mux, status)
 	mux.HandleFunc("POST /stop", func(w http.ResponseWriter, _ *http.Request) {
 		// Send the response before stop closes the connection.
 		w.Header().Set("Content-Length", "0")
@@ -84,14 +98,22 @@ func Serve(ctx context.Context, socket string, mux *http.ServeMux, status func()
 }
 
 // Client talks to one server.
-type Client struct{ http *http.Client }
+type Client struct {
+	http   *http.Client
+	remote bool // errors say nothing about whether the server runs
+}
 
 // Dial returns a client that connects with each request.
 func Dial(socket string) *Client {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	}
-	return &Client{&http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}}
+	return &Client{http: &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}}
+}
+
+// Through returns a client of a node on another machine, to whose HTTPS server transport leads.
+func Through(transport http.RoundTripper) *Client {
+	return &Client{http: &http.Client{Transport: transport}, remote: true}
 }
 
 // Status returns the server's status, or ErrNotRunning if there is no server or it exits
@@ -140,7 +162,7 @@ func (c *Client) send(ctx context.Context, method, path string, body io.Reader) 
 		return nil, err
 	}
 	resp, err := c.http.Do(req)
-	if err == nil || ctx.Err() != nil {
+	if err == nil || ctx.Err() != nil || c.remote {
 		return resp, err
 	}
 	dial, dialing := errors.AsType[*net.OpError](err)

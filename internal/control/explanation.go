@@ -2,10 +2,7 @@ package control
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
-	"net/url"
 	"time"
 )
 
@@ -76,25 +73,11 @@ type Span struct {
 // HandleWhy adds GET /why to mux. The JSON of explain's result must be that of
 // []Explanation.
 func HandleWhy[E any](mux *http.ServeMux, explain func(namespace, name string) []E) {
-	mux.HandleFunc("GET /why", func(w http.ResponseWriter, r *http.Request) {
-		q := r.URL.Query()
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(explain(q.Get("namespace"), q.Get("name")))
-	})
+	handlePodQuery(mux, "/why", func(_ context.Context, namespace, name string) []E { return explain(namespace, name) })
 }
 
 // Why returns what the node knows about the pods of a name, including those that were
 // deleted within the last hour.
 func (c *Client) Why(ctx context.Context, namespace, name string) ([]Explanation, error) {
-	query := url.Values{"namespace": {namespace}, "name": {name}}
-	resp, err := c.do(ctx, http.MethodGet, "/why?"+query.Encode())
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	var found []Explanation
-	if err := json.NewDecoder(resp.Body).Decode(&found); err != nil {
-		return nil, fmt.Errorf("read explanation: %w", err)
-	}
-	return found, nil
+	return queryPod[[]Explanation](ctx, c, "/why", namespace, name)
 }

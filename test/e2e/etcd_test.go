@@ -5,11 +5,11 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -18,15 +18,15 @@ import (
 	"github.com/proa-project/proa/internal/pki"
 )
 
-// outsideEtcd is an etcd of its own, the program of the module that we embed, on
-// loopback. It takes clients with a certificate alone.
+// outsideEtcd is an etcd of its own, the program of the module that we embed, at an
+// address of the host. It takes clients with a certificate alone.
 type outsideEtcd struct {
 	url           string
 	ca, cert, key string // files of a client
 	tls           *tls.Config
 }
 
-func startEtcd(t *testing.T) *outsideEtcd {
+func startEtcd(t *testing.T, at netip.Addr) *outsideEtcd {
 	t.Helper()
 	dir := t.TempDir()
 	program := filepath.Join(dir, "etcd")
@@ -38,7 +38,7 @@ func startEtcd(t *testing.T) *outsideEtcd {
 		t.Fatal(err)
 	}
 	e := &outsideEtcd{ca: filepath.Join(dir, "ca.crt"), cert: filepath.Join(dir, "client.crt"), key: filepath.Join(dir, "client.key")}
-	serving, err := authority.Serving("etcd", nil, []net.IP{net.IPv4(127, 0, 0, 1)})
+	serving, err := authority.Serving("etcd", nil, []net.IP{at.AsSlice()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func startEtcd(t *testing.T) *outsideEtcd {
 	if err := os.WriteFile(e.ca, authority.CertPEM(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	e.url = "https://" + freeAddress(t)
+	e.url = "https://" + freeAddressAt(t, at)
 	peer := "http://" + freeAddress(t)
 	cmd := exec.Command(program, "--data-dir", filepath.Join(dir, "data"), "--listen-client-urls", e.url, "--advertise-client-urls", e.url,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer,
@@ -89,9 +89,16 @@ func writePair(t *testing.T, c tls.Certificate, certFile, keyFile string) {
 	}
 }
 
+var loopback = netip.MustParseAddr("127.0.0.1")
+
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	return freeAddressAt(t, loopback)
+}
+
+func freeAddressAt(t *testing.T, at netip.Addr) string {
+	t.Helper()
+	l, err := net.Listen("tcp", netip.AddrPortFrom(at, 0).String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +124,7 @@ func (e *outsideEtcd) keys(t *testing.T, prefix string) int64 {
 }
 
 func TestExternalEtcd(t *testing.T) {
-	e := startEtcd(t)
+	e := startEtcd(t, loopback)
 	c, err := newCluster(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -136,13 +143,7 @@ func TestExternalEtcd(t *testing.T) {
 		t.Error("there is an etcd of our own beside it")
 	}
 	// Which etcd it is, the folder knows: no flag may be forgotten.
-	status, err := c.Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Kill(status.PID, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
+	killProa(t, c)
 	c.Args = usual
 	up(t, c)
 	if after := s.ready("kept"); after.UID != before.UID || after.Status.ContainerStatuses[0].RestartCount != 0 {
@@ -156,6 +157,38 @@ func TestExternalEtcd(t *testing.T) {
 	if err := c.Up(t.Context()); err == nil || !strings.Contains(err.Error(), "does not answer") || !strings.Contains(err.Error(), "certificate required") {
 		t.Errorf("without a client certificate: %v", err)
 	}
+}
+
+// TestTwoServersOnAnExternalEtcd checks that either server is enough when the state is elsewhere.
+func TestTwoServersOnAnExternalEtcd(t *testing.T) {
+	second := onMachine(t)
+	e := startEtcd(t, second.Machine.Host)
+	first, err := newCluster(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	first.Args = append(first.Args, "--etcd-servers", e.url, "--etcd-cafile", e.ca, "--etcd-certfile", e.cert, "--etcd-keyfile", e.key)
+	s := onCluster(t, first)
+	if err := second.JoinAsServer(t.Context(), first, "second"); err != nil {
+		t.Fatal(err)
+	}
+	t.Parallel() // from here on, see TestSecondNode
+	importBusybox(t, second)
+	killProa(t, first)
+	manifest := strings.ReplaceAll(busybox("after", shell, on("second", "")), "NAMESPACE", s.namespace)
+	if _, err := second.Apply(t.Context(), manifest); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := second.Kubectl(t.Context(), "wait", "--for=condition=Ready", "pod/after", "--timeout="+patience.String()); err != nil {
+		t.Fatal(err)
+	}
+	s.proa(first, "why after", "on node second", "nothing holds it up") // by way of the other server
+	up(t, first)
+	s.proa(first, "status", "second")
+	if err := second.Down(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	within(t, patience, "the kubernetes service has one address", func() bool { return kubernetesEndpoints(t, s.client) == 1 })
 }
 
 func TestClusterKeepsItsEtcd(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -77,6 +76,14 @@ func twoNodes(t *testing.T) (s *session, first string, second *cluster.Cluster) 
 // importBusybox into the store of a node that can't reach the registry.
 func importBusybox(t *testing.T, node *cluster.Cluster) {
 	t.Helper()
+	if _, err := node.Proa(t.Context(), "image", "import", busyboxArchive(t)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// busyboxArchive returns the path of an archive with the image busybox:1.28.
+func busyboxArchive(t testing.TB) string {
+	t.Helper()
 	image, err := imagetest.Busybox()
 	if err != nil {
 		t.Fatal(err)
@@ -89,9 +96,7 @@ func importBusybox(t *testing.T, node *cluster.Cluster) {
 	if err := image.WriteDockerArchive(archive, "docker.io/library/busybox:1.28"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := node.Proa(t.Context(), "image", "import", archive.Name()); err != nil {
-		t.Fatal(err)
-	}
+	return archive.Name()
 }
 
 // on puts a pod on a node.
@@ -116,11 +121,7 @@ func TestSecondNode(t *testing.T) {
 	s.contains(forwarded(s, "web", 8080), "web")
 	s.contains(s.kubectl("get", "--raw", "/api/v1/nodes/second/proxy/healthz"), "ok")
 
-	why, err := s.cluster.Proa(t.Context(), "why", "web")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.contains(why, "on node second", "Running")
+	commandsForOtherNodes(s, first, second)
 
 	// By address, by service and by name, from both nodes and from the first machine.
 	for _, to := range []string{web.Status.PodIP + ":8080", service, "web", "web." + s.namespace + ".svc.cluster.local"} {
@@ -233,13 +234,7 @@ func (s *session) moves(from, to string, size int) {
 
 func agentIsKilled(s *session, second *cluster.Cluster) {
 	before := s.pod("web")
-	status, err := second.Status(s.Context())
-	if err != nil {
-		s.Fatal(err)
-	}
-	if err := syscall.Kill(status.PID, syscall.SIGKILL); err != nil {
-		s.Fatal(err)
-	}
+	killProa(s, second)
 	s.answers("http://"+before.Status.PodIP+":8080", "web") // nobody is needed for that
 	second.Args = append(second.Args, "--max-pods", "600")
 	if err := second.Up(s.Context()); err != nil { // no token, no server: all is known
@@ -264,13 +259,7 @@ func nodeIsLost(s *session, second *cluster.Cluster) {
 	s.apply(busybox("evicted", shell, on("second", soon)) + "---" + busybox("forced", shell+"; : forced", on("second", soon)))
 	s.ready("evicted")
 	s.ready("forced")
-	status, err := second.Status(s.Context())
-	if err != nil {
-		s.Fatal(err)
-	}
-	if err := syscall.Kill(status.PID, syscall.SIGKILL); err != nil {
-		s.Fatal(err)
-	}
+	killProa(s, second)
 	within(s, silence, "the pods of the silent node are evicted", func() bool {
 		return s.pod("evicted").DeletionTimestamp != nil && s.pod("forced").DeletionTimestamp != nil
 	})

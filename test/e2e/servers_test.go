@@ -163,13 +163,7 @@ func TestThreeServers(t *testing.T) {
 	within(t, time.Minute, "it serves again", func() bool { return kubernetesEndpoints(t, clients[0]) == 3 })
 
 	// A dead one is taken out by the deletion of its node.
-	third, err := all[2].Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := syscall.Kill(third.PID, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
+	killProa(t, all[2])
 	within(t, time.Minute, "its node is deleted", func() bool { // a write may be on its way to the dead leader
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -190,5 +184,56 @@ func TestThreeServers(t *testing.T) {
 	}
 	if _, err := clients[0].CoreV1().ConfigMaps("default").Create(t.Context(), &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "alone"}}, metav1.CreateOptions{}); err != nil {
 		t.Error(err)
+	}
+}
+
+// killProa ends the proa process of a machine with SIGKILL.
+func killProa(t testing.TB, c *cluster.Cluster) {
+	t.Helper()
+	status, err := c.Status(t.Context())
+	if err != nil || status.PID == 0 {
+		t.Fatalf("proa does not run: %v", err)
+	}
+	if err := syscall.Kill(status.PID, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestToThreeServersAndBack checks that no write fails and no pod restarts while servers join and leave.
+func TestToThreeServersAndBack(t *testing.T) {
+	s := alone(t)
+	s.apply(busybox("stays", shell, ""))
+	before := s.ready("stays").Status.ContainerStatuses[0]
+	ctx, stop := context.WithCancel(t.Context())
+	var writing sync.WaitGroup
+	var longest time.Duration
+	writing.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+			began := time.Now()
+			_, err := s.client.CoreV1().ConfigMaps("default").Create(ctx, &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "w"}}, metav1.CreateOptions{})
+			if err != nil && ctx.Err() == nil {
+				t.Errorf("a write failed: %v", err)
+			}
+			longest = max(longest, time.Since(began))
+		}
+	})
+	defer writing.Wait()
+	defer stop()
+	others := []*cluster.Cluster{onMachine(t), onMachine(t)}
+	for i, c := range others {
+		if err := c.JoinAsServer(t.Context(), s.cluster, fmt.Sprint("other-", i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range others {
+		if err := c.Down(t.Context(), true); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stop()
+	writing.Wait()
+	t.Logf("the slowest write took %v", longest)
+	if after := s.ready("stays").Status.ContainerStatuses[0]; after.ContainerID != before.ContainerID {
+		t.Errorf("the pod was restarted: %+v", after)
 	}
 }

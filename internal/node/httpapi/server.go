@@ -68,8 +68,8 @@ type Config struct {
 	Configz any
 	// Flags are shown at /flagz; nil is none.
 	Flags flagz.Reader
-	// Explain serves /why: what the node knows of a pod. May be nil.
-	Explain http.Handler
+	// AddRoutes adds paths that a kubelet does not have. Their users need access to nodes/proxy. May be nil.
+	AddRoutes func(*http.ServeMux)
 	// PodLogs is the folder with the logs of pods, for containers that the runtime has lost; empty is none.
 	PodLogs string
 	// NodeLogs is the directory served at /logs/; empty is none.
@@ -123,8 +123,8 @@ func (s *Server) routes() {
 	statusz.Install(s.mux, component, statusz.NewRegistry(compatibility.DefaultBuildEffectiveVersion()))
 	s.mux.Handle("GET /healthz", s.Health())
 	s.mux.Handle("GET /healthz/", s.Health())
-	if s.cfg.Explain != nil {
-		s.mux.Handle("GET /why", s.cfg.Explain)
+	if s.cfg.AddRoutes != nil {
+		s.cfg.AddRoutes(s.mux)
 	}
 	for path, handler := range s.cfg.Metrics {
 		s.mux.Handle("GET /metrics"+path, handler)

@@ -12,7 +12,7 @@ import (
 	"net/url"
 )
 
-// Client calls the store of a running node by its socket.
+// Client calls the store of a running node.
 type Client struct {
 	http http.Client
 }
@@ -27,7 +27,12 @@ func Dial(path string) (c *Client, ok bool) {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", path)
 	}
-	return &Client{http: http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}}, true
+	return Through(&http.Transport{DialContext: dial, DisableKeepAlives: true}), true
+}
+
+// Through returns a client whose requests transport takes to a handler of NewHandler.
+func Through(transport http.RoundTripper) *Client {
+	return &Client{http: http.Client{Transport: transport}}
 }
 
 // List calls Store.List.

@@ -29,8 +29,8 @@ var (
 )
 
 // importHeader is the header with the request of an import in the store's HTTP API. That
-// API is served on a unix socket of its own, for what the CRI lacks: imports, platforms,
-// progress, and the removal of single names.
+// API is served on a unix socket of its own and by the node's HTTPS server, for what the CRI
+// lacks: imports, platforms, progress, and the removal of single names.
 //
 //	GET    /images            → [Image]
 //	DELETE /images?ref=       → [removed names]

@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proa-project/proa/internal/control"
+	"github.com/proa-project/proa/internal/runtime/images"
+)
+
+// imageStores are the stores that an image command works on: this machine's, or those of the selected nodes.
+type imageStores struct {
+	nodeSelection
+	findCluster clusterFinder
+}
+
+// newImageStores adds the flags that select nodes to cmd.
+func newImageStores(cmd *cobra.Command, findCluster clusterFinder) *imageStores {
+	s := &imageStores{findCluster: findCluster}
+	s.addFlags(cmd)
+	return s
+}
+
+// localStore calls fn with this machine's store: withImages or withPresentImages.
+type localStore func(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error
+
+// inStores returns what do returns for all stores, also with an error of some. The node of this machine's store is "".
+func inStores[T any](ctx context.Context, s *imageStores, local localStore, do func(node string, m images.Manager) ([]T, error)) (all []T, err error) {
+	if !s.given() {
+		err = local(ctx, s.findCluster, func(m images.Manager) (err error) {
+			all, err = do("", m)
+			return err
+		})
+		return all, err
+	}
+	access, nodes, err := s.open(ctx, s.findCluster)
+	if err != nil {
+		return nil, err
+	}
+	results, errs := onNodes(nodes, func(node string) ([]T, error) {
+		return do(node, images.Through(access.proxy(node, control.ImageStorePath)))
+	})
+	return slices.Concat(results...), joinByNode(nodes, errs)
+}
+
+// run prints the lines that do returns for each store, after the name of its node. do gets a function that shows its progress,
+// if there is one store.
+func (s *imageStores) run(cmd *cobra.Command, local localStore, what string, do func(m images.Manager, progress func(images.Progress)) ([]string, error)) error {
+	line := newProgressLine(cmd.ErrOrStderr(), what)
+	line.live = line.live && !s.all && len(s.names) < 2
+	lines, err := inStores(cmd.Context(), s, local, func(node string, m images.Manager) ([]string, error) {
+		lines, err := do(m, line.show)
+		for i := 0; node != "" && i < len(lines); i++ {
+			lines[i] = node + ": " + lines[i]
+		}
+		return lines, err
+	})
+	line.end()
+	for _, l := range lines {
+		fmt.Fprintln(cmd.OutOrStdout(), l)
+	}
+	return err
+}
+
+// archiveFor returns a function that gives each store a reader of the whole archive. For several stores it is copied to a
+// temporary file, which release removes.
+func (s *imageStores) archiveFor(archive io.Reader) (reader func() io.Reader, release func(), err error) {
+	if !s.all && len(s.names) < 2 {
+		return func() io.Reader { return archive }, func() {}, nil
+	}
+	copied, err := os.CreateTemp("", "proa-image-")
+	if err != nil {
+		return nil, nil, err
+	}
+	var size int64
+	if err = os.Remove(copied.Name()); err == nil { // so that it does not outlive a command that is killed
+		size, err = io.Copy(copied, archive)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(fmt.Errorf("copy the archive for several nodes: %w", err), copied.Close())
+	}
+	return func() io.Reader { return io.NewSectionReader(copied, 0, size) }, func() { copied.Close() }, nil
+}

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/proa-project/proa/internal/control"
+)
+
+// statusOfNodes prints the status of the selected nodes. It fails unless all of them are ready.
+func statusOfNodes(ctx context.Context, w io.Writer, findCluster clusterFinder, selected nodeSelection, format output) error {
+	access, nodes, err := selected.open(ctx, findCluster)
+	if err != nil {
+		return err
+	}
+	all, errs := onNodes(nodes, func(node string) (control.Status, error) {
+		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+		defer cancel()
+		return access.node(node).Status(ctx)
+	})
+	for i, err := range errs {
+		if err != nil {
+			all[i] = control.Status{Node: nodes[i], Problem: err.Error()}
+		}
+	}
+	switch {
+	case format == asJSON:
+		err = writeJSON(w, map[string]any{"nodes": all})
+	case len(selected.names) == 1 && all[0].Running:
+		err = printStatus(w, all[0], format)
+	default:
+		err = printStatusTable(w, all)
+	}
+	if err == nil && slices.ContainsFunc(all, func(s control.Status) bool { return !s.Ready }) {
+		return errSilent
+	}
+	return err
+}
+
+func printStatusTable(w io.Writer, all []control.Status) error {
+	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
+	fmt.Fprintln(t, "NODE\tSTATE\tROLE\tVERSION\tPROBLEM")
+	for _, s := range all {
+		role := ""
+		if s.Kubeconfig != "" {
+			role = "server"
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", s.Node, stateOf(s), role, s.Version, s.Problem)
+	}
+	return t.Flush()
+}

@@ -1,0 +1,42 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	v1 "k8s.io/api/core/v1"
+)
+
+// HandlePod adds GET /pod to mux. find returns nil for a pod that the node does not have.
+func HandlePod(mux *http.ServeMux, find func(ctx context.Context, namespace, name string) *v1.Pod) {
+	handlePodQuery(mux, "/pod", find)
+}
+
+// Pod returns a pod of the node with its newest status; nil if there is none.
+func (c *Client) Pod(ctx context.Context, namespace, name string) (*v1.Pod, error) {
+	return queryPod[*v1.Pod](ctx, c, "/pod", namespace, name)
+}
+
+// handlePodQuery adds a route that answers a question about the pod of ?namespace=&name=.
+func handlePodQuery[T any](mux *http.ServeMux, path string, answer func(ctx context.Context, namespace, name string) T) {
+	mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
+		q := r.URL.Query()
+		writeJSON(w, answer(r.Context(), q.Get("namespace"), q.Get("name")))
+	})
+}
+
+func queryPod[T any](ctx context.Context, c *Client, path, namespace, name string) (answer T, err error) {
+	query := url.Values{"namespace": {namespace}, "name": {name}}
+	resp, err := c.do(ctx, http.MethodGet, path+"?"+query.Encode())
+	if err != nil {
+		return answer, err
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil {
+		return answer, fmt.Errorf("read the answer to %s: %w", path, err)
+	}
+	return answer, nil
+}
