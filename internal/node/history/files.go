@@ -75,7 +75,7 @@ func (f *Files) Load(before time.Time) ([]Stored, error) {
 		if !ok {
 			continue
 		}
-		s, err := f.read(types.UID(uid))
+		s, err := f.Read(types.UID(uid))
 		switch {
 		case err != nil:
 			errs = append(errs, err)
@@ -88,7 +88,8 @@ func (f *Files) Load(before time.Time) ([]Stored, error) {
 	return out, errors.Join(errs...)
 }
 
-func (f *Files) read(uid types.UID) (Stored, error) {
+// Read returns the history of one pod.
+func (f *Files) Read(uid types.UID) (Stored, error) {
 	data, err := os.ReadFile(f.path(uid))
 	if err != nil {
 		return Stored{}, fmt.Errorf("load history: %w", err)

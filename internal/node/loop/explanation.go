@@ -24,6 +24,7 @@ const maxDeletedPods = 1000
 type Histories interface {
 	Append(uid types.UID, namespace, name string, entries []podlife.LogEntry, spans []history.Span, all *history.History) error
 	MarkDeleted(uid types.UID, at time.Time) error
+	Read(uid types.UID) (history.Stored, error)
 	Drop(uid types.UID)
 }
 
@@ -77,19 +78,32 @@ type explanations struct {
 
 type podRecord struct {
 	Explanation
+	// history is empty while the pod is gone and its file has it: that of a thousand pods would take 15 MB.
 	history history.History
+	onDisk  bool
+}
+
+// historyOf returns a copy of the pod's history. It is empty if its file is lost.
+func (r *explanations) historyOf(rec *podRecord) history.History {
+	if rec.onDisk {
+		stored, _ := r.files.Read(rec.UID)
+		return stored.History
+	}
+	h := rec.history
+	return history.History{Log: slices.Clone(h.Log), Spans: slices.Clone(h.Spans), Open: slices.Clone(h.Open)}
 }
 
 func newExplanations(c clock.PassiveClock, files Histories, stored []history.Stored) *explanations {
 	r := &explanations{clock: c, files: files, pods: map[types.UID]*podRecord{}}
 	slices.SortFunc(stored, func(a, b history.Stored) int { return a.GoneAt.Compare(b.GoneAt) })
 	for _, s := range stored {
-		r.pods[s.UID] = &podRecord{
-			Explanation: Explanation{UID: s.UID, Namespace: s.Namespace, Name: s.Name, GoneAt: s.GoneAt}, history: s.History,
-		}
-		if !s.GoneAt.IsZero() {
+		rec := &podRecord{Explanation: Explanation{UID: s.UID, Namespace: s.Namespace, Name: s.Name, GoneAt: s.GoneAt}}
+		if rec.onDisk = !s.GoneAt.IsZero(); rec.onDisk {
 			r.deleted = append(r.deleted, s.UID)
+		} else {
+			rec.history = s.History
 		}
+		r.pods[s.UID] = rec
 	}
 	return r
 }
@@ -105,6 +119,7 @@ func (r *explanations) update(e Explanation, entries []podlife.LogEntry, states 
 	}
 	if !rec.GoneAt.IsZero() { // a static pod whose manifest came back
 		r.deleted = slices.DeleteFunc(r.deleted, func(uid types.UID) bool { return uid == e.UID })
+		rec.history, rec.onDisk = r.historyOf(rec), false
 	}
 	now := r.clock.Now()
 	for i := range e.Waits {
@@ -121,7 +136,7 @@ func (r *explanations) update(e Explanation, entries []podlife.LogEntry, states 
 func (r *explanations) addSpan(uid types.UID, s history.Span) error {
 	r.mu.Lock()
 	rec := r.pods[uid]
-	if rec == nil {
+	if rec == nil || rec.onDisk {
 		r.mu.Unlock()
 		return nil
 	}
@@ -156,13 +171,15 @@ func (r *explanations) podDeleted(uid types.UID) error {
 	now := r.clock.Now()
 	rec := r.pods[uid]
 	var err error
-	if rec != nil {
+	if rec != nil && !rec.onDisk {
 		ended := rec.history.Observe(now, nil)
 		err = r.append(rec, nil, ended)
 		rec.GoneAt, rec.InFlight, rec.Waits, rec.Probes = now, nil, nil, nil
 		r.deleted = append(r.deleted, uid)
 		if r.files != nil && err == nil {
-			err = r.files.MarkDeleted(uid, now)
+			if err = r.files.MarkDeleted(uid, now); err == nil {
+				rec.history, rec.onDisk = history.History{}, true
+			}
 		}
 	}
 	r.removeExpired(now)
@@ -212,8 +229,8 @@ func (r *explanations) find(namespace, name string) []Explanation {
 		if rec.Namespace != namespace || rec.Name != name || !rec.GoneAt.IsZero() && r.clock.Since(rec.GoneAt) >= HistoryRetention {
 			continue
 		}
-		e := rec.Explanation
-		e.Log, e.Spans = slices.Clone(rec.history.Log), rec.history.All()
+		e, h := rec.Explanation, r.historyOf(rec)
+		e.Log, e.Spans = h.Log, h.All()
 		found = append(found, e)
 	}
 	slices.SortFunc(found, func(a, b Explanation) int {

@@ -1,0 +1,39 @@
+package loop
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/proa-project/proa/internal/node/history"
+	"github.com/proa-project/proa/internal/node/podlife"
+)
+
+func TestHistoryOfADeletedPodIsOnDiskAlone(t *testing.T) {
+	files, err := history.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	r := newExplanations(clocktesting.NewFakePassiveClock(now), files, nil)
+	pod := Explanation{UID: "u", Namespace: "default", Name: "web"}
+	log := []podlife.LogEntry{{At: now, What: "first"}, {At: now, What: "second"}}
+	expect := func(when string, err error, want []podlife.LogEntry) {
+		t.Helper()
+		found := r.find("default", "web")
+		if err != nil || len(found) != 1 || len(found[0].Spans) == 0 {
+			t.Fatalf("%s: %+v, %v", when, found, err)
+		}
+		if diff := cmp.Diff(want, found[0].Log); diff != "" {
+			t.Errorf("%s: -want +got:\n%s", when, diff)
+		}
+	}
+	expect("while it runs", r.update(pod, log[:1], []history.Span{{Kind: history.Run, ID: "run"}}), log[:1])
+	expect("when it is gone", r.podDeleted("u"), log[:1])
+	if h := r.pods["u"].history; len(h.Log)+len(h.Spans) > 0 {
+		t.Errorf("still in memory: %+v", h)
+	}
+	expect("when a static pod is back", r.update(pod, log[1:], nil), log)
+}
