@@ -49,6 +49,7 @@ type Server struct {
 	nodePorts *alloc.Ports
 	lookup    token.Stores // set when the stores have been created
 	handler   deferredHandler
+	ownWrites atomic.Pointer[ownWrites] // nil until the handler is set, and with an audit log
 	router    routing.Router
 	serving   servingCert
 
@@ -135,6 +136,7 @@ func (s *Server) build(context.Context) (err error) {
 	if err := s.installOpenID(); err != nil {
 		return err
 	}
+	s.ownWrites.Store(s.newOwnWrites(generic))
 	s.handler.set(s.generic.Handler)
 	return nil
 }
@@ -209,8 +211,9 @@ func (s *Server) ConfigFor(name string, groups ...string) *rest.Config {
 		QPS:                -1, // the server limits requests itself
 		DisableCompression: true,
 		Transport: &inprocess.Transport{
-			Handler: &s.handler,
-			User:    &user.DefaultInfo{Name: name, Groups: append(groups[:len(groups):len(groups)], user.AllAuthenticated)},
+			Handler:  &s.handler,
+			Shortcut: s.shortcut,
+			User:     &user.DefaultInfo{Name: name, Groups: append(groups[:len(groups):len(groups)], user.AllAuthenticated)},
 		},
 	}
 }

@@ -95,7 +95,8 @@ func (s *Server) start(t testing.TB) {
 func (s *Server) prepare(t testing.TB) apiserver.Config {
 	t.Helper()
 	var err error
-	if s.store, err = etcd.Start(t.Context(), etcd.Config{Dir: filepath.Join(s.Dir, "etcd"), NoFsync: true}); err != nil {
+	_, measured := t.(*testing.B) // benchmarks wait for the disk, as a server does
+	if s.store, err = etcd.Start(t.Context(), etcd.Config{Dir: filepath.Join(s.Dir, "etcd"), NoFsync: !measured}); err != nil {
 		t.Fatal(err)
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

@@ -4,9 +4,9 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"sync"
 
 	"k8s.io/apiserver/pkg/authentication/authenticator"
@@ -20,6 +20,8 @@ import (
 type Transport struct {
 	Handler http.Handler
 	User    user.Info
+	// Shortcut may return another handler for a request whose answer is short. That saves two goroutines. It may be nil.
+	Shortcut func(*http.Request, user.Info) http.Handler
 }
 
 var _ http.RoundTripper = (*Transport)(nil)
@@ -28,16 +30,13 @@ var _ http.RoundTripper = (*Transport)(nil)
 // runs until it returns or until the request's context or the response's body is
 // closed.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	ctx, cancel := context.WithCancel(context.WithValue(req.Context(), userKey{}, t.User))
-	in := req.Clone(ctx)
-	in.RequestURI = req.URL.RequestURI()
-	in.RemoteAddr = remoteAddr
-	in.Host = req.URL.Host
-	in.Proto, in.ProtoMajor, in.ProtoMinor = "HTTP/2.0", 2, 0
-	if in.Body == nil {
-		in.Body = http.NoBody
+	if t.Shortcut != nil {
+		if h := t.Shortcut(req, t.User); h != nil {
+			return serveAtOnce(h, req)
+		}
 	}
-
+	ctx, cancel := context.WithCancel(context.WithValue(req.Context(), userKey{}, t.User))
+	in := asReceived(ctx, req)
 	w := newWriter(ctx)
 	go func() {
 		defer cancel()
@@ -62,16 +61,33 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		cancel()
 		return nil, errors.New("in-process request: the handler panicked before it answered")
 	}
+	return newResponse(req, w.status, w.sent, &body{w: w, cancel: cancel}), nil
+}
+
+// asReceived returns a copy of a client's request as a server would have read it.
+func asReceived(ctx context.Context, req *http.Request) *http.Request {
+	in := req.Clone(ctx)
+	in.RequestURI = req.URL.RequestURI()
+	in.RemoteAddr = remoteAddr
+	in.Host = req.URL.Host
+	in.Proto, in.ProtoMajor, in.ProtoMinor = "HTTP/2.0", 2, 0
+	if in.Body == nil {
+		in.Body = http.NoBody
+	}
+	return in
+}
+
+func newResponse(req *http.Request, status int, header http.Header, body io.ReadCloser) *http.Response {
 	return &http.Response{
-		Status:        fmt.Sprintf("%d %s", w.status, http.StatusText(w.status)),
-		StatusCode:    w.status,
+		Status:        strconv.Itoa(status) + " " + http.StatusText(status),
+		StatusCode:    status,
 		Proto:         "HTTP/2.0",
 		ProtoMajor:    2,
-		Header:        w.sent,
-		Body:          &body{w: w, cancel: cancel},
+		Header:        header,
+		Body:          body,
 		ContentLength: -1,
 		Request:       req,
-	}, nil
+	}
 }
 
 const remoteAddr = "127.0.0.1:0"

@@ -141,3 +141,41 @@ func TestBackPressure(t *testing.T) {
 		t.Error("the writer was not told that the reader went")
 	}
 }
+
+func TestShortcut(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	handlers := map[string]http.HandlerFunc{
+		"/answers": func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("X", "y")
+			w.WriteHeader(http.StatusCreated)
+			_, _ = io.Copy(w, r.Body)
+		},
+		"/panics": func(http.ResponseWriter, *http.Request) { panic("broken") },
+		"/is-given-up": func(w http.ResponseWriter, _ *http.Request) {
+			cancel()
+			w.WriteHeader(http.StatusGatewayTimeout)
+		},
+	}
+	c := &http.Client{Transport: &Transport{Handler: http.NotFoundHandler(), Shortcut: func(r *http.Request, _ user.Info) http.Handler {
+		if h, ok := handlers[r.URL.Path]; ok {
+			return h
+		}
+		return nil
+	}}}
+	for _, step := range []struct{ path, want string }{
+		{"/answers", "201 y hello"}, {"/other", "404 "}, {"/panics", "panicked: broken"}, {"/is-given-up", context.Canceled.Error()},
+	} {
+		req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "https://host"+step.path, strings.NewReader("hello"))
+		resp, err := c.Do(req)
+		got := fmt.Sprint(err)
+		if err == nil {
+			body, _ := io.ReadAll(resp.Body)
+			resp.Body.Close()
+			got = fmt.Sprintf("%d %s %s", resp.StatusCode, resp.Header.Get("X"), body)
+		}
+		if !strings.Contains(got, step.want) {
+			t.Errorf("%s: %q, want %q", step.path, got, step.want)
+		}
+	}
+}

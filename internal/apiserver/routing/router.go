@@ -78,6 +78,13 @@ func endpointOf(req *http.Request) endpoint {
 	if !ok {
 		return endpoint{}
 	}
+	return endpointFor(info)
+}
+
+// Has reports whether a request is for a resource that was installed.
+func (r *Router) Has(info *request.RequestInfo) bool { return r.endpoints[endpointFor(info)] != nil }
+
+func endpointFor(info *request.RequestInfo) endpoint {
 	return endpoint{schema.GroupVersionResource{Group: info.APIGroup, Version: info.APIVersion, Resource: info.Resource}, info.Subresource}
 }
 

@@ -1,0 +1,58 @@
+package apiserver
+
+import (
+	"net/http"
+	"slices"
+
+	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/apiserver/pkg/endpoints/filters"
+	"k8s.io/apiserver/pkg/endpoints/request"
+	genericserver "k8s.io/apiserver/pkg/server"
+	genericfilters "k8s.io/apiserver/pkg/server/filters"
+)
+
+// ownWrites serves the writes of the server's own components to built-in resources, past the filters that would do nothing for
+// them: their user is known, may do everything and is exempt from flow control (docs/adr/0007). Admission, validation, managed
+// fields and the metrics of requests belong to the handlers behind the filters.
+type ownWrites struct {
+	resolver    request.RequestInfoResolver
+	longRunning request.LongRunningRequestCheck
+	builtIn     func(*request.RequestInfo) bool
+	next        http.Handler
+}
+
+// newOwnWrites returns nil while requests are audited, which a filter does.
+func (s *Server) newOwnWrites(c *genericserver.Config) *ownWrites {
+	if c.AuditBackend != nil {
+		return nil
+	}
+	next := filters.WithWarningRecorder(s.withAggregatedAPIs(s.generic.Handler.Director))
+	next = filters.WithRequestReceivedTimestamp(filters.WithLatencyTrackers(next))
+	next = filters.WithAuditInit(genericfilters.WithPanicRecovery(next, c.RequestInfoResolver)) // handlers expect an audit context
+	return &ownWrites{resolver: c.RequestInfoResolver, longRunning: c.LongRunningFunc, builtIn: s.router.Has, next: next}
+}
+
+// writeVerbs are the verbs whose handlers limit their own time, and answer with one object.
+var writeVerbs = []string{"create", "update", "patch", "delete"}
+
+// handlerFor returns the handler of a request of a user; nil if it must pass all filters.
+func (o *ownWrites) handlerFor(r *http.Request, u user.Info) http.Handler {
+	if r.Method == http.MethodGet || !slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup) || r.Header.Get("Impersonate-User") != "" {
+		return nil
+	}
+	info, err := o.resolver.NewRequestInfo(r)
+	if err != nil || !slices.Contains(writeVerbs, info.Verb) || !o.builtIn(info) || o.longRunning(r, info) {
+		return nil
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		o.next.ServeHTTP(w, r.WithContext(request.WithUser(request.WithRequestInfo(r.Context(), info), u)))
+	})
+}
+
+// shortcut implements inprocess.Transport.Shortcut.
+func (s *Server) shortcut(r *http.Request, u user.Info) http.Handler {
+	if o := s.ownWrites.Load(); o != nil {
+		return o.handlerFor(r, u)
+	}
+	return nil
+}
