@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/filters"
 	"k8s.io/apiserver/pkg/endpoints/request"
@@ -19,6 +20,9 @@ type ownWrites struct {
 	longRunning request.LongRunningRequestCheck
 	builtIn     func(*request.RequestInfo) bool
 	next        http.Handler
+
+	admission admission.Interface // for Bind, as is objects
+	objects   admission.ObjectInterfaces
 }
 
 // newOwnWrites returns nil while requests are audited, which a filter does.
@@ -29,7 +33,13 @@ func (s *Server) newOwnWrites(c *genericserver.Config) *ownWrites {
 	next := filters.WithWarningRecorder(s.withAggregatedAPIs(s.generic.Handler.Director))
 	next = filters.WithRequestReceivedTimestamp(filters.WithLatencyTrackers(next))
 	next = filters.WithAuditInit(genericfilters.WithPanicRecovery(next, c.RequestInfoResolver)) // handlers expect an audit context
-	return &ownWrites{resolver: c.RequestInfoResolver, longRunning: c.LongRunningFunc, builtIn: s.router.Has, next: next}
+	return &ownWrites{
+		resolver: c.RequestInfoResolver, longRunning: c.LongRunningFunc, builtIn: s.router.Has, next: next, admission: c.AdmissionControl,
+		objects: &admission.RuntimeObjectInterfaces{
+			ObjectCreater: s.scheme, ObjectTyper: s.scheme, ObjectDefaulter: s.scheme, ObjectConvertor: s.scheme,
+			EquivalentResourceMapper: s.generic.EquivalentResourceRegistry,
+		},
+	}
 }
 
 // writeVerbs are the verbs whose handlers limit their own time, and answer with one object.

@@ -27,6 +27,8 @@ type Config struct {
 	Clock     clock.WithTicker
 	Volumes   Claims
 	Devices   Claims
+	// Bind assigns a pod to a node; nil: by a request of Client.
+	Bind BindFunc
 }
 
 // Validate returns an error if a required field is missing.
@@ -50,13 +52,17 @@ type Scheduler struct {
 	bindSlots chan struct{} // semaphore that limits concurrent bindings
 }
 
-// maxBindings is the number of concurrent binding requests. etcd commits concurrent writes in one batch.
-const maxBindings = 64
+// maxBindings is the number of concurrent binding requests. etcd commits concurrent writes in one batch: with 64 the
+// processors wait for the disk.
+const maxBindings = 256
 
 // New returns a scheduler. It requests its informers, so it must be called before the factory starts.
 func New(config Config) (*Scheduler, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
+	}
+	if config.Bind == nil {
+		config.Bind = bindByRequest(config.Client)
 	}
 	listers, err := newListers(config.Informers)
 	if err != nil {
