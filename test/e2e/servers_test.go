@@ -237,3 +237,27 @@ func TestToThreeServersAndBack(t *testing.T) {
 		t.Errorf("the pod was restarted: %+v", after)
 	}
 }
+
+// TestRecoverFromTheLossOfMostServers checks what the last of three servers still does, and that it becomes a cluster of its own.
+func TestRecoverFromTheLossOfMostServers(t *testing.T) {
+	s, others := alone(t), []*cluster.Cluster{onMachine(t), onMachine(t)}
+	s.apply(busybox("stays", shell, ""))
+	before := s.ready("stays").Status.ContainerStatuses[0]
+	for i, c := range others {
+		if err := c.JoinAsServer(t.Context(), s.cluster, fmt.Sprint("other-", i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Parallel() // from here on, see TestSecondNode
+	for _, c := range others {
+		killProa(t, c)
+	}
+	s.contains(s.kubectl("get", "--raw", "/api/v1/pods?resourceVersion=0"), "stays")
+	s.proa(s.cluster, "why stays", "Running")
+	s.proa(s.cluster, "recover")
+	s.apply(busybox("after", shell, on(s.pod("stays").Spec.NodeName, "")))
+	s.ready("after")
+	if after := s.ready("stays").Status.ContainerStatuses[0]; after.ContainerID != before.ContainerID {
+		t.Errorf("the pod was restarted: %+v", after)
+	}
+}
