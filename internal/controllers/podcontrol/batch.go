@@ -2,12 +2,15 @@ package podcontrol
 
 import "sync"
 
-// SlowStart calls do n times, in parallel batches of 1, 2, 4, … calls. It stops after a batch with an error,
+// maxBatch is enough to keep the API server busy. The writes of larger batches only wait there, and make all others wait with them.
+const maxBatch = 64
+
+// SlowStart calls do n times, in parallel batches of 1, 2, 4, … maxBatch calls. It stops after a batch with an error,
 // because the remaining calls would probably fail for the same reason, such as an exceeded quota. It returns the
 // number of successful calls and the first error.
 func SlowStart(n int, do func(i int) error) (good int, first error) {
 	var mu sync.Mutex
-	for started, size := 0, min(1, n); size > 0; size = min(2*size, n-started) {
+	for started, size := 0, min(1, n); size > 0; size = min(2*size, n-started, maxBatch) {
 		var batch sync.WaitGroup
 		for i := started; i < started+size; i++ {
 			batch.Go(func() {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -131,6 +132,19 @@ func TestSlowStartStopsAfterTheBatchThatFailed(t *testing.T) {
 		}
 		if got := int(calls.Load()); got > n || err != nil && got > 2*int(bad)+1 {
 			t.Fatalf("%d calls though the %dth failed", got, bad+1)
+		}
+	})
+}
+
+func TestSlowStartLimitsItsBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		good, _ := SlowStart(63+3*maxBatch, func(int) error {
+			time.Sleep(time.Second)
+			return nil
+		})
+		if batches := time.Since(began) / time.Second; good != 63+3*maxBatch || batches != 6+3 {
+			t.Errorf("%d calls in %d batches, want six up to 32 and three full ones", good, batches)
 		}
 	})
 }
