@@ -128,6 +128,7 @@ func (s *servers) slowDisk(victim int) (end func()) {
 		s.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(s.Context())
+	stalls := []time.Duration{1600 * time.Millisecond, 50 * time.Millisecond, 400 * time.Millisecond}
 	var stalling sync.WaitGroup
 	stalling.Go(func() {
 		defer dir.Close()
@@ -136,7 +137,7 @@ func (s *servers) slowDisk(victim int) (end func()) {
 				s.Errorf("freeze %s: %v", dir.Name(), err)
 				return
 			}
-			time.Sleep([]time.Duration{1600, 50, 400}[i%3] * time.Millisecond)
+			time.Sleep(stalls[i%len(stalls)])
 			if err := unix.IoctlSetInt(int(dir.Fd()), thawFileSystem, 0); err != nil {
 				s.Errorf("thaw %s: %v", dir.Name(), err)
 				return
