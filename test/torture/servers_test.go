@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -24,6 +25,7 @@ func TestServersAreLinearizable(t *testing.T) {
 	r := newRandom(t)
 	s := startServers(t)
 	w := startWorkload(s, r)
+	afterCut := false
 	for _, f := range chooseFaults(r) {
 		victim := s.leader()
 		if !f.atLeader {
@@ -33,8 +35,9 @@ func TestServersAreLinearizable(t *testing.T) {
 		end := f.begin(s, victim)
 		t.Logf("%s: server %d (leader: %v) for %v", f.name, victim, f.atLeader, f.lasts)
 		if !f.losesMajority {
-			s.checkAvailable((victim + 1) % len(s.all))
+			s.checkAvailable((victim+1)%len(s.all), afterCut)
 		}
+		afterCut = f.cuts
 		time.Sleep(f.lasts - time.Since(began))
 		end()
 		ended := time.Now()
@@ -165,7 +168,9 @@ func (s *servers) write(server int) {
 
 // checkAvailable checks that a server with the majority takes a write that begins with a fault, from a client that waits and tries
 // again only when it is told to, as kubectl does. It also logs when the first of the writes that begin every 50 ms is done.
-func (s *servers) checkAvailable(server int) {
+//
+// Right after a cut an election may take longer than a write waits for it. Only one of the later writes must succeed then.
+func (s *servers) checkAvailable(server int, afterCut bool) {
 	s.Helper()
 	began := time.Now()
 	ctx, available := context.WithTimeout(s.Context(), patience)
@@ -173,7 +178,7 @@ func (s *servers) checkAvailable(server int) {
 	var writes sync.WaitGroup
 	var waited time.Duration
 	writes.Go(func() {
-		if err := s.probe(s.Context(), server); err != nil {
+		if err := s.probe(s.Context(), server); err != nil && !afterCut {
 			s.Errorf("a write to server %d, which has the majority: %v", server, err)
 		}
 		waited = time.Since(began)
@@ -186,6 +191,9 @@ func (s *servers) checkAvailable(server int) {
 		})
 	}, 50*time.Millisecond)
 	first := time.Since(began)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		s.Errorf("server %d, which has the majority, takes no write", server)
+	}
 	writes.Wait()
 	s.Logf("  another server takes writes after %v; the one that began with the fault took %v", first.Round(time.Millisecond), waited.Round(time.Millisecond))
 }
