@@ -17,13 +17,17 @@ import (
 // loopbackUser is the user of LoopbackConfig.
 var loopbackUser = &user.DefaultInfo{Name: user.APIServerUser, Groups: []string{user.SystemPrivilegedGroup, user.AllAuthenticated}}
 
-// Bind has the effect of a request for pods/binding by a client of LoopbackConfig, with its admission, at two thirds of the
-// cost (docs/adr/0007). It may change the binding. With an audit log it sends that request.
-func (s *Server) Bind(ctx context.Context, binding *corev1.Binding) error {
+// Binder returns a function that has the effect of a request for pods/binding by a client of LoopbackConfig, with its admission,
+// at two thirds of the cost (docs/adr/0007). It may change the binding. Binder returns nil while requests are audited.
+func (s *Server) Binder() func(context.Context, *corev1.Binding) error {
 	own := s.ownWrites.Load()
 	if own == nil {
-		return s.client.CoreV1().Pods(binding.Namespace).Bind(ctx, binding, metav1.CreateOptions{})
+		return nil
 	}
+	return func(ctx context.Context, binding *corev1.Binding) error { return s.bind(ctx, own, binding) }
+}
+
+func (s *Server) bind(ctx context.Context, own *ownWrites, binding *corev1.Binding) error {
 	stack.Grow()
 	ctx = request.WithUser(requestContext(ctx, binding.Namespace), loopbackUser)
 	options := &metav1.CreateOptions{TypeMeta: metav1.TypeMeta{APIVersion: metav1.SchemeGroupVersion.String(), Kind: "CreateOptions"}}

@@ -38,7 +38,7 @@ func TestBindPassesAdmission(t *testing.T) {
 	s := apitest.Start(t)
 	newKubectl(t, s).stdin(bindingsYAML, "create", "-f", "-")
 	bind := func(pod, node string) error {
-		return s.Bind(t.Context(), &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: pod}, Target: corev1.ObjectReference{Name: node}})
+		return s.Binder()(t.Context(), &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: pod}, Target: corev1.ObjectReference{Name: node}})
 	}
 	eventually(t, "the policy denies", func() bool {
 		err := bind("absent", "closed")

@@ -207,7 +207,7 @@ func (s *server) startScheduler(ctx context.Context, shared informer.Factory, co
 	}
 	sched, err := scheduler.New(scheduler.Config{
 		Client: clients.client, Informers: clients.informers, Recorder: clients.recorder(scheduler.Name, ""), Clock: clients.clock, Volumes: binder, Devices: allocator,
-		Bind: s.api.Bind,
+		Bind: s.api.Binder(),
 	})
 	if err != nil {
 		return err

@@ -53,7 +53,7 @@ func inStores[T any](ctx context.Context, s *imageStores, local localStore, do f
 // if there is one store.
 func (s *imageStores) run(cmd *cobra.Command, local localStore, what string, do func(m images.Manager, progress func(images.Progress)) ([]string, error)) error {
 	line := newProgressLine(cmd.ErrOrStderr(), what)
-	line.live = line.live && !s.all && len(s.names) < 2
+	line.live = line.live && !s.several()
 	lines, err := inStores(cmd.Context(), s, local, func(node string, m images.Manager) ([]string, error) {
 		lines, err := do(m, line.show)
 		for i := 0; node != "" && i < len(lines); i++ {
@@ -71,7 +71,7 @@ func (s *imageStores) run(cmd *cobra.Command, local localStore, what string, do 
 // archiveFor returns a function that gives each store a reader of the whole archive. For several stores it is copied to a
 // temporary file, which release removes.
 func (s *imageStores) archiveFor(archive io.Reader) (reader func() io.Reader, release func(), err error) {
-	if !s.all && len(s.names) < 2 {
+	if !s.several() {
 		return func() io.Reader { return archive }, func() {}, nil
 	}
 	copied, err := os.CreateTemp("", "proa-image-")

@@ -30,6 +30,9 @@ func (s *nodeSelection) addFlags(cmd *cobra.Command) {
 // given reports whether the command is for other nodes.
 func (s *nodeSelection) given() bool { return s.all || len(s.names) > 0 || s.kubeconfig != "" }
 
+// several reports whether the command may be for more than one node.
+func (s *nodeSelection) several() bool { return s.all || len(s.names) > 1 }
+
 // open returns the access to the selected nodes, and their sorted names.
 func (s *nodeSelection) open(ctx context.Context, findCluster clusterFinder) (*clusterAccess, []string, error) {
 	if !s.all && len(s.names) == 0 {

@@ -56,7 +56,7 @@ func startServer(t testing.TB) cluster {
 	binder, err := volumes.New(s.Client, factory)
 	c.must(err)
 	sched, err := scheduler.New(scheduler.Config{
-		Client: s.Client, Informers: factory, Clock: clock.RealClock{}, Devices: allocator, Volumes: binder, Bind: s.Bind,
+		Client: s.Client, Informers: factory, Clock: clock.RealClock{}, Devices: allocator, Volumes: binder, Bind: s.Binder(),
 		Recorder: events.NewRecorder(scheme.Scheme, v1.EventSource{Component: scheduler.Name}),
 	})
 	c.must(err)

@@ -78,7 +78,7 @@ type explanations struct {
 
 type podRecord struct {
 	Explanation
-	// history is empty while the pod is gone and its file has it: that of a thousand pods would take 15 MB.
+	// history is empty while the pod is gone and its file has it, since up to maxDeletedPods are kept.
 	history history.History
 	onDisk  bool
 }
