@@ -21,8 +21,7 @@ func HandlePodNetwork(mux *http.ServeMux, check func(context.Context) error) {
 		if err := check(r.Context()); err != nil {
 			result.Problem = err.Error()
 		}
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(result)
+		writeJSON(w, result)
 	})
 }
 
