@@ -124,6 +124,11 @@ func (l *logFile) is(info fs.FileInfo) bool {
 	return err == nil && os.SameFile(own, info)
 }
 
+func (l *logFile) hasName(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && l.is(info)
+}
+
 func (l *logFile) close() {
 	l.pause()
 	l.file.Close()
@@ -171,14 +176,29 @@ func openFileList(path string, lastSegment int64) (fileList, error) {
 	if p.current, err = openLog(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return p, err
 	}
-	if p.rotated, err = rotated(path); err != nil || p.current == nil {
+	if p.rotated, err = rotated(path); err != nil {
 		return p, err
 	}
-	p.rotated = slices.DeleteFunc(p.rotated, func(name string) bool {
-		info, err := os.Stat(name)
-		return err == nil && p.current.is(info)
-	})
+	if last := len(p.rotated) - 1; p.current == nil && last >= 0 && !strings.HasSuffix(p.rotated[last], ".gz") {
+		// In the middle of a rotation the runtime still writes the file that was moved away.
+		if p.current, err = openLog(p.rotated[last]); err != nil {
+			return p, err
+		}
+		p.rotated = p.rotated[:last]
+	}
+	if p.current != nil {
+		// If the current file has been moved away since it was opened, it and all later ones are left to a follower.
+		if i := slices.IndexFunc(p.rotated, p.current.hasName); i >= 0 {
+			p.rotated = p.rotated[:i]
+		}
+	}
 	return p, nil
+}
+
+func (p *fileList) close() {
+	if p.current != nil {
+		p.current.close()
+	}
 }
 
 func (p *fileList) len() int { return len(p.rotated) + 1 }

@@ -39,7 +39,7 @@ type reader struct {
 	current *logFile
 	// rotatedDone has the stamps (see stampOf) of rotated files that have been read, or that are before the start.
 	rotatedDone map[string]bool
-	// started is true once a file has been read that had the name path.
+	// started is true if the file that was opened last is not in rotatedDone yet.
 	started bool
 }
 
@@ -181,21 +181,24 @@ func (r *reader) catchUp(ctx context.Context) error {
 
 // next opens the file after the one that was just read to its end. It returns nil if there is none yet.
 func (r *reader) next() (*logFile, error) {
-	names, err := rotated(r.path)
+	p, err := openFileList(r.path, 0)
 	if err != nil {
+		p.close()
 		return nil, err
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return r.rotatedDone[stampOf(r.path, name)] })
-	following := append(names, r.path)
+	names := slices.DeleteFunc(p.rotated, func(name string) bool { return r.rotatedDone[stampOf(r.path, name)] })
 	if len(names) > 0 && r.started {
 		// The first one is what was read, under its new name.
 		r.rotatedDone[stampOf(r.path, names[0])] = true
-		following = following[1:]
+		names = names[1:]
 	}
-	r.started = true
-	log, err := openLog(following[0])
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+	log := p.current
+	if len(names) > 0 {
+		p.close()
+		if log, err = openLog(names[0]); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
 	}
+	r.started = log != nil
 	return log, err
 }

@@ -195,6 +195,27 @@ func TestFollowOverSeveralRotationsAtOnce(t *testing.T) {
 	}
 }
 
+// TestFollowFromTheMiddleOfARotation checks a client that comes when the log has been moved away and the runtime still writes it.
+func TestFollowFromTheMiddleOfARotation(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "0.log")
+	moved := path + ".20261122-100000"
+	write(t, moved, logOf("1 stdout F one"))
+	in, out := io.Pipe()
+	ended := make(chan struct{})
+	go func() { out.CloseWithError(Read(context.Background(), path, Options{Follow: true}, out, ended)) }()
+	first := make([]byte, len("one\n"))
+	if _, err := io.ReadFull(in, first); err != nil {
+		t.Fatal(err)
+	}
+	write(t, moved, logOf("1 stdout F one", "2 stdout F two"))
+	write(t, path, logOf("3 stdout F three"))
+	close(ended)
+	rest, err := io.ReadAll(in)
+	if got := string(first) + string(rest); err != nil || got != "one\ntwo\nthree\n" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
 func TestFollowEndsWithItsClient(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "0.log")
 	write(t, path, logOf("1 stdout F x"))

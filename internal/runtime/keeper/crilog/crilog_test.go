@@ -270,3 +270,27 @@ func TestClientAfterTheEndGetsTheBeginning(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
+
+// A follower moves on when it sees the new file, so nothing may be written to the old one after that.
+func TestOldFileIsCompleteWhenTheNewOneExists(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "0.log")
+	f, err := Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err := os.Rename(path, path+".old"); err != nil {
+		t.Fatal(err)
+	}
+	f.mu.Lock() // a write is under way
+	reopened := make(chan error)
+	go func() { reopened <- f.Reopen() }()
+	time.Sleep(50 * time.Millisecond)
+	if _, err := os.Stat(path); err == nil {
+		t.Error("the new file exists while the old one is being written")
+	}
+	f.mu.Unlock()
+	if err := <-reopened; err != nil {
+		t.Fatal(err)
+	}
+}

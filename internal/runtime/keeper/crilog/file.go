@@ -25,6 +25,7 @@ func Open(path string) (*File, error) {
 }
 
 // Reopen opens the path again, after the old file was moved away. If that fails, output goes on into the old file.
+// The old file is complete once the new one exists, so that a reader may move on when it sees the new one.
 func (f *File) Reopen() error {
 	if f.path == "" {
 		return nil
@@ -32,12 +33,12 @@ func (f *File) Reopen() error {
 	if err := os.MkdirAll(filepath.Dir(f.path), 0o755); err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	opened, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	if f.f != nil {
 		_ = f.f.Close()
 	}
