@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 	"go.etcd.io/etcd/server/v3/config"
 	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.etcd.io/etcd/server/v3/features"
 	"go.etcd.io/etcd/server/v3/storage/wal"
@@ -138,13 +140,19 @@ func awaitLeader(ctx context.Context, c Config, server *etcdserver.EtcdServer) e
 	}
 }
 
+// configureLibrary sets what etcd has as variables of its packages only.
+var configureLibrary = sync.OnceFunc(func() {
+	wal.SegmentSizeBytes = walSegmentBytes
+	rafthttp.ConnReadTimeout = peerTimeout
+})
+
 func startMember(c Config, log *zap.Logger) (server *etcdserver.EtcdServer, err error) {
 	if err := checkFiles(c.Dir); err != nil {
 		return nil, err
 	}
 	useSpareSegment(c.Dir)
 	defer recoverDamage(c.Dir, &err)()
-	wal.SegmentSizeBytes = walSegmentBytes // the library offers no other way
+	configureLibrary()
 	urls, err := types.NewURLs([]string{memberURL})
 	if err != nil {
 		return nil, err

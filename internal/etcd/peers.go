@@ -78,11 +78,11 @@ func servePeers(member *etcdserver.EtcdServer, l net.Listener, config *tls.Confi
 			}
 			peers.ServeHTTP(w, r)
 		}),
-		TLSConfig: config, ReadHeaderTimeout: 10 * time.Second, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32},
-		ErrorLog: zap.NewStdLog(member.Logger()),
+		TLSConfig: config, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: peerIdleTimeout,
+		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32}, ErrorLog: zap.NewStdLog(member.Logger()),
 	}
 	go func() {
-		if err := server.ServeTLS(l, "", ""); !errors.Is(err, http.ErrServerClosed) {
+		if err := server.ServeTLS(peerListener{l}, "", ""); !errors.Is(err, http.ErrServerClosed) {
 			member.Logger().Error("Other servers can't reach this one: " + err.Error())
 		}
 	}()

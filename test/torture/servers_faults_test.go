@@ -14,19 +14,18 @@ import (
 type fault struct {
 	name          string
 	losesMajority bool
-	cuts          bool
 	// begin starts it at the victim. The next server is spared unless the majority is lost.
 	begin func(s *servers, victim int) (end func())
 }
 
 var (
-	cutOff   = fault{name: "cut from both others", cuts: true, begin: func(s *servers, v int) func() { return s.cut(v, (v+1)%3, (v+2)%3) }}
+	cutOff   = fault{name: "cut from both others", begin: func(s *servers, v int) func() { return s.cut(v, (v+1)%3, (v+2)%3) }}
 	paused   = fault{name: "paused", begin: (*servers).pause}
 	fullDisk = fault{name: "full disk", begin: (*servers).fillDisk}
 
 	faults = []fault{
 		cutOff, paused, fullDisk,
-		{name: "cut from one other", cuts: true, begin: func(s *servers, v int) func() { return s.cut(v, (v+2)%3) }},
+		{name: "cut from one other", begin: func(s *servers, v int) func() { return s.cut(v, (v+2)%3) }},
 		{name: "slow disk", begin: (*servers).slowDisk},
 		{name: "killed", begin: func(s *servers, v int) func() { return s.kill(v) }},
 		{name: "killed with another", losesMajority: true, begin: func(s *servers, v int) func() { return s.kill(v, (v+1)%3) }},

@@ -25,7 +25,6 @@ func TestServersAreLinearizable(t *testing.T) {
 	r := newRandom(t)
 	s := startServers(t)
 	w := startWorkload(s, r)
-	afterCut := false
 	for _, f := range chooseFaults(r) {
 		victim := s.leader()
 		if !f.atLeader {
@@ -35,9 +34,8 @@ func TestServersAreLinearizable(t *testing.T) {
 		end := f.begin(s, victim)
 		t.Logf("%s: server %d (leader: %v) for %v", f.name, victim, f.atLeader, f.lasts)
 		if !f.losesMajority {
-			s.checkAvailable((victim+1)%len(s.all), afterCut)
+			s.checkAvailable((victim + 1) % len(s.all))
 		}
-		afterCut = f.cuts
 		time.Sleep(f.lasts - time.Since(began))
 		end()
 		ended := time.Now()
@@ -168,9 +166,7 @@ func (s *servers) write(server int) {
 
 // checkAvailable checks that a server with the majority takes a write that begins with a fault, from a client that waits and tries
 // again only when it is told to, as kubectl does. It also logs when the first of the writes that begin every 50 ms is done.
-//
-// Right after a cut an election may take longer than a write waits for it. Only one of the later writes must succeed then.
-func (s *servers) checkAvailable(server int, afterCut bool) {
+func (s *servers) checkAvailable(server int) {
 	s.Helper()
 	began := time.Now()
 	ctx, available := context.WithTimeout(s.Context(), patience)
@@ -178,7 +174,7 @@ func (s *servers) checkAvailable(server int, afterCut bool) {
 	var writes sync.WaitGroup
 	var waited time.Duration
 	writes.Go(func() {
-		if err := s.probe(s.Context(), server); err != nil && !afterCut {
+		if err := s.probe(s.Context(), server); err != nil {
 			s.Errorf("a write to server %d, which has the majority: %v", server, err)
 		}
 		waited = time.Since(began)
