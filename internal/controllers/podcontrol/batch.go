@@ -2,8 +2,9 @@ package podcontrol
 
 import "sync"
 
-// maxBatch is enough to keep the API server busy. The writes of larger batches only wait there, and make all others wait with them.
-const maxBatch = 64
+// maxBatch is how many writes a worker has under way at most, which is enough to keep the API server busy. More would only wait
+// there, and make all others wait with them.
+const maxBatch = 16
 
 // SlowStart calls do n times, in parallel batches of 1, 2, 4, … maxBatch calls. It stops after a batch with an error,
 // because the remaining calls would probably fail for the same reason, such as an exceeded quota. It returns the
@@ -34,11 +35,10 @@ func SlowStart(n int, do func(i int) error) (good int, first error) {
 	return good, nil
 }
 
-// InParallel calls do for all elements, at most 16 at a time, and returns the first error in the order of the
+// InParallel calls do for all elements, at most maxBatch at a time, and returns the first error in the order of the
 // elements.
 func InParallel[T any](all []T, do func(T) error) error {
-	const atMost = 16
-	room := make(chan struct{}, atMost)
+	room := make(chan struct{}, maxBatch)
 	errs := make([]error, len(all))
 	var calls sync.WaitGroup
 	for i, one := range all {

@@ -139,12 +139,12 @@ func TestSlowStartStopsAfterTheBatchThatFailed(t *testing.T) {
 func TestSlowStartLimitsItsBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		good, _ := SlowStart(63+3*maxBatch, func(int) error {
+		good, _ := SlowStart(15+3*maxBatch, func(int) error {
 			time.Sleep(time.Second)
 			return nil
 		})
-		if batches := time.Since(began) / time.Second; good != 63+3*maxBatch || batches != 6+3 {
-			t.Errorf("%d calls in %d batches, want six up to 32 and three full ones", good, batches)
+		if batches := time.Since(began) / time.Second; good != 15+3*maxBatch || batches != 4+3 {
+			t.Errorf("%d calls in %d batches, want four up to 8 and three full ones", good, batches)
 		}
 	})
 }
