@@ -1,8 +1,9 @@
 # proa: two commands do it all — `sudo make up` and `sudo make test`.
 
 export PATH := $(PATH):/usr/local/go/bin
-# The same build from any folder, so that checkouts share one cache.
-export GOFLAGS := -buildvcs=false -trimpath
+# The same build from any folder, so that checkouts share one cache. The linker
+# drops the information for debuggers, which takes an eighth of the compiler's time.
+export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false
 
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo v0.1.0-dev)
 # The built-in kubectl takes its version from the linker, too.
