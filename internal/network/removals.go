@@ -5,14 +5,19 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"syscall"
 
 	"github.com/mdlayher/netlink"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
 
 // everyLink stands for all links in reports of removals: a setting of the machine has changed, or reports were lost.
 const everyLink = -1
+
+// The sizes of struct rtmsg and struct netconfmsg, and NETCONFA_IFINDEX.
+const routeHeader, settingHeader, settingLink = 12, 4, 1
 
 // removalGroups are the kernel's reports of addresses, routes and settings (rtnetlink(7)).
 var removalGroups = []uint32{
@@ -27,10 +32,8 @@ func watchRemovals(ctx context.Context) (<-chan map[int]bool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("watch addresses and routes: %w", err)
 	}
-	for _, group := range removalGroups {
-		if err := conn.JoinGroup(group); err != nil {
-			return nil, errors.Join(fmt.Errorf("watch addresses and routes: %w", err), conn.Close())
-		}
+	if err := subscribe(conn); err != nil {
+		return nil, errors.Join(fmt.Errorf("watch addresses and routes: %w", err), conn.Close())
 	}
 	removed, reports := make(chan int), make(chan map[int]bool)
 	go func() {
@@ -44,6 +47,32 @@ func watchRemovals(ctx context.Context) (<-chan map[int]bool, error) {
 		gather(removed, reports)
 	}()
 	return reports, nil
+}
+
+// subscribe asks for the reports of removalGroups. A socket filter keeps those of new addresses and routes in the kernel, and
+// those of single links' settings: they are a dozen for each pod that starts.
+func subscribe(conn *netlink.Conn) error {
+	// A filter loads numbers in network byte order.
+	swapped := func(kind uint16) uint32 { return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, kind))) }
+	const kindAt, settingLinkAt = 4, unix.SizeofNlMsghdr + settingHeader + unix.SizeofRtAttr // the link is the first attribute
+	filter, err := bpf.Assemble([]bpf.Instruction{
+		bpf.LoadAbsolute{Off: kindAt, Size: 2},
+		bpf.JumpIf{Val: swapped(unix.RTM_DELADDR), SkipTrue: 4},
+		bpf.JumpIf{Val: swapped(unix.RTM_DELROUTE), SkipTrue: 3},
+		bpf.JumpIf{Val: swapped(unix.RTM_NEWNETCONF), SkipFalse: 3},
+		bpf.LoadAbsolute{Off: settingLinkAt, Size: 4},
+		bpf.JumpIf{Val: math.MaxUint32, SkipFalse: 1}, // everyLink
+		bpf.RetConstant{Val: math.MaxUint32},          // the whole report
+		bpf.RetConstant{Val: 0},
+	})
+	if err != nil {
+		return err
+	}
+	err = conn.SetBPF(filter)
+	for _, group := range removalGroups {
+		err = errors.Join(err, conn.JoinGroup(group))
+	}
+	return err
 }
 
 // removalsEnded returns the reason why a channel of removals is closed: nil if ctx has ended.
@@ -94,8 +123,6 @@ func gather(removed <-chan int, reports chan<- map[int]bool) {
 
 // removedFrom returns the index of the link that a message says has lost an address or a route.
 func removedFrom(m netlink.Message) (link int, ok bool) {
-	// The sizes of struct rtmsg and struct netconfmsg, and NETCONFA_IFINDEX.
-	const routeHeader, settingHeader, settingLink = 12, 4, 1
 	switch m.Header.Type {
 	case unix.RTM_DELADDR:
 		if len(m.Data) < unix.SizeofIfAddrmsg {
@@ -105,8 +132,7 @@ func removedFrom(m netlink.Message) (link int, ok bool) {
 	case unix.RTM_DELROUTE:
 		return attribute(m.Data, routeHeader, unix.RTA_OIF)
 	case unix.RTM_NEWNETCONF:
-		link, ok = attribute(m.Data, settingHeader, settingLink)
-		return link, ok && link == everyLink // new links are reported too
+		return attribute(m.Data, settingHeader, settingLink)
 	}
 	return 0, false
 }
