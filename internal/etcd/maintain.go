@@ -24,6 +24,9 @@ const (
 	// A file with more free than used pages is written anew when it has a part of the limit: a 32nd (256 MiB) at a start,
 	// and half of it while the member runs, since requests wait meanwhile, about a second for 200 MB of data.
 	shrunkAtStart, shrunkLater = 32, 2
+	// A file of at least smallData is also written anew when its data are no more than that, and a quarter of it. This is
+	// quick, and returns the memory that the history of a burst has taken: the file is mapped.
+	smallData = 32 << 20
 )
 
 // errFull is the answer to writes while the state has reached its limit.
@@ -108,13 +111,19 @@ func (s *Store) fullMembers() (ids []uint64) {
 	return ids
 }
 
-// shrink writes a file of at least this size anew if most of it is free.
+// shrink writes the file anew if worthShrinking. It does not while a Snapshot is open: all requests would wait for its reader.
 func (s *Store) shrink(from int64) error {
 	db := s.member.Backend()
-	if db.Size() < from || db.SizeInUse() > db.Size()/2 {
+	if !worthShrinking(db.Size(), db.SizeInUse(), from) || !s.snapshots.TryLock() {
 		return nil
 	}
+	defer s.snapshots.Unlock()
 	return defragment(db, s.dir)
+}
+
+// worthShrinking reports whether a file has enough free pages to be written anew. With much data, it must have the size from.
+func worthShrinking(size, used, from int64) bool {
+	return size >= from && used <= size/2 || size >= smallData && used <= min(smallData, size/4)
 }
 
 // defragment needs disk space for a copy of the data.

@@ -96,3 +96,44 @@ func TestWritesGoOnAfterTheLimit(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 }
+
+func TestTheHistoryOfABurstLeavesTheFile(t *testing.T) {
+	ctx := t.Context()
+	s, err := Start(ctx, Config{Dir: t.TempDir(), NoFsync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	put := func(times int, value string) (revision int64) {
+		for range times {
+			done, err := s.Client().Put(ctx, "/a", value)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.member.Backend().ForceCommit()
+			revision = done.Header.Revision
+		}
+		return revision
+	}
+	put(smallData>>20+1, strings.Repeat("x", 1<<20))
+	if _, err := s.Client().Compact(ctx, put(1, ""), clientv3.WithCompactPhysical()); err != nil {
+		t.Fatal(err)
+	}
+	put(commitsUntilFree, "")
+
+	snapshot, err := s.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(s.maintain(ctx), snapshot.Close()); err != nil { // it must not wait for the snapshot
+		t.Fatal(err)
+	}
+	put(1, "last")
+	if err := s.maintain(ctx); err != nil {
+		t.Fatal(err)
+	}
+	databaseIsSmall(t, s)
+	if got, err := s.Client().Get(ctx, "/a"); err != nil || string(got.Kvs[0].Value) != "last" {
+		t.Errorf("%v, %v", got, err)
+	}
+}

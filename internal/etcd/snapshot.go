@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync"
 
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.etcd.io/etcd/server/v3/storage/backend"
@@ -18,14 +19,18 @@ var ErrExternal = errors.New("the state is in an external etcd cluster")
 
 // Snapshot is a consistent copy of the database: a bbolt file followed by its SHA-256, the
 // format of `etcdctl snapshot save`.
-type Snapshot struct{ db backend.Snapshot }
+type Snapshot struct {
+	db      backend.Snapshot
+	release func()
+}
 
 // Snapshot opens a snapshot of the embedded member's database. The caller closes it.
 func (s *Store) Snapshot() (*Snapshot, error) {
 	if s.member == nil {
 		return nil, ErrExternal
 	}
-	return &Snapshot{s.member.Backend().Snapshot()}, nil
+	s.snapshots.RLock()
+	return &Snapshot{s.member.Backend().Snapshot(), sync.OnceFunc(s.snapshots.RUnlock)}, nil
 }
 
 // Size returns the number of bytes that WriteTo writes.
@@ -43,7 +48,10 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 }
 
 // Close ends the snapshot.
-func (s *Snapshot) Close() error { return s.db.Close() }
+func (s *Snapshot) Close() error {
+	defer s.release()
+	return s.db.Close()
+}
 
 // revisionBump is how far the revisions of a restored state begin after those of the
 // snapshot. Clients that have seen later revisions than the snapshot's must not meet the

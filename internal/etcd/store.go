@@ -24,6 +24,8 @@ type Store struct {
 	close  func() error
 	once   sync.Once
 	err    error
+
+	snapshots sync.RWMutex // held for reading by each open Snapshot
 }
 
 // Start opens the store and returns once it answers requests. ctx bounds the start only.
