@@ -122,7 +122,7 @@ type Loop struct {
 	started         int                          // number of workers so far
 	startedAtFirst  int                          // number of workers when every source of pods had delivered its pods
 	memories        map[types.UID]podlife.Memory // from the journal, until the pod's goroutine starts
-	admitted        map[types.UID]*v1.Pod        // pods whose requests are reserved on the node
+	admitted        map[types.UID]podlife.Reservation
 	static          map[types.UID]bool           // static pods that have a manifest
 	restartedStatic map[types.UID]bool           // static pods that run again after an eviction, until their mirror pods are replaced
 	resizes         map[types.UID]*resizeRequest // resizes that are not completed yet
@@ -137,7 +137,7 @@ func New(cfg Config, memories map[types.UID]podlife.Memory) (*Loop, error) {
 	return &Loop{
 		cfg: cfg, began: cfg.Clock.Now(), explanations: newExplanations(cfg.Clock, cfg.Histories, cfg.StoredHistories), ctx: ctx, stop: stop,
 		watchers: watchers{current: map[*watcher]bool{}},
-		workers:  map[types.UID]*worker{}, memories: memories, admitted: map[types.UID]*v1.Pod{}, static: map[types.UID]bool{}, restartedStatic: map[types.UID]bool{},
+		workers:  map[types.UID]*worker{}, memories: memories, admitted: map[types.UID]podlife.Reservation{}, static: map[types.UID]bool{}, restartedStatic: map[types.UID]bool{},
 		resizes: map[types.UID]*resizeRequest{},
 	}, nil
 }
@@ -222,7 +222,7 @@ func (l *Loop) enqueue(uid types.UID, create *v1.Pod, f func(*updates)) bool {
 		delete(l.memories, uid)
 		l.workers[uid] = w
 		if w.memory.Admitted && w.memory.Terminal == nil {
-			l.admitted[uid] = podlife.AllocatedPod(create, w.memory)
+			l.admitted[uid] = podlife.Reserve(podlife.AllocatedPod(create, w.memory))
 		}
 		l.wg.Go(func() { w.run(l.ctx) })
 	}
@@ -276,7 +276,7 @@ func (l *Loop) reserveResources(node *v1.Node, pod *v1.Pod) podlife.Admission {
 	defer l.mu.Unlock()
 	a := podlife.Fits(node, l.otherAdmitted(pod.UID), pod)
 	if a.Admitted {
-		l.admitted[pod.UID] = pod
+		l.admitted[pod.UID] = podlife.Reserve(pod)
 	}
 	return a
 }
@@ -299,7 +299,7 @@ func (l *Loop) updateReservation(pod *v1.Pod, m podlife.Memory) {
 	w := l.workers[pod.UID]
 	has := m.Admitted && m.Terminal == nil && !m.ObjectDeleted && (w == nil || !w.released)
 	if has {
-		l.admitted[pod.UID] = l.reservedPod(pod, m)
+		l.admitted[pod.UID] = podlife.Reserve(l.reservedPod(pod, m))
 	} else {
 		delete(l.admitted, pod.UID)
 		delete(l.resizes, pod.UID)
@@ -320,8 +320,8 @@ func (l *Loop) notifyAdmitted() {
 	}
 	l.mu.Lock()
 	pods := make([]*v1.Pod, 0, len(l.admitted))
-	for _, p := range l.admitted {
-		pods = append(pods, p)
+	for _, r := range l.admitted {
+		pods = append(pods, r.Pod)
 	}
 	l.mu.Unlock()
 	l.cfg.AdmittedChanged(pods)

@@ -59,7 +59,7 @@ func (l *Loop) settleResizes(node *v1.Node) {
 		r.verdict = podlife.Fits(node, l.otherAdmitted(r.worker.uid), r.pod)
 		if r.verdict.Admitted {
 			r.granted = true
-			l.admitted[r.worker.uid] = r.pod
+			l.admitted[r.worker.uid] = podlife.Reserve(r.pod)
 			r.worker.queue.put(func(*updates) {})
 		}
 	}
@@ -113,11 +113,11 @@ func (l *Loop) reservedPod(pod *v1.Pod, m podlife.Memory) *v1.Pod {
 }
 
 // otherAdmitted returns the admitted pods except one. The caller holds l.mu.
-func (l *Loop) otherAdmitted(uid types.UID) []*v1.Pod {
-	out := make([]*v1.Pod, 0, len(l.admitted))
-	for other, p := range l.admitted {
+func (l *Loop) otherAdmitted(uid types.UID) []podlife.Reservation {
+	out := make([]podlife.Reservation, 0, len(l.admitted))
+	for other, r := range l.admitted {
 		if other != uid {
-			out = append(out, p)
+			out = append(out, r)
 		}
 	}
 	return out

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -15,11 +16,24 @@ import (
 	"github.com/proa-project/proa/internal/kit/pods"
 )
 
+// Reservation is an admitted pod, whose requests are reserved on the node.
+type Reservation struct {
+	Pod      *v1.Pod
+	requests func() v1.ResourceList // computed once, since the admission of each later pod needs them
+}
+
+// Reserve returns the reservation of a pod, which must not be changed afterwards.
+func Reserve(pod *v1.Pod) Reservation {
+	return Reservation{pod, sync.OnceValue(func() v1.ResourceList {
+		return resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{UseStatusResources: true})
+	})}
+}
+
 // Fits decides whether the node admits a pod that is bound to it. The scheduler may have used an
 // older state of the node, so the node checks again. existing are the admitted pods that have not
 // ended.
-func Fits(node *v1.Node, existing []*v1.Pod, pod *v1.Pod) Admission {
-	for _, check := range []func(*v1.Node, []*v1.Pod, *v1.Pod) *Admission{fitsOS, fitsResources, fitsAffinity, fitsPorts, fitsTaints} {
+func Fits(node *v1.Node, existing []Reservation, pod *v1.Pod) Admission {
+	for _, check := range []func(*v1.Node, []Reservation, *v1.Pod) *Admission{fitsOS, fitsResources, fitsAffinity, fitsPorts, fitsTaints} {
 		if rejection := check(node, existing, pod); rejection != nil {
 			return *rejection
 		}
@@ -31,21 +45,21 @@ func reject(reason, format string, args ...any) *Admission {
 	return &Admission{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-func fitsOS(_ *v1.Node, _ []*v1.Pod, pod *v1.Pod) *Admission {
+func fitsOS(_ *v1.Node, _ []Reservation, pod *v1.Pod) *Admission {
 	if os := pod.Spec.OS; os != nil && os.Name != v1.Linux {
 		return reject("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
 	}
 	return nil
 }
 
-func fitsResources(node *v1.Node, others []*v1.Pod, pod *v1.Pod) *Admission {
+func fitsResources(node *v1.Node, others []Reservation, pod *v1.Pod) *Admission {
 	if most := node.Status.Allocatable.Pods().Value(); int64(len(others))+1 > most {
 		return reject("OutOfpods", "Node didn't have enough resource: pods, requested: 1, used: %d, capacity: %d", len(others), most)
 	}
 	wants := resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{})
 	used := map[v1.ResourceName]int64{}
 	for _, o := range others {
-		for name, q := range resourcehelper.PodRequests(pods.WithoutClaimed(o), resourcehelper.PodResourcesOptions{UseStatusResources: true}) {
+		for name, q := range o.requests() {
 			used[name] += amount(name, q)
 		}
 	}
@@ -66,17 +80,17 @@ func fitsResources(node *v1.Node, others []*v1.Pod, pod *v1.Pod) *Admission {
 // match the node.
 const ReasonNodeAffinity = "NodeAffinity"
 
-func fitsAffinity(node *v1.Node, _ []*v1.Pod, pod *v1.Pod) *Admission {
+func fitsAffinity(node *v1.Node, _ []Reservation, pod *v1.Pod) *Admission {
 	if ok, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node); err != nil || !ok {
 		return reject(ReasonNodeAffinity, "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector")
 	}
 	return nil
 }
 
-func fitsPorts(_ *v1.Node, others []*v1.Pod, pod *v1.Pod) *Admission {
-	for _, o := range others {
-		for _, a := range hostPorts(pod) {
-			for _, b := range hostPorts(o) {
+func fitsPorts(_ *v1.Node, others []Reservation, pod *v1.Pod) *Admission {
+	for _, a := range hostPorts(pod) {
+		for _, o := range others {
+			for _, b := range hostPorts(o.Pod) {
 				if a.HostPort == b.HostPort && a.Protocol == b.Protocol && sameIP(a.HostIP, b.HostIP) {
 					return reject("NodePorts", "Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports")
 				}
@@ -88,7 +102,7 @@ func fitsPorts(_ *v1.Node, others []*v1.Pod, pod *v1.Pod) *Admission {
 
 // fitsTaints checks NoExecute taints only, as the kubelet does. Static pods run regardless of
 // taints.
-func fitsTaints(node *v1.Node, _ []*v1.Pod, pod *v1.Pod) *Admission {
+func fitsTaints(node *v1.Node, _ []Reservation, pod *v1.Pod) *Admission {
 	if IsStatic(pod) {
 		return nil
 	}

@@ -60,7 +60,11 @@ func TestFits(t *testing.T) {
 		"static, taint": {pod: pod(func(p *v1.Pod) { p.Spec.Tolerations, p.Annotations = nil, map[string]string{AnnotationSource: "file"} })},
 		"windows":       {pod: pod(func(p *v1.Pod) { p.Spec.OS = &v1.PodOS{Name: v1.Windows} }), reason: "PodOSNotSupported"},
 	} {
-		got := Fits(node, c.others, c.pod)
+		var reserved []Reservation
+		for _, other := range c.others {
+			reserved = append(reserved, Reserve(other))
+		}
+		got := Fits(node, reserved, c.pod)
 		if got.Admitted != (c.reason == "") || got.Reason != c.reason || c.message != "" && got.Message != c.message {
 			t.Errorf("%s: got %+v", name, got)
 		}
