@@ -21,7 +21,7 @@ type ownWrites struct {
 	builtIn     func(*request.RequestInfo) bool
 	next        http.Handler
 
-	admission admission.Interface // for Binder, as is objects
+	admission admission.Interface // for create, as is objects
 	objects   admission.ObjectInterfaces
 }
 

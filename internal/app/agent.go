@@ -195,7 +195,7 @@ func (s *server) newAgentClients(ctx context.Context) (*kubeClients, error) {
 				o.FieldSelector = fields.OneTermEqualSelector("spec.nodeName", s.cluster.Node).String()
 			})
 	})
-	clients, err := newKubeClients(ctx, nodeProgram, s.member.Config(), informer.Of(shared))
+	clients, err := newKubeClients(ctx, nodeProgram, s.member.Config(), informer.Of(shared), nil)
 	if err != nil {
 		return nil, err
 	}

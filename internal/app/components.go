@@ -41,6 +41,8 @@ type kubeClients struct {
 	informers informer.Factory
 	events    record.EventBroadcaster
 	clock     clock.WithTicker
+
+	createEvent eventsink.Create // nil if events take requests
 }
 
 // The names of upstream's programs. What a component writes has the name of the program that
@@ -52,8 +54,8 @@ const (
 )
 
 // newKubeClients returns clients that write in the name of a program. Its events are sent
-// until ctx ends.
-func newKubeClients(ctx context.Context, program string, config *rest.Config, shared informer.Factory) (*kubeClients, error) {
+// until ctx ends; createEvent may be nil.
+func newKubeClients(ctx context.Context, program string, config *rest.Config, shared informer.Factory, createEvent eventsink.Create) (*kubeClients, error) {
 	config = rest.CopyConfig(config)
 	config.UserAgent = program + "/" + version.Kubernetes
 	config.WarningHandler = rest.NoWarnings{} // they are for people, such as "v1 Endpoints is deprecated"
@@ -61,16 +63,16 @@ func newKubeClients(ctx context.Context, program string, config *rest.Config, sh
 	if err != nil {
 		return nil, err
 	}
-	clients := &kubeClients{
+	return &kubeClients{
 		config:    config,
 		client:    client,
 		services:  client,
 		informers: shared,
-		events:    record.NewBroadcaster(record.WithContext(ctx)),
+		events:    eventsink.New(ctx, client.CoreV1(), createEvent),
 		clock:     clock.RealClock{},
-	}
-	clients.events.StartRecordingToSink(eventsink.New(client.CoreV1()))
-	return clients, nil
+
+		createEvent: createEvent,
+	}, nil
 }
 
 // recorder returns a recorder for the events of a component.
@@ -87,7 +89,7 @@ func (s *server) startComponents(ctx context.Context, components *errgroup.Group
 	if err := s.elect(ctx, components, controllerProgram, s.startControllers); err != nil {
 		return err
 	}
-	clients, err := newKubeClients(ctx, nodeProgram, s.api.LoopbackConfig(), s.api.Informers())
+	clients, err := newKubeClients(ctx, nodeProgram, s.api.LoopbackConfig(), s.api.Informers(), s.api.EventCreator())
 	if err != nil {
 		return err
 	}
@@ -193,7 +195,7 @@ func (s *server) waitingFor() string {
 }
 
 func (s *server) startScheduler(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
-	clients, err := newKubeClients(ctx, schedulerProgram, s.api.LoopbackConfig(), shared)
+	clients, err := newKubeClients(ctx, schedulerProgram, s.api.LoopbackConfig(), shared, s.api.EventCreator())
 	if err != nil {
 		return err
 	}
@@ -230,7 +232,7 @@ func (s *server) nodeRanges() (c noderange.Config) {
 }
 
 func (s *server) startControllers(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
-	clients, err := newKubeClients(ctx, controllerProgram, s.api.LoopbackConfig(), shared)
+	clients, err := newKubeClients(ctx, controllerProgram, s.api.LoopbackConfig(), shared, s.api.EventCreator())
 	if err != nil {
 		return err
 	}

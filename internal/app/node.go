@@ -206,6 +206,7 @@ func (p *nodeAgent) makeAgent() (err error) {
 	p.agent, err = node.New(node.Config{
 		NodeName:       p.cluster.Node,
 		Client:         p.kube.client,
+		CreateEvent:    p.kube.createEvent,
 		Informers:      p.kube.informers,
 		Runtime:        p.runtime,
 		Images:         p.images,

@@ -89,8 +89,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// The recorder outlives ctx, so that the pods' last events are sent too.
-	recorder := events.New(context.WithoutCancel(ctx), a.cfg.Client, a.cfg.NodeName)
-	defer recorder.Shutdown()
+	recording, stopRecording := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopRecording()
+	recorder := events.New(recording, a.cfg.Client, a.cfg.CreateEvent, a.cfg.NodeName)
 	a.status = loop.NewStatusManager(ctx, a.cfg.Client, a.cfg.Clock, a.cfg.Log)
 	if err := a.newLoop(ctx, runtimeName, kept, recorder); err != nil {
 		return err

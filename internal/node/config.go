@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/clock"
 
+	"github.com/proa-project/proa/internal/kit/eventsink"
 	"github.com/proa-project/proa/internal/kit/informer"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/execute"
@@ -21,6 +22,8 @@ import (
 type Config struct {
 	NodeName string
 	Client   kubernetes.Interface
+	// CreateEvent stores events without a request of Client. It may be nil.
+	CreateEvent eventsink.Create
 	// Informers are shared by the whole process. The agent uses those for pods and services
 	// and does not start them.
 	Informers informer.Factory

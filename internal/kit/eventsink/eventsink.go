@@ -2,27 +2,89 @@
 package eventsink
 
 import (
+	"context"
+	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/watch"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/record"
 )
 
-// delay is the age at which a new event of type Normal is stored. The four events of a pod's start are half of its
-// writes, and would compete with it for the CPU and for etcd's log. Most pods run by then.
-const delay = 50 * time.Millisecond
+const (
+	// delay is the age at which a new event of type Normal is stored. The four events of a pod's start are half of its
+	// writes, and would compete with it for the CPU and for etcd's log. Most pods run by then.
+	delay = 50 * time.Millisecond
+	// timeout limits a call of Create, as the API server does for a request.
+	timeout = 30 * time.Second
 
-// New returns a sink for the events of all namespaces.
-func New(client corev1client.EventsGetter) record.EventSink {
-	return delayed{&corev1client.EventSinkImpl{Interface: client.Events("")}}
+	// A broadcaster remembers the last 4,096 events for ever, to count repetitions. That is 100,000 small objects, which
+	// keep the memory pages of a burst in use. So it forgets them once minBurst events are followed by a quietPeriod
+	// without a new one. An event that is still being repeated then begins a new count.
+	minBurst    = 1000
+	quietPeriod = 5 * time.Minute
+)
+
+// Create stores a new event, which it may change.
+type Create func(context.Context, *v1.Event) (*v1.Event, error)
+
+// New returns a broadcaster that stores its events through client, until ctx ends. Unless create is nil, it takes the
+// place of the client for new events.
+func New(ctx context.Context, client corev1client.EventsGetter, create Create) record.EventBroadcaster {
+	return newBroadcaster(ctx, &corev1client.EventSinkImpl{Interface: client.Events("")}, create)
 }
 
-type delayed struct{ record.EventSink }
+func newBroadcaster(ctx context.Context, client record.EventSink, create Create) record.EventBroadcaster {
+	events := record.NewBroadcaster(record.WithContext(ctx))
+	s := &sink{EventSink: client, create: client.Create}
+	if create != nil {
+		s.create = func(e *v1.Event) (*v1.Event, error) {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
+			return create(ctx, e.DeepCopy())
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.quiet = time.AfterFunc(quietPeriod, func() {
+		if ctx.Err() == nil {
+			s.forget(events)
+		}
+	})
+	s.recording = events.StartRecordingToSink(s)
+	return events
+}
 
-func (s delayed) Create(e *v1.Event) (*v1.Event, error) {
+type sink struct {
+	record.EventSink
+	create func(*v1.Event) (*v1.Event, error)
+
+	mu        sync.Mutex
+	recording watch.Interface
+	created   int         // events since recording began
+	quiet     *time.Timer // fires a quietPeriod after the last of them
+}
+
+func (s *sink) Create(e *v1.Event) (*v1.Event, error) {
+	s.mu.Lock()
+	s.created++
+	s.quiet.Reset(quietPeriod)
+	s.mu.Unlock()
 	if e.Type == v1.EventTypeNormal {
 		time.Sleep(min(delay-time.Since(e.LastTimestamp.Time), delay))
 	}
-	return s.EventSink.Create(e)
+	return s.create(e)
+}
+
+// forget replaces a recording that has seen a burst. The two overlap, so that no event is lost.
+func (s *sink) forget(events record.EventBroadcaster) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.created < minBurst {
+		return
+	}
+	old := s.recording
+	s.recording, s.created = events.StartRecordingToSink(s), 0
+	old.Stop()
 }

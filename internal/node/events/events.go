@@ -22,19 +22,14 @@ const component = "kubelet"
 
 // Recorder records events about pods and their containers.
 type Recorder struct {
-	broadcaster record.EventBroadcaster
-	recorder    record.EventRecorder
+	recorder record.EventRecorder
 }
 
-// New returns a recorder that sends events to the API server until Shutdown.
-func New(ctx context.Context, client kubernetes.Interface, nodeName string) *Recorder {
-	b := record.NewBroadcaster(record.WithContext(ctx))
-	b.StartRecordingToSink(eventsink.New(client.CoreV1()))
-	return &Recorder{broadcaster: b, recorder: b.NewRecorder(scheme.Scheme, v1.EventSource{Component: component, Host: nodeName})}
+// New returns a recorder that sends events to the API server until ctx ends. create may be nil; see eventsink.New.
+func New(ctx context.Context, client kubernetes.Interface, create eventsink.Create, nodeName string) *Recorder {
+	events := eventsink.New(ctx, client.CoreV1(), create)
+	return &Recorder{events.NewRecorder(scheme.Scheme, v1.EventSource{Component: component, Host: nodeName})}
 }
-
-// Shutdown stops sending.
-func (r *Recorder) Shutdown() { r.broadcaster.Shutdown() }
 
 // Record records an event about a pod or one of its containers.
 func (r *Recorder) Record(pod *v1.Pod, e podlife.Event) {

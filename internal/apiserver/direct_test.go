@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/proa-project/proa/internal/apiserver/apitest"
 )
@@ -59,5 +60,50 @@ func TestBindPassesAdmission(t *testing.T) {
 	}
 	if err := bind("p", "open"); !apierrors.IsConflict(err) {
 		t.Errorf("a second binding: %v", err)
+	}
+}
+
+const eventsYAML = `
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: events}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [events]}]
+  validations: [{expression: "object.reason != 'Secret'", message: "no such reason"}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: events}
+spec: {policyName: events, validationActions: [Deny]}
+`
+
+func TestEventCreatorIsLikeARequest(t *testing.T) {
+	s := apitest.Start(t)
+	newKubectl(t, s).stdin(eventsYAML, "create", "-f", "-")
+	event := func(namespace, name, reason string) *corev1.Event {
+		return &corev1.Event{
+			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Reason: reason,
+			InvolvedObject: corev1.ObjectReference{Kind: "Pod", Namespace: "default", Name: "p"},
+		}
+	}
+	eventually(t, "the policy denies", func() bool {
+		_, err := s.EventCreator()(t.Context(), event("default", rand.String(8), "Secret"))
+		return err != nil && strings.Contains(err.Error(), "no such reason")
+	})
+	created, err := s.EventCreator()(t.Context(), event("default", "e", "Started"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stored, err := s.Client.EventsV1().Events("default").Get(t.Context(), "e", metav1.GetOptions{}); err != nil || stored.UID != created.UID || stored.Reason != "Started" {
+		t.Errorf("stored: %+v, %v; created: %+v", stored, err, created)
+	}
+	for what, e := range map[string]*corev1.Event{
+		"the same name": event("default", "e", "Started"), "no such namespace": event("absent", "e", "Started"), "another namespace": event("kube-system", "e", "Started"),
+	} {
+		_, want := s.Client.CoreV1().Events(e.Namespace).Create(t.Context(), e, metav1.CreateOptions{})
+		if _, got := s.EventCreator()(t.Context(), e); got == nil || want == nil || got.Error() != want.Error() {
+			t.Errorf("%s: %v; a request gets %v", what, got, want)
+		}
 	}
 }
