@@ -66,18 +66,31 @@ func inZones(zones ...string) func(*v1.Pod) {
 // onOwnNode ties a measured pod to the node with its number, as a DaemonSet does.
 func onOwnNode(p *v1.Pod) { onNodeNamed("n" + strings.TrimPrefix(p.Name, "measured"))(p) }
 
-// perfCluster returns nodes like those of scheduler_perf: 4 CPUs, 32 GiB and 110 pods, in three zones.
+// perfNode returns a node like those of scheduler_perf: 4 CPUs, 32 GiB and 110 pods, in one of three zones.
+func perfNode(i int) *v1.Node {
+	return makeNode(fmt.Sprint("n", i), "4", func(n *v1.Node) {
+		n.Labels[v1.LabelTopologyZone] = fmt.Sprint("z", i%3)
+		n.Status.Allocatable[v1.ResourcePods] = resource.MustParse("110")
+		n.Status.Allocatable[v1.ResourceMemory] = resource.MustParse("32Gi")
+	})
+}
+
 func perfCluster(nodes int) *Cluster {
 	c := NewCluster()
 	c.SetNamespace("", nil)
 	for i := range nodes {
-		c.SetNode(makeNode(fmt.Sprint("n", i), "4", func(n *v1.Node) {
-			n.Labels[v1.LabelTopologyZone] = fmt.Sprint("z", i%3)
-			n.Status.Allocatable[v1.ResourcePods] = resource.MustParse("110")
-			n.Status.Allocatable[v1.ResourceMemory] = resource.MustParse("32Gi")
-		}))
+		c.SetNode(perfNode(i))
 	}
 	return c
+}
+
+// PerfObjects returns the objects of one of the workloads, for the benchmarks with an API server.
+func PerfObjects(name string) (nodes []*v1.Node, first, measured []*v1.Pod) {
+	w := workloads[name]
+	for i := range w.nodes {
+		nodes = append(nodes, perfNode(i))
+	}
+	return nodes, perfPods("first", w.first, "100m", w.firstPod), perfPods("measured", w.measured, "100m", w.pod)
 }
 
 // perfPods returns pods with the requests of scheduler_perf's default pod.
@@ -85,7 +98,7 @@ func perfPods(prefix string, n int, cpu string, change []func(*v1.Pod)) []*v1.Po
 	pods := make([]*v1.Pod, n)
 	for i := range pods {
 		pods[i] = makePod(fmt.Sprint(prefix, i), cpu, change...)
-		pods[i].Generation = 1
+		pods[i].Generation, pods[i].Spec.Containers[0].Image = 1, "pause"
 		pods[i].Spec.Containers[0].Resources.Requests[v1.ResourceMemory] = resource.MustParse("500Mi")
 	}
 	return pods

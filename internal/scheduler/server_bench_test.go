@@ -1,64 +1,70 @@
 package scheduler_test
 
 import (
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/kit/informer"
 	"github.com/proa-project/proa/internal/kit/memory"
+	"github.com/proa-project/proa/internal/scheduler"
 )
 
-// BenchmarkBinding measures scheduler_perf's case SchedulingBasic the way scheduler_perf does: an API server
-// with etcd stores pods and bindings, and clients create the pods in the meantime. The number of pods is -benchtime's.
-func BenchmarkBinding(b *testing.B) {
-	c := startWithNodes(b)
-	c.runScheduler()
-	bound := c.awaitBound(b, b.N)
-	b.ResetTimer()
-	inParallel(b.N, func(i int) { c.addPod(fmt.Sprint("p", i), "100m") })
-	<-bound
-	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "pods/s")
-}
+// boundWorkloads are the cases of scheduler_perf that run against an API server with etcd. Run them with -benchtime 1x.
+var boundWorkloads = []string{"SchedulingBasic", "SchedulingNodeAffinity", "SchedulingPodAffinity", "SchedulingPodAntiAffinity", "TopologySpreading"}
 
-// BenchmarkBacklog is like BenchmarkBinding, but all pods exist when the scheduler starts.
+// BenchmarkBacklog measures how fast the scheduler places and binds pods that exist when it starts.
 func BenchmarkBacklog(b *testing.B) {
-	c := startWithNodes(b)
-	bound := c.awaitBound(b, b.N)
-	inParallel(b.N, func(i int) { c.addPod(fmt.Sprint("p", i), "100m") })
-	b.ResetTimer()
-	c.runScheduler()
-	<-bound
-	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "pods/s")
-}
-
-// startWithNodes returns a cluster of 5,000 nodes whose scheduler does not run yet.
-func startWithNodes(b *testing.B) cluster {
-	b.Helper()
-	c := startServer(b)
-	go memory.Run(b.Context(), memory.DefaultPolicy()) // garbage is collected as in a server
-	inParallel(5000, func(i int) {
-		c.addNode(fmt.Sprint("n", i), "4", func(n *v1.Node) {
-			n.Status.Allocatable[v1.ResourceMemory] = resource.MustParse("32Gi")
-			n.Status.Allocatable[v1.ResourcePods] = resource.MustParse("110")
-		})
+	forEachWorkload(b, func(c cluster, pods []*v1.Pod, startTimer func()) {
+		inParallel(pods, c.createPod)
+		startTimer()
+		c.runScheduler()
 	})
-	return c
 }
 
-// inParallel calls f with all numbers below n, as 16 clients would.
-func inParallel(n int, f func(i int)) {
+// BenchmarkBinding is like BenchmarkBacklog, but clients create the pods in the meantime, as in scheduler_perf. That takes
+// most of the CPU time.
+func BenchmarkBinding(b *testing.B) {
+	forEachWorkload(b, func(c cluster, pods []*v1.Pod, startTimer func()) {
+		c.runScheduler()
+		startTimer()
+		inParallel(pods, c.createPod)
+	})
+}
+
+// forEachWorkload calls begin with the measured pods of each workload, in a cluster that has its nodes and first pods and whose
+// scheduler does not run yet. It reports the rate once all these pods are bound.
+func forEachWorkload(b *testing.B, begin func(c cluster, pods []*v1.Pod, startTimer func())) {
+	b.Helper()
+	for _, name := range boundWorkloads {
+		b.Run(name, func(b *testing.B) {
+			c := startServer(b)
+			go memory.Run(b.Context(), memory.DefaultPolicy()) // garbage is collected as in a server
+			nodes, first, measured := scheduler.PerfObjects(name)
+			inParallel(nodes, c.createNode)
+			for i, pod := range first {
+				pod.Spec.NodeName = nodes[i%len(nodes)].Name
+			}
+			inParallel(first, c.createPod)
+			bound := c.awaitBound(b, len(measured))
+			begin(c, measured, b.ResetTimer)
+			<-bound
+			b.ReportMetric(float64(len(measured))/b.Elapsed().Seconds(), "pods/s")
+		})
+	}
+}
+
+// inParallel calls f with all items, as 16 clients would.
+func inParallel[T any](items []T, f func(T)) {
 	var next atomic.Int64
 	var clients sync.WaitGroup
 	for range 16 {
 		clients.Go(func() {
-			for i := next.Add(1); i <= int64(n); i = next.Add(1) {
-				f(int(i - 1))
+			for i := next.Add(1); i <= int64(len(items)); i = next.Add(1) {
+				f(items[i-1])
 			}
 		})
 	}

@@ -11,11 +11,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
-	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
-	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/apiserver/apitest"
+	"github.com/proa-project/proa/internal/kit/eventsink"
 	"github.com/proa-project/proa/internal/scheduler"
 	"github.com/proa-project/proa/internal/scheduler/devices"
 	"github.com/proa-project/proa/internal/scheduler/volumes"
@@ -48,8 +47,7 @@ func startServer(t testing.TB) cluster {
 	_, err := s.Client.CoreV1().ServiceAccounts(ns).Create(t.Context(), &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{})
 	c.must(err)
 	ctx := t.Context()
-	events := record.NewBroadcaster(record.WithContext(ctx))
-	events.StartRecordingToSink(&corev1client.EventSinkImpl{Interface: s.Client.CoreV1().Events("")})
+	events := eventsink.New(ctx, s.Client.CoreV1(), s.EventCreator())
 	factory := s.Server.Informers()
 	allocator, err := devices.New(ctx, s.Client, factory)
 	c.must(err)
@@ -63,7 +61,6 @@ func startServer(t testing.TB) cluster {
 	c.scheduler = sched
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())
-	t.Cleanup(events.Shutdown)
 	return c
 }
 
@@ -82,15 +79,21 @@ func (c cluster) must(err error) {
 
 func (c cluster) addNode(name, cpu string, change ...func(*v1.Node)) {
 	c.t.Helper()
-	nodes := c.Client.CoreV1().Nodes()
-	n, err := nodes.Create(c.t.Context(), &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{v1.LabelHostname: name}}, Status: v1.NodeStatus{
-		Allocatable: v1.ResourceList{"cpu": resource.MustParse(cpu), "memory": resource.MustParse("1Gi"), "pods": resource.MustParse("10")}}}, metav1.CreateOptions{})
-	c.must(err)
-	n.Spec.Taints = nil // the API server adds the not-ready taint, and no node agent removes it
+	n := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{v1.LabelHostname: name}}, Status: v1.NodeStatus{
+		Allocatable: v1.ResourceList{"cpu": resource.MustParse(cpu), "memory": resource.MustParse("1Gi"), "pods": resource.MustParse("10")}}}
 	for _, f := range change {
 		f(n)
 	}
-	_, err = nodes.Update(c.t.Context(), n, metav1.UpdateOptions{})
+	c.createNode(n)
+}
+
+func (c cluster) createNode(n *v1.Node) {
+	c.t.Helper()
+	nodes := c.Client.CoreV1().Nodes()
+	created, err := nodes.Create(c.t.Context(), n, metav1.CreateOptions{})
+	c.must(err)
+	created.Spec.Taints = n.Spec.Taints // the API server adds the not-ready taint, and no node agent removes it
+	_, err = nodes.Update(c.t.Context(), created, metav1.UpdateOptions{})
 	c.must(err)
 }
 
@@ -101,6 +104,11 @@ func (c cluster) addPod(name, cpu string, change ...func(*v1.Pod)) {
 	for _, f := range change {
 		f(p)
 	}
+	c.createPod(p)
+}
+
+func (c cluster) createPod(p *v1.Pod) {
+	c.t.Helper()
 	_, err := c.Client.CoreV1().Pods(ns).Create(c.t.Context(), p, metav1.CreateOptions{})
 	c.must(err)
 }
