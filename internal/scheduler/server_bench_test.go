@@ -1,6 +1,7 @@
 package scheduler_test
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -50,7 +51,10 @@ func forEachWorkload(b *testing.B, begin func(c cluster, pods []*v1.Pod, startTi
 			}
 			inParallel(first, c.createPod)
 			bound := c.awaitBound(b, len(measured))
-			begin(c, measured, b.ResetTimer)
+			begin(c, measured, func() {
+				runtime.GC() // the garbage of the set-up
+				b.ResetTimer()
+			})
 			<-bound
 			b.ReportMetric(float64(len(measured))/b.Elapsed().Seconds(), "pods/s")
 		})
