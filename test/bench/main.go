@@ -161,7 +161,7 @@ func run(ctx context.Context, o options) (figures []Figure, err error) {
 	if err := importImage(ctx, c, dir); err != nil {
 		return figures, err
 	}
-	b, err := newBench(ctx, c)
+	b, err := newBench(context.WithoutCancel(ctx), c) // after an interrupt it still has to see its pods go
 	if err != nil {
 		return figures, err
 	}
