@@ -1,18 +1,19 @@
 # proa: two commands do it all — `sudo make up` and `sudo make test`.
 
 export PATH := $(PATH):/usr/local/go/bin
-# The same build from any folder, so that checkouts share one cache. The linker
+# kustomize_disable_go_plugin_support: kubectl kustomize's Go plugins would need the dynamic
+# linker, and with it a table of all symbols and every method of every type: 34 MB of the binary.
+# fieldsv1string: objects share equal managed fields, as the replicas of a workload have them.
+TAGS := kustomize_disable_go_plugin_support,fieldsv1string
+# The same build from any folder, so that checkouts and tests share one cache. The linker
 # drops the information for debuggers, which takes an eighth of the compiler's time.
-export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false
+export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TAGS)
 
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo v0.1.0-dev)
 # The built-in kubectl takes its version from the linker, too.
 KUBECTL   := $(shell sed -n 's/^const Kubernetes = "\(.*\)"/\1/p' internal/kit/version/version.go)
 LDFLAGS   := -s -w -X github.com/proa-project/proa/internal/kit/version.linked=$(VERSION) -X k8s.io/component-base/version.gitVersion=$(KUBECTL)
 DATA_DIR  ?= /var/lib/proa
-# kubectl kustomize's Go plugins would need the dynamic linker, and with it a table
-# of all symbols and every method of every type: 34 MB of the binary.
-TAGS      := kustomize_disable_go_plugin_support
 LINTER    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 # pipefail: a test run piped into a file must fail when the tests do.
 SHELL     := /bin/bash -o pipefail
@@ -34,7 +35,7 @@ build: bin/proa bin/proa-keeper bin/quickstart.tar ## build bin/proa and bin/pro
 .PHONY: bin/proa bin/proa-keeper
 bin/proa:
 	@mkdir -p bin
-	GOGC=300 go build -tags $(TAGS) -ldflags '$(LDFLAGS)' -o $@ ./cmd/proa
+	GOGC=300 go build -ldflags '$(LDFLAGS)' -o $@ ./cmd/proa
 
 # The keeper holds C code (libcontainer's namespace joining, libseccomp) and is
 # linked statically, so that one file runs on any distribution. pause comes with it.
@@ -114,7 +115,7 @@ generate: ## make the generated files anew
 	go generate ./...
 
 release: ## one file for others: dist/proa, with keeper and pause inside
-	hack/release.sh
+	TAGS=$(TAGS) hack/release.sh
 
 clean: ## remove what was built
 	rm -rf bin dist

@@ -59,7 +59,7 @@ func run(ctx context.Context, o options) error {
 		return err
 	}
 	suite := filepath.Join(out, "critest.test")
-	if err := command(ctx, "test/critest/suite", "go", "test", "-c", "-vet=off", "-o", suite, "."); err != nil {
+	if err := command(ctx, "test/critest/suite", "go", "test", "-c", "-vet=off", "-tags=", "-o", suite, "."); err != nil {
 		return err
 	}
 	registry, err := registrytest.Run(registrytest.Options{})

@@ -11,13 +11,13 @@ import (
 	imageutils "k8s.io/kubernetes/test/utils/image"
 )
 
-// flags of all builds: small, and with the version that a release would show.
+// flags of all builds: small, without proa's build tags, and with the version that a release would show.
 func (b *builder) flags() []string {
 	const pkg = "k8s.io/component-base/version."
 	major, minor, _ := strings.Cut(strings.TrimPrefix(b.version, "v"), ".")
 	minor, _, _ = strings.Cut(minor, ".")
 	link := []string{"-s", "-w", "-X", pkg + "gitVersion=" + b.version, "-X", pkg + "gitMajor=" + major, "-X", pkg + "gitMinor=" + minor}
-	return []string{"-trimpath", "-ldflags", strings.Join(link, " ")}
+	return []string{"-trimpath", "-tags=", "-ldflags", strings.Join(link, " ")}
 }
 
 func (b *builder) makeE2E(ctx context.Context, out string) error {
