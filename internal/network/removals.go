@@ -53,7 +53,9 @@ func watchRemovals(ctx context.Context) (<-chan map[int]bool, error) {
 // those of single links' settings: they are a dozen for each pod that starts.
 func subscribe(conn *netlink.Conn) error {
 	// A filter loads numbers in network byte order.
-	swapped := func(kind uint16) uint32 { return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, kind))) }
+	swapped := func(kind uint16) uint32 {
+		return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, kind)))
+	}
 	const kindAt, settingLinkAt = 4, unix.SizeofNlMsghdr + settingHeader + unix.SizeofRtAttr // the link is the first attribute
 	filter, err := bpf.Assemble([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: kindAt, Size: 2},
