@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -19,14 +18,12 @@ import (
 // Reservation is an admitted pod, whose requests are reserved on the node.
 type Reservation struct {
 	Pod      *v1.Pod
-	requests func() v1.ResourceList // computed once, since the admission of each later pod needs them
+	requests v1.ResourceList // computed once, since the admission of each later pod needs them
 }
 
-// Reserve returns the reservation of a pod, which must not be changed afterwards.
+// Reserve returns the reservation of a pod.
 func Reserve(pod *v1.Pod) Reservation {
-	return Reservation{pod, sync.OnceValue(func() v1.ResourceList {
-		return resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{UseStatusResources: true})
-	})}
+	return Reservation{pod, resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{UseStatusResources: true})}
 }
 
 // Fits decides whether the node admits a pod that is bound to it. The scheduler may have used an
@@ -59,7 +56,7 @@ func fitsResources(node *v1.Node, others []Reservation, pod *v1.Pod) *Admission 
 	wants := resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{})
 	used := map[v1.ResourceName]int64{}
 	for _, o := range others {
-		for name, q := range o.requests() {
+		for name, q := range o.requests {
 			used[name] += amount(name, q)
 		}
 	}
