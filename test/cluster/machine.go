@@ -51,13 +51,16 @@ ip -n %[1]s link set lo up
 ip -n %[1]s addr add %[4]s/%[5]d dev eth0 %[6]s
 ip -n %[1]s link set eth0 up
 ip -n %[1]s route add default via %[3]s
-`, m.Name, fmt.Sprintf("m%08x", nameHash(name)), m.Host, m.Own, bits, noDAD(net))
+`, m.Name, m.link(), m.Host, m.Own, bits, noDAD(net))
 	if out, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {
 		_ = m.Remove()
 		return nil, fmt.Errorf("make machine %s: %w: %s", name, err, out)
 	}
 	return m, nil
 }
+
+// link returns the name of the host's end of the link.
+func (m *Machine) link() string { return fmt.Sprintf("m%08x", nameHash(m.Name)) }
 
 // noDAD returns what makes an IPv6 address usable at once.
 func noDAD(a netip.Addr) string {
@@ -69,6 +72,8 @@ func noDAD(a netip.Addr) string {
 
 // Remove it. What still runs there keeps it alive, out of sight.
 func (m *Machine) Remove() error {
+	// The kernel removes the links of a namespace in the background, and the next machine may have the same name.
+	_ = exec.Command("ip", "link", "del", m.link()).Run() // it may not exist
 	out, err := exec.Command("ip", "netns", "del", m.Name).CombinedOutput()
 	if err != nil && !strings.Contains(string(out), "No such file") {
 		return fmt.Errorf("remove machine %s: %w: %s", m.Name, err, out)
