@@ -2,7 +2,6 @@ package loop
 
 import (
 	"context"
-	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -36,7 +35,6 @@ type worker struct {
 	eviction *podlife.Desired
 
 	memory           podlife.Memory
-	saved            bool // the journal has memory and pod
 	observed         podlife.Observed
 	seq              uint64 // of the newest snapshot in observed
 	observing        bool   // a query of the runtime is in progress
@@ -108,9 +106,6 @@ func (w *worker) sync(ctx context.Context) bool {
 		Outcomes: outcomes(u), Probes: u.probes, Memory: w.memory,
 		Policy: w.loop.cfg.Policy, Now: w.loop.cfg.Clock.Now(),
 	})
-	if u.pod != nil || !reflect.DeepEqual(&w.memory, &out.Memory) {
-		w.saved = false
-	}
 	w.memory = out.Memory
 	if out.Forget {
 		w.recordDecision(out)
@@ -231,9 +226,6 @@ func (w *worker) apiObject() *v1.Pod {
 
 // saveMemory persists the memory and reports whether it has changed.
 func (w *worker) saveMemory() bool {
-	if w.saved {
-		return false
-	}
 	changed, err := w.loop.cfg.Journal.Save(journal.Entry{
 		UID: w.uid, Namespace: w.pod.Namespace, Name: w.pod.Name, Memory: w.memory, Pod: terminationSpec(&w.pod.Spec),
 	})
@@ -241,7 +233,6 @@ func (w *worker) saveMemory() bool {
 		// The pod goes on: the memory is only needed after a restart of the agent.
 		w.loop.cfg.Log.Error("Pod memory not saved", pods.LogAttr(w.pod), "err", err)
 	}
-	w.saved = err == nil
 	return changed
 }
 
