@@ -9,6 +9,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/record"
 )
@@ -36,6 +37,27 @@ func start(ctx context.Context, client *counting, create Create) func(pod any, k
 		recorder.Event(&v1.ObjectReference{Kind: "Pod", Name: fmt.Sprint(pod)}, kind, "Reason", "message")
 		synctest.Wait()
 	}
+}
+
+func TestDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &sink{create: new(counting).Create, quiet: time.NewTimer(quietPeriod)}
+		for _, c := range []struct {
+			kind      string
+			age, want time.Duration
+		}{
+			{v1.EventTypeNormal, 0, delay},
+			{v1.EventTypeNormal, delay, 0}, // the delays of queued events don't add up
+			{v1.EventTypeNormal, -time.Hour, delay},
+			{v1.EventTypeWarning, 0, 0},
+		} {
+			began := time.Now()
+			_, err := s.Create(&v1.Event{Type: c.kind, LastTimestamp: metav1.NewTime(began.Add(-c.age))})
+			if got := time.Since(began); got != c.want || err != nil {
+				t.Errorf("%s event of age %s: stored after %s, want %s; %v", c.kind, c.age, got, c.want, err)
+			}
+		}
+	})
 }
 
 func TestOnlyNormalEventsAreDelayed(t *testing.T) {
