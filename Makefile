@@ -115,7 +115,7 @@ generate: ## make the generated files anew
 	go generate ./...
 
 release: ## one file for others: dist/proa, with keeper and pause inside
-	TAGS=$(TAGS) hack/release.sh
+	hack/release.sh
 
 clean: ## remove what was built
 	rm -rf bin dist

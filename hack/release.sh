@@ -11,7 +11,8 @@ go run ./cmd/quickstart/generate -o internal/quickstart/quickstart.tar
 mkdir -p dist/share
 echo "building dist/proa: without cgo, which takes some minutes the first time" >&2
 kubernetes=$(sed -n 's/^const Kubernetes = "\(.*\)"/\1/p' internal/kit/version/version.go)
-CGO_ENABLED=0 go build -trimpath -tags "release,$TAGS" \
+tags=$(sed -n 's/^TAGS := //p' Makefile)
+CGO_ENABLED=0 go build -trimpath -tags "release,$tags" \
   -ldflags "-s -w -X github.com/proa-project/proa/internal/kit/version.linked=$version -X k8s.io/component-base/version.gitVersion=$kubernetes" \
   -o dist/proa ./cmd/proa
 
