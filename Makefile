@@ -53,9 +53,10 @@ up: setup build ## start a cluster and run a first pod
 down: ## stop the cluster, keep its data
 	bin/proa down --data-dir $(DATA_DIR)
 
+# The linter has run vet, which would take minutes to check all dependencies again.
 test: setup build lint ## everything CI runs: lint, unit, property, simulation, integration, e2e, a stock machine
 	@hack/setup.sh test
-	PROA_SIM_SEEDS=10000 go test -timeout 30m ./...
+	PROA_SIM_SEEDS=10000 go test -vet=off -timeout 30m ./...
 	go run ./test/machine
 	go run ./test/machine -suite trixie -part '^(firewalls|start|pods|reboot)$$'
 
@@ -71,9 +72,8 @@ torture: build ## kill processes, damage files, fill disks and upgrade, for some
 unit: ## the tests that need no cluster
 	go test $$(go list ./... | grep -v /test/)
 
-lint: ## vet, format and the linter's rules
+lint: ## format and the linter's rules, vet among them
 	@test -z "$$(gofmt -l cmd internal pkg test | tee /dev/stderr)" || { echo "run make fix"; exit 1; }
-	go vet ./...
 	go run $(LINTER) run ./...
 
 fix: ## format, and what the linter can mend itself

@@ -15,14 +15,18 @@ import (
 	"time"
 )
 
-// vm is a running machine. Its scratch folder holds the SSH settings and the
+// vm is a running machine. Its scratch folder holds its disk, the SSH settings and the
 // console's text.
 type vm struct {
-	image   image
-	scratch string
-	qemu    *exec.Cmd
-	ended   chan struct{} // closed when QEMU has ended
+	image     image
+	memoryMiB int
+	scratch   string
+	qemu      *exec.Cmd
+	ended     chan struct{} // closed when QEMU has ended
 }
+
+// powerTimeout is the longest that an emulated machine may take to boot, and to shut down.
+const powerTimeout = 6 * time.Minute
 
 // sshConfig has one connection serve all commands: a handshake takes seconds on an
 // emulated machine.
@@ -35,43 +39,54 @@ const sshConfig = `Host vm
   UserKnownHostsFile /dev/null
   LogLevel ERROR
   ConnectTimeout 120
+  ServerAliveInterval 60
   ControlMaster auto
   ControlPath %s
   ControlPersist yes
 `
 
-// boot starts the machine and returns once SSH answers.
+// boot starts a machine with a copy of the image's disk, and returns once SSH answers.
 func boot(ctx context.Context, i image, memoryMiB int) (*vm, error) {
 	scratch, err := os.MkdirTemp("", "proa-machine-")
 	if err != nil {
 		return nil, err
 	}
-	port, err := freePort()
-	if err != nil {
-		return nil, err
+	m := &vm{image: i, memoryMiB: memoryMiB, scratch: scratch}
+	if out, err := exec.CommandContext(ctx, "cp", "--reflink=auto", i.file("disk"), m.file("disk")).CombinedOutput(); err != nil {
+		return nil, errors.Join(fmt.Errorf("copy the disk: %w: %s", err, out), m.stop())
 	}
-	m := &vm{image: i, scratch: scratch, ended: make(chan struct{})}
-	config := fmt.Sprintf(sshConfig, port, i.file("key"), m.file("master"))
-	if err := os.WriteFile(m.file("ssh"), []byte(config), 0o600); err != nil {
-		return nil, err
-	}
-	m.qemu = exec.Command("qemu-system-x86_64", "-accel", accelerator(), "-cpu", "max", "-smp", "2", "-m", fmt.Sprint(memoryMiB), "-snapshot",
-		"-kernel", i.file("vmlinuz"), "-initrd", i.file("initrd"), "-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0",
-		"-drive", "file="+i.file("disk")+",format=raw,if=virtio,cache=unsafe",
-		"-nic", fmt.Sprintf("user,model=virtio,restrict=on,hostfwd=tcp:127.0.0.1:%d-:22", port),
-		"-display", "none", "-monitor", "none", "-serial", "file:"+m.file("console"))
-	m.qemu.Stderr = os.Stderr
-	if err := m.qemu.Start(); err != nil {
-		return nil, fmt.Errorf("start QEMU: %w", err)
-	}
-	go func() {
-		_ = m.qemu.Wait()
-		close(m.ended)
-	}()
-	if err := m.awaitSSH(ctx); err != nil {
+	if err := m.powerOn(ctx); err != nil {
 		return nil, errors.Join(err, m.stop())
 	}
 	return m, nil
+}
+
+// powerOn starts QEMU and returns once SSH answers. QEMU ends when the machine restarts.
+func (m *vm) powerOn(ctx context.Context) error {
+	port, err := freePort()
+	if err != nil {
+		return err
+	}
+	config := fmt.Sprintf(sshConfig, port, m.image.file("key"), m.file("master"))
+	if err := os.WriteFile(m.file("ssh"), []byte(config), 0o600); err != nil {
+		return err
+	}
+	qemu := exec.Command("qemu-system-x86_64", "-accel", accelerator(), "-cpu", "max", "-smp", "2", "-m", fmt.Sprint(m.memoryMiB), "-no-reboot",
+		"-kernel", m.image.file("vmlinuz"), "-initrd", m.image.file("initrd"), "-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0",
+		"-drive", "file="+m.file("disk")+",format=raw,if=virtio,cache=unsafe",
+		"-nic", fmt.Sprintf("user,model=virtio,restrict=on,hostfwd=tcp:127.0.0.1:%d-:22", port),
+		"-display", "none", "-monitor", "none", "-serial", "file:"+m.file("console"))
+	qemu.Stderr = os.Stderr
+	if err := qemu.Start(); err != nil {
+		return fmt.Errorf("start QEMU: %w", err)
+	}
+	ended := make(chan struct{})
+	m.qemu, m.ended = qemu, ended
+	go func() {
+		_ = qemu.Wait()
+		close(ended)
+	}()
+	return m.awaitSSH(ctx)
 }
 
 // accelerator is KVM where the processor itself can run machines. Some clouds offer a
@@ -105,19 +120,26 @@ func (m *vm) file(name string) string { return filepath.Join(m.scratch, name) }
 
 // awaitSSH waits as long as the machine boots; a machine that has ended is an error.
 func (m *vm) awaitSSH(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, powerTimeout)
+	defer cancel()
 	for {
 		if _, err := m.run(ctx, "true"); err == nil {
 			return nil
 		}
 		select {
 		case <-m.ended:
-			console, _ := os.ReadFile(m.file("console"))
-			return fmt.Errorf("the machine ended while booting; its console said:\n%s", console[max(0, len(console)-2048):])
+			return m.withConsole(errors.New("the machine ended while booting"))
 		case <-ctx.Done():
-			return ctx.Err()
+			return m.withConsole(fmt.Errorf("wait for the machine to boot: %w", ctx.Err()))
 		case <-time.After(time.Second):
 		}
 	}
+}
+
+// withConsole adds the last lines of the console to an error.
+func (m *vm) withConsole(err error) error {
+	console, _ := os.ReadFile(m.file("console"))
+	return fmt.Errorf("%w; its console said:\n%s", err, indent(lastLines(string(console), 40)))
 }
 
 // run has the machine's user run a script, and returns what it printed on both outputs.
@@ -148,27 +170,18 @@ func (m *vm) ssh(ctx context.Context, command string) *exec.Cmd {
 // quote makes one word for a shell of any text.
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
-// reboot restarts the machine in order and returns once it is back.
+// reboot restarts the machine in order and returns once it is back. A new QEMU boots it: the old one would keep the code
+// that it has translated, which slows every write to those pages, so that the boot takes several times as long.
 func (m *vm) reboot(ctx context.Context) error {
-	const bootID = "cat /proc/sys/kernel/random/boot_id"
-	before, err := m.run(ctx, bootID)
-	if err != nil {
-		return err
-	}
-	_, _ = m.run(ctx, "sudo systemctl reboot") // the connection may end before the answer
+	shutdown, cancel := context.WithTimeout(ctx, powerTimeout)
+	defer cancel()
+	_, _ = m.run(shutdown, "sudo systemctl reboot") // the connection may end before the answer
 	m.disconnect()
-	for {
-		if now, err := m.run(ctx, bootID); err == nil && now != before {
-			return nil
-		}
-		select {
-		case <-m.ended:
-			return errors.New("the machine ended instead of starting again")
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(time.Second):
-		}
-		m.disconnect()
+	select {
+	case <-m.ended:
+		return m.powerOn(ctx)
+	case <-shutdown.Done():
+		return m.withConsole(fmt.Errorf("wait for the machine to shut down: %w", shutdown.Err()))
 	}
 }
 
@@ -179,8 +192,10 @@ func (m *vm) disconnect() {
 
 // stop ends the machine and removes what it left.
 func (m *vm) stop() error {
-	m.disconnect()
-	_ = m.qemu.Process.Kill()
-	<-m.ended
+	if m.qemu != nil {
+		m.disconnect()
+		_ = m.qemu.Process.Kill()
+		<-m.ended
+	}
 	return os.RemoveAll(m.scratch)
 }
