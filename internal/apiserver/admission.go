@@ -21,6 +21,7 @@ import (
 
 	"github.com/proa-project/proa/internal/apiserver/admit"
 	"github.com/proa-project/proa/internal/apiserver/objects"
+	"github.com/proa-project/proa/internal/kit/informer"
 	"github.com/proa-project/proa/internal/kit/quota"
 )
 
@@ -77,7 +78,7 @@ func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error)
 		admit.ProtectVolumesInUse(),
 		admit.ProtectVolumeAttributesClassesInUse(),
 		admit.PodResize(getter[*corev1.Node](s, "nodes")),
-		admit.NewPodTopologyLabels(getter[*corev1.Node](s, "nodes")),
+		admit.NewPodTopologyLabels(s.informedNode()),
 		admit.RuntimeClass(getter[*nodev1.RuntimeClass](s, "runtimeclasses.node.k8s.io")),
 		admit.ClaimAdminAccess(latestNamespace),
 		admit.ClaimTemplateAdminAccess(latestNamespace),
@@ -93,6 +94,18 @@ func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error)
 		named, ok := p.(interface{ PluginName() string })
 		return ok && slices.Contains(s.config.DisabledAdmission, named.PluginName())
 	})...), nil
+}
+
+// informedNode returns a getter that finds a node as the scheduler has seen it, which is cheaper than a read of the store.
+// It asks the store for a node that the informer does not have yet.
+func (s *Server) informedNode() func(context.Context, string) (*corev1.Node, error) {
+	nodes, stored := informer.Nodes(s.Informers()).Lister(), getter[*corev1.Node](s, "nodes")
+	return func(ctx context.Context, name string) (*corev1.Node, error) {
+		if node, err := nodes.Get(name); err == nil {
+			return node, nil
+		}
+		return stored(ctx, name)
+	}
 }
 
 // quotaPlugin returns the ResourceQuota plugin. It is the last of the chain, so that a

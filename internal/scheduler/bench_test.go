@@ -42,6 +42,22 @@ var workloads = map[string]workload{
 	"SmallWorkloads30000Pods": {nodes: 5000, first: 30000, measured: 5000, pod: perfPod(ownWorkload), firstPod: perfPod(ownWorkload)},
 }
 
+// preemptionBasic is the case of that name: each of the measured pods needs the CPU of three of the four pods of lower
+// priority on a node.
+var preemptionBasic = workload{nodes: 1000, first: 4000, measured: 1000, firstPod: perfPod(needingCPU("900m"), withoutGrace), pod: perfPod(needingCPU("3"), highPriority)}
+
+func needingCPU(amount string) func(*v1.Pod) {
+	return func(p *v1.Pod) { p.Spec.Containers[0].Resources.Requests[v1.ResourceCPU] = resource.MustParse(amount) }
+}
+
+func withoutGrace(p *v1.Pod) { p.Spec.TerminationGracePeriodSeconds = new(int64) }
+
+// highPriority gives a pod the class of cluster.addHighPriority.
+func highPriority(p *v1.Pod) {
+	priority(7)(p)
+	p.Spec.PriorityClassName = "high"
+}
+
 // ownWorkload gives a pod a label of its own, by which it prefers to be spread and to be alone on its node.
 func ownWorkload(p *v1.Pod) {
 	labeled("color", p.Name)(p)
@@ -84,20 +100,23 @@ func perfCluster(nodes int) *Cluster {
 	return c
 }
 
-// PerfObjects returns the objects of one of the workloads, for the benchmarks with an API server.
+// PerfObjects returns the objects of one of the workloads or of PreemptionBasic, for the benchmarks with an API server.
 func PerfObjects(name string) (nodes []*v1.Node, first, measured []*v1.Pod) {
 	w := workloads[name]
+	if name == "PreemptionBasic" {
+		w = preemptionBasic
+	}
 	for i := range w.nodes {
 		nodes = append(nodes, perfNode(i))
 	}
-	return nodes, perfPods("first", w.first, "100m", w.firstPod), perfPods("measured", w.measured, "100m", w.pod)
+	return nodes, perfPods("first", w.first, w.firstPod), perfPods("measured", w.measured, w.pod)
 }
 
 // perfPods returns pods with the requests of scheduler_perf's default pod.
-func perfPods(prefix string, n int, cpu string, change []func(*v1.Pod)) []*v1.Pod {
+func perfPods(prefix string, n int, change []func(*v1.Pod)) []*v1.Pod {
 	pods := make([]*v1.Pod, n)
 	for i := range pods {
-		pods[i] = makePod(fmt.Sprint(prefix, i), cpu, change...)
+		pods[i] = makePod(fmt.Sprint(prefix, i), "100m", change...)
 		pods[i].Generation, pods[i].Spec.Containers[0].Image = 1, "pause"
 		pods[i].Spec.Containers[0].Resources.Requests[v1.ResourceMemory] = resource.MustParse("500Mi")
 	}
@@ -136,8 +155,8 @@ func BenchmarkScheduling(b *testing.B) {
 			for b.Loop() {
 				b.StopTimer()
 				c, q := perfCluster(w.nodes), NewQueue()
-				schedule(b, c, q, perfPods("first", w.first, "100m", w.firstPod), nil)
-				pods := perfPods("measured", w.measured, "100m", w.pod)
+				schedule(b, c, q, perfPods("first", w.first, w.firstPod), nil)
+				pods := perfPods("measured", w.measured, w.pod)
 				b.StartTimer()
 				began := time.Now()
 				schedule(b, c, q, pods, w.defaultSelector)
@@ -148,16 +167,14 @@ func BenchmarkScheduling(b *testing.B) {
 	}
 }
 
-// BenchmarkPreemption has the numbers of scheduler_perf's PreemptionBasic: each of the measured pods needs the CPU of
-// three of the four pods of lower priority on a node.
 func BenchmarkPreemption(b *testing.B) {
-	const nodes, measured = 1000, 1000
+	w := preemptionBasic
 	var elapsed time.Duration
 	for b.Loop() {
 		b.StopTimer()
-		c, q := perfCluster(nodes), NewQueue()
-		schedule(b, c, q, perfPods("low", 4*nodes, "900m", nil), nil)
-		pods := perfPods("high", measured, "3", []func(*v1.Pod){priority(10)})
+		c, q := perfCluster(w.nodes), NewQueue()
+		schedule(b, c, q, perfPods("low", w.first, w.firstPod), nil)
+		pods := perfPods("high", w.measured, w.pod)
 		b.StartTimer()
 		began := time.Now()
 		for i, pod := range pods {
@@ -178,5 +195,5 @@ func BenchmarkPreemption(b *testing.B) {
 		}
 		elapsed += time.Since(began)
 	}
-	b.ReportMetric(float64(b.N*measured)/elapsed.Seconds(), "pods/s")
+	b.ReportMetric(float64(b.N*w.measured)/elapsed.Seconds(), "pods/s")
 }

@@ -27,11 +27,16 @@ type Cluster struct {
 	topologies []*topology
 	classes    map[uint64]*equivalenceClass
 
-	orderedNodes []*node // the existing nodes sorted by name; nil after a node was added or removed
+	orderedNodes []*node // see existingNodes; nil after a node was added or removed
 	nextStart    int     // index in orderedNodes at which the next search starts
 	freeIndexes  []int   // of deleted nodes
+	block        []node  // the unused rest of the nodes that were allocated last
 	scratch      scratch
 }
+
+// nodesPerBlock is the number of nodes that are allocated together. A search reads hundreds of nodes for each pod, and other
+// work evicts them from the processor's caches in between. Read one after another in memory, they take a sixth of the time.
+const nodesPerBlock = 64
 
 // NewCluster returns an empty cache.
 func NewCluster() *Cluster {
@@ -47,7 +52,11 @@ func (c *Cluster) node(name string) *node {
 	if ok {
 		return n
 	}
-	n = &node{name: name, index: len(c.nodes)}
+	if len(c.block) == 0 {
+		c.block = make([]node, nodesPerBlock)
+	}
+	n, c.block = &c.block[0], c.block[1:]
+	n.name, n.index = name, len(c.nodes)
 	if last := len(c.freeIndexes) - 1; last >= 0 {
 		n.index, c.freeIndexes = c.freeIndexes[last], c.freeIndexes[:last]
 	}
@@ -232,7 +241,8 @@ func (c *Cluster) removeIfUnused(n *node) {
 	c.freeIndexes = append(c.freeIndexes, n.index)
 }
 
-// existingNodes returns the nodes that exist, sorted by name.
+// existingNodes returns the nodes that exist, in the order of a search. Where each search examines all of them, that is by name,
+// so that the first name wins among equal nodes. In a larger cluster it is their order in memory: see nodesPerBlock.
 func (c *Cluster) existingNodes() []*node {
 	if c.orderedNodes == nil {
 		c.orderedNodes = make([]*node, 0, len(c.nodes))
@@ -241,7 +251,11 @@ func (c *Cluster) existingNodes() []*node {
 				c.orderedNodes = append(c.orderedNodes, n)
 			}
 		}
-		slices.SortFunc(c.orderedNodes, compareNames)
+		order := compareIndexes
+		if len(c.orderedNodes) <= minFeasibleNodes {
+			order = compareNames
+		}
+		slices.SortFunc(c.orderedNodes, order)
 	}
 	return c.orderedNodes
 }

@@ -9,7 +9,7 @@ import (
 // FitError says why a pod fits on no node.
 type FitError struct {
 	placement *placement
-	rejected  []rejectedNode // sorted by name
+	rejected  []rejectedNode // in the order of Cluster.existingNodes
 	// AllNodes is set instead of rejected when one reason holds for all nodes.
 	AllNodes      string
 	failedFilters Filters // in addition to those of rejected

@@ -82,3 +82,5 @@ func normalizedImageName(name string) string {
 }
 
 func compareNames(a, b *node) int { return strings.Compare(a.name, b.name) }
+
+func compareIndexes(a, b *node) int { return a.index - b.index }

@@ -76,7 +76,7 @@ func (p *placement) findFeasible() (feasible []*node, rejected []rejectedNode) {
 	if len(feasible) > 0 || len(nodes) == 0 {
 		return feasible, nil
 	}
-	// All nodes were examined, so nextStart is where the search began. The rotation sorts them by name.
+	// All nodes were examined, so nextStart is where the search began. The rotation restores the order of nodes.
 	first := len(nodes) - c.nextStart
 	return nil, slices.Concat(rejected[first:], rejected[:first])
 }

@@ -2,6 +2,8 @@ package scheduler
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 )
@@ -48,5 +50,6 @@ func (e *FitError) refusals() []Refusal {
 			all[i].Reasons = append(all[i].Reasons, reason.Text)
 		}
 	}
+	slices.SortFunc(all, func(a, b Refusal) int { return strings.Compare(a.Node, b.Node) })
 	return all
 }

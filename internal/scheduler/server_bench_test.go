@@ -15,7 +15,7 @@ import (
 )
 
 // boundWorkloads are the cases of scheduler_perf that run against an API server with etcd. Run them with -benchtime 1x.
-var boundWorkloads = []string{"SchedulingBasic", "SchedulingNodeAffinity", "SchedulingPodAffinity", "SchedulingPodAntiAffinity", "TopologySpreading"}
+var boundWorkloads = []string{"SchedulingBasic", "SchedulingNodeAffinity", "SchedulingPodAffinity", "SchedulingPodAntiAffinity", "TopologySpreading", "PreemptionBasic"}
 
 // BenchmarkBacklog measures how fast the scheduler places and binds pods that exist when it starts.
 func BenchmarkBacklog(b *testing.B) {
@@ -44,6 +44,7 @@ func forEachWorkload(b *testing.B, begin func(c cluster, pods []*v1.Pod, startTi
 		b.Run(name, func(b *testing.B) {
 			c := startServer(b)
 			go memory.Run(b.Context(), memory.DefaultPolicy()) // garbage is collected as in a server
+			c.addHighPriority()
 			nodes, first, measured := scheduler.PerfObjects(name)
 			inParallel(nodes, c.createNode)
 			for i, pod := range first {
