@@ -16,7 +16,7 @@ import (
 type Cluster struct {
 	nodes      map[string]*node
 	pods       map[types.UID]*assignedPod
-	nominated  map[types.UID]*assignedPod // pods for which a node was nominated by preemption
+	nominated  map[types.UID]*nominee
 	namespaces map[string]labels.Set
 	imageNodes map[string]int               // number of nodes that have an image
 	claimUses  map[types.NamespacedName]int // number of volumes of pods that name a PersistentVolumeClaim
@@ -41,7 +41,7 @@ const nodesPerBlock = 64
 // NewCluster returns an empty cache.
 func NewCluster() *Cluster {
 	return &Cluster{
-		nodes: map[string]*node{}, pods: map[types.UID]*assignedPod{}, nominated: map[types.UID]*assignedPod{},
+		nodes: map[string]*node{}, pods: map[types.UID]*assignedPod{}, nominated: map[types.UID]*nominee{},
 		namespaces: map[string]labels.Set{}, imageNodes: map[string]int{}, claimUses: map[types.NamespacedName]int{}, classes: map[uint64]*equivalenceClass{},
 		podsByLabel: podIndex{}, podsByTerm: podIndex{},
 	}
@@ -196,33 +196,6 @@ func (c *Cluster) RemovePod(uid types.UID) {
 	c.removeIfUnused(p.node)
 }
 
-// Nominate reserves a node's resources for a pod that waits for preempted pods to terminate. An empty name ends the
-// reservation. It reports whether anything changed.
-func (c *Cluster) Nominate(pod *v1.Pod, nodeName string) (changed bool) {
-	if old, ok := c.nominated[pod.UID]; ok {
-		if old.node.name == nodeName {
-			return false
-		}
-		c.removeNomination(pod.UID)
-		changed = true
-	}
-	if nodeName == "" {
-		return changed
-	}
-	p := &assignedPod{newPodInfo(pod), c.node(nodeName)}
-	c.nominated[pod.UID] = p
-	p.node.nominations++
-	return true
-}
-
-func (c *Cluster) removeNomination(uid types.UID) {
-	if p, ok := c.nominated[uid]; ok {
-		delete(c.nominated, uid)
-		p.node.nominations--
-		c.removeIfUnused(p.node)
-	}
-}
-
 // NodeOf returns the node to which a pod is assigned.
 func (c *Cluster) NodeOf(uid types.UID) (nodeName string, ok bool) {
 	p, ok := c.pods[uid]
@@ -234,7 +207,7 @@ func (c *Cluster) NodeOf(uid types.UID) (nodeName string, ok bool) {
 
 // removeIfUnused deletes the entry of a node that no longer exists and has no pods.
 func (c *Cluster) removeIfUnused(n *node) {
-	if n.object != nil || len(n.pods) > 0 || n.nominations > 0 || c.nodes[n.name] != n {
+	if n.object != nil || len(n.pods) > 0 || len(n.nominees) > 0 || c.nodes[n.name] != n {
 		return
 	}
 	delete(c.nodes, n.name)

@@ -23,6 +23,7 @@
 //	place.go           the search for a node
 //	fit_error.go       the message for a pod that fits nowhere
 //	preempt.go         which pods to delete, and on which node
+//	nominee.go         pods for which a node is reserved meanwhile
 //	queue.go           the order of pods, and their backoff
 //	queueing_hints.go  which unschedulable pods a change may help
 //

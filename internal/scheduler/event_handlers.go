@@ -68,11 +68,11 @@ func (s *Scheduler) podChanged(old, now any) {
 	}
 	if !isSchedulable(pod) {
 		s.queue.Remove(pod.UID)
-		s.cluster.Nominate(pod, "")
+		s.nominate(pod, "")
 		return
 	}
 	if before == nil && pod.Status.NominatedNodeName != "" || before != nil && before.Status.NominatedNodeName != pod.Status.NominatedNodeName {
-		s.cluster.Nominate(pod, pod.Status.NominatedNodeName)
+		s.nominate(pod, pod.Status.NominatedNodeName)
 	}
 	s.queue.Set(pod, worthRetry(before, pod))
 }
@@ -80,7 +80,7 @@ func (s *Scheduler) podChanged(old, now any) {
 // assignedPodChanged handles a pod that has a node or has terminated.
 func (s *Scheduler) assignedPodChanged(before, pod *v1.Pod) {
 	s.queue.Remove(pod.UID)
-	s.cluster.Nominate(pod, "")
+	s.nominate(pod, "")
 	s.cluster.SetPod(pod)
 	if f := helpedByPodUpdate(before, pod); f != 0 {
 		s.nodeStateChanged(f, pod.Spec.NodeName)
@@ -96,12 +96,11 @@ func isSchedulable(pod *v1.Pod) bool {
 func (s *Scheduler) podDeleted(o any) {
 	pod := o.(*v1.Pod)
 	_, placed := s.cluster.NodeOf(pod.UID)
-	_, nominated := s.cluster.nominated[pod.UID]
 	delete(s.gated, pod.UID)
 	s.queue.Remove(pod.UID)
-	s.cluster.Nominate(pod, "")
+	s.nominate(pod, "")
 	s.cluster.RemovePod(pod.UID)
-	if placed || nominated {
+	if placed {
 		s.nodeStateChanged(helpedByPodRemoval, pod.Spec.NodeName)
 	}
 }

@@ -110,28 +110,25 @@ func (p *placement) applicableFilters() []filter {
 // filter runs all filters against a node. Pods of the same or higher priority that are nominated for the node are
 // counted as if they ran there. They may still go elsewhere, so the pod must fit without them, too.
 func (p *placement) filter(n *node) []Reason {
-	if nominated := p.nominatedPods(n); len(nominated) > 0 {
-		s := p.simulate(n)
-		for _, other := range nominated {
-			s.add(other)
-		}
-		if reasons := s.runFilters(s.node); len(reasons) > 0 {
+	if len(n.nominees) > 0 {
+		if reasons := p.filterWithNominees(n); len(reasons) > 0 {
 			return reasons
 		}
 	}
 	return p.runFilters(n)
 }
 
-func (p *placement) nominatedPods(n *node) (pods []*podInfo) {
-	if n.nominations == 0 {
+func (p *placement) filterWithNominees(n *node) []Reason {
+	if !slices.ContainsFunc(n.nominees, func(other *podInfo) bool { return other.goesBefore(p.pod) }) {
 		return nil
 	}
-	for uid, other := range p.cluster.nominated {
-		if other.node.name == n.name && uid != p.pod.UID && other.priority >= p.pod.priority {
-			pods = append(pods, other.podInfo)
+	s := p.simulate(n)
+	for _, other := range n.nominees {
+		if other.goesBefore(p.pod) {
+			s.add(other)
 		}
 	}
-	return pods
+	return s.runFilters(s.node)
 }
 
 func (p *placement) runFilters(n *node) []Reason {

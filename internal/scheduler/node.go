@@ -17,7 +17,7 @@ type node struct {
 	maxPods          int64
 	scored           resourceScore
 	pods             []*podInfo
-	nominations      int              // number of pods for which the node is nominated
+	nominees         []*podInfo       // pods for which the node is nominated
 	domains          []int            // in each of Cluster.topologies
 	object           *v1.Node         // nil while pods name a node that does not exist
 	images           map[string]int64 // sizes in bytes

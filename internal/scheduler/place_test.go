@@ -110,6 +110,32 @@ func TestPlace(t *testing.T) {
 	}
 }
 
+// A large cluster is searched in the order in which its nodes were added. All of them are used, and users get them by name.
+func TestLargeClusterInAnyOrder(t *testing.T) {
+	const nodes = 3 * minFeasibleNodes
+	cluster := NewCluster()
+	for i := range nodes {
+		cluster.SetNode(makeNode(fmt.Sprintf("n%03d", i*7%nodes), "1"))
+	}
+	for i := range nodes {
+		pod := makePod(fmt.Sprint("p", i), "1")
+		name, fitErr := cluster.Place(PodRequest{Pod: pod})
+		if fitErr != nil {
+			t.Fatal(fitErr)
+		}
+		cluster.Assume(newPodInfo(pod), name)
+	}
+	_, fitErr := cluster.Place(PodRequest{Pod: makePod("more", "1")})
+	if fitErr == nil || len(fitErr.refusals()) != nodes {
+		t.Fatalf("all nodes must refuse: %v", fitErr)
+	}
+	for i, r := range fitErr.refusals() {
+		if want := fmt.Sprintf("n%03d", i); r.Node != want {
+			t.Fatalf("refusal %d is of %s, want %s", i, r.Node, want)
+		}
+	}
+}
+
 // For any sequence of pods, no node is given more than it can allocate, and no request remains when all pods are
 // removed.
 func TestNoNodeIsOverfilled(t *testing.T) {

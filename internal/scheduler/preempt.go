@@ -65,18 +65,7 @@ func (e *FitError) preemptionInProgress() bool {
 	if !ok || slices.ContainsFunc(e.rejected, func(r rejectedNode) bool { return r.node == nominated.node && !allResolvable(r.reasons) }) {
 		return false
 	}
-	for _, p := range nominated.node.pods {
-		if p.priority < e.placement.pod.priority && wasPreempted(p.Pod) {
-			return true
-		}
-	}
-	return false
-}
-
-func wasPreempted(pod *v1.Pod) bool {
-	return pod.DeletionTimestamp != nil && slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool {
-		return c.Type == v1.DisruptionTarget && c.Status == v1.ConditionTrue && c.Reason == v1.PodReasonPreemptionByScheduler
-	})
+	return nominated.awaitsVictims()
 }
 
 // candidates returns a preemption for each node where one is possible, and counts the reasons of the others.

@@ -158,6 +158,65 @@ func TestNomination(t *testing.T) {
 	}
 }
 
+// preempt nominates a node for a pod that fits nowhere, as the scheduler does.
+func preempt(t *testing.T, cluster *Cluster, pod *v1.Pod) *Preemption {
+	t.Helper()
+	_, fitErr := cluster.Place(PodRequest{Pod: pod})
+	if fitErr == nil {
+		t.Fatalf("%s fits", pod.Name)
+	}
+	found, _ := fitErr.Preempt(nil, 0)
+	if found != nil {
+		cluster.Nominate(pod, found.Node)
+		cluster.SetVictims(pod.UID, found.Victims)
+	}
+	return found
+}
+
+// fullNodes returns a cluster of nodes that each have one pod with their name, of priority 0, and no room.
+func fullNodes(names ...string) *Cluster {
+	cluster := NewCluster()
+	for _, name := range names {
+		cluster.SetNode(makeNode(name, "4"))
+		cluster.SetPod(makePod(name, "4", on(name)))
+	}
+	return cluster
+}
+
+// A pod may be tried again before the informer shows its victims as terminating.
+func TestNoSecondPreemptionWhileVictimsAreDeleted(t *testing.T) {
+	cluster, pod := fullNodes("a", "b"), makePod("p", "3", priority(5))
+	preempt(t, cluster, pod)
+	if found := preempt(t, cluster, pod); found != nil {
+		t.Errorf("%s are preempted again", names(found.Victims))
+	}
+	cluster.SetVictims(pod.UID, nil) // the deletion has failed
+	if preempt(t, cluster, pod) == nil {
+		t.Error("no other try")
+	}
+}
+
+// Of many pods that wait for their victims, the end of one victim wakes only those that it helps.
+func TestVictimsEndHelpsItsPreemptor(t *testing.T) {
+	cluster := fullNodes("a", "b", "c")
+	first, second, small := makePod("p", "3", priority(5)), makePod("q", "3", priority(5)), makePod("r", "1")
+	freed := preempt(t, cluster, first)
+	preempt(t, cluster, second)
+	cluster.RemovePod(freed.Victims[0].UID)
+	for pod, want := range map[*v1.Pod]bool{first: true, second: false, small: true, makePod("s", "2"): false, makePod("t", "2", priority(6)): true} {
+		if got := cluster.mayHelp(newPodInfo(pod), NodeResourcesFit, freed.Node); got != want {
+			t.Errorf("%s: helped is %t", pod.Name, got)
+		}
+	}
+	if cluster.mayHelp(newPodInfo(second), NodeResourcesFit, "c") {
+		t.Error("a pod that waits for its victims is woken to preempt others")
+	}
+	cluster.SetPod(makePod("u", "4", on(freed.Node), priority(9)))
+	if !cluster.mayHelp(newPodInfo(first), NodeResourcesFit, "c") {
+		t.Error("a pod whose room was taken is not woken to preempt again")
+	}
+}
+
 // For any pods on a node, all victims have a lower priority, all are necessary, and the pod fits without them.
 func TestPreemptionIsNeededAndEnough(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"maps"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -67,22 +68,29 @@ func helpedByNodeUpdate(old, now *v1.Node) (f Filters) {
 	return f
 }
 
-// mayHelp looks closer at a change on one node. A pod that only lacked resources is helped only if it fits there now,
-// or would fit if pods of lower priority were preempted.
+// mayHelp looks closer at a change on one node. A pod that only lacked resources is helped only if it fits there now, or if
+// it may preempt: there, or anywhere once the victims of its last preemption are gone.
 func (c *Cluster) mayHelp(p *podInfo, failed Filters, nodeName string) bool {
 	n := c.nodes[nodeName]
-	if failed != NodeResourcesFit || n == nil || n.object == nil {
+	if failed != NodeResourcesFit || n == nil || n.object == nil || hasRoom(n, p) {
 		return true
 	}
-	if len(filterResources(&placement{pod: p}, n)) == 0 {
-		return true
+	if nominated, ok := c.nominated[p.UID]; ok {
+		return !nominated.awaitsVictims()
 	}
-	for _, other := range n.pods {
-		if other.priority < p.priority {
-			return true
+	return slices.ContainsFunc(n.pods, func(other *podInfo) bool { return other.priority < p.priority })
+}
+
+// hasRoom reports whether a node has the resources for a pod, beside those that it reserves for others.
+func hasRoom(n *node, p *podInfo) bool {
+	rest := node{allocatable: n.allocatable, requested: n.requested.clone(), pods: n.pods, maxPods: n.maxPods}
+	for _, other := range n.nominees {
+		if other.goesBefore(p) {
+			rest.requested.add(other.requests, 1)
+			rest.maxPods--
 		}
 	}
-	return false
+	return len(filterResources(&placement{pod: p}, &rest)) == 0
 }
 
 // claimChangeMayHelp reports whether a pod is worth another attempt after a change of volumes or devices. A pod that only

@@ -222,6 +222,9 @@ func (s *Scheduler) assume(ctx context.Context, pod *podInfo, nodeName string, c
 		s.retryAfterError(pod.Pod, err)
 		return
 	}
+	if s.cluster.NominatedNode(pod.UID) != nodeName {
+		s.nominate(pod.Pod, "")
+	}
 	s.cluster.Assume(pod, nodeName)
 	s.queue.ClusterChanged(helpedByPodAddition, nil)
 	count, first := s.queue.Attempts(pod.UID)

@@ -228,6 +228,29 @@ func TestPreemptionOnServer(t *testing.T) {
 	}
 }
 
+// A pod that goes elsewhere leaves the room on its nominated node to the pods that wait for it.
+func TestNominationEnds(t *testing.T) {
+	c := start(t)
+	high := c.addHighPriority()
+	c.addNode("large", "4")
+	c.addPod("victim", "3")
+	c.eventuallyOn("victim", "large")
+	c.addNode("small", "2", func(n *v1.Node) { n.Status.Allocatable[v1.ResourceMemory] = resource.MustParse("1Mi") })
+	c.addPod("other", "2", high, func(p *v1.Pod) {
+		p.Spec.NodeSelector = map[string]string{v1.LabelHostname: "small"}
+	})
+	c.eventuallyOn("other", "small")
+	c.addPod("preemptor", "2", high)
+	c.eventually("the node is nominated", func() bool { return c.pod("preemptor").Status.NominatedNodeName == "large" })
+	c.addPod("waiting", "1", func(p *v1.Pod) {
+		p.Spec.Containers[0].Resources.Requests[v1.ResourceMemory] = resource.MustParse("2Mi")
+	})
+	c.eventually("it fits nowhere", func() bool { return c.condition("waiting").Status == v1.ConditionFalse })
+	c.must(c.Client.CoreV1().Pods(ns).Delete(t.Context(), "other", *metav1.NewDeleteOptions(0)))
+	c.eventuallyOn("preemptor", "small")
+	c.eventuallyOn("waiting", "large")
+}
+
 // All pods of a burst are bound, and no node gets more than it can allocate.
 func TestBurstIsSpread(t *testing.T) {
 	c := start(t)

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -30,8 +31,11 @@ func (s *Scheduler) handleUnschedulable(ctx context.Context, pod *v1.Pod, fitErr
 		s.clearLowerNominations(pod, nodeName)
 		go s.evictVictims(ctx, pod, found)
 	}
-	if nomination != KeepNomination && !s.cluster.Nominate(pod, nodeName) {
+	if nomination != KeepNomination && !s.nominate(pod, nodeName) {
 		nomination = KeepNomination
+	}
+	if found != nil {
+		s.cluster.SetVictims(pod.UID, found.Victims)
 	}
 	go s.deallocateClaims(ctx, pod, fitErr.placement.request.Claims)
 	s.queue.AddUnschedulable(pod.UID, fitErr.FailedFilters(), s.config.Clock.Now())
@@ -48,15 +52,24 @@ func (s *Scheduler) deallocateClaims(ctx context.Context, pod *v1.Pod, claims []
 	}
 }
 
+// nominate is Cluster.Nominate. Pods that wait for the room which the pod no longer reserves are tried again.
+func (s *Scheduler) nominate(pod *v1.Pod, nodeName string) (changed bool) {
+	before := s.cluster.NominatedNode(pod.UID)
+	if changed = s.cluster.Nominate(pod, nodeName); changed && before != "" {
+		s.nodeStateChanged(helpedByPodRemoval, before)
+	}
+	return changed
+}
+
 // clearLowerNominations takes the node from nominated pods of lower priority and schedules them again, since they
 // no longer get the resources that they wait for.
 func (s *Scheduler) clearLowerNominations(pod *v1.Pod, nodeName string) {
-	for uid, p := range s.cluster.nominated {
-		if uid == pod.UID || p.node.name != nodeName || p.priority >= corev1.PodPriority(pod) {
+	for _, p := range slices.Clone(s.cluster.nodes[nodeName].nominees) {
+		if p.priority >= corev1.PodPriority(pod) {
 			continue
 		}
 		s.cluster.Nominate(p.Pod, "")
-		s.queue.Activate(uid)
+		s.queue.Activate(p.UID)
 		s.reporter.report(p.Pod, statusUpdate{nomination: ClearNomination})
 	}
 }
@@ -78,7 +91,10 @@ func (s *Scheduler) evictVictims(ctx context.Context, pod *v1.Pod, p *Preemption
 			s.config.Recorder.Eventf(victim, v1.EventTypeNormal, "Preempted", "Preempted by pod %s on node %s", pod.UID, p.Node)
 		case !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) && ctx.Err() == nil:
 			slog.Warn("Preempting a pod failed", "pod", victim.Namespace+"/"+victim.Name, "err", err)
-			s.send(ctx, func() { s.queue.ClusterChanged(AllFilters, nil) }) // let all unschedulable pods be tried again
+			s.send(ctx, func() {
+				s.cluster.SetVictims(pod.UID, nil)
+				s.queue.ClusterChanged(AllFilters, nil) // let all unschedulable pods be tried again
+			})
 			return
 		}
 	}
