@@ -84,7 +84,7 @@ func tolerates(pod *v1.Pod, taint *v1.Taint) bool {
 	return corev1.TolerationsTolerateTaint(klog.Background(), pod.Spec.Tolerations, taint, false)
 }
 
-// filter returns the reasons why a node can't run a pod; none if it can.
+// filter returns the reasons why a node can't run a pod; none if it can. Callers must not change them.
 type filter func(p *placement, n *node) []Reason
 
 // applicableFilters returns the filters that can reject a node for the pod, in the order in which they run. Only the reasons
@@ -128,7 +128,7 @@ func (p *placement) filterWithNominees(n *node) []Reason {
 			s.add(other)
 		}
 	}
-	return s.runFilters(s.node)
+	return s.runFilters(&s.node)
 }
 
 func (p *placement) runFilters(n *node) []Reason {
@@ -166,25 +166,53 @@ func filterResources(p *placement, n *node) []Reason {
 	return insufficientResources(p, n)
 }
 
+// shortage has the reasons of a node that lacks a resource.
+type shortage struct{ resolvable, unresolvable []Reason }
+
+func shortageOf(name v1.ResourceName) shortage {
+	text := "Insufficient " + string(name)
+	return shortage{[]Reason{{text, true, NodeResourcesFit}}, []Reason{{text, false, NodeResourcesFit}}}
+}
+
+// Most nodes of a full cluster have just one of these reasons, and share it.
+var (
+	reasonTooManyPods        = []Reason{{"Too many pods", true, NodeResourcesFit}}
+	cpuShortage              = shortageOf(v1.ResourceCPU)
+	memoryShortage           = shortageOf(v1.ResourceMemory)
+	ephemeralStorageShortage = shortageOf(v1.ResourceEphemeralStorage)
+)
+
+// add returns reasons with the shortage, if there is one. It does not change reasons.
+func (s shortage) add(reasons []Reason, request, allocatable, requested int64) []Reason {
+	if request <= 0 || request <= allocatable-requested {
+		return reasons
+	}
+	more := s.resolvable
+	if request > allocatable { // no preemption can make this much room
+		more = s.unresolvable
+	}
+	if len(reasons) == 0 {
+		return more
+	}
+	return slices.Concat(reasons, more)
+}
+
 func insufficientResources(p *placement, n *node) (reasons []Reason) {
 	if int64(len(n.pods))+1 > n.maxPods {
-		reasons = append(reasons, Reason{"Too many pods", true, NodeResourcesFit})
-	}
-	insufficient := func(name v1.ResourceName, request, allocatable, requested int64) {
-		if request > 0 && request > allocatable-requested {
-			// A request for more than the node's allocatable amount can't be met by preemption.
-			reasons = append(reasons, Reason{"Insufficient " + string(name), request <= allocatable, NodeResourcesFit})
-		}
+		reasons = reasonTooManyPods
 	}
 	want, all, used := &p.pod.requests, &n.allocatable, &n.requested
-	insufficient(v1.ResourceCPU, want.cpu, all.cpu, used.cpu)
-	insufficient(v1.ResourceMemory, want.memory, all.memory, used.memory)
-	insufficient(v1.ResourceEphemeralStorage, want.ephemeralStorage, all.ephemeralStorage, used.ephemeralStorage)
+	reasons = cpuShortage.add(reasons, want.cpu, all.cpu, used.cpu)
+	reasons = memoryShortage.add(reasons, want.memory, all.memory, used.memory)
+	reasons = ephemeralStorageShortage.add(reasons, want.ephemeralStorage, all.ephemeralStorage, used.ephemeralStorage)
 	for name, request := range want.others {
+		if request <= all.others[name]-used.others[name] {
+			continue
+		}
 		if all.others[name] == 0 && p.request.isProvidedByClaims(name) {
 			continue // filterClaims looks for devices
 		}
-		insufficient(name, request, all.others[name], used.others[name])
+		reasons = shortageOf(name).add(reasons, request, all.others[name], used.others[name])
 	}
 	if len(reasons) > 1 {
 		slices.SortFunc(reasons, func(a, b Reason) int { return strings.Compare(a.Text, b.Text) })

@@ -46,11 +46,11 @@ func (n *node) removePod(p *podInfo) {
 	n.scored.valid = false
 }
 
-// clone returns a copy that pods can be added to and removed from.
-func (n *node) clone() *node {
-	c := *n
-	c.pods, c.requested, c.nonZeroRequested = slices.Clone(n.pods), n.requested.clone(), n.nonZeroRequested.clone()
-	return &c
+// copyFrom makes n a copy of another node, which pods can be added to and removed from.
+func (n *node) copyFrom(other *node) {
+	pods := append(n.pods[:0], other.pods...)
+	*n = *other
+	n.pods, n.requested, n.nonZeroRequested = pods, other.requested.clone(), other.nonZeroRequested.clone()
 }
 
 // hasLabels reports whether a node has labels with all these keys.

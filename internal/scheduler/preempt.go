@@ -120,7 +120,7 @@ func (p *placement) selectVictims(n *node, budgets []*policyv1.PodDisruptionBudg
 	for _, other := range lower {
 		s.remove(other)
 	}
-	if reasons := s.filter(s.node); len(reasons) > 0 {
+	if reasons := s.filter(&s.node); len(reasons) > 0 {
 		return nil, reasons
 	}
 	slices.SortFunc(lower, compareImportance)
@@ -139,10 +139,10 @@ func (p *placement) selectVictims(n *node, budgets []*policyv1.PodDisruptionBudg
 }
 
 // reprieve adds the pods again that fit together with the incoming pod, and returns the others.
-func (s simulation) reprieve(pods []*podInfo) (victims []*podInfo) {
+func (s *simulation) reprieve(pods []*podInfo) (victims []*podInfo) {
 	for _, p := range pods {
 		s.add(p)
-		if len(s.filter(s.node)) > 0 {
+		if len(s.filter(&s.node)) > 0 {
 			s.remove(p)
 			victims = append(victims, p)
 		}

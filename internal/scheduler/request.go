@@ -44,6 +44,8 @@ type placement struct {
 	request  PodRequest
 	volumes  volumeConflicts
 	filters  []filter
+
+	simulation *simulation // the last result of simulate
 }
 
 func (c *Cluster) newPlacement(r PodRequest) *placement {
@@ -108,24 +110,31 @@ func requiredNodeNames(pod *v1.Pod) sets.Set[string] {
 
 // simulation is a placement with a copy of one node, on which pods are added and removed to see the effect.
 type simulation struct {
-	*placement
-	node *node
+	placement
+	node   node
+	counts constraintCounts // placement.required
 }
 
-func (p *placement) simulate(n *node) simulation {
-	own, required := *p, p.required.clone()
-	own.required = &required
-	return simulation{&own, n.clone()}
+// simulate returns a simulation of a node. It is valid until the next call, which uses its memory again.
+func (p *placement) simulate(n *node) *simulation {
+	if p.simulation == nil {
+		p.simulation = &simulation{}
+	}
+	s, nested := p.simulation, p.simulation.simulation
+	s.placement, s.counts = *p, p.required.clone()
+	s.simulation, s.required = nested, &s.counts
+	s.node.copyFrom(n)
+	return s
 }
 
-func (s simulation) add(p *podInfo) {
+func (s *simulation) add(p *podInfo) {
 	s.node.addPod(p)
-	s.required.count(s.cluster, s.class, p, s.node, 1)
+	s.required.count(s.cluster, s.class, p, &s.node, 1)
 	s.volumes.count(p, 1)
 }
 
-func (s simulation) remove(p *podInfo) {
+func (s *simulation) remove(p *podInfo) {
 	s.node.removePod(p)
-	s.required.count(s.cluster, s.class, p, s.node, -1)
+	s.required.count(s.cluster, s.class, p, &s.node, -1)
 	s.volumes.count(p, -1)
 }
