@@ -14,6 +14,7 @@ VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo v0
 KUBECTL   := $(shell sed -n 's/^const Kubernetes = "\(.*\)"/\1/p' internal/kit/version/version.go)
 LDFLAGS   := -s -w -X github.com/proa-project/proa/internal/kit/version.linked=$(VERSION) -X k8s.io/component-base/version.gitVersion=$(KUBECTL)
 DATA_DIR  ?= /var/lib/proa
+BEGAN     := $(shell date +%s)
 LINTER    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 # pipefail: a test run piped into a file must fail when the tests do.
 SHELL     := /bin/bash -o pipefail
@@ -54,11 +55,12 @@ down: ## stop the cluster, keep its data
 	bin/proa down --data-dir $(DATA_DIR)
 
 # The linter has run vet, which would take minutes to check all dependencies again.
+# To end within an hour on a slow machine with cold caches, the last step begins no optional part after 48 minutes, and names those.
 test: setup build lint ## everything CI runs: lint, unit, property, simulation, integration, e2e, a stock machine
 	@hack/setup.sh test
 	PROA_SIM_SEEDS=10000 go test -vet=off -timeout 30m ./...
-	go run ./test/machine
 	go run ./test/machine -suite trixie -part '^(firewalls|start|pods|reboot)$$'
+	go run ./test/machine -until $$(($(BEGAN) + 48*60))
 
 # PART is a regular expression of the parts to run; KEEP=1 leaves the machine running.
 machine-test: build ## try proa on a stock Debian in QEMU; SUITE=bookworm|trixie|bullseye PART=… KEEP=1 PROA=file

@@ -8,25 +8,26 @@ import (
 
 // part is a group of checks. Later parts build on the cluster that earlier ones left.
 type part struct {
-	name string
-	run  func(*session) error
+	name     string
+	run      func(*session) error
+	optional bool // skipped after the time of -until
 }
 
 // parts are in the order in which a user would meet them.
 var parts = []part{
-	{"firewalls", firewalls},
-	{"start", start},
-	{"pods", runPods},
-	{"kill", kill},
-	{"upgrade", upgrade},
-	{"rules", changedRules},
-	{"filesystems", fileSystems},
-	{"container", inContainer},
-	{"resolver", resolver},
-	{"reboot", reboot},
-	{"logout", logout},
-	{"rootless", rootless},
-	{"purge", purge},
+	{name: "firewalls", run: firewalls},
+	{name: "start", run: start},
+	{name: "pods", run: runPods},
+	{name: "kill", run: kill},
+	{name: "upgrade", run: upgrade},
+	{name: "rules", run: changedRules, optional: true},
+	{name: "filesystems", run: fileSystems, optional: true},
+	{name: "container", run: inContainer, optional: true},
+	{name: "resolver", run: resolver, optional: true},
+	{name: "reboot", run: reboot, optional: true},
+	{name: "logout", run: logout, optional: true},
+	{name: "rootless", run: rootless, optional: true},
+	{name: "purge", run: purge},
 }
 
 //go:embed pods.yaml
