@@ -110,7 +110,7 @@ func (p *placement) applicableFilters() []filter {
 // filter runs all filters against a node. Pods of the same or higher priority that are nominated for the node are
 // counted as if they ran there. They may still go elsewhere, so the pod must fit without them, too.
 func (p *placement) filter(n *node) []Reason {
-	if len(n.nominees) > 0 {
+	if len(n.nominees) > 0 { // spares most nodes a call
 		if reasons := p.filterWithNominees(n); len(reasons) > 0 {
 			return reasons
 		}
@@ -207,7 +207,7 @@ func insufficientResources(p *placement, n *node) (reasons []Reason) {
 	reasons = ephemeralStorageShortage.add(reasons, want.ephemeralStorage, all.ephemeralStorage, used.ephemeralStorage)
 	for name, request := range want.others {
 		if request <= all.others[name]-used.others[name] {
-			continue
+			continue // before shortageOf allocates
 		}
 		if all.others[name] == 0 && p.request.isProvidedByClaims(name) {
 			continue // filterClaims looks for devices

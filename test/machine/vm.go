@@ -118,7 +118,7 @@ func freePort() (int, error) {
 
 func (m *vm) file(name string) string { return filepath.Join(m.scratch, name) }
 
-// awaitSSH waits as long as the machine boots; a machine that has ended is an error.
+// awaitSSH waits up to powerTimeout for the machine to boot; a machine that has ended is an error.
 func (m *vm) awaitSSH(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, powerTimeout)
 	defer cancel()
