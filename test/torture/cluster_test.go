@@ -185,7 +185,7 @@ type exits struct {
 func (v *victim) runExits(r *rand.Rand, name string) exits {
 	v.Helper()
 	e := exits{name, 1 + r.IntN(100)}
-	v.run(name, fmt.Sprintf("sleep %d.%d; echo last words of %s; exit %d", r.IntN(2), r.IntN(10), name, e.code))
+	v.run(name, fmt.Sprintf("sleep %d.%d; echo last words of %s; exit %d", r.IntN(2), 2+r.IntN(8), name, e.code))
 	return e
 }
 

@@ -18,12 +18,13 @@ func TestKills(t *testing.T) {
 	}
 	var ended []exits
 	for i := range rounds {
-		ended = append(ended, v.runExits(r, fmt.Sprintf("exits-%d", i)))
-		time.Sleep(time.Duration(r.IntN(1500)) * time.Millisecond)
 		status, err := v.Status(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
+		ended = append(ended, v.runExits(r, fmt.Sprintf("exits-%d", i)))
+		// A start takes some tens of milliseconds: every other kill is aimed at it.
+		time.Sleep(time.Duration(r.Int64N(int64([]time.Duration{40 * time.Millisecond, 1500 * time.Millisecond}[i%2]))))
 		victims := [][]int{{status.PID}, {status.KeeperPID}, {status.PID, status.KeeperPID}}[r.IntN(3)]
 		for _, pid := range victims {
 			if pid == 0 {

@@ -75,8 +75,12 @@ func (d *decision) addContainer(c *v1.Container, role Role) {
 			v.inst, v.inRuntime = inst, true
 		}
 	}
+	lost := mem.Last != nil && (v.inst == nil || mem.Last.Attempt > v.inst.Attempt)
+	if lost && d.lostBeforeStart(mem.Last) {
+		mem.Last, mem.NextAttempt, lost = nil, mem.Last.Attempt, false
+	}
 	switch {
-	case mem.Last != nil && (v.inst == nil || mem.Last.Attempt > v.inst.Attempt):
+	case lost:
 		v.inst, v.inRuntime = d.lostInstance(mem.Last), false
 		mem.Last = v.inst
 	case v.inRuntime:
@@ -85,6 +89,14 @@ func (d *decision) addContainer(c *v1.Container, role Role) {
 		mem.NextAttempt = max(mem.NextAttempt, v.inst.Attempt+1)
 	}
 	d.containers = append(d.containers, v)
+}
+
+// lostBeforeStart reports whether an instance that the runtime no longer has never ran: a runtime that is killed while it
+// prepares a container drops it. That is no run and no restart. If the sandbox is lost too, as in a reboot, the
+// instance may have been started after it was last observed.
+func (d *decision) lostBeforeStart(last *Instance) bool {
+	sb := d.sandbox()
+	return last.State == InstanceCreated && sb != nil && sb.ID == last.SandboxID
 }
 
 // reasonLost is the reason of an instance that ended while nothing observed it, as in a reboot of the node.

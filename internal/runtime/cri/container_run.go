@@ -37,11 +37,7 @@ func (s *Service) StartContainer(ctx context.Context, req *runtimeapi.StartConta
 	}
 	err := s.startContainer(ctx, c)
 	if errors.Is(err, errLost) {
-		cleanup, cancel := cleanupContext(ctx)
-		defer cancel()
-		if err := s.removeContainer(cleanup, c); err != nil {
-			s.cfg.Log.Warn("Failed to remove a lost container", "container", c.id, "err", err)
-		}
+		s.containerLost(ctx, c)
 	}
 	if err != nil {
 		return nil, err
@@ -56,9 +52,6 @@ func (s *Service) startContainer(ctx context.Context, c *container) error {
 	c.op.Lock()
 	defer c.op.Unlock()
 	st, ready := s.snapshot(c)
-	if st.State == keeper.Exited && st.PID == 0 && st.StartedAt.IsZero() && st.StartError == "" { // see resync
-		return newError(codes.NotFound, "start container %s: %w", c.id, errLost)
-	}
 	if st.State != keeper.Created {
 		return newError(codes.FailedPrecondition, "container %s is %s, not created", c.id, st.State)
 	}

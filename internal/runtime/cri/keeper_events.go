@@ -59,7 +59,7 @@ func (s *Service) handleEvent(ctx context.Context, e keeper.Event) {
 	}
 }
 
-// resync reads all statuses. Containers that the keeper does not have any more count as exited.
+// resync reads all statuses. What the keeper does not have any more has ended.
 func (s *Service) resync(ctx context.Context) error {
 	gone := s.knownIDs() // before listing: the lists may miss what is created later
 	sandboxes, err := s.cfg.Keeper.Sandboxes(ctx)
@@ -78,14 +78,33 @@ func (s *Service) resync(ctx context.Context) error {
 		delete(gone, st.ID)
 		s.updateSandboxStatus(st)
 	}
-	for id := range gone {
-		s.updateContainerStatus(keeper.ContainerStatus{ID: id, State: keeper.Exited, FinishedAt: time.Now()})
+	for id := range gone { // first: a container that is lost with its sandbox may have been started
 		s.updateSandboxStatus(keeper.SandboxStatus{ID: id})
+	}
+	for id := range gone {
+		if c := s.container(id); c != nil {
+			s.containerLost(ctx, c)
+		}
 	}
 	return nil
 }
 
-// knownIDs returns the IDs of all sandboxes and containers that have not exited.
+// containerLost handles a container that the keeper does not have any more. One that was never started is removed, so that
+// the caller makes another one: the keeper ended while it prepared it.
+func (s *Service) containerLost(ctx context.Context, c *container) {
+	switch st, _ := s.snapshot(c); st.State {
+	case keeper.Created:
+		cleanup, cancel := cleanupContext(ctx)
+		defer cancel()
+		if err := s.removeContainer(cleanup, c); err != nil {
+			s.cfg.Log.Warn("Failed to remove a lost container", "container", c.id, "err", err)
+		}
+	case keeper.Running:
+		s.updateContainerStatus(keeper.ContainerStatus{ID: c.id, State: keeper.Exited, FinishedAt: time.Now()})
+	}
+}
+
+// knownIDs returns the IDs of all sandboxes and containers.
 func (s *Service) knownIDs() map[string]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,8 +112,8 @@ func (s *Service) knownIDs() map[string]bool {
 	for id := range s.sandboxes {
 		ids[id] = true
 	}
-	for id, c := range s.containers {
-		ids[id] = c.status.State != keeper.Exited
+	for id := range s.containers {
+		ids[id] = true
 	}
 	return ids
 }

@@ -274,8 +274,13 @@ func TestEndsSeenByListing(t *testing.T) {
 	if err != nil || st.Status.ExitCode != 137 {
 		t.Errorf("a: %v, %v", st, err)
 	}
+	must(t, f.keeper.Remove(background, a))
 	must(t, f.keeper.Remove(background, b))
 	must(t, f.resync(background))
+	st, err = f.ContainerStatus(background, &runtimeapi.ContainerStatusRequest{ContainerId: a})
+	if err != nil || st.Status.Reason != reasonError {
+		t.Errorf("a, whose exit was known: %v, %v", st, err)
+	}
 	st, err = f.ContainerStatus(background, &runtimeapi.ContainerStatusRequest{ContainerId: b})
 	if err != nil || st.Status.State != runtimeapi.ContainerState_CONTAINER_EXITED || st.Status.Reason != reasonUnknown || st.Status.ExitCode != unknownExitCode {
 		t.Errorf("b: %v, %v", st, err)
@@ -456,14 +461,21 @@ func TestALostContainerIsRemoved(t *testing.T) {
 	f := newFixture(t)
 	pod := f.runPod("p")
 	before := f.leftovers()
-	id, err := f.createContainer(pod, "app", "sleep")
-	must(t, err)
-	must(t, f.cfg.Keeper.Remove(background, id))
-	if _, err := f.StartContainer(background, &runtimeapi.StartContainerRequest{ContainerId: id}); !errors.Is(err, errLost) {
-		t.Errorf("start: %v", err)
-	}
-	if after := f.leftovers(); len(after) != len(before) {
-		t.Errorf("before %v, after %v", before, after)
+	for name, notice := range map[string]func(id string){
+		"a start": func(id string) {
+			if _, err := f.StartContainer(background, &runtimeapi.StartContainerRequest{ContainerId: id}); !errors.Is(err, errLost) {
+				t.Errorf("start: %v", err)
+			}
+		},
+		"a new keeper's list": func(string) { must(t, f.resync(background)) },
+	} {
+		id, err := f.createContainer(pod, "app", "sleep")
+		must(t, err)
+		must(t, f.cfg.Keeper.Remove(background, id))
+		notice(id)
+		if after := f.leftovers(); len(after) != len(before) {
+			t.Errorf("noticed by %s: before %v, after %v", name, before, after)
+		}
 	}
 	f.runContainer(pod, "app", "sleep")
 }
