@@ -168,32 +168,41 @@ func BenchmarkScheduling(b *testing.B) {
 }
 
 func BenchmarkPreemption(b *testing.B) {
-	w := preemptionBasic
-	var elapsed time.Duration
-	for b.Loop() {
-		b.StopTimer()
-		c, q := perfCluster(w.nodes), NewQueue()
-		schedule(b, c, q, perfPods("low", w.first, w.firstPod), nil)
-		pods := perfPods("high", w.measured, w.pod)
-		b.StartTimer()
-		began := time.Now()
-		for i, pod := range pods {
-			_, fitErr := c.Place(PodRequest{Pod: pod})
-			if fitErr == nil {
-				b.Fatal("the cluster is not full")
+	for _, scale := range []int{1, 5} {
+		w := preemptionBasic
+		b.Run(fmt.Sprint(scale*w.nodes, "Nodes"), func(b *testing.B) {
+			var elapsed time.Duration
+			for b.Loop() {
+				b.StopTimer()
+				c := perfCluster(scale * w.nodes)
+				schedule(b, c, NewQueue(), perfPods("low", scale*w.first, w.firstPod), nil)
+				pods := perfPods("high", scale*w.measured, w.pod)
+				b.StartTimer()
+				began := time.Now()
+				for i, pod := range pods {
+					scheduleByPreemption(b, c, pod, i)
+				}
+				elapsed += time.Since(began)
 			}
-			found, _ := fitErr.Preempt(nil, i)
-			if found == nil {
-				b.Fatal(fitErr)
-			}
-			for _, victim := range found.Victims {
-				c.RemovePod(victim.UID)
-			}
-			bound := *pod
-			bound.Spec.NodeName = found.Node
-			c.SetPod(&bound)
-		}
-		elapsed += time.Since(began)
+			b.ReportMetric(float64(b.N*scale*w.measured)/elapsed.Seconds(), "pods/s")
+		})
 	}
-	b.ReportMetric(float64(b.N*w.measured)/elapsed.Seconds(), "pods/s")
+}
+
+// scheduleByPreemption is like schedule, for a pod that needs the room of others.
+func scheduleByPreemption(b *testing.B, c *Cluster, pod *v1.Pod, attempt int) {
+	b.Helper()
+	_, fitErr := c.Place(PodRequest{Pod: pod})
+	if fitErr == nil {
+		b.Fatal("the cluster is not full")
+	}
+	found, _ := fitErr.Preempt(nil, attempt)
+	if message := fitErr.Error(); found == nil || fitErr.FailedFilters() != NodeResourcesFit {
+		b.Fatal(message)
+	}
+	c.Nominate(pod, found.Node)
+	for _, victim := range found.Victims {
+		c.RemovePod(victim.UID)
+	}
+	schedule(b, c, NewQueue(), []*v1.Pod{pod}, nil)
 }

@@ -26,6 +26,7 @@ type Cluster struct {
 
 	topologies []*topology
 	classes    map[uint64]*equivalenceClass
+	rejections *rejections // nil if there are none to use again
 
 	orderedNodes []*node // see existingNodes; nil after a node was added or removed
 	nextStart    int     // index in orderedNodes at which the next search starts
@@ -82,6 +83,7 @@ func (c *Cluster) SetNode(object *v1.Node) {
 	if old == nil || !equality.Semantic.DeepEqual(old.Status.Images, object.Status.Images) {
 		c.setImages(n, imagesOf(object))
 	}
+	c.nodeChanged(n)
 }
 
 // topologyChanged updates what depends on the labels and taints of a node.
@@ -92,7 +94,10 @@ func (c *Cluster) topologyChanged(n *node) {
 
 // DropClasses makes the next pods be evaluated against the whole cluster again. It must be called after a change that
 // the Cluster does not see itself, such as that of a Service's selector.
-func (c *Cluster) DropClasses() { clear(c.classes) }
+func (c *Cluster) DropClasses() {
+	clear(c.classes)
+	c.rejections = nil
+}
 
 func (c *Cluster) setImages(n *node, images map[string]int64) {
 	for name := range n.images {
@@ -134,6 +139,7 @@ func (c *Cluster) RemoveNamespace(name string) { delete(c.namespaces, name) }
 func (c *Cluster) SetPod(pod *v1.Pod) {
 	if p, ok := c.pods[pod.UID]; ok && p.node.name == pod.Spec.NodeName && !isTerminal(pod) && isEquivalentUpdate(p.Pod, pod) {
 		p.Pod = pod
+		c.nodeChanged(p.node) // the start time ranks victims
 		return
 	}
 	c.RemovePod(pod.UID)
@@ -168,6 +174,7 @@ func (c *Cluster) addPod(info *podInfo) {
 	c.removeNomination(info.UID)
 	p := &assignedPod{info, c.node(info.Spec.NodeName)}
 	p.node.addPod(info)
+	c.nodeChanged(p.node)
 	c.pods[info.UID] = p
 	c.podsByLabel.add(p, selectors.LabelKeys(p.Namespace, p.Labels))
 	c.podsByTerm.add(p, termKeys(info))
@@ -190,6 +197,7 @@ func (c *Cluster) RemovePod(uid types.UID) {
 	c.updateClasses(p, -1)
 	c.countClaimUses(p.podInfo, -1)
 	p.node.removePod(p.podInfo)
+	c.nodeChanged(p.node)
 	delete(c.pods, uid)
 	c.podsByLabel.remove(p, selectors.LabelKeys(p.Namespace, p.Labels))
 	c.podsByTerm.remove(p, termKeys(p.podInfo))
@@ -229,6 +237,9 @@ func (c *Cluster) existingNodes() []*node {
 			order = compareNames
 		}
 		slices.SortFunc(c.orderedNodes, order)
+		for i, n := range c.orderedNodes {
+			n.position = i
+		}
 	}
 	return c.orderedNodes
 }

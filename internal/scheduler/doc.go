@@ -21,6 +21,7 @@
 //	filter.go          the filters; spread.go, affinity.go and claim_filters.go have the larger ones
 //	score.go           the scores of feasible nodes; score_pods.go and score_resources.go have more
 //	place.go           the search for a node
+//	rejections.go      the answers of all nodes to a pod that fits nowhere, kept for its replicas
 //	fit_error.go       the message for a pod that fits nowhere
 //	preempt.go         which pods to delete, and on which node
 //	nominee.go         pods for which a node is reserved meanwhile

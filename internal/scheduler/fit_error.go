@@ -9,8 +9,8 @@ import (
 // FitError says why a pod fits on no node.
 type FitError struct {
 	placement *placement
-	rejected  []rejectedNode // in the order of Cluster.existingNodes
-	// AllNodes is set instead of rejected when one reason holds for all nodes.
+	rejected  *rejections
+	// AllNodes is set when one reason holds for all nodes. rejected is empty then.
 	AllNodes      string
 	failedFilters Filters // in addition to those of rejected
 	// Preemption is the outcome of the attempt to preempt other pods.
@@ -20,13 +20,11 @@ type FitError struct {
 // FailedFilters returns the filters that rejected a node. The pod is worth another attempt once something changes that
 // one of them looks at.
 func (e *FitError) FailedFilters() (all Filters) {
-	if all = e.failedFilters; len(e.rejected) == 0 && all == 0 {
+	if all = e.failedFilters; len(e.rejected.nodes) == 0 && all == 0 {
 		return AllFilters
 	}
-	for _, n := range e.rejected {
-		for _, r := range n.reasons {
-			all |= r.Filter
-		}
+	for r := range e.rejected.reasons {
+		all |= r.Filter
 	}
 	return all
 }
@@ -41,7 +39,7 @@ func (e *FitError) Error() string {
 	if e.AllNodes != "" {
 		message = fmt.Sprintf("0/%d nodes are available: %s.", nodes, e.AllNodes)
 	} else {
-		message = availableMessage(nodes, e.counts())
+		message = availableMessage(nodes, e.rejected.reasons.byText())
 	}
 	if e.Preemption != "" {
 		message += " preemption: " + e.Preemption
@@ -49,12 +47,10 @@ func (e *FitError) Error() string {
 	return message
 }
 
-func (e *FitError) counts() map[string]int {
+func (c reasonCounts) byText() map[string]int {
 	counts := map[string]int{}
-	for _, n := range e.rejected {
-		for _, r := range n.reasons {
-			counts[r.Text]++
-		}
+	for r, n := range c {
+		counts[r.Text] += n
 	}
 	return counts
 }
@@ -66,13 +62,4 @@ func availableMessage(nodes int, reasons map[string]int) string {
 	}
 	sort.Strings(counted)
 	return fmt.Sprintf("0/%d nodes are available: %s.", nodes, strings.Join(counted, ", "))
-}
-
-func allResolvable(reasons []Reason) bool {
-	for _, r := range reasons {
-		if !r.Resolvable {
-			return false
-		}
-	}
-	return true
 }

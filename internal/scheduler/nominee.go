@@ -24,6 +24,7 @@ func (c *Cluster) Nominate(pod *v1.Pod, nodeName string) (changed bool) {
 		p := &nominee{assignedPod: assignedPod{newPodInfo(pod), c.node(nodeName)}}
 		c.nominated[pod.UID] = p
 		p.node.nominees = append(p.node.nominees, p.podInfo)
+		c.nodeChanged(p.node)
 	}
 	return true
 }
@@ -48,6 +49,7 @@ func (c *Cluster) removeNomination(uid types.UID) {
 	if p, ok := c.nominated[uid]; ok {
 		delete(c.nominated, uid)
 		p.node.nominees = slices.DeleteFunc(p.node.nominees, func(other *podInfo) bool { return other == p.podInfo })
+		c.nodeChanged(p.node)
 		c.removeIfUnused(p.node)
 	}
 }

@@ -20,7 +20,7 @@ func feasibleNodesToFind(nodes int) int {
 	return max(minFeasibleNodes, nodes*max(maxFeasiblePercent-nodes/percentStep, minFeasiblePercent)/100)
 }
 
-// Place selects a node for the pod. If the pod fits nowhere, fitErr has the reasons of each node.
+// Place selects a node for the pod. If the pod fits nowhere, fitErr has the reasons of each node. It is valid until the next call.
 func (c *Cluster) Place(r PodRequest) (nodeName string, fitErr *FitError) {
 	p := c.newPlacement(r)
 	if nominated, ok := c.nominated[r.Pod.UID]; ok && nominated.node.object != nil && len(p.filter(nominated.node)) == 0 {
@@ -29,11 +29,18 @@ func (c *Cluster) Place(r PodRequest) (nodeName string, fitErr *FitError) {
 	if named := p.feasibleNamed(); len(named) > 0 {
 		return p.bestNode(named).name, nil
 	}
-	feasible, rejected := p.findFeasible()
-	if len(feasible) == 0 {
-		return "", &FitError{placement: p, rejected: rejected}
+	if c.rejections.rejectToo(p) {
+		return "", &FitError{placement: p, rejected: c.rejections}
 	}
-	return p.bestNode(feasible).name, nil
+	feasible, reasons := p.findFeasible()
+	if len(feasible) > 0 {
+		return p.bestNode(feasible).name, nil
+	}
+	rejected := newRejections(p, reasons)
+	if p.isJudgedByNode() {
+		c.rejections = rejected
+	}
+	return "", &FitError{placement: p, rejected: rejected}
 }
 
 // feasibleNamed returns the feasible ones of the nodes that the pod's affinity names. No other node can be feasible, so a
@@ -48,40 +55,28 @@ func (p *placement) feasibleNamed() (feasible []*node) {
 	return feasible
 }
 
-// rejectedNode is a node that can't run the pod.
-type rejectedNode struct {
-	*node
-	reasons []Reason
-}
-
 // findFeasible examines the nodes in turn, starting where the previous search ended, so that all nodes are used evenly.
-// It returns the rejected nodes only if none is feasible.
-func (p *placement) findFeasible() (feasible []*node, rejected []rejectedNode) {
+// If none is feasible, reasons has those of each node, by its position.
+func (p *placement) findFeasible() (feasible []*node, reasons [][]Reason) {
 	c := p.cluster
 	nodes := c.existingNodes()
 	most, next := feasibleNodesToFind(len(nodes)), c.nextStart%max(1, len(nodes))
-	feasible = c.scratch.feasible[:0]
+	feasible, reasons = c.scratch.feasible[:0], slices.Grow(c.scratch.reasons[:0], len(nodes))[:len(nodes)]
 	for left := len(nodes); left > 0 && len(feasible) < most; left-- {
-		n := nodes[next]
+		if own := p.filter(nodes[next]); len(own) == 0 {
+			feasible = append(feasible, nodes[next])
+		} else if len(feasible) == 0 {
+			reasons[next] = own
+		}
 		if next++; next == len(nodes) {
 			next = 0
 		}
-		if reasons := p.filter(n); len(reasons) == 0 {
-			feasible = append(feasible, n)
-		} else if len(feasible) == 0 {
-			rejected = append(rejected, rejectedNode{n, reasons})
-		}
 	}
-	c.nextStart, c.scratch.feasible = next, feasible
-	if len(feasible) > 0 || len(nodes) == 0 {
-		return feasible, nil
-	}
-	// All nodes were examined, so nextStart is where the search began. The rotation restores the order of nodes.
-	first := len(nodes) - c.nextStart
-	return nil, slices.Concat(rejected[first:], rejected[:first])
+	c.nextStart, c.scratch.feasible, c.scratch.reasons = next, feasible, reasons
+	return feasible, reasons
 }
 
 // rejectAll returns the error for a pod that fits on no node for one reason, without examining the nodes.
 func (c *Cluster) rejectAll(r PodRequest, by Filters, reason string) *FitError {
-	return &FitError{placement: &placement{cluster: c, pod: newPodInfo(r.Pod), request: r}, AllNodes: reason, failedFilters: by}
+	return &FitError{placement: &placement{cluster: c, pod: newPodInfo(r.Pod), request: r}, rejected: &rejections{}, AllNodes: reason, failedFilters: by}
 }

@@ -10,14 +10,13 @@ import (
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	corev1 "k8s.io/component-helpers/scheduling/corev1"
 )
 
 // Preemption names a node and the pods to delete there so that the incoming pod fits.
 type Preemption struct {
-	Node       string
-	Victims    []*v1.Pod // sorted by importance, highest first
-	violations int       // number of PodDisruptionBudgets that are violated
+	Node    string
+	Victims []*v1.Pod // sorted by importance, highest first
+	harm    harm
 }
 
 // Nomination says what happens to the pod's status.nominatedNodeName.
@@ -49,12 +48,15 @@ func (e *FitError) Preempt(budgets []*policyv1.PodDisruptionBudget, offset int) 
 		e.Preemption = "not eligible due to a terminating pod on the nominated node."
 		return nil, KeepNomination
 	}
-	candidates, reasons := e.candidates(budgets, offset)
-	if len(candidates) == 0 {
-		e.Preemption = availableMessage(len(p.cluster.existingNodes()), reasons)
+	best := e.leastHarmful(budgets, offset)
+	if best == nil {
+		nodes, reasons := len(p.cluster.existingNodes()), e.rejected.unhelpful.byText()
+		if rest := nodes - e.rejected.resolvable; rest > 0 {
+			reasons["Preemption is not helpful for scheduling"] = rest
+		}
+		e.Preemption = availableMessage(nodes, reasons)
 		return nil, ClearNomination
 	}
-	best := leastHarm(candidates)
 	e.Preemption = fmt.Sprintf("found a potential placement for pod on node %s, preempting %d victims", best.Node, len(best.Victims))
 	return best, SetNomination
 }
@@ -62,43 +64,36 @@ func (e *FitError) Preempt(budgets []*policyv1.PodDisruptionBudget, offset int) 
 // preemptionInProgress reports whether pods that were preempted for this one are still terminating.
 func (e *FitError) preemptionInProgress() bool {
 	nominated, ok := e.placement.cluster.nominated[e.placement.pod.UID]
-	if !ok || slices.ContainsFunc(e.rejected, func(r rejectedNode) bool { return r.node == nominated.node && !allResolvable(r.reasons) }) {
+	if !ok {
+		return false
+	}
+	if n := nominated.node; n.object != nil && e.AllNodes == "" && !e.rejected.nodes[n.position].resolvable {
 		return false
 	}
 	return nominated.awaitsVictims()
 }
 
-// candidates returns a preemption for each node where one is possible, and counts the reasons of the others.
-func (e *FitError) candidates(budgets []*policyv1.PodDisruptionBudget, offset int) (found []*Preemption, reasons map[string]int) {
-	nodes, reasons := e.resolvableNodes(), map[string]int{}
-	if rest := len(e.placement.cluster.existingNodes()) - len(nodes); rest > 0 {
-		reasons["Preemption is not helpful for scheduling"] = rest
-	}
-	most := min(len(nodes), max(minCandidates, len(nodes)*minCandidatesPercent/100))
-	harmless := false
-	for i := range nodes {
-		p, rejection := e.placement.selectVictims(nodes[(i+offset)%len(nodes)], budgets)
-		for _, r := range rejection {
-			reasons[r.Text]++
-		}
-		if p != nil {
-			found, harmless = append(found, p), harmless || p.violations == 0
-		}
-		if harmless && len(found) >= most {
-			break
-		}
-	}
-	return found, reasons
-}
-
-// resolvableNodes returns the nodes that were rejected only for reasons that preemption can resolve.
-func (e *FitError) resolvableNodes() (nodes []*node) {
-	for _, r := range e.rejected {
-		if allResolvable(r.reasons) {
-			nodes = append(nodes, r.node)
+// leastHarmful returns the best preemption on the candidate nodes; nil if none is possible on any node.
+func (e *FitError) leastHarmful(budgets []*policyv1.PodDisruptionBudget, offset int) (best *Preemption) {
+	r := e.rejected
+	r.useBudgets(budgets)
+	wanted := max(minCandidates, r.resolvable*minCandidatesPercent/100)
+	first := offset % max(1, len(r.nodes))
+	for _, nodes := range [][]rejectedNode{r.nodes[first:], r.nodes[:first]} {
+		for i := range nodes {
+			p := r.preemptionOn(&nodes[i], e.placement, budgets)
+			if p == nil {
+				continue
+			}
+			if best == nil || p.harm.less(best.harm) {
+				best = p
+			}
+			if wanted--; wanted <= 0 && best.harm.violations == 0 {
+				return best
+			}
 		}
 	}
-	return nodes
+	return best
 }
 
 var reasonNoVictims = []Reason{{"No preemption victims found for incoming pod", false, NodeResourcesFit}}
@@ -126,14 +121,15 @@ func (p *placement) selectVictims(n *node, budgets []*policyv1.PodDisruptionBudg
 	slices.SortFunc(lower, compareImportance)
 	violating, harmless := splitByBudget(lower, budgets)
 	victims := s.reprieve(violating)
-	out := &Preemption{Node: n.name, violations: len(victims)}
+	violations := len(victims)
 	victims = append(victims, s.reprieve(harmless)...)
 	if len(victims) == 0 {
 		return nil, reasonNoVictims
 	}
 	slices.SortFunc(victims, compareImportance)
-	for _, victim := range victims {
-		out.Victims = append(out.Victims, victim.Pod)
+	out := &Preemption{Node: n.name, Victims: make([]*v1.Pod, len(victims)), harm: harmOf(victims, violations)}
+	for i, victim := range victims {
+		out.Victims[i] = victim.Pod
 	}
 	return out, nil
 }
@@ -200,40 +196,28 @@ func coveredBy(b *policyv1.PodDisruptionBudget, pod *v1.Pod) bool {
 	return selectorOf(b.Spec.Selector).Matches(labels.Set(pod.Labels))
 }
 
-// leastHarm returns the preemption with the fewest budget violations; among equals the one with the lowest top
-// priority, then the lowest sum of priorities, then the fewest victims, then the latest start time.
-func leastHarm(candidates []*Preemption) *Preemption {
-	return slices.MinFunc(candidates, func(a, b *Preemption) int {
-		for _, cost := range []func(*Preemption) int64{
-			func(p *Preemption) int64 { return int64(p.violations) },
-			func(p *Preemption) int64 { return int64(corev1.PodPriority(p.Victims[0])) },
-			sumOfPriorities,
-			func(p *Preemption) int64 { return int64(len(p.Victims)) },
-			func(p *Preemption) int64 { return -earliestTopStart(p).UnixNano() },
-		} {
-			if c := cmp.Compare(cost(a), cost(b)); c != 0 {
-				return c
-			}
-		}
-		return 0
-	})
+// harm is the cost of a preemption. Its fields are compared in this order.
+type harm struct {
+	violations  int // victims whose deletion violates a PodDisruptionBudget
+	topPriority int32
+	// sumOfPriorities has all priorities shifted above zero, so that two pods of negative priority don't cost less than one.
+	sumOfPriorities int64
+	victims         int
+	started         int64 // the start of the most important victim, in Unix nanoseconds; a later one is less harm
 }
 
-// sumOfPriorities shifts all priorities above zero, so that two pods of negative priority don't cost less than
-// one.
-func sumOfPriorities(p *Preemption) (sum int64) {
-	for _, v := range p.Victims {
-		sum += int64(corev1.PodPriority(v)) + math.MaxInt32 + 1
+// harmOf takes victims that are sorted by importance.
+func harmOf(victims []*podInfo, violations int) harm {
+	h := harm{violations: violations, topPriority: victims[0].priority, victims: len(victims), started: startTimeOf(victims[0].Pod).UnixNano()}
+	for _, v := range victims {
+		h.sumOfPriorities += int64(v.priority) + math.MaxInt32 + 1
 	}
-	return sum
+	return h
 }
 
-func earliestTopStart(p *Preemption) time.Time {
-	oldest := startTimeOf(p.Victims[0])
-	for _, v := range p.Victims {
-		if s := startTimeOf(v); corev1.PodPriority(v) == corev1.PodPriority(p.Victims[0]) && s.Before(oldest) {
-			oldest = s
-		}
-	}
-	return oldest
+func (h harm) less(other harm) bool {
+	return cmp.Or(
+		cmp.Compare(h.violations, other.violations), cmp.Compare(h.topPriority, other.topPriority),
+		cmp.Compare(h.sumOfPriorities, other.sumOfPriorities), cmp.Compare(h.victims, other.victims), cmp.Compare(other.started, h.started),
+	) < 0
 }

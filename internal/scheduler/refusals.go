@@ -43,8 +43,8 @@ func (s *Scheduler) refusals(pod *v1.Pod) []Refusal {
 }
 
 func (e *FitError) refusals() []Refusal {
-	all := make([]Refusal, len(e.rejected))
-	for i, n := range e.rejected {
+	all := make([]Refusal, len(e.rejected.nodes))
+	for i, n := range e.rejected.nodes {
 		all[i].Node = n.name
 		for _, reason := range n.reasons {
 			all[i].Reasons = append(all[i].Reasons, reason.Text)

@@ -51,6 +51,10 @@ func (q quantities) clone() quantities {
 	return q
 }
 
+func (q quantities) equal(other quantities) bool {
+	return q.cpu == other.cpu && q.memory == other.memory && q.ephemeralStorage == other.ephemeralStorage && maps.Equal(q.others, other.others)
+}
+
 // exceedsAny reports whether any amount is greater than the other one.
 func (q quantities) exceedsAny(other quantities) bool {
 	for name, amount := range q.others {

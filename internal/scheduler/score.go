@@ -54,6 +54,7 @@ func (p *placement) bestNode(nodes []*node) *node {
 // scratch has slices that each placement uses again.
 type scratch struct {
 	feasible      []*node
+	reasons       [][]Reason // by node.position
 	total, single []int64
 	seen          []bool
 }

@@ -1,0 +1,133 @@
+package scheduler
+
+import (
+	"slices"
+
+	policyv1 "k8s.io/api/policy/v1"
+)
+
+// rejections has the reasons why each node can't run a pod, and what a preemption would do there. The Cluster keeps those
+// of the last pod that fit nowhere. Its replicas get the same answers, so that for them only the nodes that have changed
+// since are examined.
+type rejections struct {
+	class *equivalenceClass
+	pod   *podInfo
+
+	nodes      []rejectedNode // by node.position
+	changed    []*rejectedNode
+	reasons    reasonCounts
+	resolvable int // number of such nodes
+
+	budgets   map[*policyv1.PodDisruptionBudget]bool // with which preemptions were simulated
+	unhelpful reasonCounts                           // why they are not possible
+}
+
+// rejectedNode is a node that can't run the pod.
+type rejectedNode struct {
+	*node
+	reasons    []Reason
+	resolvable bool // preemption can resolve all reasons
+	changed    bool // since it was examined
+
+	// The results of selectVictims; both are nil until it is called.
+	preemption *Preemption
+	unhelpful  []Reason
+}
+
+// reasonCounts has the number of nodes with each reason.
+type reasonCounts map[Reason]int
+
+func (c reasonCounts) add(reasons []Reason, change int) {
+	for _, r := range reasons {
+		if c[r] += change; c[r] == 0 {
+			delete(c, r)
+		}
+	}
+}
+
+// newRejections takes the reasons of all nodes, by their positions.
+func newRejections(p *placement, reasons [][]Reason) *rejections {
+	r := &rejections{class: p.class, pod: p.pod, nodes: make([]rejectedNode, len(reasons)), reasons: reasonCounts{}, unhelpful: reasonCounts{}}
+	for i, n := range p.cluster.existingNodes() {
+		r.nodes[i].node = n
+		r.set(&r.nodes[i], reasons[i])
+	}
+	return r
+}
+
+// set replaces all that is known about a node.
+func (r *rejections) set(n *rejectedNode, reasons []Reason) {
+	r.reasons.add(n.reasons, -1)
+	r.unhelpful.add(n.unhelpful, -1)
+	if n.resolvable {
+		r.resolvable--
+	}
+	*n = rejectedNode{node: n.node, reasons: reasons, resolvable: allResolvable(reasons)}
+	r.reasons.add(reasons, 1)
+	if n.resolvable {
+		r.resolvable++
+	}
+}
+
+func allResolvable(reasons []Reason) bool {
+	return !slices.ContainsFunc(reasons, func(r Reason) bool { return !r.Resolvable })
+}
+
+// isJudgedByNode reports whether the answer of each node depends on that node alone, and would be the same for a replica of the
+// pod.
+func (p *placement) isJudgedByNode() bool {
+	a := &p.required.affinity
+	_, nominated := p.cluster.nominated[p.pod.UID] // its own reservation does not count against a pod
+	return !nominated && len(p.request.Claims)+len(p.required.spread)+len(a.matchAffinity)+len(a.matchAntiAffinity)+len(a.existingAntiAffinity) == 0
+}
+
+// nodeChanged must be called when the resources, pods or nominees of a node change.
+func (c *Cluster) nodeChanged(n *node) {
+	r := c.rejections
+	if r == nil || n.object == nil {
+		return
+	}
+	if rejected := &r.nodes[n.position]; !rejected.changed {
+		rejected.changed, r.changed = true, append(r.changed, rejected)
+	}
+}
+
+// rejectToo reports whether the pod is a replica of the rejected one, and no node that has changed can run it.
+func (r *rejections) rejectToo(p *placement) bool {
+	if r == nil || r.class != p.class || r.pod.priority != p.pod.priority || !r.pod.requests.equal(p.pod.requests) ||
+		!slices.Equal(r.pod.ports, p.pod.ports) || !p.isJudgedByNode() {
+		return false
+	}
+	for last := len(r.changed) - 1; last >= 0; last-- {
+		reasons := p.filter(r.changed[last].node)
+		if len(reasons) == 0 {
+			return false
+		}
+		r.set(r.changed[last], reasons)
+		r.changed = r.changed[:last]
+	}
+	return true
+}
+
+// useBudgets forgets the preemptions that were simulated with other PodDisruptionBudgets.
+func (r *rejections) useBudgets(budgets []*policyv1.PodDisruptionBudget) {
+	if len(budgets) == len(r.budgets) && !slices.ContainsFunc(budgets, func(b *policyv1.PodDisruptionBudget) bool { return !r.budgets[b] }) {
+		return
+	}
+	r.budgets = make(map[*policyv1.PodDisruptionBudget]bool, len(budgets))
+	for _, b := range budgets {
+		r.budgets[b] = true
+	}
+	for i := range r.nodes {
+		r.nodes[i].preemption = nil // where none is possible, budgets make no difference
+	}
+}
+
+// preemptionOn returns the preemption that makes room for the pod on a node; nil if there is none.
+func (r *rejections) preemptionOn(n *rejectedNode, p *placement, budgets []*policyv1.PodDisruptionBudget) *Preemption {
+	if n.resolvable && n.preemption == nil && n.unhelpful == nil {
+		n.preemption, n.unhelpful = p.selectVictims(n.node, budgets)
+		r.unhelpful.add(n.unhelpful, 1)
+	}
+	return n.preemption
+}
