@@ -105,7 +105,7 @@ func filterPodAffinity(p *placement, n *node) []Reason {
 func (p *placement) satisfiesAffinity(n *node) bool {
 	a, satisfied := &p.required.affinity, true
 	for i := range a.matchAffinity {
-		if n.domains[a.matchAffinity[i].index] == noDomain {
+		if a.matchAffinity[i].domainOf(n) == noDomain {
 			return false
 		}
 		satisfied = satisfied && a.matchAffinity[i].at(n) > 0

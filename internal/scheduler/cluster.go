@@ -62,7 +62,7 @@ func (c *Cluster) node(name string) *node {
 		n.index, c.freeIndexes = c.freeIndexes[last], c.freeIndexes[:last]
 	}
 	for _, t := range c.topologies {
-		n.domains = append(n.domains, t.domainOf(n))
+		t.update(n)
 	}
 	c.nodes[name] = n
 	return n

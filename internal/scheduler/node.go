@@ -19,7 +19,6 @@ type node struct {
 	scored           resourceScore
 	pods             []*podInfo
 	nominees         []*podInfo       // pods for which the node is nominated
-	domains          []int            // in each of Cluster.topologies
 	object           *v1.Node         // nil while pods name a node that does not exist
 	images           map[string]int64 // sizes in bytes
 }

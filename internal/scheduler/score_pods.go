@@ -25,7 +25,7 @@ func scoreTopologySpread(p *placement, nodes []*node, scores []int64) bool {
 		}
 		sum := 0.0
 		for j := range soft {
-			if s := &soft[j]; n.domains[s.pods.index] != noDomain {
+			if s := &soft[j]; s.pods.domainOf(n) != noDomain {
 				sum += float64(s.pods.at(n))*weights[j] + float64(s.maxSkew-1)
 			}
 		}
@@ -45,7 +45,7 @@ func (p *placement) countDomains(s *spreadCounts, nodes []*node) (count int) {
 	p.cluster.scratch.seen = seen
 	clear(seen)
 	for _, n := range nodes {
-		if domain := n.domains[s.pods.index]; domain != noDomain && !seen[domain] && n.hasLabels(s.requiredKeys) {
+		if domain := s.pods.domainOf(n); domain != noDomain && !seen[domain] && n.hasLabels(s.requiredKeys) {
 			seen[domain] = true
 			count++
 		}

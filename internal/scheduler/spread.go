@@ -181,7 +181,7 @@ func cloneSpreadCounts(all []spreadCounts) []spreadCounts {
 func filterTopologySpread(p *placement, n *node) []Reason {
 	for i := range p.required.spread {
 		s := &p.required.spread[i]
-		if n.domains[s.pods.index] == noDomain {
+		if s.pods.domainOf(n) == noDomain {
 			return reasonMissingTopologyKey
 		}
 		count := s.pods.at(n)

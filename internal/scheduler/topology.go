@@ -6,8 +6,8 @@ import "slices"
 // counts per domain are slices, which are much faster than maps.
 type topology struct {
 	key     string
-	index   int            // in Cluster.topologies and node.domains
 	domains map[string]int // numbers by label value
+	ofNodes []int32        // numbers by node.index
 }
 
 // noDomain stands for a node without the label.
@@ -20,15 +20,27 @@ func (c *Cluster) topology(key string) *topology {
 			return t
 		}
 	}
-	t := &topology{key: key, index: len(c.topologies), domains: map[string]int{}}
+	t := &topology{key: key, domains: map[string]int{}}
 	c.topologies = append(c.topologies, t)
 	for _, n := range c.nodes {
-		n.domains = append(n.domains, t.domainOf(n))
+		t.update(n)
 	}
 	return t
 }
 
-func (t *topology) domainOf(n *node) int {
+// domainOf returns the number of the domain that a node is in.
+func (t *topology) domainOf(n *node) int { return int(t.ofNodes[n.index]) }
+
+// update notes the domain of a new or changed node.
+func (t *topology) update(n *node) {
+	if missing := n.index + 1 - len(t.ofNodes); missing > 0 {
+		t.ofNodes = append(t.ofNodes, make([]int32, missing)...)
+	}
+	t.ofNodes[n.index] = int32(t.number(n))
+}
+
+// number returns the number of the domain in the node's labels, which may be a new one.
+func (t *topology) number(n *node) int {
 	if n.object == nil {
 		return noDomain
 	}
@@ -47,14 +59,10 @@ func (t *topology) domainOf(n *node) int {
 // updateDomains computes the node's domains again after its labels have changed. Numbers of former domains are not
 // reused. If most numbers are unused, all topologies are dropped and numbered again when they are needed.
 func (c *Cluster) updateDomains(n *node) {
-	n.domains = n.domains[:0]
 	for _, t := range c.topologies {
-		n.domains = append(n.domains, t.domainOf(n))
+		t.update(n)
 		if len(t.domains) > 2*len(c.nodes)+minFeasibleNodes {
 			c.topologies = nil
-			for _, n := range c.nodes {
-				n.domains = nil
-			}
 			return
 		}
 	}
@@ -68,7 +76,7 @@ type domainCounts struct {
 
 // add changes the count of the domain that a node is in. It returns false if the node is in none.
 func (d *domainCounts) add(n *node, change int64) bool {
-	domain := n.domains[d.index]
+	domain := d.domainOf(n)
 	if domain == noDomain {
 		return false
 	}
@@ -81,7 +89,7 @@ func (d *domainCounts) add(n *node, change int64) bool {
 
 // at returns the count of the domain that a node is in.
 func (d *domainCounts) at(n *node) int64 {
-	if domain := n.domains[d.index]; domain != noDomain && domain < len(d.counts) {
+	if domain := d.domainOf(n); domain != noDomain && domain < len(d.counts) {
 		return d.counts[domain]
 	}
 	return 0
