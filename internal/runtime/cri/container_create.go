@@ -128,19 +128,15 @@ func (m *containerCreation) create(ctx context.Context) (*container, error) {
 	return newContainer(m.sandbox, record, st), nil
 }
 
-// rollBack removes what create has made. What can't be removed now is removed at the next start of the service.
+// rollBack removes what create has made. What can't be removed now, as while the keeper is down, is removed with the sandbox.
 func (m *containerCreation) rollBack(ctx context.Context) {
 	cleanup, cancel := cleanupContext(ctx)
 	defer cancel()
-	err := m.s.cfg.Keeper.Remove(cleanup, m.id)
-	if err == nil {
-		err = m.s.dropRootfs(cleanup, m.id, m.volumes)
-	}
-	if err == nil {
-		err = m.s.store.removeContainer(m.id)
-	}
-	if err != nil {
-		m.s.cfg.Log.Error("Failed to remove a container whose creation failed", "container", m.id, "err", err)
+	if err := m.s.dropContainer(cleanup, m.id, m.volumes); err != nil {
+		m.s.cfg.Log.Warn("Failed to remove a container whose creation failed", "container", m.id, "err", err)
+		m.s.mu.Lock()
+		defer m.s.mu.Unlock()
+		m.sandbox.abandoned = append(m.sandbox.abandoned, m)
 	}
 }
 

@@ -90,21 +90,26 @@ func (s *Service) RemoveContainer(ctx context.Context, req *runtimeapi.RemoveCon
 	return &runtimeapi.RemoveContainerResponse{}, nil
 }
 
-// removeContainer is idempotent. It removes the record last, so that the next start completes a removal that a crash has
-// interrupted.
+// dropContainer removes a container from the keeper and the disk. It is idempotent. It removes the record last, so that the next
+// start completes a removal that a crash has interrupted.
+func (s *Service) dropContainer(ctx context.Context, id string, volumes []string) error {
+	if err := s.cfg.Keeper.Remove(ctx, id); err != nil {
+		return err
+	}
+	if err := s.dropRootfs(ctx, id, volumes); err != nil {
+		return err
+	}
+	return s.store.removeContainer(id)
+}
+
+// removeContainer is idempotent.
 func (s *Service) removeContainer(ctx context.Context, c *container) error {
 	c.op.Lock()
 	defer c.op.Unlock()
 	if s.container(c.id) == nil {
 		return nil
 	}
-	if err := s.cfg.Keeper.Remove(ctx, c.id); err != nil {
-		return err
-	}
-	if err := s.dropRootfs(ctx, c.id, c.record.Volumes); err != nil {
-		return err
-	}
-	if err := s.store.removeContainer(c.id); err != nil {
+	if err := s.dropContainer(ctx, c.id, c.record.Volumes); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -22,6 +22,7 @@ type sandbox struct {
 	closing    bool
 	creating   sync.WaitGroup
 	containers map[string]*container
+	abandoned  []*containerCreation // that failed and could not be rolled back
 }
 
 func (s *sandbox) config() *runtimeapi.PodSandboxConfig { return s.record.Config }

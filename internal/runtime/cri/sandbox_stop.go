@@ -118,6 +118,11 @@ func (s *Service) removeSandbox(ctx context.Context, sb *sandbox) error {
 			return err
 		}
 	}
+	for _, m := range sb.abandoned { // no creation is under way in a stopped sandbox
+		if err := s.dropContainer(ctx, m.id, m.volumes); err != nil {
+			return err
+		}
+	}
 	if err := s.cfg.Keeper.RemoveSandbox(ctx, sb.id); err != nil {
 		return err
 	}

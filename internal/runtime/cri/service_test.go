@@ -183,6 +183,20 @@ func TestFailedContainerLeavesNothing(t *testing.T) {
 	}
 }
 
+func TestContainerThatCantBeUndoneGoesWithItsSandbox(t *testing.T) {
+	f := newFixture(t)
+	pod := f.runPod("p")
+	f.keeper.Fail("Create", keeper.ErrUnavailable)
+	f.keeper.Fail("Remove", keeper.ErrUnavailable)
+	if _, err := f.createContainer(pod, "app", "sleep"); !errors.Is(err, keeper.ErrUnavailable) {
+		t.Fatalf("got %v", err)
+	}
+	f.keeper.Fail("Remove", nil)
+	_, err := f.RemovePodSandbox(background, &runtimeapi.RemovePodSandboxRequest{PodSandboxId: pod})
+	must(t, err)
+	f.wantNothingLeft()
+}
+
 func TestRemovalLeavesNothing(t *testing.T) {
 	f := newFixture(t)
 	pod := f.runPod("p")
