@@ -3,8 +3,9 @@
 // that for minutes or hours. Pages of the program file that only the start has used stay
 // resident too.
 //
-//	policy.go   decides when to reclaim; pure
-//	reclaim.go  observes the heap every few seconds and reclaims
-//	program.go  releases pages of the program file
-//	limit.go    limits the heap to a part of the memory that there is
+//	policy.go     decides when to reclaim; pure
+//	reclaim.go    observes the heap every few seconds and reclaims
+//	program.go    releases pages of the program file
+//	hugepages.go  keeps the kernel from filling returned memory again
+//	limit.go      limits the heap to a part of the memory that there is
 package memory

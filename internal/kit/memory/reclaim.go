@@ -46,6 +46,9 @@ func readHeap() (allocated, live uint64) {
 
 func reclaim(a action) error {
 	if a.heap {
+		if err := avoidHugePages(); err != nil {
+			return err
+		}
 		debug.FreeOSMemory()
 	}
 	if a.program {
