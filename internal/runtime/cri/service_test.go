@@ -117,6 +117,13 @@ func (f *fixture) wantNothingLeft() {
 	}
 }
 
+// lose makes the keeper forget a container. As after a crash, the service does not learn how it ended.
+func (f *fixture) lose(id string) {
+	f.t.Helper()
+	f.keeper.Fail("Container", keeper.ErrNotFound)
+	must(f.t, f.keeper.Remove(background, id))
+}
+
 func TestFailedSandboxLeavesNothing(t *testing.T) {
 	boom := errors.New("boom")
 	for name, breakIt := range map[string]func(f *fixture, err error){
@@ -288,8 +295,8 @@ func TestEndsSeenByListing(t *testing.T) {
 	if err != nil || st.Status.ExitCode != 137 {
 		t.Errorf("a: %v, %v", st, err)
 	}
-	must(t, f.keeper.Remove(background, a))
-	must(t, f.keeper.Remove(background, b))
+	f.lose(a)
+	f.lose(b)
 	must(t, f.resync(background))
 	st, err = f.ContainerStatus(background, &runtimeapi.ContainerStatusRequest{ContainerId: a})
 	if err != nil || st.Status.Reason != reasonError {
@@ -485,7 +492,7 @@ func TestALostContainerIsRemoved(t *testing.T) {
 	} {
 		id, err := f.createContainer(pod, "app", "sleep")
 		must(t, err)
-		must(t, f.cfg.Keeper.Remove(background, id))
+		f.lose(id)
 		notice(id)
 		if after := f.leftovers(); len(after) != len(before) {
 			t.Errorf("noticed by %s: before %v, after %v", name, before, after)
