@@ -61,8 +61,23 @@ func boot(ctx context.Context, i image, memoryMiB int) (*vm, error) {
 	return m, nil
 }
 
-// powerOn starts QEMU and returns once SSH answers. QEMU ends when the machine restarts.
+// powerOn boots the machine and returns once SSH answers. While the kernel patches its own code during the boot, an emulated
+// processor sometimes runs a breakpoint that the other one has already removed. After that panic the machine is booted again.
 func (m *vm) powerOn(ctx context.Context) error {
+	const attempts = 3
+	for attempt := 1; ; attempt++ {
+		err := m.startQEMU(ctx)
+		if attempt == attempts || !errors.Is(err, errEndedInBoot) || !m.consoleSays("int3: ") {
+			return err
+		}
+		fmt.Println("the kernel ran into a breakpoint of its own while booting; booting again")
+	}
+}
+
+var errEndedInBoot = errors.New("the machine ended while booting")
+
+// startQEMU returns once SSH answers. QEMU ends when the machine restarts, or its kernel panics.
+func (m *vm) startQEMU(ctx context.Context) error {
 	port, err := freePort()
 	if err != nil {
 		return err
@@ -72,7 +87,7 @@ func (m *vm) powerOn(ctx context.Context) error {
 		return err
 	}
 	qemu := exec.Command("qemu-system-x86_64", "-accel", accelerator(), "-cpu", "max", "-smp", "2", "-m", fmt.Sprint(m.memoryMiB), "-no-reboot",
-		"-kernel", m.image.file("vmlinuz"), "-initrd", m.image.file("initrd"), "-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0",
+		"-kernel", m.image.file("vmlinuz"), "-initrd", m.image.file("initrd"), "-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0 panic=1",
 		"-drive", "file="+m.file("disk")+",format=raw,if=virtio,cache=unsafe",
 		"-nic", fmt.Sprintf("user,model=virtio,restrict=on,hostfwd=tcp:127.0.0.1:%d-:22", port),
 		"-display", "none", "-monitor", "none", "-serial", "file:"+m.file("console"))
@@ -128,12 +143,17 @@ func (m *vm) awaitSSH(ctx context.Context) error {
 		}
 		select {
 		case <-m.ended:
-			return m.withConsole(errors.New("the machine ended while booting"))
+			return m.withConsole(errEndedInBoot)
 		case <-ctx.Done():
 			return m.withConsole(fmt.Errorf("wait for the machine to boot: %w", ctx.Err()))
 		case <-time.After(time.Second):
 		}
 	}
+}
+
+func (m *vm) consoleSays(text string) bool {
+	console, _ := os.ReadFile(m.file("console"))
+	return bytes.Contains(console, []byte(text))
 }
 
 // withConsole adds the last lines of the console to an error.
@@ -179,6 +199,9 @@ func (m *vm) reboot(ctx context.Context) error {
 	m.disconnect()
 	select {
 	case <-m.ended:
+		if m.consoleSays("Kernel panic") {
+			return m.withConsole(errors.New("the machine's kernel panicked"))
+		}
 		return m.powerOn(ctx)
 	case <-shutdown.Done():
 		return m.withConsole(fmt.Errorf("wait for the machine to shut down: %w", shutdown.Err()))
