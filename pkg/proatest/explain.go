@@ -2,6 +2,9 @@ package proatest
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -9,14 +12,19 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// explainTimeout bounds what is asked about one pod after a test has failed.
-const explainTimeout = 10 * time.Second
+// These bound the report of a failure, so that a test with thousands of pods ends soon and its
+// own message is not buried.
+const (
+	listTimeout = 10 * time.Second
+	podsShown   = 5   // of those in the same state
+	linesShown  = 200 // of one command's output, from its end
+)
 
 // explain writes to the test's log what the namespace shows of a failure: the events, what
 // each pod does and waits for, and the end of its logs.
 func (c *Cluster) explain() {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), explainTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), listTimeout)
 	defer cancel()
 	c.show("kubectl", "get", "events", "--sort-by=.lastTimestamp", "--namespace", c.namespace)
 	client, err := kubernetes.NewForConfig(c.server.config)
@@ -29,12 +37,36 @@ func (c *Cluster) explain() {
 		c.t.Log(err)
 		return
 	}
+	inState := map[string]int{}
 	for _, pod := range pods.Items {
+		state := stateOf(&pod)
+		if inState[state]++; inState[state] > podsShown {
+			continue
+		}
 		c.show("why", pod.Name, "--namespace", c.namespace, "--data-dir", c.server.data)
 		if pod.Status.Phase != v1.PodPending {
 			c.show("kubectl", "logs", pod.Name, "--all-containers", "--prefix", "--tail=50", "--namespace", c.namespace)
 		}
 	}
+	for _, state := range slices.Sorted(maps.Keys(inState)) {
+		if more := inState[state] - podsShown; more > 0 {
+			c.t.Logf("%d more in the state %s", more, state)
+		}
+	}
+}
+
+// stateOf returns a pod's phase and the reasons for which it is not further.
+func stateOf(pod *v1.Pod) string {
+	words := []string{string(pod.Status.Phase)}
+	for _, c := range pod.Status.Conditions {
+		words = append(words, c.Reason)
+	}
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		if c.State.Waiting != nil {
+			words = append(words, c.State.Waiting.Reason)
+		}
+	}
+	return strings.Join(slices.Compact(slices.DeleteFunc(words, func(w string) bool { return w == "" })), ", ")
 }
 
 func (c *Cluster) show(args ...string) {
@@ -42,6 +74,9 @@ func (c *Cluster) show(args ...string) {
 	out, err := c.server.run(nil, args...)
 	if err != nil {
 		out = err.Error()
+	}
+	if lines := slices.Collect(strings.Lines(out)); len(lines) > linesShown {
+		out = "…\n" + strings.Join(lines[len(lines)-linesShown:], "")
 	}
 	if out != "" {
 		c.t.Logf("proa %s\n%s", args[0], out)
