@@ -89,11 +89,32 @@ func (p page) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-func (p page) open(hash string) {
+// evaluate returns the value of a JavaScript expression.
+func evaluate[T any](p page, expression string) T {
 	p.Helper()
-	if _, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](fmt.Sprintf("location.hash = %q", hash))); err != nil {
+	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression))
+	if err != nil {
 		p.Fatal(err)
 	}
+	return value
+}
+
+func (p page) open(hash string) {
+	p.Helper()
+	evaluate[string](p, fmt.Sprintf("location.hash = %q", hash))
+}
+
+// click waits for an element and clicks it. It does without the mouse, under which the
+// elements move when something appears above them.
+func (p page) click(selector string) {
+	p.Helper()
+	p.see(fmt.Sprintf("(e => e?.checkVisibility() && !e.disabled && (e.click(), true))(document.querySelector(%q))", selector))
+}
+
+// filter sets the text of the filter, which makes the overview draw itself.
+func (p page) filter(text string) {
+	p.Helper()
+	evaluate[bool](p, fmt.Sprintf("(f => (f.value = %q, f.dispatchEvent(new Event('input'))))(document.querySelector('#filter'))", text))
 }
 
 func TestPage(t *testing.T) {
@@ -123,9 +144,19 @@ func TestPage(t *testing.T) {
 	p.read("2 pods need attention") // those at the gate are meant to wait
 	p.read("Insufficient cpu")      // the reason is there before anybody asks
 
+	t.Run("a click outlasts a redraw", func(t *testing.T) {
+		p := page{t, ctx}
+		p.filter("huge") // so that nothing above the link changes
+		at := evaluate[struct{ X, Y float64 }](p, "(r => ({x: r.x + 5, y: r.y + 5}))(document.querySelector('.troubles a').getBoundingClientRect())")
+		p.do(chromedp.MouseEvent(chromedp.MousePressed, at.X, at.Y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
+		p.filter("huge")
+		p.do(chromedp.MouseEvent(chromedp.MouseReleased, at.X, at.Y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
+		p.see("location.hash === '#/pods/default/huge'")
+		p.filter("")
+	})
 	t.Run("a crash loop", func(t *testing.T) {
 		p := page{t, ctx}
-		p.do(chromedp.Click(chromedp.CSS(`.troubles a[href="#/pods/default/crash"]`)))
+		p.click(`.troubles a[href="#/pods/default/crash"]`)
 		p.read("exit code 3")
 		p.see("document.querySelectorAll('.timeline .failed').length > 0")
 	})
@@ -143,10 +174,10 @@ func TestPage(t *testing.T) {
 	})
 	t.Run("YAML that the API refuses", func(t *testing.T) {
 		p := page{t, ctx}
-		p.do(chromedp.Click(chromedp.CSS("#tab-YAML")))
+		p.click("#tab-YAML")
 		p.see("document.querySelector('.yaml')?.value.includes('kind: Pod')")
 		p.see(`(() => { const a = document.querySelector('.yaml'); a.value = a.value.replace('restartPolicy: Always', 'restartPolicy: Sometimes'); a.dispatchEvent(new Event('input')); return true; })()`)
-		p.do(chromedp.Click(chromedp.CSS(".tools .main")))
+		p.click(".tools .main")
 		p.see("document.querySelector('.answer.bad')?.textContent.includes('Sometimes')")
 	})
 	t.Run("5000 pods", func(t *testing.T) {

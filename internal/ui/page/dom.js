@@ -19,3 +19,16 @@ export const svg = (tag, props, ...children) =>
 export function text(node, value) {
   if (node.textContent !== value) node.textContent = value;
 }
+
+// redraw gives an element new children, and keeps each old one that has the same name and
+// attributes as the new one in its place. A click, the focus and a selection end with their node.
+// It is for children that have no listeners and that nothing else refers to.
+export function redraw(parent, children) {
+  children.forEach((child, i) => {
+    const old = parent.childNodes[i];
+    if (!old) parent.append(child);
+    else if (old.cloneNode().isEqualNode(child.cloneNode())) redraw(old, [...child.childNodes]);
+    else old.replaceWith(child);
+  });
+  while (parent.childNodes.length > children.length) parent.lastChild.remove();
+}

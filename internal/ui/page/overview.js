@@ -1,7 +1,7 @@
 // The first page: what needs attention, then everything.
 
 import { why } from './api.js';
-import { h, text } from './dom.js';
+import { h, redraw, text } from './dom.js';
 import { byName, errors, listed, listen, needsAttention, rows, workloadKinds } from './feed.js';
 import { bytes, count, cpu } from './format.js';
 import { List } from './list.js';
@@ -59,7 +59,7 @@ export function overview(main, filter) {
     const allNodes = [...rows.nodes.values()];
     const shownNodes = sorted(allNodes);
     fill(parts.nodes, allNodes, shownNodes, errors.nodes, listed.has('nodes') ? 'There is no node.' : '…');
-    nodes.replaceChildren(...shownNodes.slice(0, 100).map((n) => node(n, usage.get(n.name))));
+    redraw(nodes, shownNodes.slice(0, 100).map((n) => node(n, usage.get(n.name))));
 
     const allWorkloads = Object.keys(workloadKinds).flatMap((k) => [...rows[k].values()]).filter((r) => !r.owner);
     const shownWorkloads = sorted(allWorkloads);
@@ -91,7 +91,7 @@ export function overview(main, filter) {
     if (bad.length > explained) shown.push(h('li', { class: 'quiet' }, `and ${bad.slice(explained).flat().length.toLocaleString('en')} more`));
     const focused = document.activeElement?.getAttribute('href');
     const inside = troubles.contains(document.activeElement);
-    troubles.replaceChildren(...shown);
+    redraw(troubles, shown);
     if (inside) troubles.querySelector(`a[href="${CSS.escape(focused)}"]`)?.focus({ preventScroll: true });
   }
 

@@ -1,7 +1,7 @@
 // What several pages show.
 
 import { events } from './api.js';
-import { h } from './dom.js';
+import { h, redraw } from './dom.js';
 import { kinds } from './feed.js';
 import { age, duration } from './format.js';
 import { poll } from './usage.js';
@@ -51,7 +51,7 @@ export class Events {
     this.load = async (signal) => {
       try {
         const list = await events(namespace, name, uid?.(), { signal });
-        this.body.replaceChildren(...list.map((e) => h('tr', { class: e.bad && 'bad' },
+        redraw(this.body, list.map((e) => h('tr', { class: e.bad && 'bad' },
           h('td', { class: 'quiet' }, age(e.at) + (e.times > 1 ? ` ×${e.times}` : '')), h('td', {}, e.reason), h('td', {}, e.message))));
         this.note.textContent = list.length ? '' : 'There are none. Events are kept for an hour.';
       } catch (error) {

@@ -1,7 +1,7 @@
 // The page of a pod: why it does not run, its life, its usage, log, events and YAML.
 
 import { url, why } from './api.js';
-import { h } from './dom.js';
+import { h, redraw } from './dom.js';
 import { byUID, listen, rows } from './feed.js';
 import { age, clock } from './format.js';
 import { Logs } from './logs.js';
@@ -35,7 +35,7 @@ export function podPage(main, namespace, name) {
     badge.replaceChildren(state(r ? r.state : { mood: 'done', word: 'Gone' }));
     if (!r) return;
     const owner = topOwner(r);
-    facts.replaceChildren(...[
+    redraw(facts, [
       r.cell.Node !== '<none>' && h('span', {}, 'on node ', h('a', { href: link({ resource: 'nodes', name: r.cell.Node }) }, r.cell.Node)),
       r.cell.IP !== '<none>' && h('span', {}, r.cell.IP),
       owner && h('span', {}, 'of ', h('a', { href: link(owner) }, owner.name)),
@@ -55,7 +55,7 @@ export function podPage(main, namespace, name) {
     const now = Date.now();
     const doing = (answer.explanation?.inFlight ?? []).map((a) => h('li', {}, h('p', {}, h('b', {}, 'now'), ` ${a.kind} ${a.container ?? ''}: ${a.why}`)));
     const all = [...answer.findings.map((f) => finding(f, now)), ...doing];
-    reasons.replaceChildren(...(all.length ? all : [h('li', { class: 'quiet' }, answer.pod ? 'Nothing holds it up.' : 'This pod is gone. What follows is remembered for an hour.')]));
+    redraw(reasons, all.length ? all : [h('li', { class: 'quiet' }, answer.pod ? 'Nothing holds it up.' : 'This pod is gone. What follows is remembered for an hour.')]);
     if (answer.explanation) {
       life.hidden = !answer.explanation.spans?.length;
       timeline.set(answer.explanation);
