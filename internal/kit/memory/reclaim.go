@@ -46,10 +46,9 @@ func readHeap() (allocated, live uint64) {
 
 func reclaim(a action) error {
 	if a.heap {
-		if err := avoidHugePages(); err != nil {
+		if err := ReleaseHeap(); err != nil {
 			return err
 		}
-		debug.FreeOSMemory()
 	}
 	if a.program {
 		return ReleaseProgram()

@@ -106,8 +106,6 @@ func (cfg *LaunchConfig) command() *exec.Cmd {
 		cmd.Args = append(cmd.Args, "-no-reaper")
 	}
 	cmd.Dir = "/"
-	// Transparent huge pages would double the keeper's few MiB. Of two equal settings in GODEBUG, the last one counts.
-	cmd.Env = append(os.Environ(), "GODEBUG=disablethp=1,"+os.Getenv("GODEBUG"))
 	if cfg.Log != nil { // a nil *os.File in an interface is not nil
 		cmd.Stderr, cmd.Stdout = cfg.Log, cfg.Log
 	}

@@ -1,8 +1,8 @@
 package server
 
 import (
+	"errors"
 	"log/slog"
-	"runtime/debug"
 	"sync"
 	"time"
 
@@ -32,10 +32,9 @@ func (c *idleCollector) activity() { c.timer.Reset(idleAfter) }
 
 // collect frees memory; the first time also the pages of the program that only its start needed.
 func (c *idleCollector) collect() {
-	debug.FreeOSMemory()
-	c.first.Do(func() {
-		if err := memory.ReleaseProgram(); err != nil {
-			c.log.Warn("The program's pages were not given back", "err", err)
-		}
-	})
+	err := memory.ReleaseHeap()
+	c.first.Do(func() { err = errors.Join(err, memory.ReleaseProgram()) })
+	if err != nil {
+		c.log.Warn("Memory was not given back", "err", err)
+	}
 }

@@ -1,0 +1,67 @@
+package memory
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// mapping is a range of a process's addresses, from ≤ a < to.
+type mapping struct {
+	from, to uintptr
+	writable bool
+	file     string // "" if it maps none
+	changed  bool   // it has pages that are not those of a file
+}
+
+// ownMappings returns the mappings of this process. Without detailed, changed is not set: for it the kernel looks at every page.
+func ownMappings(detailed bool) ([]mapping, error) {
+	path := "/proc/self/maps"
+	if detailed {
+		path = "/proc/self/smaps"
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	list, err := readMappings(f)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	return list, nil
+}
+
+// readMappings reads the format of /proc/PID/maps and /proc/PID/smaps.
+func readMappings(r io.Reader) (list []mapping, err error) {
+	lines := bufio.NewScanner(r)
+	for lines.Scan() {
+		line := lines.Text()
+		switch fields := strings.Fields(line); {
+		case len(fields) >= 5 && !strings.HasSuffix(fields[0], ":"):
+			m := mapping{writable: strings.Contains(fields[1], "w")}
+			if _, err := fmt.Sscanf(fields[0], "%x-%x", &m.from, &m.to); err != nil {
+				return nil, err
+			}
+			if i := strings.Index(line, " /"); i >= 0 { // a path may have spaces
+				m.file = line[i+1:]
+			}
+			list = append(list, m)
+		case len(fields) >= 2 && fields[0] == "Anonymous:" && len(list) > 0:
+			list[len(list)-1].changed = fields[1] != "0"
+		}
+	}
+	return list, lines.Err()
+}
+
+// advise calls madvise(2).
+func (m mapping) advise(advice int) error {
+	if _, _, errno := unix.Syscall(unix.SYS_MADVISE, m.from, m.to-m.from, uintptr(advice)); errno != 0 {
+		return errno
+	}
+	return nil
+}

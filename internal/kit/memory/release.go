@@ -1,0 +1,56 @@
+package memory
+
+import (
+	"fmt"
+	"os"
+	"runtime/debug"
+
+	"golang.org/x/sys/unix"
+)
+
+// ReleaseHeap collects garbage and returns the free memory to the kernel.
+//
+// It switches transparent huge pages off for the memory that the process has now. Where they are always on, as on Debian, the
+// kernel's khugepaged would take back what was returned: it fills up any 2 MiB in which one page is in use. Memory that a busy
+// process maps later gets huge pages again. So do its children, which PR_SET_THP_DISABLE would prevent.
+func ReleaseHeap() error {
+	list, err := ownMappings(false)
+	for _, m := range list {
+		if m.writable && m.file == "" {
+			// It fails on kernels without huge pages, and for the stack of a thread that has ended meanwhile.
+			_ = m.advise(unix.MADV_NOHUGEPAGE)
+		}
+	}
+	debug.FreeOSMemory()
+	return err
+}
+
+// ReleaseProgram removes the program's code and constants from this process's resident
+// memory. They stay in the page cache, and the kernel maps a page again when it is used.
+// Huge pages are switched off for them: those make the start quick, but hold mostly code
+// that never runs.
+func ReleaseProgram() error {
+	path, err := os.Readlink("/proc/self/exe")
+	if err != nil {
+		return err
+	}
+	list, err := ownMappings(true)
+	if err != nil {
+		return err
+	}
+	for _, m := range list {
+		if !m.isUnchanged(path) {
+			continue
+		}
+		// It fails on kernels without huge pages, where it is not needed.
+		_ = m.advise(unix.MADV_NOHUGEPAGE)
+		if err := m.advise(unix.MADV_DONTNEED); err != nil {
+			return fmt.Errorf("release the program's pages: %w", err)
+		}
+	}
+	return nil
+}
+
+// isUnchanged reports whether all pages of the mapping can be read from the file again. Those of writable data can't, nor the
+// relocations that the dynamic linker wrote before it made them read-only.
+func (m mapping) isUnchanged(file string) bool { return m.file == file && !m.writable && !m.changed }
