@@ -67,7 +67,7 @@ func (m *vm) powerOn(ctx context.Context) error {
 	const attempts = 3
 	for attempt := 1; ; attempt++ {
 		err := m.startQEMU(ctx)
-		if attempt == attempts || !errors.Is(err, errEndedInBoot) || !m.consoleSays("int3: ") {
+		if attempt == attempts || !errors.Is(err, errEndedInBoot) || !strings.Contains(m.console(), "int3: ") {
 			return err
 		}
 		fmt.Println("the kernel ran into a breakpoint of its own while booting; booting again")
@@ -151,15 +151,15 @@ func (m *vm) awaitSSH(ctx context.Context) error {
 	}
 }
 
-func (m *vm) consoleSays(text string) bool {
-	console, _ := os.ReadFile(m.file("console"))
-	return bytes.Contains(console, []byte(text))
+// console returns what the machine has written to its console since it was powered on.
+func (m *vm) console() string {
+	text, _ := os.ReadFile(m.file("console"))
+	return string(text)
 }
 
 // withConsole adds the last lines of the console to an error.
 func (m *vm) withConsole(err error) error {
-	console, _ := os.ReadFile(m.file("console"))
-	return fmt.Errorf("%w; its console said:\n%s", err, indent(lastLines(string(console), 40)))
+	return fmt.Errorf("%w; its console said:\n%s", err, indent(lastLines(m.console(), 40)))
 }
 
 // run has the machine's user run a script, and returns what it printed on both outputs.
@@ -199,7 +199,7 @@ func (m *vm) reboot(ctx context.Context) error {
 	m.disconnect()
 	select {
 	case <-m.ended:
-		if m.consoleSays("Kernel panic") {
+		if strings.Contains(m.console(), "Kernel panic") {
 			return m.withConsole(errors.New("the machine's kernel panicked"))
 		}
 		return m.powerOn(ctx)
