@@ -3,7 +3,7 @@ package stack
 
 import "runtime"
 
-// room is how much stack the handling of an API request needs.
+// room is how much stack an API request or an action of a pod needs.
 const room = 24 << 10
 
 // Grow makes room for deep calls. A goroutine begins with a few kilobytes of stack, which Go doubles and copies each time they are

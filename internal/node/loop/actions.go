@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/kit/stack"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/observe"
 	"github.com/proa-project/proa/internal/node/podlife"
@@ -55,6 +56,7 @@ func (w *worker) startAction(ctx context.Context, r execute.Request) {
 	ctx, cancel := context.WithCancel(ctx)
 	w.running[r.Action.ID] = &runningAction{action: r.Action, since: w.loop.cfg.Clock.Now(), cancel: cancel}
 	w.loop.wg.Go(func() {
+		stack.Grow()
 		e := finishedAction{outcome: w.loop.cfg.Executor.Do(ctx, r)}
 		cancel()
 		if changesRuntime(r.Action.Kind) {
@@ -98,7 +100,7 @@ func (w *worker) actionFinished(e finishedAction) {
 	a := e.outcome.Action
 	if f := w.running[a.ID]; f != nil {
 		if s, kept := actionSpan(f, e.outcome); kept {
-			w.recordSpan(s)
+			w.loop.explanations.addSpan(w.uid, s)
 		}
 	}
 	delete(w.running, a.ID)

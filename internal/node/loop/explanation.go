@@ -81,6 +81,7 @@ type podRecord struct {
 	// history is empty while the pod is gone and its file has it, since up to maxDeletedPods are kept.
 	history history.History
 	onDisk  bool
+	unsaved []history.Span // ended since the last update
 }
 
 // historyOf returns a copy of the pod's history. It is empty if its file is lost.
@@ -127,22 +128,19 @@ func (r *explanations) update(e Explanation, entries []podlife.LogEntry, states 
 	}
 	rec.Explanation = e
 	rec.history.Add(entries)
-	changed := rec.history.Observe(now, states)
+	changed := append(rec.unsaved, rec.history.Observe(now, states)...)
+	rec.unsaved = nil
 	r.mu.Unlock()
 	return r.append(rec, entries, changed)
 }
 
-// addSpan adds a span whose end is known.
-func (r *explanations) addSpan(uid types.UID, s history.Span) error {
+// addSpan adds a span whose end is known. The next update saves it, together with what has followed from it.
+func (r *explanations) addSpan(uid types.UID, s history.Span) {
 	r.mu.Lock()
-	rec := r.pods[uid]
-	if rec == nil || rec.onDisk {
-		r.mu.Unlock()
-		return nil
+	defer r.mu.Unlock()
+	if rec := r.pods[uid]; rec != nil && !rec.onDisk {
+		rec.unsaved = append(rec.unsaved, rec.history.AddEnded(s)...)
 	}
-	news := rec.history.AddEnded(s)
-	r.mu.Unlock()
-	return r.append(rec, nil, news)
 }
 
 // append writes to the pod's file. Only the pod's worker calls it, which is also the only one to

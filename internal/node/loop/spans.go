@@ -71,7 +71,7 @@ func (w *worker) recordExits(before, now []podlife.Instance) {
 		known := slices.ContainsFunc(before, func(b podlife.Instance) bool { return b.ID == inst.ID && b.State == podlife.InstanceExited })
 		if !known {
 			k := w.memory.Containers[inst.Name].Kill
-			w.recordSpan(exitSpan(inst, k != nil && k.ID == inst.ID))
+			w.loop.explanations.addSpan(w.uid, exitSpan(inst, k != nil && k.ID == inst.ID))
 			// What ended before this run of the agent was counted then, or is of no interest.
 			if count := w.loop.cfg.Terminated; count != nil && inst.FinishedAt.After(w.loop.began) {
 				count(containerTypes[pods.ContainerField(&w.pod.Spec, inst.Name)], inst.ExitCode, inst.Reason)
@@ -102,12 +102,6 @@ func actionSpan(f *runningAction, o podlife.Outcome) (history.Span, bool) {
 		Failed: o.Failed && o.Reason != podlife.Cancelled,
 	}
 	return s, s.Kind != ""
-}
-
-func (w *worker) recordSpan(s history.Span) {
-	if err := w.loop.explanations.addSpan(w.uid, s); err != nil {
-		w.loop.cfg.Log.Warn("Pod history not saved", pods.LogAttr(w.pod), "err", err)
-	}
 }
 
 func actionSpanKind(a podlife.Action) history.Kind {
