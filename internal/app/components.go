@@ -24,6 +24,7 @@ import (
 	"github.com/proa-project/proa/internal/kit/informer"
 	"github.com/proa-project/proa/internal/kit/version"
 	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/node/loop"
 	"github.com/proa-project/proa/internal/scheduler"
 	"github.com/proa-project/proa/internal/scheduler/devices"
 	"github.com/proa-project/proa/internal/scheduler/volumes"
@@ -42,7 +43,8 @@ type kubeClients struct {
 	events    record.EventBroadcaster
 	clock     clock.WithTicker
 
-	createEvent eventsink.Create // nil if events take requests
+	createEvent  eventsink.Create  // nil if events take requests
+	updateStatus loop.UpdateStatus // nil if statuses of pods take requests
 }
 
 // The names of upstream's programs. What a component writes has the name of the program that
@@ -91,6 +93,9 @@ func (s *server) startComponents(ctx context.Context, components *errgroup.Group
 	}
 	clients, err := newKubeClients(ctx, nodeProgram, s.api.LoopbackConfig(), s.api.Informers(), s.api.EventCreator())
 	if err != nil {
+		return err
+	}
+	if clients.updateStatus, err = s.api.PodStatusUpdater(nodeProgram); err != nil {
 		return err
 	}
 	folder, err := s.addonFolder()

@@ -207,6 +207,7 @@ func (p *nodeAgent) makeAgent() (err error) {
 		NodeName:       p.cluster.Node,
 		Client:         p.kube.client,
 		CreateEvent:    p.kube.createEvent,
+		UpdateStatus:   p.kube.updateStatus,
 		Informers:      p.kube.informers,
 		Runtime:        p.runtime,
 		Images:         p.images,

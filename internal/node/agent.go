@@ -93,6 +93,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer stopRecording()
 	recorder := events.New(recording, a.cfg.Client, a.cfg.CreateEvent, a.cfg.NodeName)
 	a.status = loop.NewStatusManager(ctx, a.cfg.Client, a.cfg.Clock, a.cfg.Log)
+	a.status.Update = a.cfg.UpdateStatus
 	if err := a.newLoop(ctx, runtimeName, kept, recorder); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/kit/informer"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/execute"
+	"github.com/proa-project/proa/internal/node/loop"
 	"github.com/proa-project/proa/internal/node/metrics"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
@@ -24,6 +25,8 @@ type Config struct {
 	Client   kubernetes.Interface
 	// CreateEvent stores events without a request of Client. It may be nil.
 	CreateEvent eventsink.Create
+	// UpdateStatus stores the status of a pod without a request of Client. It may be nil.
+	UpdateStatus loop.UpdateStatus
 	// Informers are shared by the whole process. The agent uses those for pods and services
 	// and does not start them.
 	Informers informer.Factory

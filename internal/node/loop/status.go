@@ -39,6 +39,9 @@ const (
 // and always the latest status. Pods do not wait for one another. A status whose object no longer
 // exists is dropped.
 type StatusManager struct {
+	// Update, if it is set before the first status, is tried before a patch.
+	Update UpdateStatus
+
 	client kubernetes.Interface
 	clock  clock.Clock
 	log    *slog.Logger
@@ -49,6 +52,9 @@ type StatusManager struct {
 	pods    map[types.UID]*pendingStatus
 	senders int // goroutines that are sending
 }
+
+// UpdateStatus gives a pod a new status at less cost than a patch, and returns the result. It fails if the pod has changed.
+type UpdateStatus func(context.Context, *v1.Pod, *v1.PodStatus) (*v1.Pod, error)
 
 // pendingStatus is the state of sending one pod's status. StatusManager.mu guards it.
 type pendingStatus struct {
@@ -174,7 +180,7 @@ func (s *StatusManager) send(p *pendingStatus) {
 		object, status := p.object, p.status
 		p.unsent = false
 		s.mu.Unlock()
-		answer, err := s.patch(object, status)
+		answer, err := s.write(object, status)
 		s.mu.Lock()
 		if err == nil && answer != nil {
 			p.lastSent, wait = s.clock.Now(), retryInitial
@@ -212,9 +218,15 @@ func (s *StatusManager) waitForNewer(p *pendingStatus, d time.Duration) {
 // UID.
 func isPermanent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsConflict(err) }
 
-// patch sends the difference between the object and the status. It returns nil without an error if
+// write sends the difference between the object and the status. It returns nil without an error if
 // there is none.
-func (s *StatusManager) patch(object *v1.Pod, status v1.PodStatus) (*v1.Pod, error) {
+func (s *StatusManager) write(object *v1.Pod, status v1.PodStatus) (*v1.Pod, error) {
+	if s.Update != nil && !sameStatus(&object.Status, &status) {
+		// A patch keeps what others have changed meanwhile, and tells of any other error again.
+		if answer, err := s.Update(s.ctx, object, &status); err == nil {
+			return answer, nil
+		}
+	}
 	body, err := statusPatch(object, status)
 	if err != nil || body == nil {
 		return nil, err
