@@ -14,7 +14,7 @@ func TestNamedTestsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	words := regexp.MustCompile("`((?:internal|test)/[^`]*)`|(Test[A-Za-z0-9_]+)")
+	words := regexp.MustCompile("`((?:internal|pkg|test)/[^`]*)`|(Test[A-Za-z0-9_]+)")
 	named := 0
 	for line := range strings.Lines(string(page)) {
 		if !strings.HasPrefix(line, "|") {
