@@ -117,6 +117,9 @@ func (t *Tunnel) Sync(peers []Peer) error {
 func (t *Tunnel) forget(links map[int]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if len(t.accepted) == 0 {
+		return // there are no such links, and every pod that ends causes a report
+	}
 	for _, name := range []string{t.name, t.wireguard.name} {
 		if link, err := netlink.LinkByName(name); err == nil && (links[link.Attrs().Index] || links[everyLink]) {
 			t.applied, t.wireguard.configured = nil, nil
