@@ -37,3 +37,28 @@ func TestHistoryOfADeletedPodIsOnDiskAlone(t *testing.T) {
 	}
 	expect("when a static pod is back", r.update(pod, log[1:], nil), log)
 }
+
+func TestEndedSpanIsSavedWithTheNextDecision(t *testing.T) {
+	files, err := history.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	r := newExplanations(clocktesting.NewFakePassiveClock(now), files, nil)
+	pod := Explanation{UID: "u", Namespace: "default", Name: "web"}
+	pull := history.Span{Kind: history.Pull, ID: "pull", From: now}
+	if err := r.update(pod, nil, []history.Span{pull}); err != nil {
+		t.Fatal(err)
+	}
+	pull.To, pull.Failed = now.Add(time.Second), true
+	r.addSpan("u", pull)
+	for range 2 { // the second one has nothing to add
+		if err := r.update(pod, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stored, err := files.Read("u")
+	if diff := cmp.Diff([]history.Span{pull}, stored.History.All()); err != nil || diff != "" {
+		t.Errorf("%v; -want +got:\n%s", err, diff)
+	}
+}
