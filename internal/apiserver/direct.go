@@ -56,15 +56,26 @@ type object interface {
 // create passes an object of the core group to admission and to the storage of a resource or of its subresource.
 func (o *ownWrites) create(ctx context.Context, storage rest.Creater, obj object, kind, resource, sub string) (runtime.Object, error) {
 	stack.Grow()
-	ctx = request.WithRequestInfo(ctx, &request.RequestInfo{APIVersion: coreV1.Version, Resource: resource, Subresource: sub})
-	ctx = request.WithUser(request.WithNamespace(ctx, obj.GetNamespace()), loopbackUser)
+	ctx = asOwnRequest(ctx, obj.GetNamespace(), resource, sub)
 	options := &metav1.CreateOptions{TypeMeta: metav1.TypeMeta{APIVersion: metav1.SchemeGroupVersion.String(), Kind: "CreateOptions"}}
 	attributes := admission.NewAttributesRecord(obj, nil, coreV1.WithKind(kind), obj.GetNamespace(), obj.GetName(),
 		coreV1.WithResource(resource), sub, admission.Create, options, false, loopbackUser)
-	if mutating, ok := o.admission.(admission.MutationInterface); ok {
-		if err := mutating.Admit(ctx, attributes, o.objects); err != nil {
-			return nil, err
-		}
+	if err := o.mutate(ctx, attributes); err != nil {
+		return nil, err
 	}
 	return storage.Create(ctx, obj, rest.AdmissionToValidateObjectFunc(o.admission, attributes, o.objects), options)
+}
+
+// asOwnRequest returns the context of a request by loopbackUser for a resource of the core group.
+func asOwnRequest(ctx context.Context, namespace, resource, sub string) context.Context {
+	ctx = request.WithRequestInfo(ctx, &request.RequestInfo{APIVersion: coreV1.Version, Resource: resource, Subresource: sub})
+	return request.WithUser(request.WithNamespace(ctx, namespace), loopbackUser)
+}
+
+// mutate runs mutating admission, which may change the object of the attributes.
+func (o *ownWrites) mutate(ctx context.Context, attributes admission.Attributes) error {
+	if mutating, ok := o.admission.(admission.MutationInterface); ok {
+		return mutating.Admit(ctx, attributes, o.objects)
+	}
+	return nil
 }

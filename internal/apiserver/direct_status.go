@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/managedfields"
 	"k8s.io/apiserver/pkg/admission"
-	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/apiserver/pkg/registry/rest"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
@@ -33,24 +32,20 @@ func (s *Server) PodStatusUpdater(manager string) (func(context.Context, *corev1
 		return nil, fmt.Errorf("field manager of pods/status: %w", err)
 	}
 	return func(ctx context.Context, pod *corev1.Pod, status *corev1.PodStatus) (*corev1.Pod, error) {
-		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+		ctx, cancel := context.WithTimeout(asOwnRequest(ctx, pod.Namespace, "pods", "status"), statusTimeout)
 		defer cancel()
-		ctx = request.WithRequestInfo(ctx, &request.RequestInfo{APIVersion: coreV1.Version, Resource: "pods", Subresource: "status"})
-		ctx = request.WithUser(request.WithNamespace(ctx, pod.Namespace), loopbackUser)
 		options := &metav1.UpdateOptions{TypeMeta: metav1.TypeMeta{APIVersion: metav1.SchemeGroupVersion.String(), Kind: "UpdateOptions"}}
 		attributes := func(next, stored runtime.Object) admission.Attributes {
 			return admission.NewAttributesRecord(next, stored, kind, pod.Namespace, pod.Name, coreV1.WithResource("pods"), "status",
 				admission.Update, options, false, loopbackUser)
 		}
 		change := func(ctx context.Context, _, stored runtime.Object) (runtime.Object, error) {
-			next := stored.(*corev1.Pod).DeepCopy()
-			next.ResourceVersion, next.Status = pod.ResourceVersion, *status.DeepCopy()
+			shallow := *stored.(*corev1.Pod)
+			shallow.ResourceVersion, shallow.Status = pod.ResourceVersion, *status
+			next := shallow.DeepCopy()
 			s.scheme.Default(next)
 			next.ManagedFields = fields.UpdateNoErrors(withoutSpec(stored.(*corev1.Pod)), withoutSpec(next), manager).(*corev1.Pod).ManagedFields
-			if mutating, ok := own.admission.(admission.MutationInterface); ok {
-				return next, mutating.Admit(ctx, attributes(next, stored), own.objects)
-			}
-			return next, nil
+			return next, own.mutate(ctx, attributes(next, stored))
 		}
 		updated, _, err := storage.Update(ctx, pod.Name, rest.DefaultUpdatedObjectInfo(nil, change), rest.ValidateAllObjectFunc,
 			rest.AdmissionToValidateObjectUpdateFunc(own.admission, attributes(nil, nil), own.objects), false, options)
