@@ -11,13 +11,19 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-func TestHistoryOfADeletedPodIsOnDiskAlone(t *testing.T) {
+// explanationsOnDisk returns explanations with files of their own, and a clock that stands still.
+func explanationsOnDisk(t *testing.T) *explanations {
+	t.Helper()
 	files, err := history.Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	r := newExplanations(clocktesting.NewFakePassiveClock(now), files, nil)
+	return newExplanations(clocktesting.NewFakePassiveClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)), files, nil)
+}
+
+func TestHistoryOfADeletedPodIsOnDiskAlone(t *testing.T) {
+	r := explanationsOnDisk(t)
+	now := r.clock.Now()
 	pod := Explanation{UID: "u", Namespace: "default", Name: "web"}
 	log := []podlife.LogEntry{{At: now, What: "first"}, {At: now, What: "second"}}
 	expect := func(when string, err error, want []podlife.LogEntry) {
@@ -39,12 +45,8 @@ func TestHistoryOfADeletedPodIsOnDiskAlone(t *testing.T) {
 }
 
 func TestEndedSpanIsSavedWithTheNextDecision(t *testing.T) {
-	files, err := history.Open(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	r := newExplanations(clocktesting.NewFakePassiveClock(now), files, nil)
+	r := explanationsOnDisk(t)
+	now := r.clock.Now()
 	pod := Explanation{UID: "u", Namespace: "default", Name: "web"}
 	pull := history.Span{Kind: history.Pull, ID: "pull", From: now}
 	if err := r.update(pod, nil, []history.Span{pull}); err != nil {
@@ -57,7 +59,7 @@ func TestEndedSpanIsSavedWithTheNextDecision(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stored, err := files.Read("u")
+	stored, err := r.files.Read("u")
 	if diff := cmp.Diff([]history.Span{pull}, stored.History.All()); err != nil || diff != "" {
 		t.Errorf("%v; -want +got:\n%s", err, diff)
 	}
