@@ -11,8 +11,8 @@ export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TA
 
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo v0.1.0-dev)
 # The built-in kubectl takes its version from the linker, too.
-KUBECTL   := $(shell sed -n 's/^const Kubernetes = "\(.*\)"/\1/p' internal/kit/version/version.go)
-LDFLAGS   := -s -w -X github.com/proa-project/proa/internal/kit/version.linked=$(VERSION) -X k8s.io/component-base/version.gitVersion=$(KUBECTL)
+KUBECTL   := $(shell sed -n 's/^const Kubernetes = "\(.*\)"/\1/p' internal/config/version/version.go)
+LDFLAGS   := -s -w -X github.com/proa-project/proa/internal/config/version.linked=$(VERSION) -X k8s.io/component-base/version.gitVersion=$(KUBECTL)
 DATA_DIR  ?= /var/lib/proa
 BEGAN     := $(shell date +%s)
 LINTER    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0

@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-root=internal/apiserver/openapi
+root=internal/controlplane/apiserver/openapi
 module=github.com/proa-project/proa
 header=$(mktemp)
 trap 'rm -f "$header"' EXIT

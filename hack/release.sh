@@ -7,13 +7,13 @@ cd "$(dirname "$0")/.."
 version=${VERSION:-$(git describe --tags --always --dirty)}
 nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 internal/runtime/pause/keeper.sh internal/app/payload "$version"
-go run ./cmd/quickstart/generate -o internal/quickstart/quickstart.tar
+go run ./cmd/quickstart/generate -o internal/cluster/quickstart/quickstart.tar
 mkdir -p dist/share
 echo "building dist/proa: without cgo, which takes some minutes the first time" >&2
-kubernetes=$(sed -n 's/^const Kubernetes = "\(.*\)"/\1/p' internal/kit/version/version.go)
+kubernetes=$(sed -n 's/^const Kubernetes = "\(.*\)"/\1/p' internal/config/version/version.go)
 tags=$(sed -n 's/^TAGS := //p' Makefile)
 CGO_ENABLED=0 go build -trimpath -tags "release,$tags" \
-  -ldflags "-s -w -X github.com/proa-project/proa/internal/kit/version.linked=$version -X k8s.io/component-base/version.gitVersion=$kubernetes" \
+  -ldflags "-s -w -X github.com/proa-project/proa/internal/config/version.linked=$version -X k8s.io/component-base/version.gitVersion=$kubernetes" \
   -o dist/proa ./cmd/proa
 
 dist/proa man | gzip -9n >dist/share/proa.1.gz

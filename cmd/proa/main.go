@@ -6,7 +6,7 @@ import (
 
 	"github.com/proa-project/proa/internal/app"
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/kit/gcpause"
+	"github.com/proa-project/proa/internal/sys/gcpause"
 )
 
 func main() {

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/proa-project/proa/internal/apiserver"
-	"github.com/proa-project/proa/internal/apiserver/openapi/build"
-	"github.com/proa-project/proa/internal/etcd"
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/openapi/build"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
 )
 
-const out = "internal/apiserver/openapi/prebuilt"
+const out = "internal/controlplane/apiserver/openapi/prebuilt"
 
 func main() {
 	if err := run(context.Background()); err != nil {

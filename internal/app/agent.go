@@ -21,10 +21,10 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/proa-project/proa/internal/controllers/noderange"
-	"github.com/proa-project/proa/internal/join"
-	"github.com/proa-project/proa/internal/kit/informer"
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/controlplane/controllers/noderange"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/podnet"
 )
 
 const (
@@ -119,7 +119,7 @@ func (s *server) registerNode(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.cluster.Ranges, err = network.RangesOf(clusters, services); err != nil {
+	if s.cluster.Ranges, err = podnet.RangesOf(clusters, services); err != nil {
 		return fmt.Errorf("address ranges of the cluster: %w", err)
 	}
 	s.cluster.setPodRanges(own)
@@ -262,7 +262,7 @@ func (s *server) followServers(ctx context.Context, clients *kubeClients, compon
 func serverAddrs(nodes []*v1.Node, port string) (addrs []string) {
 	for _, n := range nodes {
 		_, isServer := n.Labels[controlPlaneRole]
-		if machine := n.Annotations[network.MachineAnnotation]; isServer && machine != "" {
+		if machine := n.Annotations[podnet.MachineAnnotation]; isServer && machine != "" {
 			addrs = append(addrs, net.JoinHostPort(machine, port))
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/proa-project/proa/internal/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
 )
 
 // settingsFile returns the file that a flag names. Without the flag it returns inData, the

@@ -36,28 +36,28 @@ import (
 	"golang.org/x/sync/errgroup"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
-	"github.com/proa-project/proa/internal/apiserver"
-	"github.com/proa-project/proa/internal/backup"
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/cni"
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/dns"
-	"github.com/proa-project/proa/internal/etcd"
-	"github.com/proa-project/proa/internal/join"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/kit/memory"
-	"github.com/proa-project/proa/internal/network"
-	"github.com/proa-project/proa/internal/networkpolicy"
+	"github.com/proa-project/proa/internal/cluster/backup"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/controlplane/membership/servers"
+	"github.com/proa-project/proa/internal/network/cni"
+	"github.com/proa-project/proa/internal/network/dns"
+	"github.com/proa-project/proa/internal/network/packetfilter"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/network/policy"
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/httpapi"
 	"github.com/proa-project/proa/internal/node/register"
 	"github.com/proa-project/proa/internal/node/settings"
 	"github.com/proa-project/proa/internal/node/shutdown"
-	"github.com/proa-project/proa/internal/packetfilter"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/runtime/keeper"
-	"github.com/proa-project/proa/internal/servers"
+	"github.com/proa-project/proa/internal/sys/memory"
 )
 
 // server has the components of this process: a whole cluster or one node.
@@ -78,9 +78,9 @@ type server struct {
 	keeper      *keeper.Client
 	images      *images.Store
 	filter      *packetfilter.Filter
-	network     *network.Network
+	network     *podnet.Network
 	plugins     *cni.Network
-	policies    *networkpolicy.Controller // nil with an external container runtime
+	policies    *policy.Controller // nil with an external container runtime
 	api         *apiserver.Server
 	servers     *servers.Registry
 	dns         *dns.Server

@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/proa-project/proa/internal/backup"
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/etcd"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/kit/version"
+	"github.com/proa-project/proa/internal/cluster/backup"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
 )
 
 // backup writes a backup of the cluster to w.

@@ -15,10 +15,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/cni"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/network"
-	"github.com/proa-project/proa/internal/packetfilter"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/cni"
+	"github.com/proa-project/proa/internal/network/packetfilter"
+	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
@@ -51,7 +51,7 @@ func Clean(ctx context.Context, l layout.Layout, purge bool) error {
 		hostDirs(l).Remove(),
 		unmountBelow(l.Run, 1),
 		unmountBelow(l.Data, 2), // the data folder and the folders in it may be mount points of the user
-		network.Remove(l.ID),
+		podnet.Remove(l.ID),
 		packetfilter.Remove(l.ID),
 	)
 	if err != nil {

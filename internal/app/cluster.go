@@ -18,9 +18,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/kit/atomicfile"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // cluster is the content of cluster.json: settings that are chosen when the cluster is
@@ -29,10 +29,10 @@ type cluster struct {
 	layout.Mark
 	// ID is also in the cluster's state. Empty until the first start has made the
 	// state, and in files written before clusters had IDs.
-	ID      string         `json:"id,omitempty"`
-	Node    string         `json:"node"`
-	APIPort int            `json:"apiPort,omitempty"`
-	Ranges  network.Ranges `json:"ranges"`
+	ID      string        `json:"id,omitempty"`
+	Node    string        `json:"node"`
+	APIPort int           `json:"apiPort,omitempty"`
+	Ranges  podnet.Ranges `json:"ranges"`
 	// Etcd is the external etcd cluster; nil means the embedded one.
 	Etcd *cli.EtcdConfig `json:"etcd,omitempty"`
 	// KubeletPort is the port of the node's HTTPS server if it is not the usual one.
@@ -58,7 +58,7 @@ type cluster struct {
 
 // loadCluster reads cluster.json, or creates it for a new cluster, whose address ranges are none of
 // others. It applies what the user wants to change.
-func loadCluster(want cli.ServerConfig, others []network.Ranges) (cluster, error) {
+func loadCluster(want cli.ServerConfig, others []podnet.Ranges) (cluster, error) {
 	path := want.Layout.Cluster()
 	c, err := readCluster(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -104,7 +104,7 @@ func (c cluster) follow(path string, want cli.ServerConfig) (cluster, error) {
 		want, has []netip.Prefix
 	}{{"--cluster-cidr", want.ClusterCIDRs, c.Ranges.Clusters()}, {"--service-cidr", want.ServiceCIDRs, c.Ranges.Services()}} {
 		if len(r.want) > 0 && !slices.Equal(r.want, r.has) {
-			return cluster{}, fmt.Errorf("%s %s: the cluster here uses %s and can't change it: its objects name these addresses", r.flag, network.Join(r.want), network.Join(r.has))
+			return cluster{}, fmt.Errorf("%s %s: the cluster here uses %s and can't change it: its objects name these addresses", r.flag, podnet.Join(r.want), podnet.Join(r.has))
 		}
 	}
 	switch {
@@ -135,10 +135,10 @@ func (c cluster) follow(path string, want cli.ServerConfig) (cluster, error) {
 	return c, err
 }
 
-func makeCluster(path string, want cli.ServerConfig, others []network.Ranges) (cluster, error) {
-	ranges, err := network.RangesOf(want.ClusterCIDRs, want.ServiceCIDRs)
+func makeCluster(path string, want cli.ServerConfig, others []podnet.Ranges) (cluster, error) {
+	ranges, err := podnet.RangesOf(want.ClusterCIDRs, want.ServiceCIDRs)
 	if err == nil {
-		ranges, err = network.ChooseRanges(ranges, others...)
+		ranges, err = podnet.ChooseRanges(ranges, others...)
 	}
 	if err != nil {
 		return cluster{}, err
@@ -212,7 +212,7 @@ func (c cluster) podRanges() (pods []netip.Prefix) {
 		if own := []netip.Prefix{c.Pods, c.SecondPods}[i]; own.IsValid() {
 			pods = append(pods, own)
 		} else {
-			pods = append(pods, netip.PrefixFrom(r.Addr(), network.NodeBits(r, 0)))
+			pods = append(pods, netip.PrefixFrom(r.Addr(), podnet.NodeBits(r, 0)))
 		}
 	}
 	return pods
@@ -246,7 +246,7 @@ func (c cluster) nodeAddr() netip.Addr { return c.nodeAddrs()[0] }
 // advertisedAddr returns the address of this node at which the "kubernetes" service finds the API
 // server: it is of the services' primary IP family.
 func (c cluster) advertisedAddr() netip.Addr {
-	return network.InFamily(c.podRanges(), c.Ranges.Service.Addr()).Addr().Next()
+	return podnet.InFamily(c.podRanges(), c.Ranges.Service.Addr()).Addr().Next()
 }
 
 // serviceAddr returns the address of the "kubernetes" service.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/proa-project/proa/internal/etcd"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
 )
 
 // ranBefore reports whether the cluster's state was made by an earlier start. Files

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/podnet"
 )
 
 // clustersDir has a symbolic link to the data folder of every cluster on the machine, named by the
@@ -50,7 +50,7 @@ func lockList(dir string) (unlock func(), err error) {
 
 // listedRanges returns the address ranges of the clusters in the list. Links to folders that are
 // gone are removed.
-func listedRanges(list string) (all []network.Ranges) {
+func listedRanges(list string) (all []podnet.Ranges) {
 	links, _ := filepath.Glob(filepath.Join(list, "*")) // the pattern is good
 	for _, link := range links {
 		c, err := readCluster(layout.Layout{Data: link}.Cluster())

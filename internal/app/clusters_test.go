@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // TestStoppedClustersKeepTheirRanges makes clusters none of which ever runs.

@@ -16,18 +16,18 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/proa-project/proa/internal/addons"
-	"github.com/proa-project/proa/internal/controllers"
-	"github.com/proa-project/proa/internal/controllers/noderange"
-	"github.com/proa-project/proa/internal/join"
-	"github.com/proa-project/proa/internal/kit/eventsink"
-	"github.com/proa-project/proa/internal/kit/informer"
-	"github.com/proa-project/proa/internal/kit/version"
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/controlplane/controllers"
+	"github.com/proa-project/proa/internal/controlplane/controllers/noderange"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/devices"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/volumes"
+	"github.com/proa-project/proa/internal/kube/eventsink"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/node/loop"
-	"github.com/proa-project/proa/internal/scheduler"
-	"github.com/proa-project/proa/internal/scheduler/devices"
-	"github.com/proa-project/proa/internal/scheduler/volumes"
 )
 
 // pluginTimeout limits the time in which CNI plugins say whether they can work.
@@ -231,7 +231,7 @@ func (s *server) startScheduler(ctx context.Context, shared informer.Factory, co
 func (s *server) nodeRanges() (c noderange.Config) {
 	own := s.cluster.podRanges()
 	for i, r := range s.cluster.Ranges.Clusters() {
-		c = append(c, noderange.Family{Cluster: r, Bits: func(pods int) int { return network.NodeBits(r, pods) }, Reserved: own[i]})
+		c = append(c, noderange.Family{Cluster: r, Bits: func(pods int) int { return podnet.NodeBits(r, pods) }, Reserved: own[i]})
 	}
 	return c
 }

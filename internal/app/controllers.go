@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/proa-project/proa/internal/controllers/reconcile"
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 )
 
 // controllerNames are the names of the controllers for --controllers, by those of their

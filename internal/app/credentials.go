@@ -13,9 +13,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/proa-project/proa/internal/apiserver"
-	"github.com/proa-project/proa/internal/kit/atomicfile"
-	"github.com/proa-project/proa/internal/pki"
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // credentials has the certificates of the control plane. They are issued at every start by

@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/proa-project/proa/internal/pki"
+	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
 // The namespace that a user has chosen with "proa kubectl config set-context" holds over restarts.

@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/util/keyutil"
 
-	"github.com/proa-project/proa/internal/apiserver"
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/etcd"
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
 )
 
 // RunEtcd runs the built-in etcd for clients at a URL, until ctx ends.

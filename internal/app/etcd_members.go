@@ -13,10 +13,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/proa-project/proa/internal/etcd"
-	"github.com/proa-project/proa/internal/kit/informer"
-	"github.com/proa-project/proa/internal/pki"
-	"github.com/proa-project/proa/internal/servers"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/controlplane/membership/servers"
+	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/kube/informer"
 )
 
 // defaultEtcdPort is where a server's etcd listens for the other members, unless the port is in use.

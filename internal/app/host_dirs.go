@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/deviceplugin"
 	"github.com/proa-project/proa/internal/node/dra"
 	"github.com/proa-project/proa/internal/node/hostdirs"

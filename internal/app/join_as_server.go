@@ -16,12 +16,12 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/etcd"
-	"github.com/proa-project/proa/internal/join"
-	"github.com/proa-project/proa/internal/kit/atomicfile"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/network"
-	"github.com/proa-project/proa/internal/pki"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // joinAsServer makes this machine a server of the cluster at s.cluster.Server. What it writes
@@ -153,7 +153,7 @@ func (s *server) registerServer(ctx context.Context, api kubernetes.Interface, f
 	if err := announceMachine(ctx, api, s.cluster.Node, local); err != nil {
 		return nil, err
 	}
-	if n, err := api.CoreV1().Nodes().Get(ctx, first, metav1.GetOptions{}); err == nil && n.Annotations[network.MachineAnnotation] == "" {
+	if n, err := api.CoreV1().Nodes().Get(ctx, first, metav1.GetOptions{}); err == nil && n.Annotations[podnet.MachineAnnotation] == "" {
 		if err := announceMachine(ctx, api, first, remote); err != nil {
 			return nil, err
 		}
@@ -162,7 +162,7 @@ func (s *server) registerServer(ctx context.Context, api kubernetes.Interface, f
 }
 
 func announceMachine(ctx context.Context, api kubernetes.Interface, node string, addr netip.Addr) error {
-	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, network.MachineAnnotation, addr)
+	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, podnet.MachineAnnotation, addr)
 	_, err := api.CoreV1().Nodes().Patch(ctx, node, types.StrategicMergePatchType, []byte(patch), metav1.PatchOptions{})
 	return err
 }

@@ -6,7 +6,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // usualKubeletPort is the kubelet's port, which some clients use without looking at the node object.

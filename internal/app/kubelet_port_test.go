@@ -6,7 +6,7 @@ import (
 
 	kubelet "k8s.io/kubelet/config/v1beta1"
 
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/node/settings"
 )
 

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/proa-project/proa/internal/election"
-	"github.com/proa-project/proa/internal/kit/informer"
+	"github.com/proa-project/proa/internal/controlplane/membership/election"
+	"github.com/proa-project/proa/internal/kube/informer"
 )
 
 // electionPeriods returns the periods by the number of servers. They stay those of several

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/proa-project/proa/internal/kit/memory"
+	"github.com/proa-project/proa/internal/sys/memory"
 )
 
 // settleTime is how long the components still work after the node is Ready: caches fill

@@ -12,11 +12,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"k8s.io/component-base/metrics/legacyregistry"
 
-	"github.com/proa-project/proa/internal/etcd"
-	"github.com/proa-project/proa/internal/kit/processmetrics"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/kube/processmetrics"
+	"github.com/proa-project/proa/internal/network/proxy"
 	"github.com/proa-project/proa/internal/node/metrics"
 	"github.com/proa-project/proa/internal/node/probe"
-	"github.com/proa-project/proa/internal/proxy"
 )
 
 // registerProcessMetrics adds the figures of this process to those that the API server serves. The registry belongs to

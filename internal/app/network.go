@@ -7,10 +7,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/proa-project/proa/internal/cni"
-	"github.com/proa-project/proa/internal/kit/informer"
-	"github.com/proa-project/proa/internal/network"
-	"github.com/proa-project/proa/internal/packetfilter"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/cni"
+	"github.com/proa-project/proa/internal/network/packetfilter"
+	"github.com/proa-project/proa/internal/network/podnet"
 )
 
 // openNetwork sets up the node's side of the network, with its packet filter.
@@ -36,7 +36,7 @@ func (s *server) openNetwork() (err error) {
 	if s.cluster.Server == "" {
 		ports = append(ports, uint16(s.cluster.APIPort))
 	}
-	s.network, err = network.New(network.Config{
+	s.network, err = podnet.New(podnet.Config{
 		ClusterID: s.layout.ID,
 		Subnets:   s.cluster.subnets(),
 		StateDir:  s.layout.Network(),
@@ -52,10 +52,10 @@ func (s *server) openNetwork() (err error) {
 	return err
 }
 
-func (c cluster) subnets() (all []network.Subnet) {
+func (c cluster) subnets() (all []podnet.Subnet) {
 	pods := c.podRanges()
 	for i, r := range c.Ranges.Clusters() {
-		all = append(all, network.Subnet{Pods: pods[i], Cluster: r, Service: network.InFamily(c.Ranges.Services(), r.Addr())})
+		all = append(all, podnet.Subnet{Pods: pods[i], Cluster: r, Service: podnet.InFamily(c.Ranges.Services(), r.Addr())})
 	}
 	return all
 }
@@ -68,9 +68,9 @@ func (p *nodeAgent) startPeers(ctx context.Context, components *errgroup.Group) 
 	p.mu.Lock()
 	p.nodes = nodes.Lister()
 	p.mu.Unlock()
-	peers, err := network.NewPeers(network.PeersConfig{
+	peers, err := podnet.NewPeers(podnet.PeersConfig{
 		Node: p.cluster.Node, PodCIDRs: p.cluster.podRanges(), Nodes: nodes,
-		Tunnel: network.NewTunnel(p.layout.ID, binary.BigEndian.Uint32(id[:]), p.cluster.podRanges(), p.filter),
+		Tunnel: podnet.NewTunnel(p.layout.ID, binary.BigEndian.Uint32(id[:]), p.cluster.podRanges(), p.filter),
 		Grow:   p.growPodRanges,
 		Remote: p.member != nil, Addrs: p.machineAddrs,
 		Announce: p.registrar.Annotate,
@@ -86,7 +86,7 @@ func (p *nodeAgent) startPeers(ctx context.Context, components *errgroup.Group) 
 // machineAddrs returns the current addresses of this machine and the control plane's. The
 // control plane's own machine is reached at the address that joined nodes know, unless the
 // user names another.
-func (s *server) machineAddrs(ctx context.Context) (m network.MachineAddrs) {
+func (s *server) machineAddrs(ctx context.Context) (m podnet.MachineAddrs) {
 	if s.member != nil {
 		var err error
 		if m.Server, m.Own, err = s.member.Addresses(ctx); err != nil {

@@ -16,12 +16,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/client-go/tools/record"
 
-	"github.com/proa-project/proa/internal/apiserver/core"
-	"github.com/proa-project/proa/internal/controllers/clusterdns"
-	provisioner "github.com/proa-project/proa/internal/kit/localpath"
-	"github.com/proa-project/proa/internal/kit/sysctl"
-	"github.com/proa-project/proa/internal/kit/version"
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/core"
+	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
+	"github.com/proa-project/proa/internal/controlplane/pki"
+	provisioner "github.com/proa-project/proa/internal/kube/localpath"
+	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/node/cgroup"
 	nodecri "github.com/proa-project/proa/internal/node/cri"
@@ -40,7 +40,7 @@ import (
 	"github.com/proa-project/proa/internal/node/static"
 	"github.com/proa-project/proa/internal/node/stats"
 	"github.com/proa-project/proa/internal/node/volume"
-	"github.com/proa-project/proa/internal/pki"
+	"github.com/proa-project/proa/internal/sys/sysctl"
 )
 
 // nodeAgent has the parts of the node agent and of what runs beside it.
@@ -145,7 +145,7 @@ func (p *nodeAgent) makeRegistrar() (err error) {
 		maps.Copy(c.Annotations, p.podsAnnotation())
 	}
 	if machine := p.machineAddrs(context.Background()).Own; machine.IsValid() {
-		c.Annotations[network.MachineAnnotation] = machine.String()
+		c.Annotations[podnet.MachineAnnotation] = machine.String()
 	}
 	if p.api != nil {
 		c.Labels = withControlPlaneRole(c.Labels)

@@ -6,7 +6,7 @@ import (
 
 	corelisters "k8s.io/client-go/listers/core/v1"
 
-	"github.com/proa-project/proa/internal/scheduler"
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
 )
 
 // refusalTimeout limits how long the scheduler may take to explain a pending pod.

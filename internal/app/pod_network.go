@@ -11,10 +11,10 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/cni"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/network"
-	"github.com/proa-project/proa/internal/networkpolicy"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/cni"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/network/policy"
 	"github.com/proa-project/proa/internal/node/static"
 	"github.com/proa-project/proa/internal/runtime/cri"
 )
@@ -72,10 +72,10 @@ func checkNoPods(l layout.Layout, before, now cli.CNIConfig) error {
 
 // podNetwork attaches the container runtime's pods: to the built-in network, or by CNI plugins.
 type podNetwork struct {
-	builtIn   *network.Network
+	builtIn   *podnet.Network
 	plugins   *cni.Network
 	byPlugins bool
-	policies  *networkpolicy.Controller // nil where the runtime runs alone
+	policies  *policy.Controller // nil where the runtime runs alone
 }
 
 var _ cri.Network = podNetwork{}
@@ -91,7 +91,7 @@ func (n podNetwork) Attach(ctx context.Context, r cri.AttachRequest) ([]netip.Ad
 	}
 	addrs, err := attach(ctx, r)
 	if err == nil && n.policies != nil {
-		err = n.policies.Attach(ctx, networkpolicy.Attachment{
+		err = n.policies.Attach(ctx, policy.Attachment{
 			Sandbox: r.SandboxID, ID: r.UID, Namespace: r.Namespace, Name: r.Name, Labels: r.Labels, Static: isStatic(r.Annotations), Addrs: addrs,
 		})
 	}
@@ -107,7 +107,7 @@ func isStatic(annotations map[string]string) bool {
 }
 
 func (n podNetwork) attachBuiltIn(ctx context.Context, r cri.AttachRequest) ([]netip.Addr, error) {
-	ports := make([]network.HostPort, 0, len(r.PortMappings))
+	ports := make([]podnet.HostPort, 0, len(r.PortMappings))
 	for _, m := range r.PortMappings {
 		p, err := hostPort(m)
 		if err != nil {
@@ -118,8 +118,8 @@ func (n podNetwork) attachBuiltIn(ctx context.Context, r cri.AttachRequest) ([]n
 	return n.builtIn.Attach(ctx, r.SandboxID, r.NetNS, ports)
 }
 
-func hostPort(m *runtimeapi.PortMapping) (network.HostPort, error) {
-	p := network.HostPort{Protocol: protocol(m), HostPort: uint16(m.HostPort), ContainerPort: uint16(m.ContainerPort)}
+func hostPort(m *runtimeapi.PortMapping) (podnet.HostPort, error) {
+	p := podnet.HostPort{Protocol: protocol(m), HostPort: uint16(m.HostPort), ContainerPort: uint16(m.ContainerPort)}
 	if m.HostIp == "" {
 		return p, nil
 	}

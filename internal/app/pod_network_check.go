@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/proa-project/proa/internal/network"
-	"github.com/proa-project/proa/internal/packetfilter"
+	"github.com/proa-project/proa/internal/network/packetfilter"
+	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/runtime/cri"
 )
 
@@ -69,7 +69,7 @@ func (s *server) checkPodNetwork(ctx context.Context) error {
 	if chains, err := packetfilter.DroppingChains(); err == nil && len(chains) > 0 {
 		reason = errors.Join(reason, fmt.Errorf("these chains of other firewalls may drop their packets: %s", strings.Join(chains, ", ")))
 	}
-	text := fmt.Sprintf("pods have addresses in %s, and connections fail %s", network.Join(s.cluster.Ranges.Clusters()), strings.Join(failed, ", "))
+	text := fmt.Sprintf("pods have addresses in %s, and connections fail %s", podnet.Join(s.cluster.Ranges.Clusters()), strings.Join(failed, ", "))
 	if reason != nil {
 		text += "; " + strings.ReplaceAll(reason.Error(), "\n", "; ")
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 func TestPluginSettings(t *testing.T) {

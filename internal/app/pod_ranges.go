@@ -10,8 +10,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/proa-project/proa/internal/controllers/noderange"
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/controlplane/controllers/noderange"
+	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/node/register"
 )
 
@@ -22,7 +22,7 @@ func (s *server) choosePodRanges() {
 	}
 	var pods []netip.Prefix
 	for _, r := range s.cluster.Ranges.Clusters() {
-		pods = append(pods, netip.PrefixFrom(r.Addr(), network.NodeBits(r, s.settings.Register.Pods.Max)))
+		pods = append(pods, netip.PrefixFrom(r.Addr(), podnet.NodeBits(r, s.settings.Register.Pods.Max)))
 	}
 	s.cluster.setPodRanges(pods) // identify saves them
 }
@@ -45,7 +45,7 @@ func (s *server) podsWithin(ranges []netip.Prefix) register.Pods {
 	pods := register.Pods{Max: s.settings.Register.Pods.Max, CIDRs: toStrings(ranges)}
 	if s.ownsPodAddresses() {
 		for _, r := range ranges {
-			pods.Max = min(pods.Max, network.PodsIn(r))
+			pods.Max = min(pods.Max, podnet.PodsIn(r))
 		}
 	}
 	return pods
@@ -97,11 +97,11 @@ func (s *server) podLimit() error {
 	}
 	taken := noderange.RangesOf(all)
 	for i, f := range s.nodeRanges() {
-		if network.PodsIn(own[i]) >= wanted || f.Grown(own[i], wanted, taken) != own[i] {
+		if podnet.PodsIn(own[i]) >= wanted || f.Grown(own[i], wanted, taken) != own[i] {
 			continue
 		}
 		return fmt.Errorf("takes %d pods instead of %d: its range of addresses, %s, can't grow. %s",
-			network.PodsIn(own[i]), wanted, own[i], s.moreAddresses(own[i], netip.PrefixFrom(own[i].Addr(), f.Bits(wanted)), all))
+			podnet.PodsIn(own[i]), wanted, own[i], s.moreAddresses(own[i], netip.PrefixFrom(own[i].Addr(), f.Bits(wanted)), all))
 	}
 	return nil
 }
@@ -118,7 +118,7 @@ func (s *server) moreAddresses(own, wanted netip.Prefix, nodes []*v1.Node) strin
 		}
 	}
 	if len(neighbours) == 0 {
-		return fmt.Sprintf("The cluster's range, %s, is too small", network.InFamily(s.cluster.Ranges.Clusters(), own.Addr()))
+		return fmt.Sprintf("The cluster's range, %s, is too small", podnet.InFamily(s.cluster.Ranges.Clusters(), own.Addr()))
 	}
 	return fmt.Sprintf("It can when these nodes have left the cluster (`proa down --purge` there) and joined it again: %s", strings.Join(neighbours, ", "))
 }

@@ -10,7 +10,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/node/settings"
 )
 
@@ -36,7 +36,7 @@ func TestPodLimit(t *testing.T) {
 				}
 			}
 			s := &server{
-				cluster:  cluster{Node: "alpha", Joined: c.joined, Ranges: network.Ranges{Cluster: netip.MustParsePrefix(c.cluster)}},
+				cluster:  cluster{Node: "alpha", Joined: c.joined, Ranges: podnet.Ranges{Cluster: netip.MustParsePrefix(c.cluster)}},
 				settings: &settings.Settings{}, nodes: corelisters.NewNodeLister(nodes),
 			}
 			s.settings.Register.Pods.Max = c.pods

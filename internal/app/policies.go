@@ -10,9 +10,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/proa-project/proa/internal/controllers/clusterdns"
-	"github.com/proa-project/proa/internal/kit/informer"
-	"github.com/proa-project/proa/internal/networkpolicy"
+	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/policy"
 	"github.com/proa-project/proa/internal/runtime/cri"
 )
 
@@ -25,11 +25,11 @@ func (s *server) makePolicies(ctx context.Context, clients *kubeClients, compone
 	pods := informer.Pods(clients.informers).Informer()
 	if s.member != nil { // that one has only the pods of this node
 		pods = coreinformers.NewPodInformer(clients.services, metav1.NamespaceAll, 0, cache.Indexers{})
-		if err := pods.SetTransform(networkpolicy.TrimPod); err != nil {
+		if err := pods.SetTransform(policy.TrimPod); err != nil {
 			return err
 		}
 	}
-	s.policies, err = networkpolicy.New(networkpolicy.Config{
+	s.policies, err = policy.New(policy.Config{
 		ClusterID: s.layout.ID, Node: s.cluster.Node, Informers: clients.informers, Pods: pods, Filter: s.filter, Log: s.log,
 		DNS: s.resolvers(),
 	})
@@ -40,9 +40,9 @@ func (s *server) makePolicies(ctx context.Context, clients *kubeClients, compone
 }
 
 // resolvers returns the DNS server of this node, as policies see it.
-func (s *server) resolvers() (all []networkpolicy.Resolver) {
+func (s *server) resolvers() (all []policy.Resolver) {
 	for _, a := range s.cluster.nodeAddrs() {
-		all = append(all, networkpolicy.Resolver{Namespace: clusterdns.Namespace, Labels: clusterdns.Labels(), Addr: a})
+		all = append(all, policy.Resolver{Namespace: clusterdns.Namespace, Labels: clusterdns.Labels(), Addr: a})
 	}
 	return all
 }
@@ -59,7 +59,7 @@ func (s *server) startPolicies(ctx context.Context, runtime *cri.Service, compon
 }
 
 // attachedPods returns the pods to which an earlier run has given a network.
-func attachedPods(ctx context.Context, runtime *cri.Service) (all []networkpolicy.Attachment, err error) {
+func attachedPods(ctx context.Context, runtime *cri.Service) (all []policy.Attachment, err error) {
 	list, err := runtime.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func attachedPods(ctx context.Context, runtime *cri.Service) (all []networkpolic
 		}
 		if addrs := addrsOf(r.Status.GetNetwork()); len(addrs) > 0 { // none in the node's network
 			m := sandbox.Metadata
-			all = append(all, networkpolicy.Attachment{
+			all = append(all, policy.Attachment{
 				Sandbox: sandbox.Id, ID: m.Uid, Namespace: m.Namespace, Name: m.Name, Labels: sandbox.Labels, Addrs: addrs,
 			})
 		}

@@ -6,13 +6,13 @@ import (
 	"os"
 	"strings"
 
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/network/podnet"
 )
 
 // exemptFromProxy keeps requests to services and pods, such as those to webhooks, off the
 // proxy that HTTPS_PROXY names: it can't reach them. Go reads these variables at the first
 // request of a process.
-func exemptFromProxy(ranges network.Ranges) error {
+func exemptFromProxy(ranges podnet.Ranges) error {
 	exempt := []string{".svc", ".cluster.local"}
 	for _, r := range ranges.All() {
 		exempt = append(exempt, r.String())

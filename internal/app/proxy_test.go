@@ -5,13 +5,13 @@ import (
 	"os"
 	"testing"
 
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/network/podnet"
 )
 
 func TestServicesAreExemptFromTheProxy(t *testing.T) {
 	t.Setenv("NO_PROXY", "")
 	t.Setenv("no_proxy", "intranet.example")
-	ranges := network.Ranges{Cluster: netip.MustParsePrefix("10.42.0.0/16"), Service: netip.MustParsePrefix("10.43.0.0/16")}
+	ranges := podnet.Ranges{Cluster: netip.MustParsePrefix("10.42.0.0/16"), Service: netip.MustParsePrefix("10.43.0.0/16")}
 	if err := exemptFromProxy(ranges); err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/proa-project/proa/internal/quickstart"
+	"github.com/proa-project/proa/internal/cluster/quickstart"
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 

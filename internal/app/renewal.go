@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/pki"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/proa-project/proa/internal/cli"
-	"github.com/proa-project/proa/internal/kit/version"
+	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/runtime/cri"
 	"github.com/proa-project/proa/internal/runtime/images"
 )

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/proa-project/proa/internal/join"
-	"github.com/proa-project/proa/internal/kit/informer"
-	"github.com/proa-project/proa/internal/network"
-	"github.com/proa-project/proa/internal/servers"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/controlplane/membership/servers"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/podnet"
 )
 
 // openServers reads which servers the cluster has, and keeps this one's entry until ctx ends.
@@ -65,10 +65,10 @@ func (s *server) addressToOthers(ctx context.Context) netip.Addr {
 			continue
 		}
 		n, err := informer.Nodes(s.api.Informers()).Lister().Get(other.Node)
-		if err != nil || n.Annotations[network.MachineAnnotation] == "" {
+		if err != nil || n.Annotations[podnet.MachineAnnotation] == "" {
 			continue
 		}
-		if _, own, err := join.Addresses(ctx, "https://"+net.JoinHostPort(n.Annotations[network.MachineAnnotation], "443")); err == nil {
+		if _, own, err := join.Addresses(ctx, "https://"+net.JoinHostPort(n.Annotations[podnet.MachineAnnotation], "443")); err == nil {
 			return own
 		}
 	}

@@ -5,8 +5,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/proa-project/proa/internal/dns"
-	"github.com/proa-project/proa/internal/proxy"
+	"github.com/proa-project/proa/internal/network/dns"
+	"github.com/proa-project/proa/internal/network/proxy"
 )
 
 // startServices makes the addresses and names of services work on this node, and prepares the

@@ -9,7 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/proa-project/proa/internal/control"
+	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/node/shutdown"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/kit/version"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/runtime/images"
 )

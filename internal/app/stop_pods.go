@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/proa-project/proa/internal/kit/systemd"
 	"github.com/proa-project/proa/internal/node/shutdown"
+	"github.com/proa-project/proa/internal/sys/systemd"
 )
 
 // keeperPatience bounds the wait for the keeper to end what is left.

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/proa-project/proa/internal/cli/kubeconfig"
-	"github.com/proa-project/proa/internal/kit/atomicfile"
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // configureKubectl gives the user's kubectl a context of the cluster: in the file that

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/procstat"
+	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
 type process struct {

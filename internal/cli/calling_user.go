@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/proa-project/proa/internal/cli/kubeconfig"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
 )
 
 // userAccount is the account of a user of the command line.

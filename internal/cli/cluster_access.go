@@ -18,9 +18,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/join"
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
 // clusterAccess reaches the API and the nodes of a cluster: this machine's node by its control socket, and the others through

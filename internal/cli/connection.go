@@ -15,18 +15,18 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/proa-project/proa/internal/controllers/clusterdns"
-	"github.com/proa-project/proa/internal/networkpolicy"
+	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
+	"github.com/proa-project/proa/internal/network/policy"
 )
 
 // connection is what the network policies say of one, as `proa why --from POD --to POD:PORT`
 // prints it.
 type connection struct {
-	From      string                   `json:"from"`
-	To        string                   `json:"to"`
-	Allowed   bool                     `json:"allowed"`
-	Decisions []networkpolicy.Decision `json:"decisions"`
-	Hint      string                   `json:"hint,omitempty"`
+	From      string            `json:"from"`
+	To        string            `json:"to"`
+	Allowed   bool              `json:"allowed"`
+	Decisions []policy.Decision `json:"decisions"`
+	Hint      string            `json:"hint,omitempty"`
 	// Family is the IP family that the answer is about, if policies treat the pods' two addresses
 	// differently. Other is then the answer for the other one.
 	Family string      `json:"family,omitempty"`
@@ -53,7 +53,7 @@ func explainConnection(ctx context.Context, access *clusterAccess, namespace, fr
 	if err != nil {
 		return nil, fmt.Errorf("--to: %w", err)
 	}
-	c := networkpolicy.Connection{From: client.Peer, To: server.Peer}
+	c := policy.Connection{From: client.Peer, To: server.Peer}
 	if c.Port, err = server.port(port); err != nil {
 		return nil, fmt.Errorf("--to: %w", err)
 	}
@@ -66,7 +66,7 @@ func explainConnection(ctx context.Context, access *clusterAccess, namespace, fr
 
 // judgeFamilies asks about the pods' first addresses, and about those of the second IP family if
 // both pods have one.
-func judgeFamilies(policies []networking.NetworkPolicy, c networkpolicy.Connection, from, to string) *connection {
+func judgeFamilies(policies []networking.NetworkPolicy, c policy.Connection, from, to string) *connection {
 	answer := judge(policies, c, from, to)
 	client, server := secondAddr(c.From), secondAddr(c.To)
 	if !client.IsValid() || !server.IsValid() {
@@ -82,7 +82,7 @@ func judgeFamilies(policies []networking.NetworkPolicy, c networkpolicy.Connecti
 }
 
 // secondAddr returns the address of a pod that is not of the first one's IP family.
-func secondAddr(p networkpolicy.Peer) (a netip.Addr) {
+func secondAddr(p policy.Peer) (a netip.Addr) {
 	if p.Pod == nil {
 		return a
 	}
@@ -101,12 +101,12 @@ func familyName(a netip.Addr) string {
 	return "IPv6"
 }
 
-func judge(policies []networking.NetworkPolicy, c networkpolicy.Connection, from, to string) *connection {
+func judge(policies []networking.NetworkPolicy, c policy.Connection, from, to string) *connection {
 	all := make([]*networking.NetworkPolicy, len(policies))
 	for i := range policies {
 		all[i] = &policies[i]
 	}
-	answer := &connection{From: from, To: to, Allowed: true, Decisions: networkpolicy.Explain(all, c)}
+	answer := &connection{From: from, To: to, Allowed: true, Decisions: policy.Explain(all, c)}
 	for _, d := range answer.Decisions {
 		answer.Allowed = answer.Allowed && d.Allowed()
 	}
@@ -127,7 +127,7 @@ func cutPort(to string) (end, port string) {
 
 // connectionEnd is a pod, or an address outside of the cluster.
 type connectionEnd struct {
-	networkpolicy.Peer
+	policy.Peer
 	name string
 }
 
@@ -144,7 +144,7 @@ func findEnd(ctx context.Context, api kubernetes.Interface, namespace, name stri
 	if err != nil {
 		return connectionEnd{}, err
 	}
-	return connectionEnd{networkpolicy.PeerOf(pod, ns.Labels), namespace + "/" + name}, nil
+	return connectionEnd{policy.PeerOf(pod, ns.Labels), namespace + "/" + name}, nil
 }
 
 // findAddress returns the end with an address. That of a service is nobody's: policies look at the
@@ -154,7 +154,7 @@ func findAddress(ctx context.Context, api kubernetes.Interface, addr netip.Addr)
 	if err != nil {
 		return connectionEnd{}, err
 	}
-	end := connectionEnd{Peer: networkpolicy.Peer{Addr: addr}, name: addr.String()}
+	end := connectionEnd{Peer: policy.Peer{Addr: addr}, name: addr.String()}
 	for i := range services.Items {
 		s := &services.Items[i]
 		if !slices.Contains(s.Spec.ClusterIPs, end.name) {
@@ -163,7 +163,7 @@ func findAddress(ctx context.Context, api kubernetes.Interface, addr netip.Addr)
 		if s.Namespace != clusterdns.Namespace || s.Labels["k8s-app"] != clusterdns.Labels()["k8s-app"] {
 			return end, fmt.Errorf("%s is the address of service %s/%s, and policies look at the pod behind it: name one", addr, s.Namespace, s.Name)
 		}
-		end.Peer = networkpolicy.Resolver{Namespace: s.Namespace, Labels: clusterdns.Labels(), Addr: addr}.Peer()
+		end.Peer = policy.Resolver{Namespace: s.Namespace, Labels: clusterdns.Labels(), Addr: addr}.Peer()
 	}
 	return end, nil
 }
@@ -171,9 +171,9 @@ func findAddress(ctx context.Context, api kubernetes.Interface, addr netip.Addr)
 var protocolNumbers = map[string]uint8{"": unix.IPPROTO_TCP, "TCP": unix.IPPROTO_TCP, "UDP": unix.IPPROTO_UDP, "SCTP": unix.IPPROTO_SCTP}
 
 // port parses 53, 53/udp, or the name of a container's port. "" is any port.
-func (e connectionEnd) port(text string) (networkpolicy.Port, error) {
+func (e connectionEnd) port(text string) (policy.Port, error) {
 	number, protocol, _ := strings.Cut(text, "/")
-	p := networkpolicy.Port{Protocol: protocolNumbers[strings.ToUpper(protocol)]}
+	p := policy.Port{Protocol: protocolNumbers[strings.ToUpper(protocol)]}
 	if p.Protocol == 0 {
 		return p, fmt.Errorf("port %q: want tcp, udp or sctp behind the slash", text)
 	}

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/proa-project/proa/internal/networkpolicy"
+	"github.com/proa-project/proa/internal/network/policy"
 )
 
 func TestCutPort(t *testing.T) {
@@ -25,19 +25,19 @@ func TestCutPort(t *testing.T) {
 
 // An ipBlock may hold the client's address of one IP family alone.
 func TestConnectionOfBothFamilies(t *testing.T) {
-	peer := func(name string, ips ...string) networkpolicy.Peer {
+	peer := func(name string, ips ...string) policy.Peer {
 		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name), Labels: map[string]string{"app": name}}}
 		for _, ip := range ips {
 			pod.Status.PodIPs = append(pod.Status.PodIPs, v1.PodIP{IP: ip})
 		}
-		return networkpolicy.PeerOf(pod, nil)
+		return policy.PeerOf(pod, nil)
 	}
-	policy := networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db"}}
-	policy.Spec.PodSelector.MatchLabels = map[string]string{"app": "db"}
-	policy.Spec.Ingress = []networking.NetworkPolicyIngressRule{{From: []networking.NetworkPolicyPeer{{IPBlock: &networking.IPBlock{CIDR: "10.42.0.0/16"}}}}}
-	c := networkpolicy.Connection{From: peer("web", "10.42.0.2", "fd00::2"), To: peer("db", "10.42.0.3", "fd00::3")}
+	np := networking.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db"}}
+	np.Spec.PodSelector.MatchLabels = map[string]string{"app": "db"}
+	np.Spec.Ingress = []networking.NetworkPolicyIngressRule{{From: []networking.NetworkPolicyPeer{{IPBlock: &networking.IPBlock{CIDR: "10.42.0.0/16"}}}}}
+	c := policy.Connection{From: peer("web", "10.42.0.2", "fd00::2"), To: peer("db", "10.42.0.3", "fd00::3")}
 	var b strings.Builder
-	judgeFamilies([]networking.NetworkPolicy{policy}, c, "web", "db").print(&b)
+	judgeFamilies([]networking.NetworkPolicy{np}, c, "web", "db").print(&b)
 	if got := b.String(); !strings.Contains(got, "web to db: allowed by IPv4\n") || !strings.Contains(got, "web to db: denied by IPv6\n") {
 		t.Errorf("got %s", got)
 	}

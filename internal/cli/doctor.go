@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/doctor"
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/diagnose/doctor"
 )
 
 func newDoctor(findCluster clusterFinder, programs func() error) *cobra.Command {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/kit/atomicfile"
-	"github.com/proa-project/proa/internal/kit/version"
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // EtcdServerConfig has the flags of etcd that envtest sets.

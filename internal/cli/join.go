@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/proa-project/proa/internal/backup"
+	"github.com/proa-project/proa/internal/cluster/backup"
 )
 
 // The token may also be given in the environment, because every user of the machine can

@@ -20,11 +20,11 @@ import (
 	"k8s.io/component-base/cli"
 	componentversion "k8s.io/component-base/version"
 
-	"github.com/proa-project/proa/internal/cli/kubeconfig"
 	_ "github.com/proa-project/proa/internal/cli/language" // before kubectl
-	"github.com/proa-project/proa/internal/join"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/kit/version"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
 func newKubectl(findCluster clusterFinder) *cobra.Command {

@@ -19,12 +19,12 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
-	"github.com/proa-project/proa/internal/cli/explain"
-	"github.com/proa-project/proa/internal/cli/kubeconfig"
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/doctor"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/quickstart"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/cluster/quickstart"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/diagnose/doctor"
+	"github.com/proa-project/proa/internal/diagnose/explain"
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 

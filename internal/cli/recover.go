@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/kit/atomicfile"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 func newRecover(findCluster clusterFinder) *cobra.Command {

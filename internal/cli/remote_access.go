@@ -12,8 +12,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/proa-project/proa/internal/cli/kubeconfig"
-	"github.com/proa-project/proa/internal/join"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
 func newKubeconfig(findCluster clusterFinder) *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/proa-project/proa/internal/cli/kubeconfig"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
 )
 
 func TestServerURLs(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apiserver/pkg/server/flagz"
 
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/rootless"
+	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // ServerConfig is the configuration of a server, from its flags.

@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/doctor"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/rootless"
+	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/diagnose/doctor"
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 

@@ -17,10 +17,10 @@ import (
 	"k8s.io/apiserver/pkg/server/flagz"
 	cliflag "k8s.io/component-base/cli/flag"
 
-	"github.com/proa-project/proa/internal/backup"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/kit/systemd"
-	"github.com/proa-project/proa/internal/network"
+	"github.com/proa-project/proa/internal/cluster/backup"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/systemd"
 )
 
 // progressEnv names the variable with the descriptor to which a server writes the progress
@@ -123,7 +123,7 @@ var _ pflag.Value = (*prefixes)(nil)
 
 func (p *prefixes) Type() string { return "ranges" }
 
-func (p *prefixes) String() string { return network.Join(*p) }
+func (p *prefixes) String() string { return podnet.Join(*p) }
 
 func (p *prefixes) Set(text string) error {
 	*p = nil

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/kit/systemd"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/systemd"
 )
 
 // testService has its unit in a folder of the test's.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/kit/version"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config/version"
 )
 
 func newStatus(findCluster clusterFinder) *cobra.Command {

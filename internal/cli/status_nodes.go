@@ -7,7 +7,7 @@ import (
 	"slices"
 	"text/tabwriter"
 
-	"github.com/proa-project/proa/internal/control"
+	"github.com/proa-project/proa/internal/cluster/control"
 )
 
 // statusOfNodes prints the status of the selected nodes. It fails unless all of them are ready.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proa-project/proa/internal/control"
+	"github.com/proa-project/proa/internal/cluster/control"
 )
 
 func TestStatusSaysWhatThereIs(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/proa-project/proa/internal/cli/explain"
+	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
 // defaultWidth is the width in columns of an output that is not a terminal.

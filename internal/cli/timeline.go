@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/proa-project/proa/internal/cli/explain"
+	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
 func newTimeline(findCluster clusterFinder) *cobra.Command {

@@ -19,9 +19,9 @@ import (
 	bootstraputil "k8s.io/cluster-bootstrap/token/util"
 	"k8s.io/cluster-bootstrap/util/tokens"
 
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/join"
-	"github.com/proa-project/proa/internal/pki"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
 func newToken(findCluster clusterFinder) *cobra.Command {

@@ -16,9 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/ui"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/diagnose/ui"
 )
 
 func newUI(findCluster clusterFinder) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/proa-project/proa/internal/cli/explain"
+	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
 // TestBrowserGetsAFile checks that the secret URL is not among the arguments of a command,

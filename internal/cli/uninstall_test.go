@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // TestClustersOfMachine: a cluster that runs, one that systemd starts at boot, one that is

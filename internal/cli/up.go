@@ -21,12 +21,12 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/cli/kubeconfig"
-	"github.com/proa-project/proa/internal/control"
-	"github.com/proa-project/proa/internal/doctor"
-	"github.com/proa-project/proa/internal/kit/layout"
-	"github.com/proa-project/proa/internal/kit/systemd"
-	"github.com/proa-project/proa/internal/kit/version"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/diagnose/doctor"
+	"github.com/proa-project/proa/internal/sys/systemd"
 )
 
 func newUp(findCluster clusterFinder) *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/proa-project/proa/internal/control"
+	"github.com/proa-project/proa/internal/cluster/control"
 )
 
 // A server that runs already doesn't take other flags: `proa up` has to say which.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/kit/version"
+	"github.com/proa-project/proa/internal/config/version"
 )
 
 // versions are the fields of `proa version -o json`.

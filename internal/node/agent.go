@@ -20,9 +20,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/proa-project/proa/internal/kit/informer"
-	"github.com/proa-project/proa/internal/kit/pods"
-	"github.com/proa-project/proa/internal/kit/resolvconf"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/cri"
 	"github.com/proa-project/proa/internal/node/events"
@@ -34,6 +33,7 @@ import (
 	"github.com/proa-project/proa/internal/node/loop"
 	"github.com/proa-project/proa/internal/node/observe"
 	"github.com/proa-project/proa/internal/node/podlife"
+	"github.com/proa-project/proa/internal/sys/resolvconf"
 )
 
 // Explanation is what `proa why` shows about a pod.

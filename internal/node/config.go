@@ -10,8 +10,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/clock"
 
-	"github.com/proa-project/proa/internal/kit/eventsink"
-	"github.com/proa-project/proa/internal/kit/informer"
+	"github.com/proa-project/proa/internal/kube/eventsink"
+	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/loop"

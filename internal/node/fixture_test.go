@@ -20,7 +20,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 	"k8s.io/utils/clock"
 
-	"github.com/proa-project/proa/internal/kit/informer"
+	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/node/cri"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/loop"

@@ -10,8 +10,8 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/proa-project/proa/internal/network"
-	"github.com/proa-project/proa/internal/packetfilter"
+	"github.com/proa-project/proa/internal/network/packetfilter"
+	"github.com/proa-project/proa/internal/network/podnet"
 )
 
 const attachRounds = 30
@@ -20,7 +20,7 @@ const attachRounds = 30
 // after the other. The network belongs to no cluster, and everything in the kernel has names of its own.
 func attachTimes(ctx context.Context, dir string) (took []float64, err error) {
 	clusterID := fmt.Sprintf("%08x", os.Getpid())
-	ranges, err := network.ChooseRanges(network.Ranges{})
+	ranges, err := podnet.ChooseRanges(podnet.Ranges{})
 	if err != nil {
 		return nil, err
 	}
@@ -28,9 +28,9 @@ func attachTimes(ctx context.Context, dir string) (took []float64, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, network.Remove(clusterID), packetfilter.Remove(clusterID)) }()
-	n, err := network.New(network.Config{ClusterID: clusterID, StateDir: dir, Filter: filter, Subnets: []network.Subnet{{
-		Pods: netip.PrefixFrom(ranges.Cluster.Addr(), network.NodeBits(ranges.Cluster, 0)), Cluster: ranges.Cluster, Service: ranges.Service,
+	defer func() { err = errors.Join(err, podnet.Remove(clusterID), packetfilter.Remove(clusterID)) }()
+	n, err := podnet.New(podnet.Config{ClusterID: clusterID, StateDir: dir, Filter: filter, Subnets: []podnet.Subnet{{
+		Pods: netip.PrefixFrom(ranges.Cluster.Addr(), podnet.NodeBits(ranges.Cluster, 0)), Cluster: ranges.Cluster, Service: ranges.Service,
 	}}})
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func attachTimes(ctx context.Context, dir string) (took []float64, err error) {
 }
 
 // attachOnce attaches a new network namespace and removes it.
-func attachOnce(ctx context.Context, n *network.Network, name string) (milliseconds float64, err error) {
+func attachOnce(ctx context.Context, n *podnet.Network, name string) (milliseconds float64, err error) {
 	if out, err := exec.CommandContext(ctx, "ip", "netns", "add", name).CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("%w: %s", err, out)
 	}

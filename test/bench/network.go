@@ -15,7 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/proa-project/proa/internal/kit/checkout"
+	"github.com/proa-project/proa/internal/sys/checkout"
 	"github.com/proa-project/proa/test/cluster"
 )
 

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // profiled is how much of each part's beginning is in its profile, in seconds.

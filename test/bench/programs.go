@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/proa-project/proa/internal/kit/checkout"
+	"github.com/proa-project/proa/internal/sys/checkout"
 )
 
 // startProcess starts a command that ends with this process, or with stop. Outputs that are not set go to a log file.

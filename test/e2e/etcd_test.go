@@ -15,7 +15,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/proa-project/proa/internal/pki"
+	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
 // outsideEtcd is an etcd of its own, the program of the module that we embed, at an

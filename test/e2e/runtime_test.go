@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/proa-project/proa/internal/kit/layout"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/test/cluster"
 )
 

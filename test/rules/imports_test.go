@@ -41,26 +41,42 @@ func list(t *testing.T, patterns ...string) []pkg {
 	}
 }
 
-// component of a package below internal/: its first folder.
+// groups are the directories below internal/ whose children are the components.
+var groups = []string{"controlplane/membership", "controlplane", "network", "cluster", "diagnose"}
+
+// component returns the component that an import path belongs to, or "" outside internal/.
 func component(path string) string {
 	rest, ok := strings.CutPrefix(path, module+"internal/")
 	if !ok {
 		return ""
 	}
+	for _, group := range groups {
+		if child, ok := strings.CutPrefix(rest, group+"/"); ok {
+			name, _, _ := strings.Cut(child, "/")
+			return group + "/" + name
+		}
+	}
 	name, _, _ := strings.Cut(rest, "/")
 	return name
 }
 
-// shared may be imported by every component.
+// shared lists what every component may import, and why.
 var shared = map[string]string{
-	"kit": "small things without a state of their own: layout, version, atomic files",
-	"pki": "certificates, as values",
+	"config":            "settings, paths and versions, as values",
+	"kube":              "Kubernetes rules that several components apply",
+	"sys":               "Linux and process helpers",
+	"controlplane/pki":  "certificates, as values",
+	"network/nft":       "nftables rules, as values",
+	"network/conntrack": "a netlink helper",
+	"network/netdump":   "a netlink helper",
+	"network/netnstest": "network namespaces for tests",
 }
 
-// joins may import components: that is what they are for.
+// joins lists what may import components, and why.
 var joins = map[string]string{
-	"app": "the composition root",
-	"cli": "commands speak to a component where there is no server to ask",
+	"app":              "the composition root",
+	"cli":              "commands call a component directly when no server is running",
+	"diagnose/explain": "it renders what components report",
 }
 
 // Components meet in the API or at a port that the consumer declares, so that

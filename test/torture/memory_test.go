@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/proa-project/proa/internal/control"
+	"github.com/proa-project/proa/internal/cluster/control"
 )
 
 // TestWatchesInLittleMemory opens watches of a server that may use 512 MiB until it refuses more. It

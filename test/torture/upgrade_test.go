@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/proa-project/proa/internal/kit/checkout"
+	"github.com/proa-project/proa/internal/sys/checkout"
 )
 
 // firstRelease is the commit that wrote the first format of the data folder.

@@ -8,7 +8,7 @@ import (
 	"k8s.io/kubectl/pkg/util/fieldpath"
 	resourcehelper "k8s.io/kubectl/pkg/util/resource"
 
-	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // Node has the facts about the node that pods can read or are configured by.

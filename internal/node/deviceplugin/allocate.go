@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	pb "k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1"
 
-	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // Reason is the status reason of a pod that is rejected because it can't get its devices.

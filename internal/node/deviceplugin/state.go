@@ -10,7 +10,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 	pb "k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1"
 
-	"github.com/proa-project/proa/internal/kit/atomicfile"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // podDevices has the allocations of a pod by container and resource.

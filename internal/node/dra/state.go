@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/proa-project/proa/internal/kit/atomicfile"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // state is the content of the file.

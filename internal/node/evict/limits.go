@@ -6,7 +6,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	resourcehelper "k8s.io/component-helpers/resource"
 
-	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // overLimit returns a message that says which of its own local-storage limits the pod exceeds, or "".

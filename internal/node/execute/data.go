@@ -3,8 +3,8 @@ package execute
 import (
 	"fmt"
 
-	"github.com/proa-project/proa/internal/kit/tree"
 	"github.com/proa-project/proa/internal/node/container"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // removeData removes the pod's data folder and logs. It fails if something is still mounted there:

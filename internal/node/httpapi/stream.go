@@ -18,7 +18,7 @@ import (
 	"k8s.io/cri-streaming/pkg/streaming/remotecommand"
 	"k8s.io/streaming/pkg/httpstream/wsstream"
 
-	"github.com/proa-project/proa/internal/kit/idlecopy"
+	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
 
 // Labels that node agents put on sandboxes and containers; all that speak CRI agree on them.

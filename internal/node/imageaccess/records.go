@@ -15,7 +15,7 @@ import (
 	"github.com/distribution/reference"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/proa-project/proa/internal/kit/atomicfile"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // maxKeys is how many keys of a repository are remembered. Pods with older ones ask the registry again.

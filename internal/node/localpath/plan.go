@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
-	"github.com/proa-project/proa/internal/kit/localpath"
+	"github.com/proa-project/proa/internal/kube/localpath"
 )
 
 // mustProvision reports whether this node must make a volume for the claim.

@@ -22,9 +22,9 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
-	"github.com/proa-project/proa/internal/kit/informer"
-	"github.com/proa-project/proa/internal/kit/localpath"
-	"github.com/proa-project/proa/internal/kit/tree"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/kube/localpath"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // Back-off after an error with a claim or volume.

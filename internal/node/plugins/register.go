@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 
-	"github.com/proa-project/proa/internal/kit/unixsocket"
+	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
 // Times of the handshake.

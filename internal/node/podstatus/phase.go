@@ -3,7 +3,7 @@ package podstatus
 import (
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 

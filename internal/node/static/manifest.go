@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	kjson "sigs.k8s.io/json"
 
-	manifestkit "github.com/proa-project/proa/internal/kit/manifest"
-	podkit "github.com/proa-project/proa/internal/kit/pods"
+	manifestkit "github.com/proa-project/proa/internal/kube/manifest"
+	podkit "github.com/proa-project/proa/internal/kube/pods"
 )
 
 // Annotations of static pods. Clients know them: kubectl drain recognizes mirror pods by AnnotationMirror.

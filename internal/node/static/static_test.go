@@ -24,7 +24,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
-	podkit "github.com/proa-project/proa/internal/kit/pods"
+	podkit "github.com/proa-project/proa/internal/kube/pods"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

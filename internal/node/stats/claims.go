@@ -12,7 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 
-	podkit "github.com/proa-project/proa/internal/kit/pods"
+	podkit "github.com/proa-project/proa/internal/kube/pods"
 )
 
 // claimTimeout is how long a summary waits for the statistics of a claim's volume.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/proa-project/proa/internal/kit/tree"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // Names that the writer uses for itself in a volume. Programs look for "..data".

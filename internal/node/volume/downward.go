@@ -9,7 +9,7 @@ import (
 	"k8s.io/kubectl/pkg/util/fieldpath"
 	resourcehelper "k8s.io/kubectl/pkg/util/resource"
 
-	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // downwardPayload makes files of the pod's own fields. allocatable stands in for limits that a container doesn't set.

@@ -13,7 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // tmpfsMode is the mode that the kernel gives a tmpfs, and so that of upstream's volumes in memory.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // expandEvery is how often it is looked whether volumes in use have been enlarged.

@@ -14,7 +14,7 @@ import (
 	mount "k8s.io/mount-utils"
 	"k8s.io/utils/exec"
 
-	"github.com/proa-project/proa/internal/kit/localpath"
+	"github.com/proa-project/proa/internal/kube/localpath"
 )
 
 const localPlugin = "kubernetes.io~local-volume"

@@ -28,7 +28,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/utils/ptr"
 
-	"github.com/proa-project/proa/internal/kit/tree"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // rig is a Manager over a fake API server and the real kernel.

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
-	"github.com/proa-project/proa/internal/kit/localpath"
+	"github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/node/csi"
 )
 

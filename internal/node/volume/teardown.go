@@ -10,7 +10,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/tree"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // detach has a mount go at once: a process that still uses it must not keep the pod from being deleted. The kernel frees it with its

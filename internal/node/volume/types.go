@@ -12,8 +12,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/proa-project/proa/internal/kit/localpath"
-	"github.com/proa-project/proa/internal/kit/pods"
+	"github.com/proa-project/proa/internal/kube/localpath"
+	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // volumeType is all that the manager must know of a type of volume. To add a type, implement it in a file of its own and name it

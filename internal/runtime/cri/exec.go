@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/codes"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/proa-project/proa/internal/kit/idlecopy"
 	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 
-	"github.com/proa-project/proa/internal/kit/idlecopy"
+	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
 
 func (s *Service) readySandbox(id string) (*sandbox, error) {

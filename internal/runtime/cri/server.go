@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/proa-project/proa/internal/kit/unixsocket"
+	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
 // maxRequest is the largest request in bytes. Answers are not limited, because that of ExecSync alone may be larger.

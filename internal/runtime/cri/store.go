@@ -14,7 +14,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/proa-project/proa/internal/kit/atomicfile"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // sandboxRecord is what this package knows of a sandbox and the keeper does not. Later versions read it.

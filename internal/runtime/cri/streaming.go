@@ -14,9 +14,9 @@ import (
 	"k8s.io/cri-streaming/pkg/streaming/remotecommand"
 	utilexec "k8s.io/utils/exec"
 
-	"github.com/proa-project/proa/internal/kit/idlecopy"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/streaming"
+	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
 
 // streamServer serves the URLs that Exec, Attach and PortForward return. Each has a random token that is valid once,

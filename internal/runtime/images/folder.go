@@ -13,7 +13,7 @@ import (
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/proa-project/proa/internal/kit/atomicfile"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // importedArchive is what is remembered of an archive that ImportFolder has imported.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/proa-project/proa/internal/kit/unixsocket"
+	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
 // Manager has the operations of the image commands. It is a Store, or a Client of the

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/procstat"
 	"github.com/proa-project/proa/internal/runtime/oci/launch"
+	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
 // initNames are the names of a container's process until it executes the container's command: of libcontainer's and of

@@ -15,8 +15,8 @@ import (
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/procstat"
 	"github.com/proa-project/proa/internal/runtime/oci/launch"
+	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
 // canLaunch reports whether package launch works here: with a kernel from 5.12, and outside of user namespaces, in which no

@@ -16,7 +16,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/lowpriority"
+	"github.com/proa-project/proa/internal/sys/lowpriority"
 )
 
 // compileArg is the argument with which this program compiles a seccomp profile and exits.

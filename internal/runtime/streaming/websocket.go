@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/proa-project/proa/internal/kit/linger"
+	"github.com/proa-project/proa/internal/sys/linger"
 )
 
 // lingering returns w for a WebSocket whose end must not cost the client the last output,

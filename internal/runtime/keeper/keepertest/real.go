@@ -14,8 +14,8 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/checkout"
 	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/sys/checkout"
 )
 
 // Programs are a keeper and a pause built from this tree.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/procstat"
+	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
 // orphanAge is how long a zombie must exist before it counts as an orphan that nobody waits for. libcontainer

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/proa-project/proa/internal/kit/procstat"
+	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
 // TestOrphansAreReapedWhileOthersDie has a zombie that nobody waits for, while other children die more often than orphans are

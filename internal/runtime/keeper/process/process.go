@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/procstat"
+	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
 // ErrGone is the error for a process that has exited, also when another one has got its PID.

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/osthread"
+	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
 // Configure sets what can only be set from inside a sandbox's namespaces: it brings up the loopback

@@ -11,8 +11,8 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/mountns"
-	"github.com/proa-project/proa/internal/kit/osthread"
+	"github.com/proa-project/proa/internal/sys/mountns"
+	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
 // Namespaces says which namespaces a sandbox has for itself; the others are the host's. Its JSON form is

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/proa-project/proa/internal/kit/memory"
+	"github.com/proa-project/proa/internal/sys/memory"
 )
 
 // idleAfter is how long after the last activity the keeper gives memory back.

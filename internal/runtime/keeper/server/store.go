@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/proa-project/proa/internal/kit/atomicfile"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // sandboxRecord is the state of a sandbox on disk. Keepers of later versions read it.

@@ -12,7 +12,7 @@ import (
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/mountns"
+	"github.com/proa-project/proa/internal/sys/mountns"
 )
 
 // Name is the name of a process until it executes its command.

@@ -10,7 +10,7 @@ import (
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"golang.org/x/sys/unix"
 
-	"github.com/proa-project/proa/internal/kit/mountns"
+	"github.com/proa-project/proa/internal/sys/mountns"
 )
 
 // rootfs is a container's root file system while it is being built. Its methods run on a thread in the container's mount

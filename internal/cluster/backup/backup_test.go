@@ -1,0 +1,263 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// database is a snapshot with fixed content.
+type database struct{ *bytes.Reader }
+
+func (database) Close() error { return nil }
+
+func testLayout(t *testing.T) layout.Layout {
+	t.Helper()
+	l, err := layout.For(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func write(t *testing.T, path, content string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func source(l layout.Layout) Source {
+	return Source{
+		Layout: l, Info: Info{Format: layout.Format, Cluster: "c1", Node: "n", Created: time.Now().UTC(), Volumes: true},
+		Snapshot: func() (Database, error) { return database{bytes.NewReader([]byte("state"))}, nil },
+	}
+}
+
+func restore(l layout.Layout, file string, settingsOnly bool) (Result, error) {
+	return Restore(context.Background(), RestoreConfig{
+		Layout: l, File: file, SettingsOnly: settingsOnly, Progress: func(string) {},
+		Database: func(file, dir string) error {
+			data, err := os.ReadFile(file)
+			if err != nil {
+				return err
+			}
+			if err := os.Mkdir(dir, 0o700); err != nil {
+				return err
+			}
+			return os.WriteFile(filepath.Join(dir, "db"), data, 0o600)
+		},
+	})
+}
+
+func fill(t *testing.T, l layout.Layout) {
+	t.Helper()
+	write(t, l.Cluster(), `{"id":"c1","node":"n"}`)
+	write(t, filepath.Join(l.PKI(), "ca.key"), "key")
+	write(t, l.Registries(), "registries: {}")
+	write(t, filepath.Join(l.Storage(), "pv", "row"), "data")
+}
+
+// Everything of a cluster comes back on another machine, and volumes with all that files have.
+func TestRestoreOnAnotherMachine(t *testing.T) {
+	from, to := testLayout(t), testLayout(t)
+	fill(t, from)
+	volume := filepath.Join(from.Storage(), "pv")
+	row := filepath.Join(volume, "row")
+	when := time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
+	for _, err := range []error{
+		os.Link(row, filepath.Join(volume, "linked")),
+		os.Symlink("row", filepath.Join(volume, "symbolic")),
+		unix.Mkfifo(filepath.Join(volume, "pipe"), 0o640),
+		os.Chmod(row, 0o604),
+		os.Chtimes(row, when, when),
+	} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	attributes := unix.Lsetxattr(row, "user.colour", []byte("green"), 0) == nil // not every file system has them
+	file := filepath.Join(t.TempDir(), "backup")
+	if _, err := WriteFile(file, func(w io.Writer) error { return Write(t.Context(), w, source(from)) }); err != nil {
+		t.Fatal(err)
+	}
+	result, err := restore(to, file, false)
+	if err != nil || result.Info.Node != "n" || result.Replaced != "" {
+		t.Fatalf("%+v, %v", result, err)
+	}
+	for path, want := range map[string]string{
+		filepath.Join(to.Etcd(), "db"): "state", filepath.Join(to.PKI(), "ca.key"): "key", to.Registries(): "registries: {}",
+		filepath.Join(to.Storage(), "pv", "symbolic"): "data",
+	} {
+		if got, err := os.ReadFile(path); err != nil || string(got) != want {
+			t.Errorf("%s: %q, %v; want %q", path, got, err, want)
+		}
+	}
+	restored := filepath.Join(to.Storage(), "pv", "row")
+	info, err := os.Stat(restored)
+	if err != nil || info.Mode().Perm() != 0o604 || !info.ModTime().Equal(when) || info.Sys().(*syscall.Stat_t).Nlink != 2 {
+		t.Errorf("row is %v, %v", info, err)
+	}
+	if pipe, err := os.Lstat(filepath.Join(to.Storage(), "pv", "pipe")); err != nil || pipe.Mode() != fs.ModeNamedPipe|0o640 {
+		t.Errorf("pipe is %v, %v", pipe, err)
+	}
+	value := make([]byte, 10)
+	if n, err := unix.Lgetxattr(restored, "user.colour", value); attributes && (err != nil || string(value[:n]) != "green") {
+		t.Errorf("extended attribute %q, %v", value, err)
+	}
+}
+
+// A damaged backup changes nothing.
+func TestADamagedBackupIsRefused(t *testing.T) {
+	l := testLayout(t)
+	fill(t, l)
+	var whole bytes.Buffer
+	if err := Write(t.Context(), &whole, source(l)); err != nil {
+		t.Fatal(err)
+	}
+	changed := bytes.Clone(whole.Bytes())
+	changed[len(changed)/2] ^= 1
+	for name, content := range map[string][]byte{"empty": nil, "truncated": whole.Bytes()[:whole.Len()-20], "changed": changed, "another file": []byte("hello")} {
+		file := filepath.Join(t.TempDir(), "backup")
+		write(t, file, string(content))
+		if _, err := restore(l, file, false); !errors.Is(err, ErrDamaged) {
+			t.Errorf("%s: %v, want ErrDamaged", name, err)
+		}
+	}
+	if _, err := os.Stat(l.Etcd()); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("something was restored: %v", err)
+	}
+}
+
+// A restore that is killed while it exchanges files is completed by whoever opens the folder next.
+func TestAnInterruptedRestoreGoesOn(t *testing.T) {
+	from := testLayout(t)
+	fill(t, from)
+	file := filepath.Join(t.TempDir(), "backup")
+	if _, err := WriteFile(file, func(w io.Writer) error { return Write(t.Context(), w, source(from)) }); err != nil {
+		t.Fatal(err)
+	}
+	names := []string{"cluster.json", "etcd", "pki", "registries.yaml", "storage"}
+	for moves := range 2*len(names) + 1 {
+		l := testLayout(t)
+		write(t, l.Cluster(), `{"id":"c1","node":"old"}`)
+		write(t, filepath.Join(l.Etcd(), "db"), "old")
+		result, err := restore(l, file, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ready := filepath.Join(l.Data, readyName) // as it was after so many moves
+		if err := os.Mkdir(ready, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		for i := len(names)*2 - 1; i >= moves; i-- {
+			path, aside := filepath.Join(l.Data, names[i/2]), filepath.Join(result.Replaced, names[i/2])
+			if i%2 == 1 {
+				err = os.Rename(path, filepath.Join(ready, names[i/2]))
+			} else if err = os.Rename(aside, path); errors.Is(err, fs.ErrNotExist) {
+				err = nil
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := Resume(l); err != nil {
+			t.Fatalf("after %d moves: %v", moves, err)
+		}
+		for path, want := range map[string]string{
+			filepath.Join(l.Etcd(), "db"): "state", filepath.Join(l.PKI(), "ca.key"): "key", filepath.Join(result.Replaced, "etcd", "db"): "old",
+		} {
+			if got, err := os.ReadFile(path); err != nil || string(got) != want {
+				t.Errorf("after %d moves: %s has %q, %v; want %q", moves, path, got, err, want)
+			}
+		}
+	}
+}
+
+// What a killed restore has read so far is no cluster, and harms none.
+func TestARestoreThatWasInterruptedEarly(t *testing.T) {
+	l := testLayout(t)
+	staged := filepath.Join(l.Data, stagingName, "cluster.json")
+	write(t, staged, "{}")
+	if err := Resume(l); err == nil {
+		t.Error("a new cluster would begin in place of the restored one")
+	}
+	fill(t, l)
+	if err := Resume(l); err != nil {
+		t.Error(err)
+	}
+	if _, err := os.Stat(staged); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the remains are still there: %v", err)
+	}
+}
+
+func TestRestoreKeepsWhatItReplaces(t *testing.T) {
+	l := testLayout(t)
+	fill(t, l)
+	file := filepath.Join(t.TempDir(), "backup")
+	if _, err := WriteFile(file, func(w io.Writer) error { return Write(t.Context(), w, source(l)) }); err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(l.Etcd(), "db"), "newer")
+	write(t, l.Registries(), "newer")
+	if result, err := restore(l, file, true); err != nil || result.Replaced == "" {
+		t.Fatalf("settings only: %+v, %v", result, err)
+	}
+	for _, path := range []string{filepath.Join(l.Etcd(), "db"), l.Registries()} {
+		if got, _ := os.ReadFile(path); string(got) != "newer" {
+			t.Errorf("restoring the settings changed %s to %q", path, got)
+		}
+	}
+	result, err := restore(l, file, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := os.ReadFile(filepath.Join(result.Replaced, "etcd", "db")); string(got) != "newer" {
+		t.Errorf("the replaced state is %q", got)
+	}
+	write(t, l.Cluster(), `{"id":"c2","node":"n"}`)
+	if _, err := restore(l, file, false); err == nil {
+		t.Error("another cluster was replaced")
+	}
+}
+
+func TestSnapshotsAreFew(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "snapshots")
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	s := Schedule{
+		Dir: dir, Interval: Interval, Now: func() time.Time { return now }, Log: slog.New(slog.DiscardHandler),
+		Write: func(_ context.Context, path string) error { return os.WriteFile(path, nil, 0o600) },
+	}
+	for range 100 {
+		next, err := s.step(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.step(t.Context()); err != nil { // too early: writes none
+			t.Fatal(err)
+		}
+		now = now.Add(next)
+	}
+	all, err := Snapshots(dir)
+	if err != nil || len(all) != keepRecent+keepDays {
+		t.Fatalf("%d snapshots, %v", len(all), err)
+	}
+	if newest, oldest := now.Sub(all[0].Created), now.Sub(all[len(all)-1].Created); newest != Interval || oldest < 5*24*time.Hour {
+		t.Errorf("the newest is %v old, the oldest %v", newest, oldest)
+	}
+}

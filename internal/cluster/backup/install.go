@@ -1,0 +1,144 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// A restore writes its files to the folder stagingName. When all of them are there and on the
+// disk, that is renamed to readyName, and its files change places with the old ones. Whoever
+// finds a folder readyName goes on with that, so a restore happens as a whole or not at all.
+const (
+	stagingName = "restore" + unfinished
+	readyName   = "restore.ready"
+)
+
+// Resume completes a restore that was interrupted while it exchanged files, and removes what
+// one has left that was interrupted earlier. It must be called before anything else uses the
+// data folder. If the folder was to get its first cluster, Resume returns an error: a server
+// would begin an empty one.
+func Resume(l layout.Layout) error {
+	if err := resumeExchange(l); err != nil {
+		return err
+	}
+	staging := filepath.Join(l.Data, stagingName)
+	if _, err := os.Stat(staging); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if !l.HoldsCluster() {
+		return fmt.Errorf("a restore into %s was interrupted: run `proa restore FILE` again, or remove %s to begin a new cluster", l.Data, staging)
+	}
+	if err := os.RemoveAll(staging); err != nil {
+		return fmt.Errorf("remove what an interrupted restore has left: %w", err)
+	}
+	return nil
+}
+
+func resumeExchange(l layout.Layout) error {
+	if _, err := os.Stat(filepath.Join(l.Data, readyName)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if _, err := exchange(l); err != nil {
+		return fmt.Errorf("complete an interrupted restore: %w", err)
+	}
+	return nil
+}
+
+// install makes the files in the staging folder those of the cluster. It returns the folder
+// with the files that were there before, or "" if there were none.
+func install(l layout.Layout) (replaced string, err error) {
+	staging := filepath.Join(l.Data, stagingName)
+	if err := checkDisks(l, staging); err != nil {
+		return "", err
+	}
+	if err := os.RemoveAll(replacedFolder(l)); err != nil {
+		return "", err
+	}
+	if err := syncDisk(staging); err != nil {
+		return "", err
+	}
+	if err := os.Rename(staging, filepath.Join(l.Data, readyName)); err != nil {
+		return "", err
+	}
+	return exchange(l)
+}
+
+func replacedFolder(l layout.Layout) string { return filepath.Join(l.Data, "replaced") }
+
+// exchange moves the files of the folder readyName into the data folder, and those that they
+// replace to the folder "replaced". It may be called again after an interruption.
+func exchange(l layout.Layout) (replaced string, err error) {
+	ready, old := filepath.Join(l.Data, readyName), replacedFolder(l)
+	files, err := os.ReadDir(ready)
+	if err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(old, 0o700); err != nil {
+		return "", err
+	}
+	for _, f := range files {
+		path := filepath.Join(l.Data, f.Name())
+		if err := os.Rename(path, filepath.Join(old, f.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return "", err
+		}
+		if err := os.Rename(filepath.Join(ready, f.Name()), path); err != nil {
+			return "", err
+		}
+	}
+	if err := errors.Join(syncDisk(l.Data), os.Remove(ready)); err != nil {
+		return "", err
+	}
+	if os.Remove(old) == nil { // it was empty
+		return "", nil
+	}
+	return old, nil
+}
+
+// checkDisks returns an error if a folder that the restore would replace is a disk of its own,
+// which can't be moved.
+func checkDisks(l layout.Layout, staging string) error {
+	files, err := os.ReadDir(staging)
+	if err != nil {
+		return err
+	}
+	var data, other unix.Stat_t
+	if err := unix.Stat(l.Data, &data); err != nil {
+		return err
+	}
+	for _, f := range files {
+		path := filepath.Join(l.Data, f.Name())
+		if unix.Lstat(path, &other) == nil && other.Dev != data.Dev {
+			return fmt.Errorf("%s is a disk of its own, which can't be replaced: unmount it, restore, copy the new folder to the disk, and mount it again", path)
+		}
+	}
+	return nil
+}
+
+// syncDisk waits until everything on the file system of dir is on the disk.
+func syncDisk(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return unix.Syncfs(int(d.Fd()))
+}
+
+// explain adds to an error of a restore what the user can do.
+func explain(err error) error {
+	switch {
+	case errors.Is(err, ErrDamaged):
+		return fmt.Errorf("%w\nNothing was changed. Take another backup, or one of the snapshots that `proa restore` lists", err)
+	case errors.Is(err, syscall.ENOSPC):
+		return fmt.Errorf("%w\nNothing was changed. A restore needs space for all that is in the backup: free some, or name a folder on another disk with --data-dir", err)
+	}
+	return err
+}

@@ -1,0 +1,127 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// RestoreConfig says what to restore and where.
+type RestoreConfig struct {
+	Layout layout.Layout
+	File   string // the backup
+	// SettingsOnly restores cluster.json, the keys and missing settings, and keeps the
+	// state and the volumes.
+	SettingsOnly bool
+	Progress     func(stage string)
+	// Database creates etcd's data directory dir from a snapshot.
+	Database func(file, dir string) error
+}
+
+// Result of a restore.
+type Result struct {
+	Info Info
+	// Replaced is the folder with the files that were there before; "" if there were none.
+	Replaced string
+}
+
+// Restore replaces the cluster in the data folder by that of a backup. Nothing is changed
+// before the whole backup has been read and checked. The replaced files are kept in the
+// folder "replaced", until the next restore. If Restore is interrupted, Resume goes on.
+func Restore(ctx context.Context, c RestoreConfig) (Result, error) {
+	if err := resumeExchange(c.Layout); err != nil {
+		return Result{}, err
+	}
+	info, err := stage(ctx, c)
+	if err != nil {
+		_ = os.RemoveAll(filepath.Join(c.Layout.Data, stagingName))
+		return Result{}, fmt.Errorf("restore %s: %w", c.File, explain(err))
+	}
+	replaced, err := install(c.Layout)
+	if err != nil {
+		return Result{}, fmt.Errorf("restore %s: %w", c.File, err)
+	}
+	return Result{Info: info, Replaced: replaced}, nil
+}
+
+// stage writes the files to restore to the staging folder.
+func stage(ctx context.Context, c RestoreConfig) (Info, error) {
+	c.Progress("Reading and checking the backup")
+	staging := filepath.Join(c.Layout.Data, stagingName)
+	if err := os.RemoveAll(staging); err != nil {
+		return Info{}, err
+	}
+	if err := os.Mkdir(staging, 0o700); err != nil {
+		return Info{}, err
+	}
+	f, err := os.Open(c.File)
+	if err != nil {
+		return Info{}, err
+	}
+	defer f.Close()
+	info, err := Extract(f, staging)
+	if err != nil {
+		return Info{}, err
+	}
+	if err := fits(info, c.Layout); err != nil {
+		return Info{}, err
+	}
+	snapshot := filepath.Join(staging, databaseName)
+	if c.SettingsOnly {
+		err = removeUnwanted(c.Layout, staging)
+	} else {
+		c.Progress("Restoring etcd")
+		err = errors.Join(c.Database(snapshot, filepath.Join(staging, "etcd")), os.Remove(snapshot))
+	}
+	return info, errors.Join(err, ctx.Err())
+}
+
+// fits returns an error if the backup is of a newer format, or if the folder holds another
+// cluster.
+func fits(info Info, l layout.Layout) error {
+	if err := (layout.Mark{Format: info.Format, Version: info.Version}).Check("the backup"); err != nil {
+		return err
+	}
+	var have struct{ ID string }
+	data, err := os.ReadFile(l.Cluster())
+	if err != nil || json.Unmarshal(data, &have) != nil || have.ID == "" || have.ID == info.Cluster {
+		return nil // nothing there, or damaged
+	}
+	return fmt.Errorf("%s holds another cluster: name another folder with --data-dir, or remove that cluster with `proa down --purge`", l.Data)
+}
+
+// removeUnwanted removes from the staging folder what a restore of the settings does not replace.
+func removeUnwanted(l layout.Layout, staging string) error {
+	files, err := os.ReadDir(staging)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if wanted(filepath.Join(l.Data, f.Name())) {
+			continue
+		}
+		if err := os.RemoveAll(filepath.Join(staging, f.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// wanted reports whether a restore of the settings replaces path: cluster.json and the keys
+// always, and settings of the user that are missing or empty.
+func wanted(path string) bool {
+	if slices.Contains([]string{"cluster.json", "pki"}, filepath.Base(path)) {
+		return true
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return filepath.Ext(path) == ".yaml" || filepath.Base(path) == "addons"
+	}
+	return filepath.Ext(path) == ".yaml" && info.Size() == 0
+}

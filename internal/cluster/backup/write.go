@@ -1,0 +1,180 @@
+package backup
+
+import (
+	"archive/tar"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// Info says what a backup is of.
+type Info struct {
+	Format  int       `json:"format"`  // of the data folder, see layout.Format
+	Version string    `json:"version"` // of the proa that wrote it
+	Cluster string    `json:"cluster"` // ID of the cluster
+	Node    string    `json:"node"`    // the node with the control plane
+	Created time.Time `json:"created"`
+	Volumes bool      `json:"volumes"` // it has the data of volumes
+}
+
+// Database is a snapshot of etcd.
+type Database interface {
+	io.WriterTo
+	io.Closer
+	Size() int64
+}
+
+// Source is the running cluster that a backup is made of.
+type Source struct {
+	Layout   layout.Layout
+	Info     Info
+	Snapshot func() (Database, error)
+	// EncryptionFile is the EncryptionConfiguration in use, without which the secrets in
+	// the backup can't be read. It may lie outside of the data folder.
+	EncryptionFile string
+}
+
+const (
+	infoName     = "backup.json"
+	databaseName = "etcd.db"
+	endName      = "end"
+	volumesName  = "storage"
+)
+
+// Write writes a backup of the cluster to w. Volumes are read while pods may write to them,
+// like after a power failure.
+func Write(ctx context.Context, w io.Writer, src Source) error {
+	compressor, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(true), zstd.WithWindowSize(1<<20))
+	if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	a := &archive{ctx: ctx, tar: tar.NewWriter(compressor), links: map[inode]string{}}
+	if err := a.write(src); err != nil {
+		compressor.Close()
+		return fmt.Errorf("backup: %w", err)
+	}
+	if err := errors.Join(a.tar.Close(), compressor.Close()); err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	return nil
+}
+
+// archive is the tar file that is being written.
+type archive struct {
+	ctx   context.Context
+	tar   *tar.Writer
+	links map[inode]string // names of files with several hard links
+}
+
+func (a *archive) write(src Source) error {
+	info, err := json.MarshalIndent(src.Info, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := a.bytes(infoName, info); err != nil {
+		return err
+	}
+	if err := a.database(src.Snapshot); err != nil {
+		return err
+	}
+	if err := a.settings(src); err != nil {
+		return err
+	}
+	if err := a.tree(src.Layout.Addons(), filepath.Base(src.Layout.Addons())); err != nil {
+		return err
+	}
+	if src.Info.Volumes {
+		if err := a.tree(src.Layout.Storage(), volumesName); err != nil {
+			return err
+		}
+	}
+	return a.bytes(endName, nil)
+}
+
+func (a *archive) bytes(name string, data []byte) error {
+	if err := a.tar.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: int64(len(data)), ModTime: time.Now()}); err != nil {
+		return err
+	}
+	_, err := a.tar.Write(data)
+	return err
+}
+
+func (a *archive) database(open func() (Database, error)) error {
+	db, err := open()
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	if err := a.tar.WriteHeader(&tar.Header{Name: databaseName, Mode: 0o600, Size: db.Size(), ModTime: time.Now()}); err != nil {
+		return err
+	}
+	_, err = db.WriteTo(a.tar)
+	return err
+}
+
+// settings writes the files that make the cluster what it is, beside its state.
+func (a *archive) settings(src Source) error {
+	l := src.Layout
+	files := []string{l.Cluster()}
+	for _, pattern := range []string{filepath.Join(l.PKI(), "*"), filepath.Join(l.Data, "*.yaml")} {
+		found, err := filepath.Glob(pattern)
+		if err != nil {
+			return err
+		}
+		files = append(files, found...)
+	}
+	for _, path := range files {
+		if path == l.Encryption() && src.EncryptionFile != "" {
+			continue
+		}
+		name, err := filepath.Rel(l.Data, path)
+		if err != nil {
+			return err
+		}
+		if err := a.file(path, name); err != nil {
+			return err
+		}
+	}
+	if src.EncryptionFile == "" {
+		return nil
+	}
+	return a.file(src.EncryptionFile, filepath.Base(l.Encryption()))
+}
+
+func (a *archive) file(path, name string) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return a.bytes(name, data)
+}
+
+// tree writes the files below dir, with owners, times and extended attributes.
+func (a *archive) tree(dir, name string) error {
+	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if err == nil {
+			err = a.ctx.Err()
+		}
+		if errors.Is(err, fs.ErrNotExist) { // removed while we read, or no volume yet
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		rel, err := filepath.Rel(dir, path)
+		if err != nil {
+			return err
+		}
+		return a.entry(path, filepath.Join(name, rel))
+	})
+}

@@ -1,0 +1,194 @@
+// Package control is the HTTP API by which commands talk to a running server, on a unix
+// socket in the run folder that only root may open.
+//
+//	GET  /status    Status as JSON
+//	POST /stop      answers at once; the server then stops in order
+//	POST /shutdown  Shutdown; answers when the node's pods have ended
+//	GET  /why       [Explanation] of ?namespace=&name=
+//	GET  /pod       the node's Pod of ?namespace=&name=, or null
+//	GET  /refusals  [Refusal] of ?namespace=&name=
+//	GET  /debug/pprof/…  Go's profiles, see HandleProfiles
+//
+// The node's HTTPS server has /status, /why and /refusals too, for commands on other machines.
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/proa-project/proa/internal/sys/unixsocket"
+)
+
+// Status of a server, as `proa status -o json` prints it.
+type Status struct {
+	Running    bool   `json:"running"`
+	Ready      bool   `json:"ready"`           // the node is Ready
+	Stage      string `json:"stage,omitempty"` // of a start that is going on, in words
+	PID        int    `json:"pid,omitempty"`
+	KeeperPID  int    `json:"keeperPid,omitempty"`
+	Node       string `json:"node,omitempty"`
+	APIServer  string `json:"apiServer,omitempty"`  // URL
+	Kubeconfig string `json:"kubeconfig,omitempty"` // the administrator's; none on a node without the control plane
+	// Servers are the names of the cluster's servers, on one of them. The API needs at least
+	// Quorum of them.
+	Servers   []string `json:"servers,omitempty"`
+	Quorum    int      `json:"quorum,omitempty"`
+	DataDir   string   `json:"dataDir"`
+	CRISocket string   `json:"criSocket,omitempty"`
+	Version   string   `json:"version"`
+	Expiry    Expiry   `json:"expiry,omitzero"`
+	Problem   string   `json:"problem,omitempty"` // keeps a running cluster from doing its work, such as a full disk
+}
+
+// Expiry says until when certificates are valid.
+type Expiry struct {
+	Certificate time.Time `json:"certificate"` // renewed by itself at half of its time
+	Authority   time.Time `json:"authority"`   // the cluster's CA
+}
+
+// ErrNotRunning is returned when no server answers on the socket.
+var ErrNotRunning = errors.New("proa is not running")
+
+// ErrNotRoot is returned when the caller may not open the socket.
+var ErrNotRoot = errors.New("the server answers root alone: run it again with sudo")
+
+// ImageStorePath is where the node's HTTPS server has the API of the image store.
+const ImageStorePath = "/imagestore"
+
+// HandleStatus adds GET /status to mux.
+func HandleStatus(mux *http.ServeMux, status func() Status) {
+	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, status()) })
+}
+
+func writeJSON(w http.ResponseWriter, value any) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(value) // fails only if the client has disconnected
+}
+
+// Serve serves mux and the routes /status and /stop on the socket until ctx ends.
+func Serve(ctx context.Context, socket string, mux *http.ServeMux, status func() Status, stop func()) error {
+	l, err := unixsocket.Listen(socket)
+	if err != nil {
+		return fmt.Errorf("control socket: %w", err)
+	}
+	HandleStatus(mux, status)
+	mux.HandleFunc("POST /stop", func(w http.ResponseWriter, _ *http.Request) {
+		// Send the response before stop closes the connection.
+		w.Header().Set("Content-Length", "0")
+		w.WriteHeader(http.StatusAccepted)
+		_ = http.NewResponseController(w).Flush()
+		stop()
+	})
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
+	unhook := context.AfterFunc(ctx, func() { _ = server.Close() })
+	defer unhook()
+	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// Client talks to one server.
+type Client struct {
+	http   *http.Client
+	remote bool // errors say nothing about whether the server runs
+}
+
+// Dial returns a client that connects with each request.
+func Dial(socket string) *Client {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
+	}
+	return &Client{http: &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}}
+}
+
+// Through returns a client of a node on another machine, to whose HTTPS server transport leads.
+func Through(transport http.RoundTripper) *Client {
+	return &Client{http: &http.Client{Transport: transport}, remote: true}
+}
+
+// Status returns the server's status, or ErrNotRunning if there is no server or it exits
+// before it answers.
+func (c *Client) Status(ctx context.Context) (Status, error) {
+	resp, err := c.do(ctx, http.MethodGet, "/status")
+	if connectionLost(err) {
+		return Status{}, ErrNotRunning
+	}
+	if err != nil {
+		return Status{}, err
+	}
+	defer resp.Body.Close()
+	var s Status
+	err = json.NewDecoder(resp.Body).Decode(&s)
+	if connectionLost(err) {
+		return Status{}, ErrNotRunning
+	}
+	if err != nil {
+		return Status{}, fmt.Errorf("read status: %w", err)
+	}
+	return s, nil
+}
+
+// connectionLost reports whether the error means that the other side was killed.
+func connectionLost(err error) bool {
+	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// Stop asks the server to stop and returns at once; ErrNotRunning if there is none.
+func (c *Client) Stop(ctx context.Context) error {
+	resp, err := c.do(ctx, http.MethodPost, "/stop")
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
+}
+
+func (c *Client) do(ctx context.Context, method, path string) (*http.Response, error) {
+	return c.send(ctx, method, path, nil)
+}
+
+func (c *Client) send(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "http://proa"+path, body)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.http.Do(req)
+	if err == nil || ctx.Err() != nil || c.remote {
+		return resp, err
+	}
+	dial, dialing := errors.AsType[*net.OpError](err)
+	dialing = dialing && dial.Op == "dial"
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return nil, ErrNotRoot
+	case dialing && !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, fs.ErrNotExist):
+		return nil, err
+	}
+	return nil, ErrNotRunning // no listener, or it exited during the request
+}
+
+// post returns the answer to a request whose errors are text.
+func (c *Client) post(ctx context.Context, path string, body io.Reader) ([]byte, error) {
+	resp, err := c.send(ctx, http.MethodPost, path, body)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	answer, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return nil, fmt.Errorf("read the server's answer: %w", err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		return nil, errors.New(strings.TrimSpace(string(answer)))
+	}
+	return answer, nil
+}

@@ -1,0 +1,152 @@
+package kubeconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// lockTimeout bounds the wait for another program that changes the file.
+const lockTimeout = 10 * time.Second
+
+// Owner is the user that files and folders are made for.
+type Owner struct{ UID, GID int }
+
+// Check reports whether a context can be added to the file at path. A file that does not
+// exist is fine.
+func Check(path string) error {
+	text, err := read(path)
+	if err == nil {
+		_, err = parse(text)
+	}
+	if err != nil {
+		return fmt.Errorf("kubeconfig %s: %w", path, err)
+	}
+	return nil
+}
+
+// Add puts the access into the file at path, under the first of the names that no
+// other cluster has there, and makes it the current context, whose name it returns. The
+// file keeps its mode and owner; a new one is readable for its owner alone.
+func Add(ctx context.Context, path string, access Access, names []string, owner Owner) (name string, err error) {
+	if err := makeFolder(filepath.Dir(path), owner); err != nil {
+		return "", fmt.Errorf("kubeconfig: %w", err)
+	}
+	err = edit(ctx, path, owner, func(text []byte) (out []byte, err error) {
+		out, name, err = merge(text, access, names)
+		return out, err
+	})
+	return name, err
+}
+
+// Renew replaces the certificate in the file at path, if the cluster is in it. The current
+// context stays.
+func Renew(ctx context.Context, path string, access Access) error {
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return edit(ctx, path, Owner{}, func(text []byte) ([]byte, error) { return renew(text, access) })
+}
+
+// Remove takes the cluster of a data folder out of the file at path, and returns the
+// name of its context; "" if there was none.
+func Remove(ctx context.Context, path, dataDir string) (name string, err error) {
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	err = edit(ctx, path, Owner{}, func(text []byte) (out []byte, err error) {
+		out, name, err = remove(text, dataDir)
+		return out, err
+	})
+	return name, err
+}
+
+// edit replaces the file's text, as the only one who does so.
+func edit(ctx context.Context, path string, owner Owner, change func([]byte) ([]byte, error)) error {
+	unlock, err := lock(ctx, path)
+	if err != nil {
+		return fmt.Errorf("kubeconfig: %w", err)
+	}
+	defer unlock()
+	text, err := read(path)
+	if err != nil {
+		return fmt.Errorf("kubeconfig: %w", err)
+	}
+	changed, err := change(text)
+	if err != nil {
+		return fmt.Errorf("kubeconfig %s stays as it is: %w", path, err)
+	}
+	if string(changed) == string(text) {
+		return nil
+	}
+	return atomicfile.Replace(path, changed, 0o600, owner.UID, owner.GID)
+}
+
+func read(path string) ([]byte, error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return text, err
+}
+
+// lock takes the lock file that kubectl and kind take too.
+func lock(ctx context.Context, path string) (unlock func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
+	defer cancel()
+	name := path + ".lock"
+	for {
+		f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL, 0)
+		if err == nil {
+			f.Close()
+			return func() { _ = os.Remove(name) }, nil
+		}
+		if !errors.Is(err, fs.ErrExist) {
+			return nil, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, fmt.Errorf("another program changes %s; if none does, remove %s", path, name)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+// makeFolder makes what is missing of a path, each folder for the owner.
+func makeFolder(dir string, owner Owner) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := makeFolder(filepath.Dir(dir), owner); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return os.Chown(dir, owner.UID, owner.GID)
+}
+
+// Context returns the name of the context that a file has for the cluster of a data
+// folder, and whether it is the current one; "" if there is none.
+func Context(path, dataDir string) (name string, current bool) {
+	text, err := read(path)
+	if err != nil {
+		return "", false
+	}
+	d, err := parse(text)
+	if err != nil {
+		return "", false
+	}
+	cluster := d.clusterOf(Access{DataDir: dataDir})
+	if cluster == "" {
+		return "", false
+	}
+	name, _ = d.contextOf(cluster)
+	return name, name != "" && name == value(field(d.root, "current-context"))
+}

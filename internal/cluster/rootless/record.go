@@ -1,0 +1,83 @@
+package rootless
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/procstat"
+)
+
+// record is the file in which later commands find the namespaces.
+type record struct {
+	Holder  process `json:"holder"`            // keeps the namespaces
+	Network process `json:"network,omitzero"`  // forwards packets; none where no server has run
+	APIPort int     `json:"apiPort,omitempty"` // forwarded from the machine
+}
+
+// process is identified by its start time, too, because PIDs are used again.
+type process struct {
+	PID     int    `json:"pid"`
+	Started string `json:"started"` // procstat.Process.StartTime
+}
+
+func processOf(pid int) (process, error) {
+	p, err := procstat.Read(pid)
+	if err != nil {
+		return process{}, err
+	}
+	if p.State == 'Z' {
+		return process{}, fmt.Errorf("process %d has ended", pid)
+	}
+	return process{pid, strconv.FormatUint(p.StartTime, 10)}, nil
+}
+
+func (p process) alive() bool {
+	now, err := processOf(p.PID)
+	return err == nil && now == p
+}
+
+// end kills the process and returns when it has ended.
+func (p process) end() error {
+	for deadline := time.Now().Add(10 * time.Second); p.alive(); time.Sleep(5 * time.Millisecond) {
+		if err := syscall.Kill(p.PID, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+			return fmt.Errorf("end process %d: %w", p.PID, err)
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("process %d does not end", p.PID)
+		}
+	}
+	return nil
+}
+
+func (c Config) recordFile() string { return filepath.Join(c.Run, "namespaces.json") }
+
+// load returns the record of the last namespaces; an empty one if there is none.
+func (c Config) load() (r record, err error) {
+	text, err := os.ReadFile(c.recordFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return r, nil
+	}
+	if err != nil {
+		return r, err
+	}
+	if err := json.Unmarshal(text, &r); err != nil {
+		return r, fmt.Errorf("%s: %w", c.recordFile(), err)
+	}
+	return r, nil
+}
+
+func (c Config) save(r record) error {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(c.recordFile(), text, 0o600)
+}

@@ -1,0 +1,17 @@
+// Package admissionregistration describes the resources of admissionregistration.k8s.io:
+// admission webhooks and admission policies.
+package admissionregistration
+
+import "github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+
+// Resources returns the resources of the group.
+func Resources() []resource.Resource {
+	return []resource.Resource{
+		validatingWebhookConfigurations(),
+		mutatingWebhookConfigurations(),
+		validatingAdmissionPolicies(),
+		validatingAdmissionPolicyBindings(),
+		mutatingAdmissionPolicies(),
+		mutatingAdmissionPolicyBindings(),
+	}
+}

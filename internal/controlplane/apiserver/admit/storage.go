@@ -1,0 +1,119 @@
+package admit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/proa-project/proa/internal/kube/storageclass"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/admission"
+)
+
+// DefaultStorageClass sets the default StorageClass on claims that name none.
+func DefaultStorageClass(list func(context.Context) ([]*storagev1.StorageClass, error)) admission.Interface {
+	return Plugin[*corev1.PersistentVolumeClaim]{Name: "DefaultStorageClass", Resource: claims, Operations: onCreate,
+		Mutate: func(ctx context.Context, r Request[*corev1.PersistentVolumeClaim]) error {
+			if _, ok := r.Object.Annotations[corev1.BetaStorageClassAnnotation]; ok || r.Object.Spec.StorageClassName != nil {
+				return nil
+			}
+			classes, err := list(ctx)
+			if err != nil {
+				return admission.NewForbidden(r, err)
+			}
+			if d := storageclass.Default(classes); d != nil {
+				r.Object.Spec.StorageClassName = &d.Name
+			}
+			return nil
+		}}
+}
+
+// ProtectClaimsInUse adds the finalizer that keeps a claim while pods use it.
+func ProtectClaimsInUse() admission.Interface {
+	return protectInUse[*corev1.PersistentVolumeClaim](claims, "kubernetes.io/pvc-protection")
+}
+
+// ProtectVolumesInUse adds the finalizer that keeps a volume while it is bound.
+func ProtectVolumesInUse() admission.Interface {
+	return protectInUse[*corev1.PersistentVolume](schema.GroupResource{Resource: "persistentvolumes"}, "kubernetes.io/pv-protection")
+}
+
+// ProtectVolumeAttributesClassesInUse adds the finalizer that keeps a class while volumes use it.
+func ProtectVolumeAttributesClassesInUse() admission.Interface {
+	return protectInUse[*storagev1.VolumeAttributesClass](storagev1.Resource("volumeattributesclasses"), "kubernetes.io/vac-protection")
+}
+
+// protectInUse adds a finalizer to new objects, which a controller removes.
+func protectInUse[T interface {
+	runtime.Object
+	metav1.Object
+}](resource schema.GroupResource, finalizer string) admission.Interface {
+	return Plugin[T]{Name: "StorageObjectInUseProtection", Resource: resource, Operations: onCreate,
+		Mutate: func(_ context.Context, r Request[T]) error {
+			if all := r.Object.GetFinalizers(); !slices.Contains(all, finalizer) {
+				r.Object.SetFinalizers(append(all, finalizer))
+			}
+			return nil
+		}}
+}
+
+// ClaimResize lets a bound claim grow only if its StorageClass allows expansion.
+func ClaimResize(get func(ctx context.Context, name string) (*storagev1.StorageClass, error)) admission.Interface {
+	return Plugin[*corev1.PersistentVolumeClaim]{Name: "PersistentVolumeClaimResize", Resource: claims, Operations: []admission.Operation{admission.Update},
+		Check: func(ctx context.Context, r Request[*corev1.PersistentVolumeClaim]) error {
+			if r.Old == nil {
+				return nil
+			}
+			old, size := r.Old.Spec.Resources.Requests[corev1.ResourceStorage], r.Object.Spec.Resources.Requests[corev1.ResourceStorage]
+			if size.Cmp(old) <= 0 {
+				return nil
+			}
+			if r.Old.Status.Phase != corev1.ClaimBound {
+				return admission.NewForbidden(r, fmt.Errorf("Only bound persistent volume claims can be expanded")) //nolint:staticcheck // the API's wording
+			}
+			name := ""
+			if r.Object.Spec.StorageClassName != nil {
+				name = *r.Object.Spec.StorageClassName
+			}
+			class, err := get(ctx, name)
+			if name == "" || err != nil || class.AllowVolumeExpansion == nil || !*class.AllowVolumeExpansion {
+				return admission.NewForbidden(r, fmt.Errorf("only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize"))
+			}
+			return nil
+		}}
+}
+
+// DefaultIngressClass sets the default IngressClass on ingresses that name none.
+func DefaultIngressClass(list func(context.Context) ([]*networkingv1.IngressClass, error)) admission.Interface {
+	return Plugin[*networkingv1.Ingress]{Name: "DefaultIngressClass", Operations: onCreate,
+		Resource: schema.GroupResource{Group: "networking.k8s.io", Resource: "ingresses"},
+		Mutate: func(ctx context.Context, r Request[*networkingv1.Ingress]) error {
+			if _, ok := r.Object.Annotations[networkingv1beta1Annotation]; ok || r.Object.Spec.IngressClassName != nil {
+				return nil
+			}
+			classes, err := list(ctx)
+			if err != nil {
+				return admission.NewForbidden(r, err)
+			}
+			var d *networkingv1.IngressClass
+			for _, c := range classes {
+				if c.Annotations[networkingv1.AnnotationIsDefaultIngressClass] != "true" {
+					continue
+				}
+				if d == nil || d.CreationTimestamp.Before(&c.CreationTimestamp) || d.CreationTimestamp.Equal(&c.CreationTimestamp) && c.Name < d.Name {
+					d = c
+				}
+			}
+			if d != nil {
+				r.Object.Spec.IngressClassName = &d.Name
+			}
+			return nil
+		}}
+}
+
+const networkingv1beta1Annotation = "kubernetes.io/ingress.class"

@@ -1,0 +1,15 @@
+// Package apps describes the resources of the group apps: Deployments and other workloads.
+package apps
+
+import "github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+
+// Resources returns the resources of the group.
+func Resources() []resource.Resource {
+	return []resource.Resource{
+		deployments(),
+		replicaSets(),
+		statefulSets(),
+		daemonSets(),
+		controllerRevisions(),
+	}
+}

@@ -1,0 +1,110 @@
+package authn
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"time"
+
+	"k8s.io/apiserver/pkg/apis/apiserver"
+	"k8s.io/apiserver/pkg/authentication/authenticator"
+	"k8s.io/apiserver/pkg/authentication/group"
+	"k8s.io/apiserver/pkg/authentication/request/anonymous"
+	"k8s.io/apiserver/pkg/authentication/request/bearertoken"
+	"k8s.io/apiserver/pkg/authentication/request/headerrequest"
+	"k8s.io/apiserver/pkg/authentication/request/union"
+	"k8s.io/apiserver/pkg/authentication/request/websocket"
+	x509request "k8s.io/apiserver/pkg/authentication/request/x509"
+	"k8s.io/apiserver/pkg/authentication/token/cache"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/inprocess"
+)
+
+// Config says which credentials are accepted.
+type Config struct {
+	ClientCA []byte              // PEM; issuer of client certificates
+	Tokens   authenticator.Token // authenticates bearer tokens
+
+	// ProxyCA (PEM) issues the certificates of front proxies, which may name the user of a
+	// request in headers; ProxyNames are their common names. Empty: there are none.
+	ProxyCA    []byte
+	ProxyNames []string
+}
+
+// Headers in which a front proxy names the user of a request.
+var (
+	UserHeaders         = []string{"X-Remote-User"}
+	UIDHeaders          = []string{"X-Remote-Uid"}
+	GroupHeaders        = []string{"X-Remote-Group"}
+	ExtraHeaderPrefixes = []string{"X-Remote-Extra-"}
+)
+
+// tokenCacheTime is how long a verified token is accepted without another check, and so
+// how long the token of a deleted pod may still work.
+const tokenCacheTime = 10 * time.Second
+
+// anonymousPaths are served without credentials.
+var anonymousPaths = []string{"/healthz", "/livez", "/readyz", "/version"}
+
+// New returns the authenticator of all requests.
+func New(c Config) (authenticator.Request, error) {
+	certs, err := certificateAuthenticator(c.ClientCA)
+	if err != nil {
+		return nil, err
+	}
+	proxies, err := requestHeaderAuthenticator(c)
+	if err != nil {
+		return nil, err
+	}
+	tokens := cache.New(c.Tokens, false, tokenCacheTime, 0)
+	known := group.NewAuthenticatedGroupAdder(union.New(
+		proxies,
+		certs,
+		bearertoken.New(tokens),
+		websocket.NewProtocolAuthenticator(tokens),
+	))
+	var conditions []apiserver.AnonymousAuthCondition
+	for _, p := range anonymousPaths {
+		conditions = append(conditions, apiserver.AnonymousAuthCondition{Path: p})
+	}
+	return union.NewFailOnError(
+		inprocess.Authenticator(),
+		known,
+		anonymous.NewAuthenticator(conditions),
+	), nil
+}
+
+// Tokens returns the authenticator that TokenReview uses.
+func Tokens(t authenticator.Token) authenticator.Request {
+	return group.NewAuthenticatedGroupAdder(bearertoken.New(t))
+}
+
+func certificateAuthenticator(pem []byte) (authenticator.Request, error) {
+	options, err := verifyOptions(pem)
+	if err != nil {
+		return nil, fmt.Errorf("client CA: %w", err)
+	}
+	return rememberCertificates(x509request.New(options, x509request.CommonNameUserConversion)), nil
+}
+
+// requestHeaderAuthenticator accepts the user headers of requests that come with a
+// front proxy's certificate.
+func requestHeaderAuthenticator(c Config) (authenticator.Request, error) {
+	options, err := verifyOptions(c.ProxyCA)
+	if err != nil {
+		return nil, fmt.Errorf("proxies' CA: %w", err)
+	}
+	return withUserHeader{headerrequest.NewDynamicVerifyOptionsSecure(
+		func() (x509.VerifyOptions, bool) { return options, len(c.ProxyCA) > 0 },
+		headerrequest.StaticStringSlice(c.ProxyNames), headerrequest.StaticStringSlice(UserHeaders), headerrequest.StaticStringSlice(UIDHeaders),
+		headerrequest.StaticStringSlice(GroupHeaders), headerrequest.StaticStringSlice(ExtraHeaderPrefixes))}, nil
+}
+
+func verifyOptions(ca []byte) (x509.VerifyOptions, error) {
+	options := x509request.DefaultVerifyOptions()
+	options.Roots = x509.NewCertPool()
+	if len(ca) > 0 && !options.Roots.AppendCertsFromPEM(ca) {
+		return options, errors.New("no certificate in it")
+	}
+	return options, nil
+}

@@ -1,0 +1,137 @@
+package authz
+
+import (
+	"context"
+	"slices"
+
+	certificatesv1 "k8s.io/api/certificates/v1"
+	corev1 "k8s.io/api/core/v1"
+	resourcev1 "k8s.io/api/resource/v1"
+	storagev1 "k8s.io/api/storage/v1"
+
+	"github.com/proa-project/proa/internal/kube/pods"
+)
+
+// NodeRelations finds the pods of a node and what they refer to. It keeps no index,
+// because the objects are few and in memory.
+type NodeRelations struct {
+	Pods         func(ctx context.Context, node string) ([]*corev1.Pod, error)
+	Claim        func(ctx context.Context, namespace, name string) (*corev1.PersistentVolumeClaim, error)
+	Volume       func(ctx context.Context, name string) (*corev1.PersistentVolume, error)
+	Attachment   func(ctx context.Context, name string) (*storagev1.VolumeAttachment, error)
+	Slice        func(ctx context.Context, name string) (*resourcev1.ResourceSlice, error)
+	Certificates func(ctx context.Context, namespace, name string) (*certificatesv1.PodCertificateRequest, error)
+}
+
+// BelongsToNode reports whether an object is related to a node.
+func (r NodeRelations) BelongsToNode(ctx context.Context, node, group, resource, namespace, name string) (bool, error) {
+	switch group + "/" + resource {
+	case "storage.k8s.io/volumeattachments":
+		o, err := r.Attachment(ctx, name)
+		return err == nil && o.Spec.NodeName == node, err
+	case "resource.k8s.io/resourceslices":
+		o, err := r.Slice(ctx, name)
+		return err == nil && o.Spec.NodeName != nil && *o.Spec.NodeName == node, err
+	case "certificates.k8s.io/podcertificaterequests":
+		o, err := r.Certificates(ctx, namespace, name)
+		return err == nil && string(o.Spec.NodeName) == node, err
+	}
+	pods, err := r.Pods(ctx, node)
+	if err != nil {
+		return false, err
+	}
+	for _, p := range pods {
+		if resource == "pods" && p.Namespace == namespace && p.Name == name {
+			return true, nil
+		}
+		// A node creates its mirror pods itself, so they must not grant it access.
+		if _, mirror := p.Annotations[corev1.MirrorPodAnnotationKey]; mirror {
+			continue
+		}
+		if r.refersTo(ctx, p, resource, namespace, name) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// refersTo reports whether the pod or one of its volumes refers to the object.
+func (r NodeRelations) refersTo(ctx context.Context, p *corev1.Pod, resource, namespace, name string) bool {
+	if resource != "persistentvolumes" && resource != "secrets" && p.Namespace != namespace {
+		return false
+	}
+	switch resource {
+	case "configmaps":
+		return slices.Contains(pods.ConfigMapNames(p), name)
+	case "serviceaccounts":
+		return p.Spec.ServiceAccountName == name
+	case "persistentvolumeclaims":
+		return slices.Contains(pods.ClaimNames(p), name)
+	case "resourceclaims":
+		return slices.Contains(resourceClaimsOf(p), name)
+	case "secrets":
+		if p.Namespace == namespace && slices.Contains(pods.SecretNames(p), name) {
+			return true
+		}
+	}
+	for _, claim := range pods.ClaimNames(p) {
+		c, err := r.Claim(ctx, p.Namespace, claim)
+		if err != nil || c.Spec.VolumeName == "" {
+			continue
+		}
+		if resource == "persistentvolumes" {
+			if c.Spec.VolumeName == name {
+				return true
+			}
+			continue
+		}
+		v, err := r.Volume(ctx, c.Spec.VolumeName)
+		if err == nil && v.Spec.ClaimRef != nil && v.Spec.ClaimRef.Namespace == p.Namespace && v.Spec.ClaimRef.Name == claim && slices.Contains(secretsOfVolume(v), secret{namespace, name}) {
+			return true
+		}
+	}
+	return false
+}
+
+func resourceClaimsOf(p *corev1.Pod) (names []string) {
+	for _, c := range p.Spec.ResourceClaims {
+		if c.ResourceClaimName != nil {
+			names = append(names, *c.ResourceClaimName)
+		}
+	}
+	for _, c := range p.Status.ResourceClaimStatuses {
+		if c.ResourceClaimName != nil {
+			names = append(names, *c.ResourceClaimName)
+		}
+	}
+	if c := p.Status.ExtendedResourceClaimStatus; c != nil {
+		names = append(names, c.ResourceClaimName)
+	}
+	return names
+}
+
+type secret struct{ namespace, name string }
+
+func secretsOfVolume(v *corev1.PersistentVolume) (refs []secret) {
+	add := func(ref *corev1.SecretReference) {
+		if ref == nil {
+			return
+		}
+		namespace := ref.Namespace
+		if namespace == "" && v.Spec.ClaimRef != nil {
+			namespace = v.Spec.ClaimRef.Namespace
+		}
+		refs = append(refs, secret{namespace, ref.Name})
+	}
+	switch {
+	case v.Spec.CSI != nil:
+		add(v.Spec.CSI.NodePublishSecretRef)
+		add(v.Spec.CSI.NodeStageSecretRef)
+		add(v.Spec.CSI.NodeExpandSecretRef)
+	case v.Spec.ISCSI != nil:
+		add(v.Spec.ISCSI.SecretRef)
+	case v.Spec.FlexVolume != nil:
+		add(v.Spec.FlexVolume.SecretRef)
+	}
+	return refs
+}

@@ -1,0 +1,145 @@
+package apiserver
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/authn"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/authz"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/scheduling"
+	"github.com/proa-project/proa/internal/kube/localpath"
+)
+
+// systemNamespaces are created in every cluster.
+var systemNamespaces = []string{metav1.NamespaceDefault, metav1.NamespaceSystem, metav1.NamespacePublic, corev1.NamespaceNodeLease}
+
+// bootstrapWorkers is how many objects are written at a time; etcd commits them to disk
+// together.
+const bootstrapWorkers = 16
+
+// bootstrap creates the objects that must exist before the first client connects.
+func (s *Server) bootstrap(ctx context.Context) error {
+	d := storeClient{s}
+	g, gctx := errgroup.WithContext(ctx)
+	for _, name := range systemNamespaces {
+		g.Go(func() error {
+			return ensure(gctx, d, "namespaces", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, nil)
+		})
+	}
+	g.Go(func() error { return s.ensureServiceCIDR(gctx) })
+	g.Go(func() error { return s.repairNodePorts(gctx) })
+	g.Go(func() error { return s.syncKubernetesService(gctx) })
+	g.Go(func() error { return ensure(gctx, d, "storageclasses.storage.k8s.io", localpath.StorageClass(), nil) })
+	for _, class := range scheduling.SystemPriorityClasses() {
+		g.Go(func() error { return ensure(gctx, d, "priorityclasses.scheduling.k8s.io", class, nil) })
+	}
+	g.Go(func() error { return s.publishAuthenticationConfig(gctx) })
+	return g.Wait()
+}
+
+// authenticationConfigMap tells the servers of aggregated APIs which certificates and
+// headers to trust. Its name and keys are upstream's: k8s.io/apiserver reads them.
+const authenticationConfigMap = "extension-apiserver-authentication"
+
+func (s *Server) publishAuthenticationConfig(ctx context.Context) error {
+	data := map[string]string{"client-ca-file": string(s.config.ClientCA)}
+	if p := s.config.Proxy; len(p.CA) > 0 {
+		data["requestheader-client-ca-file"] = string(p.CA)
+		for key, list := range map[string][]string{
+			"requestheader-allowed-names": {p.Name}, "requestheader-username-headers": authn.UserHeaders, "requestheader-uid-headers": authn.UIDHeaders,
+			"requestheader-group-headers": authn.GroupHeaders, "requestheader-extra-headers-prefix": authn.ExtraHeaderPrefixes,
+		} {
+			text, err := json.Marshal(list)
+			if err != nil {
+				return err
+			}
+			data[key] = string(text)
+		}
+	}
+	return ensure(ctx, storeClient{s}, "configmaps", &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: authenticationConfigMap}, Data: data},
+		func(have *corev1.ConfigMap) bool {
+			changed := !maps.Equal(have.Data, data)
+			have.Data = data
+			return changed
+		})
+}
+
+// bootstrapRoles creates the default roles and bindings, and restores those that were
+// changed, unless their auto-update annotation was removed.
+func (s *Server) bootstrapRoles(ctx context.Context) error {
+	d := storeClient{s}
+	roles, bindings := authz.DefaultClusterRoles(), authz.DefaultClusterRoleBindings()
+	g, writing := errgroup.WithContext(ctx)
+	g.SetLimit(bootstrapWorkers)
+	for _, want := range roles {
+		g.Go(func() error {
+			return ensure(writing, d, "clusterroles.rbac.authorization.k8s.io", &want, func(have *rbacv1.ClusterRole) bool {
+				if !isAutoUpdated(have) || want.AggregationRule != nil || equality.Semantic.DeepEqual(have.Rules, want.Rules) {
+					return false
+				}
+				have.Rules = want.Rules
+				return true
+			})
+		})
+	}
+	for _, want := range bindings {
+		g.Go(func() error {
+			return ensure(writing, d, "clusterrolebindings.rbac.authorization.k8s.io", &want, func(have *rbacv1.ClusterRoleBinding) bool {
+				if !isAutoUpdated(have) || !missingSubject(have.Subjects, want.Subjects) {
+					return false
+				}
+				have.Subjects = want.Subjects
+				return true
+			})
+		})
+	}
+	for _, want := range authz.DefaultRoles() {
+		g.Go(func() error { return ensure(writing, d, "roles.rbac.authorization.k8s.io", &want, nil) })
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return s.awaitRoles(ctx, roles, bindings)
+}
+
+// awaitRoles returns when the authorizer knows the roles and their bindings, which it learns by watches.
+func (s *Server) awaitRoles(ctx context.Context, roles []rbacv1.ClusterRole, bindings []rbacv1.ClusterRoleBinding) error {
+	return poll(ctx, func() bool {
+		for i := range roles {
+			if _, err := s.rbac.ClusterRoles.Get(roles[i].Name); err != nil {
+				return false
+			}
+		}
+		for i := range bindings {
+			if _, err := s.rbac.ClusterRoleBindings.Get(bindings[i].Name); err != nil {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// isAutoUpdated reports whether obj is kept equal to the default of its name.
+func isAutoUpdated(obj metav1.Object) bool {
+	return obj.GetAnnotations()[rbacv1.AutoUpdateAnnotationKey] == "true"
+}
+
+func missingSubject(have, want []rbacv1.Subject) bool {
+	for _, w := range want {
+		found := false
+		for _, h := range have {
+			found = found || h == w
+		}
+		if !found {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,132 @@
+package apiserver
+
+import (
+	"crypto"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"k8s.io/apiserver/pkg/server/flagz"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+)
+
+// Config configures a Server. Certificates and keys are PEM.
+type Config struct {
+	Etcd *clientv3.Client // required; the caller closes it after Run has returned
+
+	// Listener accepts the TLS connections. The server closes it.
+	Listener                net.Listener
+	ServingCert, ServingKey []byte
+	ClientCA                []byte // issuer of accepted client certificates
+	RootCA                  []byte // by which clients verify this server; Secrets with tokens hold it
+
+	// ServiceAccountKeys sign tokens (the first) and verify them (all).
+	ServiceAccountKeys   []crypto.Signer
+	ServiceAccountIssuer string   // default https://kubernetes.default.svc
+	APIAudiences         []string // default: the issuer
+
+	AdvertiseAddress netip.Addr // address of the "kubernetes" endpoints; default: the listener's
+	// ServerAddresses returns the addresses of all servers of the cluster, as in
+	// AdvertiseAddress, and a channel that is closed when they change. Nil: there is only
+	// this one.
+	ServerAddresses func() ([]netip.Addr, <-chan struct{})
+	ServiceCIDRs    []netip.Prefix // one, or one for each IP family; default 10.43.0.0/16
+	NodePorts       PortRange      // default 30000-32767
+
+	// Proxy is the identity with which requests are forwarded to aggregated API servers.
+	// Its holder may send requests here on behalf of users too. Empty: no forwarding.
+	Proxy Proxy
+
+	// Kubelet configures connections to node agents (log, exec, proxy …). Nil disables them.
+	Kubelet *tls.Config
+	// InProcessNode returns the HTTP API of a node's agent that runs in this process, for streams
+	// without a connection of their own; nil for others. It may be nil itself.
+	InProcessNode func(node string) http.Handler
+
+	Flags          flagz.Reader // shown at /flagz; nil is none
+	Audit          Audit
+	EncryptionFile string // an apiserver.config.k8s.io/v1 EncryptionConfiguration; "" stores plain text
+
+	// DisabledAdmission names admission plugins to leave out, like "ServiceAccount".
+	DisabledAdmission []string
+
+	// Resources lists the stored resources that are served; nil means all of them.
+	Resources []resource.Resource
+
+	Logger *slog.Logger
+}
+
+// Proxy is the front proxy's identity: a client that is trusted to name the user of a
+// request in headers.
+type Proxy struct {
+	CA        []byte // aggregated API servers read it from a ConfigMap
+	Cert, Key []byte // issued by CA for Name
+	Name      string // the certificate's common name
+}
+
+// PortRange is a range of ports, both ends included.
+type PortRange struct{ First, Last int }
+
+const (
+	defaultIssuer      = "https://kubernetes.default.svc"
+	defaultServiceCIDR = "10.43.0.0/16"
+)
+
+func (c *Config) setDefaults() {
+	if c.ServiceAccountIssuer == "" {
+		c.ServiceAccountIssuer = defaultIssuer
+	}
+	if len(c.APIAudiences) == 0 {
+		c.APIAudiences = []string{c.ServiceAccountIssuer}
+	}
+	if len(c.ServiceCIDRs) == 0 {
+		c.ServiceCIDRs = []netip.Prefix{netip.MustParsePrefix(defaultServiceCIDR)}
+	}
+	if c.NodePorts == (PortRange{}) {
+		c.NodePorts = PortRange{30000, 32767}
+	}
+	if !c.AdvertiseAddress.IsValid() && c.Listener != nil {
+		if a, err := netip.ParseAddrPort(c.Listener.Addr().String()); err == nil {
+			c.AdvertiseAddress = a.Addr().Unmap()
+		}
+	}
+	if c.Resources == nil {
+		c.Resources = Resources()
+	}
+	if c.Logger == nil {
+		c.Logger = slog.Default()
+	}
+}
+
+// Validate reports everything that is wrong with c. Defaults must have been set.
+func (c *Config) Validate() error {
+	var errs []error
+	if c.Etcd == nil {
+		errs = append(errs, errors.New("no etcd client"))
+	}
+	if c.Listener == nil {
+		errs = append(errs, errors.New("no listener"))
+	}
+	if _, err := tls.X509KeyPair(c.ServingCert, c.ServingKey); err != nil {
+		errs = append(errs, fmt.Errorf("serving certificate: %w", err))
+	}
+	if len(c.ServiceAccountKeys) == 0 {
+		errs = append(errs, errors.New("no service-account key"))
+	}
+	if len(c.ServiceCIDRs) > 2 {
+		errs = append(errs, errors.New("more than two service CIDRs"))
+	}
+	if c.NodePorts.First < 1 || c.NodePorts.Last > 65535 || c.NodePorts.First > c.NodePorts.Last {
+		errs = append(errs, fmt.Errorf("node port range %d-%d", c.NodePorts.First, c.NodePorts.Last))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("apiserver config: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,28 @@
+package core
+
+import (
+	"reflect"
+
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
+)
+
+const frozen = "field is immutable when `immutable` is set"
+
+// checkStaysImmutable refuses to reset immutable: true. Nodes stop watching an
+// immutable ConfigMap or Secret, so it must not change until it is deleted.
+func checkStaysImmutable(immutable *bool) field.ErrorList {
+	if meta.Deref(immutable, false) {
+		return nil
+	}
+	return field.ErrorList{field.Forbidden(field.NewPath("immutable"), frozen)}
+}
+
+// checkFrozen refuses changes of a field of an immutable ConfigMap or Secret.
+func checkFrozen(name string, value, old any) field.ErrorList {
+	if reflect.DeepEqual(value, old) {
+		return nil
+	}
+	return field.ErrorList{field.Forbidden(field.NewPath(name), frozen)}
+}

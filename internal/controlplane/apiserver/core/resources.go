@@ -1,0 +1,24 @@
+package core
+
+import "github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+
+// Resources returns the resources of the group.
+func Resources() []resource.Resource {
+	return []resource.Resource{
+		Pods(),
+		Nodes(),
+		Namespaces(),
+		PodTemplates(),
+		services(),
+		configMaps(),
+		secrets(),
+		serviceAccounts(),
+		events(),
+		endpoints(),
+		replicationControllers(),
+		persistentVolumes(),
+		persistentVolumeClaims(),
+		limitRanges(),
+		resourceQuotas(),
+	}
+}

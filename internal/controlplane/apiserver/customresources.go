@@ -1,0 +1,114 @@
+package apiserver
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	extensionserver "k8s.io/apiextensions-apiserver/pkg/apiserver"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/endpoints/filters"
+	"k8s.io/apiserver/pkg/registry/generic"
+	genericserver "k8s.io/apiserver/pkg/server"
+	serverstore "k8s.io/apiserver/pkg/server/storage"
+	"k8s.io/apiserver/pkg/util/notfoundhandler"
+	"k8s.io/apiserver/pkg/util/webhook"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/component-base/tracing"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/openapi"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
+)
+
+// newCustomResourceServer returns the library's server of custom resources. The main
+// server hands it every path that it does not know. Both share the handler chain, the
+// store and the discovery document.
+func (s *Server) newCustomResourceServer(g *genericserver.Config) (*extensionserver.CustomResourceDefinitions, error) {
+	c := *g
+	c.PostStartHooks = map[string]genericserver.PostStartHookConfigEntry{}
+	c.OpenAPIV3Config = openapi.Extensions(extensionserver.Scheme)
+	c.RESTOptionsGetter = definitionStorage{s.backend}
+	c.MergedResourceConfig = serverstore.NewResourceConfig()
+	c.MergedResourceConfig.EnableVersions(apiextensionsv1.SchemeGroupVersion)
+	config := extensionserver.Config{
+		GenericConfig: &genericserver.RecommendedConfig{Config: c},
+		ExtraConfig: extensionserver.ExtraConfig{
+			CRDRESTOptionsGetter: customStorage{s.backend},
+			MasterCount:          1,
+			ServiceResolver:      s.services(),
+			AuthResolverWrapper:  webhook.NewDefaultAuthenticationInfoResolverWrapper(nil, nil, s.LoopbackConfig(), tracing.NewNoopTracerProvider()),
+		},
+	}
+	// A path that is unknown is answered with 503 until all paths are known, and with
+	// 404 from then on: controllers take a 404 for "deleted".
+	unknownPath := notfoundhandler.New(s.scheme.Codecs, filters.NoMuxAndDiscoveryIncompleteKey)
+	crds, err := config.Complete().New(genericserver.NewEmptyDelegateWithCustomHandler(unknownPath))
+	if err != nil {
+		return nil, fmt.Errorf("custom resources: %w", err)
+	}
+	// The library's controllers publish the schemas of custom resources here.
+	crds.GenericAPIServer.StaticOpenAPISpec = openapi.EmptyV2()
+	crds.GenericAPIServer.OpenAPIVersionedService = s.openapi.V2
+	crds.GenericAPIServer.OpenAPIV3VersionedService = s.openapi.V3
+	return crds, nil
+}
+
+// definitionStorage configures the storage of CustomResourceDefinition objects.
+type definitionStorage struct{ b *registry.Backend }
+
+func (d definitionStorage) GetRESTOptions(gr schema.GroupResource, _ runtime.Object) (generic.RESTOptions, error) {
+	gv := apiextensionsv1.SchemeGroupVersion
+	encode := runtime.NewMultiGroupVersioner(gv, schema.GroupKind{Group: gv.Group})
+	return d.b.Options(gr, gr.Group+"/"+gr.Resource, extensionserver.Codecs.LegacyCodec(gv), encode, false), nil
+}
+
+// customStorage configures the storage of custom resources.
+type customStorage struct{ b *registry.Backend }
+
+func (c customStorage) GetRESTOptions(gr schema.GroupResource, _ runtime.Object) (generic.RESTOptions, error) {
+	return c.b.CustomOptions(gr, gr.Group+"/"+gr.Resource), nil
+}
+
+// watchCustomGroups keeps the groups of custom resources in the plain list of groups
+// (/apis); the library itself maintains only the aggregated one. It calls changed after
+// every change of definitions.
+func (s *Server) watchCustomGroups(changed func()) error {
+	own := apiextensionsv1.SchemeGroupVersion
+	s.generic.DiscoveryGroupManager.AddGroup(newAPIGroup(own.Group, []string{own.Version}))
+	informer := s.crds.Informers.Apiextensions().V1().CustomResourceDefinitions()
+	update := func() {
+		now := time.Now()
+		s.definitionChangeAt.Store(&now)
+		if all, err := informer.Lister().List(labels.Everything()); err == nil { // a lister in memory has no errors
+			s.groups.set(fromCustomResources, customGroups(all))
+			changed()
+		}
+	}
+	_, err := informer.Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc: func(any) { update() }, UpdateFunc: func(any, any) { update() }, DeleteFunc: func(any) { update() },
+	})
+	return err
+}
+
+// customGroups returns the groups of established definitions with their served
+// versions, the preferred one first.
+func customGroups(crds []*apiextensionsv1.CustomResourceDefinition) map[string][]string {
+	groups := map[string][]string{}
+	for _, crd := range crds {
+		established := slices.ContainsFunc(crd.Status.Conditions, func(c apiextensionsv1.CustomResourceDefinitionCondition) bool {
+			return c.Type == apiextensionsv1.Established && c.Status == apiextensionsv1.ConditionTrue
+		})
+		for _, v := range crd.Spec.Versions {
+			if established && v.Served && !slices.Contains(groups[crd.Spec.Group], v.Name) {
+				groups[crd.Spec.Group] = append(groups[crd.Spec.Group], v.Name)
+			}
+		}
+	}
+	for _, versions := range groups {
+		slices.SortFunc(versions, newestVersionFirst)
+	}
+	return groups
+}

@@ -1,0 +1,93 @@
+package apiserver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/server/healthz"
+	"k8s.io/apiserver/pkg/server/options/encryptionconfig"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+)
+
+// configureEncryption has values encrypted in etcd as the EncryptionConfiguration file
+// says. It returns a health check for each key management service (KMS) that the file
+// names; the connections to them last until ctx ends.
+func (s *Server) configureEncryption(ctx context.Context) ([]healthz.HealthChecker, error) {
+	if s.config.EncryptionFile == "" {
+		return nil, nil
+	}
+	c, err := loadEncryption(ctx, s.config.EncryptionFile, s.config.Resources)
+	if err != nil {
+		return nil, fmt.Errorf("encryption: %w", err)
+	}
+	s.backend.Transformer = encryptionconfig.StaticTransformers(c.Transformers).TransformerForResource
+	return c.HealthChecks, nil
+}
+
+func loadEncryption(ctx context.Context, file string, served []resource.Resource) (*encryptionconfig.EncryptionConfiguration, error) {
+	c, err := encryptionconfig.LoadEncryptionConfig(ctx, file, false, "proa")
+	if err != nil {
+		return nil, err
+	}
+	byName := func(a, b schema.GroupResource) int { return cmp.Compare(a.String(), b.String()) }
+	for _, gr := range slices.SortedFunc(maps.Keys(c.Transformers), byName) {
+		if err := checkEncryptedResource(served, gr); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	return c, nil
+}
+
+// checkEncryptedResource refuses a name that no resource can have: what it was
+// meant for would be stored as plain text. Groups with a dot that are not built in
+// may belong to custom resources that do not exist yet.
+func checkEncryptedResource(served []resource.Resource, gr schema.GroupResource) error {
+	const wildcard = "*"
+	if gr.Group == wildcard || gr == apiextensionsv1.Resource("customresourcedefinitions") {
+		return nil
+	}
+	known, suggestion := false, ""
+	for _, r := range served {
+		name := r.GroupVersion.WithResource(r.Name).GroupResource()
+		if r.GroupVersion.Group == gr.Group {
+			known = true
+			if gr.Resource == wildcard || r.Name == gr.Resource {
+				return nil
+			}
+		}
+		names := append([]string{r.Name, r.Singular, strings.ToLower(r.Kind)}, r.ShortNames...)
+		if suggestion == "" && slices.Contains(names, gr.Resource) {
+			suggestion = name.String()
+		}
+	}
+	switch {
+	case !known && strings.Contains(gr.Group, "."):
+		return nil
+	case suggestion != "":
+		return fmt.Errorf("there is no resource %q: write %q", gr, suggestion)
+	default:
+		return fmt.Errorf("there is no resource %q: write its plural name and group, as in \"secrets\" or \"deployments.apps\"", gr)
+	}
+}
+
+// explainUnreadable says what to do when stored values can't be decrypted.
+func (s *Server) explainUnreadable(err error) error {
+	var unreadable *registry.UnreadableError
+	if !errors.As(err, &unreadable) {
+		return err
+	}
+	if file := s.config.EncryptionFile; file != "" {
+		return fmt.Errorf("%w; add the key that it was encrypted with to %s, after the first one", err, file)
+	}
+	return fmt.Errorf("%w; it was encrypted with the keys of an EncryptionConfiguration, and this start has none: "+
+		"put encryption.yaml back into the data folder, or name the file with --encryption-provider-config", err)
+}

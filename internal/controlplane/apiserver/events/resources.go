@@ -1,0 +1,11 @@
+// Package events describes the Event of events.k8s.io.
+package events
+
+import "github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+
+// Resources returns the resources of the group.
+func Resources() []resource.Resource {
+	return []resource.Resource{
+		events(),
+	}
+}

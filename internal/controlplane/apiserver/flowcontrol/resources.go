@@ -1,0 +1,13 @@
+// Package flowcontrol describes the resources of flowcontrol.apiserver.k8s.io, which configure
+// API priority and fairness.
+package flowcontrol
+
+import "github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+
+// Resources returns the resources of the group.
+func Resources() []resource.Resource {
+	return []resource.Resource{
+		flowSchemas(),
+		priorityLevelConfigurations(),
+	}
+}

@@ -1,0 +1,72 @@
+package apiserver
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apiserver/pkg/authentication/token/union"
+	"k8s.io/apiserver/pkg/endpoints/discovery/aggregated"
+	genericserver "k8s.io/apiserver/pkg/server"
+	"k8s.io/apiserver/pkg/server/dynamiccertificates"
+	"k8s.io/apiserver/pkg/server/filters"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/authn"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/authz"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/token"
+	"github.com/proa-project/proa/internal/sys/memory"
+)
+
+// shutdownTimeout limits the wait for requests in flight. Open watches always use it
+// up, because HTTP/2 clients are not asked to close them.
+const shutdownTimeout = 500 * time.Millisecond
+
+// genericConfig returns the configuration of the library's server. OpenAPI is left out,
+// because the specifications are prebuilt.
+func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
+	g := genericserver.NewConfig(s.scheme.Codecs)
+	g.EffectiveVersion = newEffectiveVersion()
+	g.Flagz = s.config.Flags
+	g.LoopbackClientConfig = s.LoopbackConfig()
+	g.SkipOpenAPIInstallation = true
+	g.EnableProfiling = false
+	g.RequestTimeout = time.Minute
+	g.LongRunningFunc = filters.BasicLongRunningRequestCheck(
+		sets.NewString("watch", "proxy"),
+		sets.NewString("attach", "exec", "proxy", "log", "portforward"))
+	g.AggregatedDiscoveryGroupManager = aggregated.NewResourceManager("apis")
+
+	g.SecureServing = &genericserver.SecureServingInfo{Listener: s.config.Listener, Cert: &s.serving}
+	g.PublicAddress = s.config.AdvertiseAddress.AsSlice() // the address in discovery documents
+	if ca := slices.Concat(s.config.ClientCA, s.config.Proxy.CA); len(ca) > 0 {
+		// TLS only requests client certificates of these issuers; the authenticators verify them.
+		if g.SecureServing.ClientCA, err = dynamiccertificates.NewStaticCAContent("client-ca", ca); err != nil {
+			return nil, err
+		}
+	}
+	if g.Authentication.Authenticator, err = authn.New(authn.Config{
+		ClientCA: s.config.ClientCA, Tokens: union.New(s.tokens, token.Bootstrap{Lookup: &s.lookup}), ProxyCA: s.config.Proxy.CA, ProxyNames: []string{s.config.Proxy.Name},
+	}); err != nil {
+		return nil, err
+	}
+	g.Authentication.APIAudiences = s.config.APIAudiences
+	if g.Authorization.Authorizer, err = authz.New(authz.NewNode(s.nodeRelations()), s.rbac); err != nil {
+		return nil, err
+	}
+	g.RuleResolver = s.rbac
+	g.BuildHandlerChainFunc = func(api http.Handler, c *genericserver.Config) http.Handler {
+		api = refuseInShortage(s.withAggregatedAPIs(api), memory.Short, c.LongRunningFunc, s.scheme.Codecs)
+		return withoutLocalCompression(genericserver.DefaultBuildHandlerChain(api, c))
+	}
+	if g.AdmissionControl, err = s.admission(g.Authorization.Authorizer); err != nil {
+		return nil, err
+	}
+	if err := s.config.Audit.applyTo(g); err != nil {
+		return nil, err
+	}
+
+	s.addHealthChecks(g)
+	g.FlowControl, err = s.newFlowControl(g.MaxRequestsInFlight + g.MaxMutatingRequestsInFlight)
+	return g, err
+}

@@ -1,0 +1,120 @@
+package apiserver
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	metainternalversion "k8s.io/apimachinery/pkg/apis/meta/internalversion"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Informers returns the informer factory that all components of the process share. Its
+// objects are read-only and have no managed fields. Run starts the informers that were
+// requested before; whoever requests one later must call Start on the factory.
+func (s *Server) Informers() informer.Factory { return storeInformers{informer.Of(s.informers), s} }
+
+// storeInformers is a factory whose informers read the server's stores (docs/adr/0007).
+type storeInformers struct {
+	informer.Factory
+	s *Server
+}
+
+func (f storeInformers) Informer(r schema.GroupVersionResource) cache.SharedIndexInformer {
+	return f.s.informer(r)
+}
+
+// The groups and resources that admission, authorization and flow control request informers for. They ask client-go's
+// factory, which makes informers that send requests, unless it has one already.
+var (
+	chainGroups    = []string{"admissionregistration.k8s.io", "flowcontrol.apiserver.k8s.io", "rbac.authorization.k8s.io"}
+	chainResources = []string{"namespaces", "resourcequotas"}
+)
+
+// buildInformers creates the factory, with the informers of the handler chain.
+func (s *Server) buildInformers() {
+	s.informers = informers.NewSharedInformerFactoryWithOptions(s.client, 0, informers.WithTransform(forCache))
+	for _, r := range s.config.Resources {
+		if slices.Contains(chainGroups, r.GroupVersion.Group) || slices.Contains(chainResources, r.Name) {
+			s.informer(r.GroupVersion.WithResource(r.Name))
+		}
+	}
+}
+
+// informer returns the shared informer of a resource, or nil if there can be none. It reads the store, except for a
+// version that the handlers convert to.
+func (s *Server) informer(gvr schema.GroupVersionResource) cache.SharedIndexInformer {
+	_, converted := hubs[gvr]
+	for _, r := range s.config.Resources {
+		if !converted && r.GroupVersion.WithResource(r.Name) == gvr {
+			return s.informers.InformerFor(r.New(), func(kubernetes.Interface, time.Duration) cache.SharedIndexInformer {
+				return s.newInformer(gvr.GroupResource().String())
+			})
+		}
+	}
+	return informer.Of(s.informers).Informer(gvr)
+}
+
+// newInformer returns an informer of one of the server's stores.
+func (s *Server) newInformer(resource string) cache.SharedIndexInformer {
+	// It has no example object, because objects have their own type only after forCache.
+	i := cache.NewSharedIndexInformerWithOptions(s.watchStore(resource), nil, cache.SharedIndexInformerOptions{
+		ObjectDescription: resource, Indexers: cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc},
+	})
+	_ = i.SetTransform(forCache) // fails only for an informer that has started
+	return i
+}
+
+// forCache returns an object as informers keep it: with its own type, and without the managed fields, which no
+// component reads and which are a large part of it.
+func forCache(obj any) (any, error) {
+	if shared, ok := obj.(runtime.CacheableObject); ok {
+		obj = shared.GetObject()
+	}
+	if m, ok := obj.(metav1.Object); ok {
+		m.SetManagedFields(nil)
+	}
+	return obj, nil
+}
+
+// watchStore lists and watches one of the server's own stores, past the handler chain. The object of an event may be a
+// runtime.CacheableObject, which the watch cache shares between watchers.
+func (s *Server) watchStore(resource string) *cache.ListWatch {
+	return &cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			asked, err := toInternalOptions(o)
+			if err != nil {
+				return nil, err
+			}
+			return s.stores[resource].List(requestContext(ctx, ""), asked)
+		},
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			asked, err := toInternalOptions(o)
+			if err != nil {
+				return nil, err
+			}
+			w, err := s.stores[resource].Watch(requestContext(ctx, ""), asked)
+			if err == nil && o.TimeoutSeconds != nil { // a watch that never ends would keep a replaced cache in memory
+				limited, cancel := context.WithTimeout(ctx, time.Duration(*o.TimeoutSeconds)*time.Second)
+				context.AfterFunc(limited, func() {
+					cancel()
+					w.Stop()
+				})
+			}
+			return w, err
+		},
+	}
+}
+
+func toInternalOptions(o metav1.ListOptions) (*metainternalversion.ListOptions, error) {
+	out := &metainternalversion.ListOptions{}
+	return out, metainternalversion.Convert_v1_ListOptions_To_internalversion_ListOptions(&o, out, nil)
+}

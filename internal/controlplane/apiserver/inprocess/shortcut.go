@@ -1,0 +1,40 @@
+package inprocess
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/proa-project/proa/internal/sys/stack"
+)
+
+// serveAtOnce runs a handler in the caller's goroutine and returns its whole answer. The handler must return soon after the
+// request's context has ended.
+func serveAtOnce(h http.Handler, req *http.Request) (resp *http.Response, err error) {
+	stack.Grow()
+	in := asReceived(req.Context(), req)
+	defer in.Body.Close()
+	defer func() {
+		if p := recover(); p != nil {
+			resp, err = nil, fmt.Errorf("in-process request: the handler panicked: %v", p)
+		}
+	}()
+	w := &recorder{header: http.Header{}, status: http.StatusOK}
+	h.ServeHTTP(w, in)
+	if err := req.Context().Err(); err != nil && w.status >= http.StatusInternalServerError {
+		return nil, err // a client on the network would not have waited for the handler's timeout
+	}
+	return newResponse(req, w.status, w.header, io.NopCloser(&w.body)), nil
+}
+
+// recorder keeps an answer in memory.
+type recorder struct {
+	header http.Header
+	status int
+	body   bytes.Buffer
+}
+
+func (r *recorder) Header() http.Header         { return r.header }
+func (r *recorder) WriteHeader(status int)      { r.status = status }
+func (r *recorder) Write(p []byte) (int, error) { return r.body.Write(p) }

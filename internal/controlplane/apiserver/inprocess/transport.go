@@ -1,0 +1,250 @@
+package inprocess
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"sync"
+
+	"k8s.io/apiserver/pkg/authentication/authenticator"
+	"k8s.io/apiserver/pkg/authentication/user"
+
+	"github.com/proa-project/proa/internal/sys/idlecopy"
+	"github.com/proa-project/proa/internal/sys/stack"
+)
+
+// Transport passes every request to Handler with the identity User.
+type Transport struct {
+	Handler http.Handler
+	User    user.Info
+	// Shortcut may return another handler for a request whose answer is short. That saves two goroutines. It may be nil.
+	Shortcut func(*http.Request, user.Info) http.Handler
+}
+
+var _ http.RoundTripper = (*Transport)(nil)
+
+// RoundTrip returns once the handler has written its header or returned. The handler
+// runs until it returns or until the request's context or the response's body is
+// closed.
+func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if t.Shortcut != nil {
+		if h := t.Shortcut(req, t.User); h != nil {
+			return serveAtOnce(h, req)
+		}
+	}
+	ctx, cancel := context.WithCancel(context.WithValue(req.Context(), userKey{}, t.User))
+	in := asReceived(ctx, req)
+	w := newWriter(ctx)
+	go func() {
+		defer cancel()
+		defer in.Body.Close()
+		defer w.finish()
+		t.Handler.ServeHTTP(w, in)
+	}()
+
+	select {
+	case <-w.wrote:
+	case <-ctx.Done():
+		// The handler cancels ctx when it returns. If it has answered by then, that is no error.
+		select {
+		case <-w.wrote:
+		default:
+			w.abort(ctx.Err())
+			cancel()
+			return nil, ctx.Err()
+		}
+	}
+	if w.status == 0 {
+		cancel()
+		return nil, errors.New("in-process request: the handler panicked before it answered")
+	}
+	return newResponse(req, w.status, w.sent, &body{w: w, cancel: cancel}), nil
+}
+
+// asReceived returns a copy of a client's request as a server would have read it.
+func asReceived(ctx context.Context, req *http.Request) *http.Request {
+	in := req.Clone(ctx)
+	in.RequestURI = req.URL.RequestURI()
+	in.RemoteAddr = remoteAddr
+	in.Host = req.URL.Host
+	in.Proto, in.ProtoMajor, in.ProtoMinor = "HTTP/2.0", 2, 0
+	if in.Body == nil {
+		in.Body = http.NoBody
+	}
+	return in
+}
+
+func newResponse(req *http.Request, status int, header http.Header, body io.ReadCloser) *http.Response {
+	return &http.Response{
+		Status:        strconv.Itoa(status) + " " + http.StatusText(status),
+		StatusCode:    status,
+		Proto:         "HTTP/2.0",
+		ProtoMajor:    2,
+		Header:        header,
+		Body:          body,
+		ContentLength: -1,
+		Request:       req,
+	}
+}
+
+const remoteAddr = "127.0.0.1:0"
+
+type userKey struct{}
+
+// Authenticator authenticates requests that were sent through a Transport.
+func Authenticator() authenticator.Request {
+	return authenticator.RequestFunc(func(req *http.Request) (*authenticator.Response, bool, error) {
+		stack.Grow()
+		u, ok := req.Context().Value(userKey{}).(user.Info)
+		if !ok {
+			return nil, false, nil
+		}
+		return &authenticator.Response{User: u}, true, nil
+	})
+}
+
+// writer connects the handler, which writes a response, with the client, which reads
+// it. About maxBuffered bytes wait in buf at most.
+type writer struct {
+	ctx    context.Context
+	header http.Header
+
+	wrote  chan struct{} // closed when status and sent are set
+	once   sync.Once
+	status int
+	sent   http.Header
+
+	mu   sync.Mutex
+	cond *sync.Cond
+	buf  []byte
+	done bool  // no more will be written
+	err  error // why the reader gets no more, or has closed the body
+}
+
+const maxBuffered = 1 << 20
+
+var (
+	_ http.Flusher       = (*writer)(nil)
+	_ http.CloseNotifier = (*writer)(nil) //nolint:staticcheck // the library tells HTTP/2 writers by it
+	_ io.ReaderFrom      = (*writer)(nil)
+)
+
+func newWriter(ctx context.Context) *writer {
+	w := &writer{ctx: ctx, header: http.Header{}, wrote: make(chan struct{})}
+	w.cond = sync.NewCond(&w.mu)
+	return w
+}
+
+func (w *writer) Header() http.Header { return w.header }
+
+func (w *writer) WriteHeader(status int) {
+	if status < 200 && status != http.StatusSwitchingProtocols {
+		return // informational
+	}
+	w.once.Do(func() {
+		w.status, w.sent = status, w.header.Clone()
+		close(w.wrote)
+	})
+}
+
+func (w *writer) Write(p []byte) (int, error) {
+	w.WriteHeader(http.StatusOK)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.buf) > maxBuffered && w.err == nil {
+		w.cond.Wait()
+	}
+	if w.err != nil {
+		return 0, w.err
+	}
+	w.buf = append(w.buf, p...)
+	w.cond.Broadcast()
+	return len(p), nil
+}
+
+// ReadFrom implements io.ReaderFrom, so that io.Copy does not call the method of a
+// wrapped writer.
+func (w *writer) ReadFrom(r io.Reader) (int64, error) {
+	return bufio.NewReader(r).WriteTo(struct{ io.Writer }{w})
+}
+
+// Flush sends the header. The body needs no flushing, because the client can read it at
+// once.
+func (w *writer) Flush() { w.WriteHeader(http.StatusOK) }
+
+func (w *writer) CloseNotify() <-chan bool {
+	c := make(chan bool, 1)
+	context.AfterFunc(w.ctx, func() { c <- true })
+	return c
+}
+
+// finish ends the response when the handler returns. After a panic without a header the
+// status stays 0.
+func (w *writer) finish() {
+	panicked := recover() != nil
+	if panicked {
+		w.once.Do(func() { close(w.wrote) })
+	} else {
+		w.WriteHeader(http.StatusOK)
+	}
+	w.mu.Lock()
+	w.done = true
+	if panicked { // handlers panic to abort a response
+		w.buf, w.err = nil, io.ErrUnexpectedEOF
+	}
+	w.cond.Broadcast()
+	w.mu.Unlock()
+}
+
+func (w *writer) abort(err error) {
+	w.mu.Lock()
+	w.err = err
+	w.buf = nil
+	w.cond.Broadcast()
+	w.mu.Unlock()
+}
+
+// body is the response body that the client reads.
+type body struct {
+	w      *writer
+	cancel context.CancelFunc
+	watch  sync.Once
+}
+
+func (b *body) Read(p []byte) (int, error) {
+	w := b.w
+	// A cancelled request must wake a reader that waits for more.
+	b.watch.Do(func() { context.AfterFunc(w.ctx, func() { w.mu.Lock(); w.cond.Broadcast(); w.mu.Unlock() }) })
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.buf) == 0 {
+		switch {
+		case w.err != nil:
+			return 0, w.err
+		case w.done:
+			return 0, io.EOF
+		case w.ctx.Err() != nil:
+			return 0, w.ctx.Err()
+		}
+		w.cond.Wait()
+	}
+	n := copy(p, w.buf)
+	w.buf = w.buf[n:]
+	if len(w.buf) == 0 {
+		w.buf = nil
+	}
+	w.cond.Broadcast()
+	return n, nil
+}
+
+// WriteTo implements io.WriterTo, so that io.Copy needs no buffer while nothing comes.
+func (b *body) WriteTo(w io.Writer) (int64, error) { return idlecopy.Copy(w, b) }
+
+func (b *body) Close() error {
+	b.cancel()
+	b.w.abort(http.ErrBodyReadAfterClose)
+	return nil
+}

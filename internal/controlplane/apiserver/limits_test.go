@@ -1,0 +1,83 @@
+package apiserver_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
+)
+
+const deepCRD = `
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: deeps.limits.example}
+spec:
+  group: limits.example
+  scope: Namespaced
+  names: {plural: deeps, singular: deep, kind: Deep}
+  versions:
+  - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}
+`
+
+// TestLimits holds the limits in docs/limits.md: an object at the limit is stored and read again, one
+// just past it is refused with the reason.
+func TestLimits(t *testing.T) {
+	s := apitest.Start(t)
+	k := newKubectl(t, s)
+	k.stdin(deepCRD, "apply", "-f", "-")
+	k.run("wait", "--for=condition=Established", "crd/deeps.limits.example", "--timeout=10s")
+	client := kubernetes.NewForConfigOrDie(s.TLSConfig(t, "admin", "system:masters")).CoreV1().RESTClient()
+	configMap := func(name, metadata, data string) string {
+		return `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"` + name + `"` + metadata + `},"data":{` + data + `}}`
+	}
+	const configMaps, deeps = "/api/v1/namespaces/default/configmaps", "/apis/limits.example/v1/namespaces/default/deeps"
+	for _, limit := range []struct {
+		what, path string
+		object     func(name string, past int) string
+		code       int
+		reason     string
+	}{
+		{"data of a ConfigMap", configMaps, func(name string, past int) string {
+			return configMap(name, "", `"k":"`+strings.Repeat("x", 1<<20+past)+`"`)
+		}, http.StatusUnprocessableEntity, "may not be more than 1048576 bytes"},
+		{"annotations", configMaps, func(name string, past int) string {
+			return configMap(name, `,"annotations":{"k":"`+strings.Repeat("x", 256<<10-1+past)+`"}`, "")
+		}, http.StatusUnprocessableEntity, "may not be more than 262144 bytes"},
+		{"request", configMaps, func(name string, past int) string {
+			object := configMap(name, "", "")
+			return object + strings.Repeat(" ", 3<<20-len(object)+past)
+		}, http.StatusRequestEntityTooLarge, "limit is 3145728"},
+		{"nesting", deeps, func(name string, past int) string {
+			n := maxNesting + past
+			return `{"apiVersion":"limits.example/v1","kind":"Deep","metadata":{"name":"` + name + `"},"a":` +
+				strings.Repeat(`{"a":`, n-1) + "{}" + strings.Repeat("}", n-1) + "}"
+		}, http.StatusBadRequest, "max depth"},
+	} {
+		post := func(name string, past int) error {
+			return client.Post().AbsPath(limit.path).Body([]byte(limit.object(name, past))).SetHeader("Content-Type", "application/json").Do(t.Context()).Error()
+		}
+		if err := post("at", 0); err != nil {
+			t.Errorf("%s at the limit: %.300v", limit.what, err)
+			continue
+		}
+		if err := client.Get().AbsPath(limit.path, "at").Do(t.Context()).Error(); err != nil {
+			t.Errorf("%s at the limit can't be read: %.300v", limit.what, err)
+		}
+		err := post("past", 1)
+		if status, ok := err.(apierrors.APIStatus); !ok || int(status.Status().Code) != limit.code || !strings.Contains(err.Error(), limit.reason) {
+			t.Errorf("%s past the limit: %.300v, want status %d with %q", limit.what, err, limit.code, limit.reason)
+		}
+		if err := client.Get().AbsPath(limit.path).Do(t.Context()).Error(); err != nil {
+			t.Errorf("%s: the list can't be read: %.300v", limit.what, err)
+		}
+		_ = client.Delete().AbsPath(limit.path, "at").Do(t.Context()).Error()
+	}
+}
+
+// maxNesting is how many objects may lie in one another below a field of an object. The server's own
+// fields take the rest of the 10,000 levels that can be read.
+const maxNesting = 9995

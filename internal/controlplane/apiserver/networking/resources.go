@@ -1,0 +1,16 @@
+// Package networking describes the resources of networking.k8s.io: Ingresses, NetworkPolicies
+// and the addresses of services.
+package networking
+
+import "github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+
+// Resources returns the resources of the group.
+func Resources() []resource.Resource {
+	return []resource.Resource{
+		ingresses(),
+		ingressClasses(),
+		networkPolicies(),
+		ipAddresses(),
+		serviceCIDRs(),
+	}
+}

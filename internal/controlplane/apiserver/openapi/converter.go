@@ -1,0 +1,112 @@
+package openapi
+
+import (
+	"reflect"
+	"slices"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/managedfields"
+	"k8s.io/kube-openapi/pkg/common"
+	"k8s.io/kube-openapi/pkg/validation/spec"
+	"sigs.k8s.io/structured-merge-diff/v6/typed"
+	"sigs.k8s.io/structured-merge-diff/v6/value"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/openapi/definitions"
+)
+
+// Converter is the type converter for managed fields of every kind in a scheme.
+// Creating it takes about 50 ms, so that happens at the first use or in the background
+// (Warm).
+type Converter struct {
+	scheme *runtime.Scheme
+	once   sync.Once
+	c      managedfields.TypeConverter
+	err    error
+	types  sync.Map // from schema.GroupVersionKind to the *typed.TypedValue of an empty object
+}
+
+var _ managedfields.TypeConverter = (*Converter)(nil)
+
+// NewConverter returns a converter for the types of s.
+func NewConverter(s *runtime.Scheme) *Converter { return &Converter{scheme: s} }
+
+// Warm creates the converter, or waits for it if that has begun.
+func (c *Converter) Warm() error {
+	c.once.Do(func() { c.c, c.err = managedfields.NewTypeConverter(schemas(c.scheme), false) })
+	return c.err
+}
+
+// ObjectToTyped returns obj with its schema. What a client applies is validated. Objects of Go types are not, because they have
+// no fields that the schema lacks: the library has them validated before and after each write, which takes as long as their comparison.
+func (c *Converter) ObjectToTyped(obj runtime.Object, o ...typed.ValidationOptions) (*typed.TypedValue, error) {
+	if err := c.Warm(); err != nil {
+		return nil, err
+	}
+	if _, untyped := obj.(runtime.Unstructured); untyped || !slices.Contains(o, typed.AllowDuplicates) {
+		return c.c.ObjectToTyped(obj, o...)
+	}
+	empty, err := c.emptyTyped(obj)
+	if _, binding := obj.(*corev1.Binding); err != nil || binding { // a Binding is neither stored nor returned, so nobody sees its managed fields
+		return empty, err
+	}
+	v, err := value.NewValueReflect(obj)
+	if err != nil {
+		return nil, err
+	}
+	return typed.AsTypedUnvalidated(v, empty.Schema(), empty.TypeRef()), nil //nolint:staticcheck // deprecated because validation "has been solved", see above
+}
+
+// emptyTyped returns an object of the same kind, without content, for its schema.
+func (c *Converter) emptyTyped(obj runtime.Object) (*typed.TypedValue, error) {
+	kind := obj.GetObjectKind().GroupVersionKind()
+	if known, ok := c.types.Load(kind); ok {
+		return known.(*typed.TypedValue), nil
+	}
+	empty := reflect.New(reflect.TypeOf(obj).Elem()).Interface().(runtime.Object)
+	empty.GetObjectKind().SetGroupVersionKind(kind)
+	v, err := c.c.ObjectToTyped(empty)
+	if err == nil {
+		c.types.Store(kind, v)
+	}
+	return v, err
+}
+
+func (c *Converter) TypedToObject(v *typed.TypedValue) (runtime.Object, error) {
+	if err := c.Warm(); err != nil {
+		return nil, err
+	}
+	return c.c.TypedToObject(v)
+}
+
+// schemas returns the definitions, each marked with its group, version and kind.
+func schemas(s *runtime.Scheme) map[string]*spec.Schema {
+	defs := definitions.GetOpenAPIDefinitions(func(name string) spec.Ref {
+		return spec.MustCreateRef("#/components/schemas/" + common.EscapeJsonPointer(name))
+	})
+	out := make(map[string]*spec.Schema, len(defs))
+	for name, def := range defs {
+		out[name] = &def.Schema
+	}
+	for gvk, t := range s.AllKnownTypes() {
+		m, ok := reflect.New(t).Interface().(interface{ OpenAPIModelName() string })
+		if !ok || gvk.Version == runtime.APIVersionInternal {
+			continue
+		}
+		if schema := out[m.OpenAPIModelName()]; schema != nil {
+			addKind(schema, map[string]any{"group": gvk.Group, "version": gvk.Version, "kind": gvk.Kind})
+		}
+	}
+	return out
+}
+
+const kindExtension = "x-kubernetes-group-version-kind"
+
+func addKind(schema *spec.Schema, kind map[string]any) {
+	if schema.Extensions == nil {
+		schema.Extensions = spec.Extensions{}
+	}
+	kinds, _ := schema.Extensions[kindExtension].([]any)
+	schema.Extensions[kindExtension] = append(kinds, kind)
+}

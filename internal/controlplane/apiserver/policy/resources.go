@@ -1,0 +1,11 @@
+// Package policy describes the PodDisruptionBudget of the group policy.
+package policy
+
+import "github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+
+// Resources returns the resources of the group.
+func Resources() []resource.Resource {
+	return []resource.Resource{
+		podDisruptionBudgets(),
+	}
+}

@@ -1,0 +1,228 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/apis/meta/internalversion"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/registry/generic"
+	genericregistry "k8s.io/apiserver/pkg/registry/generic/registry"
+	"k8s.io/apiserver/pkg/registry/rest"
+	"k8s.io/apiserver/pkg/storage"
+	"k8s.io/apiserver/pkg/warning"
+	"k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+	"github.com/proa-project/proa/internal/sys/stack"
+)
+
+// Store serves every verb of a resource.
+type Store struct {
+	*genericregistry.Store
+	r resource.Resource
+}
+
+var (
+	_ rest.StandardStorage    = (*Store)(nil)
+	_ rest.ShortNamesProvider = (*Store)(nil)
+	_ rest.CategoriesProvider = (*Store)(nil)
+)
+
+func (s *Store) ShortNames() []string { return s.r.ShortNames }
+func (s *Store) Categories() []string { return s.r.Categories }
+
+// Update updates an object, or creates it where that is allowed.
+func (s *Store) Update(ctx context.Context, name string, info rest.UpdatedObjectInfo, create rest.ValidateObjectFunc,
+	update rest.ValidateObjectUpdateFunc, forceCreate bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
+	stack.Grow()
+	return s.Store.Update(ctx, name, info, create, update, forceCreate, o)
+}
+
+// Delete deletes an object.
+func (s *Store) Delete(ctx context.Context, name string, check rest.ValidateObjectFunc, o *metav1.DeleteOptions) (runtime.Object, bool, error) {
+	stack.Grow()
+	s.warnOfOrphans(ctx, o)
+	return s.Store.Delete(ctx, name, withAskedGrace(check, o), o)
+}
+
+// DeleteCollection deletes the objects that a list would return.
+func (s *Store) DeleteCollection(ctx context.Context, check rest.ValidateObjectFunc, o *metav1.DeleteOptions, list *internalversion.ListOptions) (runtime.Object, error) {
+	s.warnOfOrphans(ctx, o)
+	return s.Store.DeleteCollection(ctx, check, o, list)
+}
+
+// warnOfOrphans warns clients that have not said what becomes of the dependents.
+func (s *Store) warnOfOrphans(ctx context.Context, o *metav1.DeleteOptions) {
+	if s.r.OrphanWarning == "" || o == nil || o.PropagationPolicy != nil || o.OrphanDependents != nil {
+		return
+	}
+	warning.AddWarning(ctx, "", s.r.OrphanWarning)
+}
+
+// withAskedGrace returns check, which the library calls at the start of each try of a deletion, and makes each try start
+// with the grace period that the client has asked for. The first one uses the cached state of the object, which may be
+// outdated: the 0 seconds of a pod without a node would stay in the options.
+func withAskedGrace(check rest.ValidateObjectFunc, o *metav1.DeleteOptions) rest.ValidateObjectFunc {
+	if o == nil {
+		return check
+	}
+	asked := o.GracePeriodSeconds
+	return func(ctx context.Context, obj runtime.Object) error {
+		o.GracePeriodSeconds = asked
+		return check(ctx, obj)
+	}
+}
+
+// Resource returns the description that the store was created from.
+func (s *Store) Resource() resource.Resource { return s.r }
+
+// etcdKeys has the keys of resources that are not stored under their plural name. They
+// are upstream's.
+var etcdKeys = map[schema.GroupResource]string{
+	{Resource: "nodes"}:                                 "minions",
+	{Resource: "services"}:                              "services/specs",
+	{Resource: "endpoints"}:                             "services/endpoints",
+	{Group: "networking.k8s.io", Resource: "ingresses"}: "ingress",
+}
+
+// returnDeletedObject has the resources whose deletion is answered with the deleted object. All others get a Status.
+var returnDeletedObject = map[schema.GroupResource]bool{
+	{Resource: "namespaces"}:                                       true,
+	{Resource: "persistentvolumeclaims"}:                           true,
+	{Resource: "persistentvolumes"}:                                true,
+	{Resource: "pods"}:                                             true,
+	{Resource: "podtemplates"}:                                     true,
+	{Resource: "resourcequotas"}:                                   true,
+	{Resource: "serviceaccounts"}:                                  true,
+	{Resource: "services"}:                                         true,
+	{Group: "resource.k8s.io", Resource: "deviceclasses"}:          true,
+	{Group: "resource.k8s.io", Resource: "resourceclaims"}:         true,
+	{Group: "resource.k8s.io", Resource: "resourceclaimtemplates"}: true,
+	{Group: "resource.k8s.io", Resource: "resourceslices"}:         true,
+	{Group: "storage.k8s.io", Resource: "csidrivers"}:              true,
+	{Group: "storage.k8s.io", Resource: "csinodes"}:                true,
+	{Group: "storage.k8s.io", Resource: "storageclasses"}:          true,
+	{Group: "storage.k8s.io", Resource: "volumeattachments"}:       true,
+	{Group: "storage.k8s.io", Resource: "volumeattributesclasses"}: true,
+}
+
+// NewStore creates the storage of r.
+func NewStore(b *Backend, s *Scheme, r resource.Resource) (*Store, error) {
+	gr := r.GroupVersion.WithResource(r.Name).GroupResource()
+	key, ok := etcdKeys[gr]
+	if !ok {
+		key = r.Name
+	}
+	codec, encode := s.StorageCodec(r.GroupVersion)
+	main := newStrategy(s, r)
+	store := &genericregistry.Store{
+		NewFunc:                   r.New,
+		NewListFunc:               r.NewList,
+		DefaultQualifiedResource:  gr,
+		SingularQualifiedResource: schema.GroupResource{Group: gr.Group, Resource: r.Singular},
+		CreateStrategy:            main,
+		UpdateStrategy:            main,
+		DeleteStrategy:            main,
+		ResetFieldsStrategy:       main,
+		TableConvertor:            newTable(r),
+		ReturnDeletedObject:       returnDeletedObject[gr],
+	}
+	if r.Delete != nil {
+		store.DeleteStrategy = graceful{main}
+	}
+	if r.Kind == "Event" {
+		store.TTLFunc = func(runtime.Object, uint64, bool) (uint64, error) { return eventTTLSeconds, nil }
+	}
+	options := &generic.StoreOptions{
+		RESTOptions: b.Options(gr, key, codec, encode, !withoutCache[gr]),
+		AttrFunc:    attributes(r),
+	}
+	addIndex(r, options)
+	if err := store.CompleteWithOptions(options); err != nil {
+		return nil, fmt.Errorf("storage of %s: %w", gr, err)
+	}
+	return &Store{store, r}, nil
+}
+
+const eventTTLSeconds = 3600
+
+// attributes returns the labels and fields of an object that selectors can match.
+func attributes(r resource.Resource) storage.AttrFunc {
+	return func(obj runtime.Object) (labels.Set, fields.Set, error) {
+		m := accessor(obj)
+		set := fields.Set{}
+		if r.Fields != nil {
+			set = r.Fields(obj)
+		}
+		set["metadata.name"] = m.GetName()
+		if r.Namespaced {
+			set["metadata.namespace"] = m.GetNamespace()
+		}
+		return labels.Set(m.GetLabels()), set, nil
+	}
+}
+
+// addIndex indexes the watch cache by r.IndexField, so that lists and watches that
+// select by this field visit matching objects only.
+func addIndex(r resource.Resource, o *generic.StoreOptions) {
+	if r.IndexField == "" {
+		return
+	}
+	value := func(obj runtime.Object) string { return r.Fields(obj)[r.IndexField] }
+	o.TriggerFunc = storage.IndexerFuncs{r.IndexField: value}
+	o.Indexers = &cache.Indexers{storage.FieldIndex(r.IndexField): func(obj any) ([]string, error) {
+		return []string{value(obj.(runtime.Object))}, nil
+	}}
+}
+
+// Subresource updates the objects of a Store with the rules of a subresource.
+type Subresource struct {
+	store *genericregistry.Store
+	reset rest.ResetFieldsStrategy
+}
+
+var (
+	_ rest.Patcher             = (*Subresource)(nil)
+	_ rest.ResetFieldsStrategy = (*Subresource)(nil)
+	_ rest.TableConvertor      = (*Subresource)(nil)
+)
+
+// Subresource returns the subresource that r.Subresources describes under name.
+func (s *Store) Subresource(name string) *Subresource {
+	strategy := s.CreateStrategy.(strategy).sub(name)
+	store := *s.Store
+	store.UpdateStrategy, store.ResetFieldsStrategy = strategy, strategy
+	return &Subresource{&store, strategy}
+}
+
+// Standard returns a storage with every verb, whose updates are those of the
+// subresource.
+func (s *Subresource) Standard() rest.StandardStorage { return &Store{Store: s.store} }
+
+func (s *Subresource) New() runtime.Object { return s.store.New() }
+func (s *Subresource) Destroy()            {} // the Store's
+
+func (s *Subresource) Get(ctx context.Context, name string, o *metav1.GetOptions) (runtime.Object, error) {
+	return s.store.Get(ctx, name, o)
+}
+
+// Update never creates an object: a subresource exists only with its object.
+func (s *Subresource) Update(ctx context.Context, name string, info rest.UpdatedObjectInfo, create rest.ValidateObjectFunc,
+	update rest.ValidateObjectUpdateFunc, _ bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
+	stack.Grow()
+	return s.store.Update(ctx, name, info, create, update, false, o)
+}
+
+func (s *Subresource) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
+	return s.reset.GetResetFields()
+}
+
+func (s *Subresource) ConvertToTable(ctx context.Context, obj, options runtime.Object) (*metav1.Table, error) {
+	return s.store.ConvertToTable(ctx, obj, options)
+}

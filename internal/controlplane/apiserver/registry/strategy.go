@@ -1,0 +1,241 @@
+package registry
+
+import (
+	"context"
+	"reflect"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/operation"
+	"k8s.io/apimachinery/pkg/api/validation"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/apiserver/pkg/registry/rest"
+	"k8s.io/apiserver/pkg/storage/names"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+
+	checks "github.com/proa-project/proa/internal/controlplane/apiserver/meta"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
+)
+
+// strategy implements the library's strategies with the functions of a Resource. update
+// is the resource itself (create, update, delete) or one of its subresources (update
+// only).
+type strategy struct {
+	runtime.ObjectTyper
+	names.NameGenerator
+	r      resource.Resource
+	update resource.Update
+	status bool // whether update is that of the subresource "status"
+}
+
+// graceful adds deletion with a grace period, for resources with a Delete function. The
+// library asks only whether the method exists.
+type graceful struct{ strategy }
+
+var (
+	_ rest.RESTCreateStrategy         = strategy{}
+	_ rest.RESTUpdateStrategy         = strategy{}
+	_ rest.RESTGracefulDeleteStrategy = graceful{}
+
+	_ rest.GarbageCollectionDeleteStrategy = strategy{}
+	_ rest.ResetFieldsStrategy             = strategy{}
+	_ rest.DeclarativeValidationStrategy   = strategy{}
+)
+
+func newStrategy(t runtime.ObjectTyper, r resource.Resource) strategy {
+	return strategy{ObjectTyper: t, NameGenerator: names.SimpleNameGenerator, r: r, update: r.Update}
+}
+
+func (s strategy) sub(name string) strategy {
+	s.update, s.status = s.r.Subresources[name], name == "status"
+	return s
+}
+
+func (s strategy) NamespaceScoped() bool { return s.r.Namespaced }
+
+func (s strategy) PrepareForCreate(ctx context.Context, obj runtime.Object) {
+	if _, ok := s.r.Subresources["status"]; ok && !s.r.StatusAtCreation {
+		clearField(obj, "Status")
+	}
+	if s.r.Generation {
+		accessor(obj).SetGeneration(1)
+	}
+	if s.r.Prepare != nil {
+		s.r.Prepare(ctx, obj)
+	}
+}
+
+func (s strategy) Validate(ctx context.Context, obj runtime.Object) field.ErrorList {
+	name := validation.NameIsDNSSubdomain
+	if s.r.CheckName != nil {
+		name = s.r.CheckName
+	}
+	errs := validation.ValidateObjectMetaAccessor(accessor(obj), s.r.Namespaced, name, field.NewPath("metadata"))
+	errs = append(errs, s.checkFinalizers(obj)...)
+	if s.r.Check != nil {
+		errs = append(errs, s.r.Check(ctx, obj)...)
+	}
+	return errs
+}
+
+func (s strategy) WarningsOnCreate(ctx context.Context, obj runtime.Object) []string {
+	if s.r.Warn == nil {
+		return nil
+	}
+	return s.r.Warn(ctx, obj)
+}
+
+func (strategy) Canonicalize(runtime.Object) {}
+
+func (s strategy) AllowCreateOnUpdate(context.Context) bool      { return s.update.CreateOnUpdate }
+func (s strategy) AllowUnconditionalUpdate(context.Context) bool { return s.update.Unconditional }
+
+func (s strategy) PrepareForUpdate(ctx context.Context, obj, old runtime.Object) {
+	for _, path := range s.update.Reset {
+		s.reset(path, obj, old)
+	}
+	if s.update.PrepareUpdate != nil {
+		s.update.PrepareUpdate(ctx, obj, old)
+	}
+	if s.r.Generation && !s.status && s.specChanged(obj, old) {
+		accessor(obj).SetGeneration(accessor(old).GetGeneration() + 1)
+	}
+}
+
+// reset restores a field that this way of updating must not change. Deeper paths are
+// restored by the resource's own functions.
+func (s strategy) reset(path []string, obj, old runtime.Object) {
+	if len(path) != 1 {
+		return
+	}
+	switch path[0] {
+	case "status":
+		copyField(obj, old, "Status")
+	case "spec":
+		copyField(obj, old, "Spec")
+	case "metadata":
+		metav1.ResetObjectMetaForStatus(accessor(obj), accessor(old))
+	}
+}
+
+func (s strategy) specChanged(obj, old runtime.Object) bool {
+	if s.r.SpecOf != nil {
+		return !equality.Semantic.DeepEqual(s.r.SpecOf(obj), s.r.SpecOf(old))
+	}
+	a, b := reflect.ValueOf(obj).Elem(), reflect.ValueOf(old).Elem()
+	for i := range a.NumField() {
+		switch a.Type().Field(i).Name {
+		case "TypeMeta", "ObjectMeta", "Status":
+		default:
+			if !equality.Semantic.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// ValidateUpdate checks the finalizers' names and calls CheckUpdate. The library
+// validates the rest of the metadata of every update.
+func (s strategy) ValidateUpdate(ctx context.Context, obj, old runtime.Object) field.ErrorList {
+	errs := s.checkFinalizers(obj)
+	if s.update.CheckUpdate == nil {
+		return errs
+	}
+	return append(errs, s.update.CheckUpdate(ctx, obj, old)...)
+}
+
+// anyFinalizer has the groups in which a finalizer may have any name that the library accepts. In all others it needs a domain.
+var anyFinalizer = map[string]bool{
+	"admissionregistration.k8s.io": true, "apiregistration.k8s.io": true, "coordination.k8s.io": true, "node.k8s.io": true, "policy": true,
+}
+
+func (s strategy) checkFinalizers(obj runtime.Object) field.ErrorList {
+	if anyFinalizer[s.r.GroupVersion.Group] || s.r.Kind == "Event" {
+		return nil
+	}
+	return checks.Finalizers(field.NewPath("metadata", "finalizers"), accessor(obj).GetFinalizers())
+}
+
+// ValidateDeclaratively gets the errors of Validate or ValidateUpdate and the library's own, and removes repeated ones: of an
+// update the library validates most of the metadata twice.
+func (strategy) ValidateDeclaratively(_ context.Context, _, _ runtime.Object, errs field.ErrorList, _ operation.Type, _ rest.DeclarativeValidationConfig) field.ErrorList {
+	var unique field.ErrorList
+	seen := map[string]bool{}
+	for _, err := range errs {
+		if text := err.Error(); !seen[text] {
+			seen[text] = true
+			unique = append(unique, err)
+		}
+	}
+	return unique
+}
+
+// DeclarativeValidationConfig is empty: all rules are functions.
+func (strategy) DeclarativeValidationConfig(context.Context, runtime.Object, runtime.Object) rest.DeclarativeValidationConfig {
+	return rest.DeclarativeValidationConfig{}
+}
+
+func (s strategy) WarningsOnUpdate(ctx context.Context, obj, old runtime.Object) []string {
+	if s.update.WarnUpdate == nil {
+		return nil
+	}
+	return s.update.WarnUpdate(ctx, obj, old)
+}
+
+// GetResetFields returns the fields that server-side apply through this endpoint never
+// owns.
+func (s strategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
+	if len(s.update.Reset) == 0 {
+		return nil
+	}
+	set := fieldpath.NewSet()
+	for _, path := range s.update.Reset {
+		elements := make([]any, len(path))
+		for i := range path {
+			elements[i] = path[i]
+		}
+		set.Insert(fieldpath.MakePathOrDie(elements...))
+	}
+	return map[fieldpath.APIVersion]*fieldpath.Set{fieldpath.APIVersion(s.r.GroupVersion.String()): set}
+}
+
+// DefaultGarbageCollectionPolicy says what becomes of the dependents of an object that is
+// deleted without a propagation policy.
+func (s strategy) DefaultGarbageCollectionPolicy(context.Context) rest.GarbageCollectionPolicy {
+	if s.r.OrphanByDefault {
+		return rest.OrphanDependents
+	}
+	return rest.DeleteDependents
+}
+
+func (g graceful) CheckGracefulDelete(_ context.Context, obj runtime.Object, o *metav1.DeleteOptions) bool {
+	grace, ok := g.r.Delete(obj, o.GracePeriodSeconds)
+	if ok {
+		o.GracePeriodSeconds = &grace
+	}
+	return ok
+}
+
+func accessor(obj runtime.Object) metav1.Object {
+	m, err := meta.Accessor(obj)
+	if err != nil {
+		panic(err) // every served kind has metadata
+	}
+	return m
+}
+
+func clearField(obj runtime.Object, name string) {
+	if f := reflect.ValueOf(obj).Elem().FieldByName(name); f.IsValid() {
+		f.SetZero()
+	}
+}
+
+func copyField(dst, src runtime.Object, name string) {
+	d, s := reflect.ValueOf(dst).Elem().FieldByName(name), reflect.ValueOf(src).Elem().FieldByName(name)
+	if d.IsValid() && s.IsValid() {
+		d.Set(s)
+	}
+}

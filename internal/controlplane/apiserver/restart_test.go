@@ -1,0 +1,90 @@
+package apiserver_test
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
+)
+
+// apiServiceYAML has an API answered by a Service that does not exist.
+const apiServiceYAML = `
+apiVersion: apiregistration.k8s.io/v1
+kind: APIService
+metadata: {name: v1.wardle.example.com}
+spec:
+  group: wardle.example.com
+  version: v1
+  groupPriorityMinimum: 100
+  versionPriority: 10
+  insecureSkipTLSVerify: true
+  service: {namespace: default, name: missing}
+`
+
+// countStatuses asks for path again and again, until ctx ends and there was an answer. It
+// returns how often each status was the answer.
+func countStatuses(ctx context.Context, t *testing.T, config *rest.Config, path string) map[int]int {
+	client, err := rest.HTTPClientFor(config)
+	if err != nil {
+		t.Error(err)
+		return nil
+	}
+	defer client.CloseIdleConnections()
+	counts := map[int]int{}
+	for t.Context().Err() == nil && (ctx.Err() == nil || len(counts) == 0) {
+		if r, err := client.Get(config.Host + path); err == nil {
+			r.Body.Close()
+			counts[r.StatusCode]++
+		}
+	}
+	return counts
+}
+
+// TestNoPathIsMissingAfterRestart asks for a custom resource and for an API of another
+// server all through a restart: the answer is never "not found", which controllers
+// take for "deleted".
+func TestNoPathIsMissingAfterRestart(t *testing.T) {
+	const boat, wardle = "/apis/sea.example/v1/namespaces/default/boats/b", "/apis/wardle.example.com/v1/flunders"
+	var s *apitest.Server
+	var onStart func()
+	s = apitest.Start(t, func(*apiserver.Config) {
+		if onStart != nil {
+			onStart()
+		}
+	})
+	k := newKubectl(t, s)
+	k.stdin(crdYAML, "apply", "-f", "-")
+	k.run("wait", "--for=condition=Established", "crd/boats.sea.example", "--timeout=10s")
+	contains(t, k.stdin(boatYAML, "apply", "-f", "-"), "boat.sea.example/b created")
+	k.stdin(apiServiceYAML, "create", "-f", "-")
+
+	var wg sync.WaitGroup
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var boats, flunders map[int]int
+	onStart = func() {
+		config := s.TLSConfig(t, "admin", "system:masters")
+		wg.Go(func() { boats = countStatuses(ctx, t, config, boat) })
+		wg.Go(func() { flunders = countStatuses(ctx, t, config, wardle) })
+	}
+	s.Restart(t)
+	for path, want := range map[string]string{boat: `"sails":2`, "/apis/sea.example/v1": "boats", "/apis": "sea.example"} {
+		if got, err := s.Client.Discovery().RESTClient().Get().AbsPath(path).DoRaw(t.Context()); err != nil || !strings.Contains(string(got), want) {
+			t.Errorf("once the server is ready, %s has no %s: %s, %v", path, want, got, err)
+		}
+	}
+	cancel()
+	wg.Wait()
+	if boats[http.StatusNotFound] > 0 || boats[http.StatusOK] == 0 {
+		t.Errorf("answers for a custom resource, by status: %v", boats)
+	}
+	if flunders[http.StatusServiceUnavailable] == 0 || len(flunders) != 1 {
+		t.Errorf("answers for another server's API, by status: %v", flunders)
+	}
+}

@@ -1,0 +1,245 @@
+package apiserver
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	extensionserver "k8s.io/apiextensions-apiserver/pkg/apiserver"
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/authentication/user"
+	genericserver "k8s.io/apiserver/pkg/server"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/aggregation"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/alloc"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/authz"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/inprocess"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/openapi"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/routing"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/token"
+)
+
+// Server is the API server. New creates it, Run runs it.
+type Server struct {
+	config    Config
+	log       *slog.Logger
+	scheme    *registry.Scheme
+	backend   *registry.Backend
+	converter *openapi.Converter
+	openapi   *openapi.Handler
+	generic   *genericserver.GenericAPIServer
+	crds      *extensionserver.CustomResourceDefinitions
+	stores    map[string]*registry.Store // by "resource.group"; read-only once New has returned
+	client    kubernetes.Interface       // in process, as system:apiserver
+	informers informers.SharedInformerFactory
+	mapper    apimeta.RESTMapper // by discovery, at the first use
+	rbac      *authz.RBAC
+	issuer    *token.Issuer
+	tokens    *token.Authenticator
+	nodePorts *alloc.Ports
+	lookup    token.Stores // set when the stores have been created
+	handler   deferredHandler
+	ownWrites atomic.Pointer[ownWrites] // nil until the handler is set, and with an audit log
+	router    routing.Router
+	serving   servingCert
+
+	groups             *groupList                               // groups that are added and removed at run time
+	builtinVersions    map[schema.GroupVersion]publishedVersion // built-in group versions; read-only once New has returned
+	aggregator         *aggregation.Aggregator
+	definitionsChanged chan struct{}             // buffered: one pending signal
+	definitionChangeAt atomic.Pointer[time.Time] // when the last one has changed; nil: none has
+	ready              chan struct{}
+	bootstrapped       chan struct{} // closed when the default roles exist too
+	pathsKnown         chan struct{} // closed when no API path can be missing any more
+	stopped            chan struct{} // closed when all requests are answered
+	lifetime           context.Context
+	endLifetime        context.CancelFunc // ends lifetime
+}
+
+// New creates a server. When it returns, clients of LoopbackConfig may be created;
+// their requests are answered once Run has been called. ctx limits the creation only.
+func New(ctx context.Context, c Config) (*Server, error) {
+	enableNativeHistograms()
+	c.setDefaults()
+	if err := c.Validate(); err != nil {
+		return nil, err
+	}
+	s := &Server{config: c, log: c.Logger, ready: make(chan struct{}), bootstrapped: make(chan struct{}), pathsKnown: make(chan struct{}), stopped: make(chan struct{}), stores: map[string]*registry.Store{},
+		builtinVersions: map[schema.GroupVersion]publishedVersion{}, definitionsChanged: make(chan struct{}, 1)}
+	s.serving.set(c.ServingCert, c.ServingKey)
+	s.lifetime, s.endLifetime = context.WithCancel(context.Background())
+	if err := s.build(ctx); err != nil {
+		s.endLifetime()
+		if s.backend != nil {
+			s.backend.Stop()
+		}
+		return nil, fmt.Errorf("apiserver: %w", err)
+	}
+	return s, nil
+}
+
+func (s *Server) build(context.Context) (err error) {
+	if s.scheme, err = newScheme(s.config.Resources); err != nil {
+		return err
+	}
+	s.converter = openapi.NewConverter(s.scheme.Scheme)
+	go func() { // uses the processor that is free until the server runs
+		_ = s.converter.Warm() // Run reports the error
+		prepareFirstPod()
+	}()
+	if err := s.buildClients(); err != nil {
+		return err
+	}
+	s.backend = registry.NewBackend(s.config.Etcd)
+	keyServers, err := s.configureEncryption(s.lifetime)
+	if err != nil {
+		return err
+	}
+	s.aggregator = s.newAggregator()
+	generic, err := s.genericConfig()
+	if err != nil {
+		return err
+	}
+	generic.AddHealthChecks(keyServers...)
+	s.openapi = openapi.NewHandler()
+	s.openapi.Aggregated = s.aggregator
+	if s.crds, err = s.newCustomResourceServer(generic); err != nil {
+		return err
+	}
+	s.generic, err = generic.Complete(nil).New("proa-apiserver", s.crds.GenericAPIServer)
+	if err != nil {
+		return err
+	}
+	s.generic.ShutdownTimeout = shutdownTimeout
+	s.generic.Handler.GoRestfulContainer.Router(&s.router)
+	if err := s.generic.RegisterMuxAndDiscoveryCompleteSignal("PathsKnown", s.pathsKnown); err != nil {
+		return err
+	}
+	if err := s.installGroups(generic); err != nil {
+		return err
+	}
+	s.groups = newGroupList(s.generic.DiscoveryGroupManager)
+	if err := s.watchCustomGroups(s.signalDefinitionsChanged); err != nil {
+		return err
+	}
+	s.openapi.Install(s.generic.Handler.NonGoRestfulMux)
+	if err := s.installOpenID(); err != nil {
+		return err
+	}
+	s.ownWrites.Store(s.newOwnWrites(generic))
+	s.handler.set(s.generic.Handler)
+	return nil
+}
+
+// buildClients creates the clients and informers that the server's own parts use.
+func (s *Server) buildClients() (err error) {
+	if s.client, err = kubernetes.NewForConfig(s.LoopbackConfig()); err != nil {
+		return err
+	}
+	s.buildInformers()
+	roles := s.informers.Rbac().V1()
+	s.rbac = &authz.RBAC{
+		Roles: roles.Roles().Lister(), RoleBindings: roles.RoleBindings().Lister(),
+		ClusterRoles: roles.ClusterRoles().Lister(), ClusterRoleBindings: roles.ClusterRoleBindings().Lister(),
+	}
+	if s.issuer, err = token.NewIssuer(s.config.ServiceAccountIssuer, s.config.APIAudiences, s.config.ServiceAccountKeys); err != nil {
+		return err
+	}
+	s.tokens = token.NewAuthenticator(s.issuer, &s.lookup)
+	return nil
+}
+
+// installOpenID serves the OpenID discovery documents, with which relying parties
+// verify service account tokens.
+func (s *Server) installOpenID() error {
+	configuration, err := s.issuer.Configuration(s.generic.ExternalAddress)
+	if err != nil {
+		return err
+	}
+	keys, err := s.issuer.Keys()
+	if err != nil {
+		return err
+	}
+	s.generic.Handler.NonGoRestfulMux.Handle(token.ConfigurationPath, configuration)
+	s.generic.Handler.NonGoRestfulMux.Handle(token.KeysPath, keys)
+	return nil
+}
+
+// Issuer returns the issuer of service account tokens.
+func (s *Server) Issuer() *token.Issuer { return s.issuer }
+
+// signalDefinitionsChanged wakes maintainLocalAPIServices after a change of
+// CustomResourceDefinitions.
+func (s *Server) signalDefinitionsChanged() {
+	select {
+	case s.definitionsChanged <- struct{}{}:
+	default:
+	}
+}
+
+// LoopbackConfig returns the configuration of an in-process client with the identity
+// system:apiserver, which is allowed everything. A component that writes objects should set
+// its own UserAgent: managedFields shows it as the writer.
+func (s *Server) LoopbackConfig() *rest.Config {
+	c := s.ConfigFor(user.APIServerUser, user.SystemPrivilegedGroup)
+	// By this user agent the library goes on to serve the client while the server stops. Requests that still run depend on it, such as those that
+	// look for a namespace.
+	c.UserAgent = "kube-apiserver/" + version.Kubernetes
+	return c
+}
+
+// ConfigFor returns the configuration of an in-process client with the given user name
+// and groups; system:authenticated is added.
+func (s *Server) ConfigFor(name string, groups ...string) *rest.Config {
+	return &rest.Config{
+		Host: "https://kubernetes.default.svc",
+		ContentConfig: rest.ContentConfig{
+			AcceptContentTypes: "application/vnd.kubernetes.protobuf,application/json",
+			ContentType:        "application/vnd.kubernetes.protobuf",
+		},
+		UserAgent:          name,
+		QPS:                -1, // the server limits requests itself
+		DisableCompression: true,
+		Transport: &inprocess.Transport{
+			Handler:  &s.handler,
+			Shortcut: s.shortcut,
+			User:     &user.DefaultInfo{Name: name, Groups: append(groups[:len(groups):len(groups)], user.AllAuthenticated)},
+		},
+	}
+}
+
+// deferredHandler is a handler that is set later. It lets clients be created before the
+// handler chain, since authorizer and admission use clients themselves. Requests wait
+// until it is set.
+type deferredHandler struct {
+	once  sync.Once
+	isSet chan struct{}
+	h     http.Handler
+}
+
+func (l *deferredHandler) init() { l.once.Do(func() { l.isSet = make(chan struct{}) }) }
+
+func (l *deferredHandler) set(h http.Handler) {
+	l.init()
+	l.h = h
+	close(l.isSet)
+}
+
+func (l *deferredHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	l.init()
+	select {
+	case <-l.isSet:
+		l.h.ServeHTTP(w, r)
+	case <-r.Context().Done():
+	}
+}

@@ -1,0 +1,141 @@
+package apiserver
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/registry/rest"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/servicecidr"
+)
+
+const serviceCIDRsResource = "servicecidrs.networking.k8s.io"
+
+// retryDelay is the delay before something that failed is tried again.
+const retryDelay = time.Second
+
+// maintainServiceCIDRs keeps the conditions and finalizers of ServiceCIDR objects up to
+// date until ctx ends.
+func (s *Server) maintainServiceCIDRs(ctx context.Context) {
+	changed := make(chan struct{}, 1)
+	defer s.signalChanges(ctx, changed, serviceCIDRsResource, addressesResource)()
+	for {
+		after, err := s.syncServiceCIDRs(ctx)
+		if err != nil && ctx.Err() == nil {
+			s.log.Warn("ServiceCIDRs could not be updated", "err", err)
+			after = retryDelay
+		}
+		var timer <-chan time.Time
+		if after > 0 {
+			timer = time.After(after)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer:
+		case <-changed:
+		}
+	}
+}
+
+// signalChanges sends to changed, which has a buffer of one, after every change of an
+// object of the resources, until ctx ends. wait returns when all watches have ended.
+func (s *Server) signalChanges(ctx context.Context, changed chan<- struct{}, resources ...string) (wait func()) {
+	var watches sync.WaitGroup
+	for _, r := range resources {
+		watches.Go(func() {
+			for ctx.Err() == nil {
+				s.signalWhileWatching(ctx, changed, r)
+				select {
+				case <-ctx.Done():
+				case <-time.After(retryDelay):
+				}
+			}
+		})
+	}
+	return watches.Wait
+}
+
+// signalWhileWatching does the same for one resource, and returns when the watch ends.
+func (s *Server) signalWhileWatching(ctx context.Context, changed chan<- struct{}, resource string) {
+	w, err := s.watchStore(resource).WatchWithContext(ctx, metav1.ListOptions{ResourceVersion: "0", TimeoutSeconds: new(int64(600))})
+	if err != nil {
+		return
+	}
+	defer w.Stop()
+	for range w.ResultChan() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// syncServiceCIDRs carries out what servicecidr.Decide says. It returns when to call it
+// again though nothing has changed; 0 means never.
+func (s *Server) syncServiceCIDRs(ctx context.Context) (again time.Duration, err error) {
+	all, err := list[*networkingv1.ServiceCIDR](ctx, s, serviceCIDRsResource, "")
+	if err != nil {
+		return 0, err
+	}
+	var allocated []netip.Addr
+	if slices.ContainsFunc(all, func(c *networkingv1.ServiceCIDR) bool { return c.DeletionTimestamp != nil }) {
+		if allocated, err = s.allocatedAddresses(ctx); err != nil {
+			return 0, err
+		}
+	}
+	for _, c := range all {
+		d := servicecidr.Decide(c, all, allocated, time.Now())
+		if err := s.applyServiceCIDRDecision(ctx, c.Name, d); err != nil {
+			return 0, err
+		}
+		if d.After > 0 && (again == 0 || d.After < again) {
+			again = d.After
+		}
+	}
+	return again, nil
+}
+
+// allocatedAddresses returns the addresses of all services.
+func (s *Server) allocatedAddresses(ctx context.Context) (allocated []netip.Addr, err error) {
+	addresses, err := list[*networkingv1.IPAddress](ctx, s, addressesResource, "")
+	for _, a := range addresses {
+		if ip, err := netip.ParseAddr(a.Name); err == nil { // validation allows no other names
+			allocated = append(allocated, ip)
+		}
+	}
+	return allocated, err
+}
+
+func (s *Server) applyServiceCIDRDecision(ctx context.Context, name string, d servicecidr.Decision) error {
+	update := func(via rest.Updater, change func(*networkingv1.ServiceCIDR) bool) error {
+		return updateExisting(ctx, storeClient{s}, serviceCIDRsResource, via, "", name, change)
+	}
+	store := s.stores[serviceCIDRsResource]
+	if d.AddFinalizer || d.RemoveFinalizer {
+		err := update(store, func(c *networkingv1.ServiceCIDR) bool {
+			has := slices.Contains(c.Finalizers, servicecidr.Finalizer)
+			if d.AddFinalizer && !has {
+				c.Finalizers = append(c.Finalizers, servicecidr.Finalizer)
+				return true
+			}
+			c.Finalizers = slices.DeleteFunc(c.Finalizers, func(f string) bool { return d.RemoveFinalizer && f == servicecidr.Finalizer })
+			return d.RemoveFinalizer && has
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if d.Condition == nil {
+		return nil
+	}
+	return update(store.Subresource("status").Standard(), func(c *networkingv1.ServiceCIDR) bool {
+		return meta.SetStatusCondition(&c.Status.Conditions, *d.Condition)
+	})
+}

@@ -1,0 +1,109 @@
+package apiserver
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apiserver/pkg/endpoints/request"
+	"k8s.io/apiserver/pkg/registry/rest"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
+)
+
+// storeClient writes the server's own objects directly to its storage. Defaults and
+// validation apply; authorization, admission and managed fields do not. It creates what
+// must exist before the handler chain is ready.
+type storeClient struct{ s *Server }
+
+// requestContext returns a context for a storage call in a namespace that belongs to no
+// API request.
+func requestContext(ctx context.Context, namespace string) context.Context {
+	return request.WithNamespace(request.WithRequestInfo(ctx, &request.RequestInfo{}), namespace)
+}
+
+func (d storeClient) create(ctx context.Context, resource string, obj runtime.Object, o *metav1.CreateOptions) (runtime.Object, error) {
+	m, err := meta.Accessor(obj)
+	if err != nil {
+		return nil, err
+	}
+	d.s.scheme.Default(obj)
+	return d.s.stores[resource].Create(requestContext(ctx, m.GetNamespace()), obj, rest.ValidateAllObjectFunc, o)
+}
+
+func (d storeClient) delete(ctx context.Context, resource, namespace, name string) error {
+	_, _, err := d.s.stores[resource].Delete(requestContext(ctx, namespace), name, rest.ValidateAllObjectFunc, &metav1.DeleteOptions{})
+	return err
+}
+
+// ensure creates obj unless an object of its name exists. An existing one is passed to
+// change, which edits it and reports whether it did; nil leaves it alone.
+func ensure[T runtime.Object](ctx context.Context, d storeClient, resource string, obj T, change func(have T) bool) error {
+	return ensureThrough(ctx, d, resource, d.s.stores[resource], obj, change)
+}
+
+// ensureThrough is ensure with the update made through another endpoint of the
+// resource, such as status.
+func ensureThrough[T runtime.Object](ctx context.Context, d storeClient, resource string, via rest.Updater, obj T, change func(have T) bool) error {
+	m, err := meta.Accessor(obj)
+	if err != nil {
+		return err
+	}
+	return untilAnswered(ctx, func() error {
+		err := updateExisting(ctx, d, resource, via, m.GetNamespace(), m.GetName(), change)
+		if !apierrors.IsNotFound(err) {
+			return err
+		}
+		if _, err = d.create(ctx, resource, obj.DeepCopyObject(), &metav1.CreateOptions{}); err == nil || apierrors.IsAlreadyExists(err) {
+			return nil // another server may have created it
+		}
+		return fmt.Errorf("%s %s: %w", resource, m.GetName(), err)
+	})
+}
+
+// answerInterval is the time between two tries of untilAnswered.
+const answerInterval = 200 * time.Millisecond
+
+// untilAnswered calls f again as long as it fails because etcd or a watch cache is too slow, as on a small machine that has much
+// to do while a server starts.
+func untilAnswered(ctx context.Context, f func() error) error {
+	for {
+		err := f()
+		if err == nil || !isSlow(err) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(answerInterval):
+		}
+	}
+}
+
+func isSlow(err error) bool {
+	return apierrors.IsServerTimeout(err) || apierrors.IsTimeout(err) || apierrors.IsTooManyRequests(err) || strings.Contains(err.Error(), "etcdserver: request timed out")
+}
+
+// updateExisting applies change to an existing object and stores it if change reports
+// an edit. A conflict is no error: another server has written the object.
+func updateExisting[T runtime.Object](ctx context.Context, d storeClient, resource string, via rest.Updater, namespace, name string, change func(have T) bool) error {
+	have, err := objects.Get[T](ctx, d.s.stores[resource], namespace, name)
+	if err != nil || change == nil || !change(have.DeepCopyObject().(T)) {
+		return err
+	}
+	update := rest.DefaultUpdatedObjectInfo(nil, func(_ context.Context, _, old runtime.Object) (runtime.Object, error) {
+		now := old.DeepCopyObject().(T)
+		change(now)
+		return now, nil
+	})
+	_, _, err = via.Update(requestContext(ctx, namespace), name, update, rest.ValidateAllObjectFunc, rest.ValidateAllObjectUpdateFunc, false, &metav1.UpdateOptions{})
+	if err == nil || apierrors.IsConflict(err) {
+		return nil
+	}
+	return fmt.Errorf("%s %s: %w", resource, name, err)
+}

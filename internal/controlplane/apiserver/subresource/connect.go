@@ -1,0 +1,121 @@
+package subresource
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/proxy"
+	"k8s.io/apimachinery/pkg/util/remotecommand"
+	translator "k8s.io/apiserver/pkg/util/proxy"
+	"k8s.io/streaming/pkg/httpstream"
+	"k8s.io/streaming/pkg/httpstream/wsstream"
+
+	"github.com/proa-project/proa/internal/sys/idlecopy"
+)
+
+// connection has a node serve a client's connection. The protocol is between the client and the node: here its bytes are
+// copied at most, so that an idle session takes little memory.
+type connection struct {
+	location *url.URL     // at the node
+	local    http.Handler // the node, if it is in this process
+	kubelet  http.RoundTripper
+	errors   proxy.ErrorResponder
+	streams  translator.Options // of an exec or attach session
+}
+
+// session serves exec and attach.
+func (c connection) session(w http.ResponseWriter, r *http.Request) {
+	if !wsstream.IsWebSocketRequestWithStreamCloseProtocol(r) {
+		c.pass(w, r)
+		return
+	}
+	refused := &refusedSession{ResponseWriter: w, header: http.Header{}}
+	if c.local != nil {
+		c.pass(refused, r)
+	} else {
+		c.passWebSocket(refused, r)
+	}
+	switch {
+	case refused.hijacked:
+	case refused.status == http.StatusForbidden && c.local == nil:
+		// A node agent that does not know this version of the protocol says so. All know SPDY.
+		translator.NewStreamTranslatorHandler(c.location, c.kubelet, 0, c.streams).ServeHTTP(w, r)
+	default:
+		refused.sendReason(r)
+	}
+}
+
+// portForward serves SPDY, which may be in the messages of a WebSocket.
+func (c connection) portForward(w http.ResponseWriter, r *http.Request) {
+	pass := http.HandlerFunc(c.pass)
+	translator.NewTranslatingHandler(pass, translator.NewTunnelingHandler(pass), wsstream.IsWebSocketRequestWithTunnelingProtocol).ServeHTTP(w, r)
+}
+
+func (c connection) pass(w http.ResponseWriter, r *http.Request) {
+	if c.local == nil || !httpstream.IsUpgradeRequest(r) {
+		proxy.NewUpgradeAwareHandler(c.location, c.kubelet, false, true, c.errors).ServeHTTP(idlecopy.Hijacker(w), r)
+		return
+	}
+	r = r.Clone(r.Context())
+	r.URL = c.location
+	c.local.ServeHTTP(w, r)
+}
+
+// passWebSocket is like pass, but answers with the node's error where that refuses the connection.
+func (c connection) passWebSocket(w http.ResponseWriter, r *http.Request) {
+	(&httputil.ReverseProxy{
+		Transport: c.kubelet,
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.Out.URL, p.Out.Host = c.location, ""
+			p.SetXForwarded()
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			http.Error(w, "error dialing backend: "+err.Error(), http.StatusInternalServerError)
+		},
+	}).ServeHTTP(idlecopy.Hijacker(w), r)
+}
+
+// refusedSession takes the answer of a node that does not serve a session. Clients of version 5 of the protocol expect the reason
+// in the session, not in an HTTP response.
+type refusedSession struct {
+	http.ResponseWriter
+	header   http.Header
+	status   int
+	text     bytes.Buffer
+	hijacked bool
+}
+
+func (r *refusedSession) Header() http.Header         { return r.header }
+func (r *refusedSession) WriteHeader(status int)      { r.status = status }
+func (r *refusedSession) Write(p []byte) (int, error) { return r.text.Write(p) }
+
+func (r *refusedSession) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffered, err := http.NewResponseController(r.ResponseWriter).Hijack()
+	r.hijacked = err == nil
+	return conn, buffered, err
+}
+
+// sendReason opens a session, sends the node's reason for the refusal as its result, and closes it.
+func (r *refusedSession) sendReason(req *http.Request) {
+	channels := make([]wsstream.ChannelType, remotecommand.StreamResize+1) // which ignore what the client sends
+	channels[remotecommand.StreamErr] = wsstream.WriteChannel
+	conn := wsstream.NewConn(map[string]wsstream.ChannelProtocolConfig{remotecommand.StreamProtocolV5Name: {Binary: true, Channels: channels}})
+	_, streams, err := conn.Open(r.ResponseWriter, req)
+	if err != nil {
+		return // Open has answered the client
+	}
+	defer conn.Close()
+	reason := apierrors.NewInternalError(fmt.Errorf("unable to upgrade connection: %w", errors.New(strings.TrimSpace(r.text.String()))))
+	if status, err := json.Marshal(reason.Status()); err == nil {
+		_, _ = streams[remotecommand.StreamErr].Write(status) // the client may have gone
+	}
+}

@@ -1,0 +1,116 @@
+// Package workload has the validation that kinds with a pod template share:
+// ReplicationController, Deployment, ReplicaSet, StatefulSet, DaemonSet, Job and CronJob.
+package workload
+
+import (
+	"fmt"
+	"maps"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/core/podspec"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
+)
+
+// CheckTemplate validates a pod template; old is the stored one, nil at creation.
+func CheckTemplate(path *field.Path, template, old *corev1.PodTemplateSpec) field.ErrorList {
+	return podspec.ValidateTemplate(template, path, podspec.OptionsForTemplateUpdate(old))
+}
+
+// CheckLongRunning validates the template of a controller that replaces ended pods, and
+// that selector matches its labels. owner names the kind in messages. With a nil selector there are no errors,
+// because the selector's own are reported first.
+func CheckLongRunning(path *field.Path, template, old *corev1.PodTemplateSpec, selector labels.Selector, owner string) field.ErrorList {
+	if selector == nil {
+		return nil
+	}
+	var errs field.ErrorList
+	if !selector.Empty() && !selector.Matches(labels.Set(template.Labels)) {
+		errs = append(errs, field.Invalid(path.Child("metadata", "labels"), template.Labels, "`selector` does not match template `labels`"))
+	}
+	errs = append(errs, CheckTemplate(path, template, old)...)
+	if template.Spec.RestartPolicy != corev1.RestartPolicyAlways {
+		errs = append(errs, field.NotSupported(path.Child("spec", "restartPolicy"), template.Spec.RestartPolicy, []corev1.RestartPolicy{corev1.RestartPolicyAlways}))
+	}
+	if template.Spec.ActiveDeadlineSeconds != nil {
+		errs = append(errs, field.Forbidden(path.Child("spec", "activeDeadlineSeconds"), fmt.Sprintf("activeDeadlineSeconds in %s is not Supported", owner)))
+	}
+	return errs
+}
+
+// CheckSelector validates a controller's selector and returns it parsed, or nil if it can't be parsed. An empty one
+// is refused, because it would select every pod of the namespace.
+func CheckSelector(path *field.Path, selector, old *metav1.LabelSelector, kind string) (labels.Selector, field.ErrorList) {
+	if selector == nil {
+		return labels.Nothing(), field.ErrorList{field.Required(path, "")}
+	}
+	errs := meta.SelectorUpdate(path, selector, old) // strict if old is nil
+	if meta.SelectorEmpty(selector) {
+		errs = append(errs, field.Invalid(path, selector, fmt.Sprintf("empty selector is invalid for %s", kind)))
+	}
+	parsed, err := metav1.LabelSelectorAsSelector(selector)
+	if err != nil {
+		switch kind { // upstream repeats the error, but not for a DaemonSet
+		case "deployment":
+			errs = append(errs, field.Invalid(path, selector, "invalid label selector"))
+		case "statefulset":
+			errs = append(errs, field.Invalid(path, selector, ""))
+		}
+		return nil, errs
+	}
+	return parsed, errs
+}
+
+// CopyLabels gives an object without labels those of its template.
+func CopyLabels(object *metav1.ObjectMeta, template *corev1.PodTemplateSpec) {
+	if template != nil && len(object.Labels) == 0 {
+		object.Labels = maps.Clone(template.Labels)
+	}
+}
+
+// WarnName warns of names that are too long for the names and hostnames of the pods.
+func WarnName(name string) []string {
+	if messages := validation.IsDNS1123Label(name); len(messages) > 0 {
+		return []string{fmt.Sprintf("metadata.name: this is used in Pod names and hostnames, which can result in surprising behavior; a DNS label is recommended: %v", messages)}
+	}
+	return nil
+}
+
+// WarnPods returns the warnings for the pod template of a new object.
+func WarnPods(template *corev1.PodTemplateSpec) []string {
+	return podspec.WarningsForTemplate(template, field.NewPath("spec", "template"))
+}
+
+// WarnChangedPods returns the warnings for the pod template of an update. There are
+// none if only metadata changed.
+func WarnChangedPods(object, old metav1.Object, template *corev1.PodTemplateSpec) []string {
+	if object.GetGeneration() == old.GetGeneration() {
+		return nil
+	}
+	return WarnPods(template)
+}
+
+// CheckCollisions refuses a collision count that decreases, because names would be used
+// twice.
+func CheckCollisions(path *field.Path, count, old *int32) field.ErrorList {
+	var errs field.ErrorList
+	if count != nil {
+		errs = meta.NonNegative(path, *count)
+	}
+	if old != nil && meta.Deref(count, 0) < *old {
+		errs = append(errs, field.Invalid(path, meta.Deref(count, 0), "cannot be decremented"))
+	}
+	return errs
+}
+
+// AtMost refuses a count above limit.
+func AtMost(path *field.Path, count, limit int32, message string) field.ErrorList {
+	if count <= limit {
+		return nil
+	}
+	return field.ErrorList{field.Invalid(path, count, message)}
+}

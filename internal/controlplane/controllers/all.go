@@ -1,0 +1,258 @@
+package controllers
+
+import (
+	"fmt"
+	"net/netip"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/accounttoken"
+	"github.com/proa-project/proa/internal/controlplane/controllers/attachdetach"
+	"github.com/proa-project/proa/internal/controlplane/controllers/autoscale"
+	"github.com/proa-project/proa/internal/controlplane/controllers/bootstraptoken"
+	"github.com/proa-project/proa/internal/controlplane/controllers/certificates"
+	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
+	"github.com/proa-project/proa/internal/controlplane/controllers/clusterroleaggregation"
+	"github.com/proa-project/proa/internal/controlplane/controllers/cronjob"
+	"github.com/proa-project/proa/internal/controlplane/controllers/daemonset"
+	"github.com/proa-project/proa/internal/controlplane/controllers/deployment"
+	"github.com/proa-project/proa/internal/controlplane/controllers/devicetainteviction"
+	"github.com/proa-project/proa/internal/controlplane/controllers/disruption"
+	"github.com/proa-project/proa/internal/controlplane/controllers/endpoints"
+	"github.com/proa-project/proa/internal/controlplane/controllers/endpointslice"
+	"github.com/proa-project/proa/internal/controlplane/controllers/endpointslicemirroring"
+	"github.com/proa-project/proa/internal/controlplane/controllers/ephemeralvolume"
+	"github.com/proa-project/proa/internal/controlplane/controllers/garbage"
+	"github.com/proa-project/proa/internal/controlplane/controllers/job"
+	"github.com/proa-project/proa/internal/controlplane/controllers/loadbalancer"
+	"github.com/proa-project/proa/internal/controlplane/controllers/namespace"
+	"github.com/proa-project/proa/internal/controlplane/controllers/nodelifecycle"
+	"github.com/proa-project/proa/internal/controlplane/controllers/noderange"
+	"github.com/proa-project/proa/internal/controlplane/controllers/persistentvolume"
+	"github.com/proa-project/proa/internal/controlplane/controllers/podgc"
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/controlplane/controllers/replicaset"
+	"github.com/proa-project/proa/internal/controlplane/controllers/replicationcontroller"
+	"github.com/proa-project/proa/internal/controlplane/controllers/resourceclaim"
+	"github.com/proa-project/proa/internal/controlplane/controllers/resourcequota"
+	"github.com/proa-project/proa/internal/controlplane/controllers/rootca"
+	"github.com/proa-project/proa/internal/controlplane/controllers/serviceaccount"
+	"github.com/proa-project/proa/internal/controlplane/controllers/statefulset"
+	"github.com/proa-project/proa/internal/controlplane/controllers/storagemigration"
+	"github.com/proa-project/proa/internal/controlplane/controllers/storageprotection"
+	"github.com/proa-project/proa/internal/controlplane/controllers/tainteviction"
+	"github.com/proa-project/proa/internal/controlplane/controllers/ttl"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Deps is what the controllers work with. The caller starts the informers after All has returned.
+type Deps struct {
+	Client    kubernetes.Interface
+	Metadata  metadata.Interface
+	Informers informer.Factory
+	Recorder  func(component string) record.EventRecorder
+	Clock     clock.WithTicker
+	CA        []byte // PEM bundle by which pods verify the API server
+	// Signer signs certificates. If it is nil, certificate requests are neither approved nor signed.
+	Signer certificates.Authority
+	// Nodes configures the address ranges of the nodes' pods. It is nil if nodes bring their own.
+	Nodes noderange.Config
+	// DNS has the addresses of the cluster DNS service, one per IP family. It is empty if the nodes run no
+	// resolver.
+	DNS []netip.Addr
+}
+
+// All returns all controllers, ready to Run.
+func All(d Deps) ([]*reconcile.Loop, error) {
+	var loops []*reconcile.Loop
+	informerOf := cachedInformers(d.Informers)
+	for _, newLoop := range []func() (*reconcile.Loop, error){
+		func() (*reconcile.Loop, error) { return namespace.New(d.Client, d.Metadata, d.Informers, d.Clock) },
+		func() (*reconcile.Loop, error) { return serviceaccount.New(d.Client, d.Informers) },
+		func() (*reconcile.Loop, error) { return rootca.New(d.Client, d.Informers, d.CA) },
+		func() (*reconcile.Loop, error) { return clusterroleaggregation.New(d.Client, d.Informers) },
+		func() (*reconcile.Loop, error) { return podgc.New(d.Client, d.Informers, d.Clock) },
+		func() (*reconcile.Loop, error) {
+			return nodelifecycle.New(d.Client, d.Informers, d.Recorder(nodelifecycle.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return tainteviction.New(d.Client, d.Informers, d.Recorder(tainteviction.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return disruption.New(d.Client, d.Informers, d.Recorder(disruption.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return resourcequota.New(resourcequota.Config{
+				Client: d.Client, Metadata: d.Metadata, Informers: d.Informers, Clock: d.Clock, Shared: informerOf, Watched: cached,
+			})
+		},
+		func() (*reconcile.Loop, error) { return accounttoken.New(d.Client, d.Informers) },
+		func() (*reconcile.Loop, error) {
+			if d.Signer == nil {
+				return nil, nil
+			}
+			return certificates.New(d.Client, d.Informers, d.Signer, d.Clock)
+		},
+		func() (*reconcile.Loop, error) { return bootstraptoken.New(d.Client, d.Clock) },
+		func() (*reconcile.Loop, error) {
+			if d.Nodes == nil {
+				return nil, nil
+			}
+			return noderange.New(d.Client, d.Informers, d.Nodes)
+		},
+		func() (*reconcile.Loop, error) {
+			return endpointslice.New(d.Client, d.Informers, d.Recorder(endpointslice.Component))
+		},
+		func() (*reconcile.Loop, error) {
+			podServices, err := endpointslice.PodServices(informer.Services(d.Informers).Informer())
+			if err != nil {
+				return nil, err
+			}
+			return endpoints.New(d.Client, d.Informers, d.Recorder(endpoints.Component), podServices)
+		},
+		func() (*reconcile.Loop, error) { return endpointslicemirroring.New(d.Client, d.Informers) },
+		func() (*reconcile.Loop, error) {
+			return loadbalancer.New(d.Client, d.Informers, d.Recorder(loadbalancer.Component))
+		},
+		func() (*reconcile.Loop, error) {
+			if len(d.DNS) == 0 {
+				return nil, nil
+			}
+			return clusterdns.New(d.Client, d.Informers, d.DNS)
+		},
+		func() (*reconcile.Loop, error) {
+			return replicaset.New(d.Client, d.Informers, d.Recorder(replicaset.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return replicationcontroller.New(d.Client, d.Informers, d.Recorder(replicationcontroller.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return deployment.New(d.Client, d.Informers, d.Recorder(deployment.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return daemonset.New(d.Client, d.Informers, d.Recorder(daemonset.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return statefulset.New(d.Client, d.Informers, d.Recorder(statefulset.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return job.New(d.Client, d.Informers, d.Recorder(job.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return cronjob.New(d.Client, d.Informers, d.Recorder(cronjob.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return persistentvolume.New(d.Client, d.Informers, d.Recorder(persistentvolume.Component))
+		},
+		func() (*reconcile.Loop, error) {
+			return ephemeralvolume.New(d.Client, d.Informers, d.Recorder(ephemeralvolume.Component))
+		},
+		func() (*reconcile.Loop, error) {
+			return resourceclaim.Pods(d.Client, d.Informers, d.Recorder(resourceclaim.Component))
+		},
+		func() (*reconcile.Loop, error) { return resourceclaim.Claims(d.Client, d.Informers) },
+		func() (*reconcile.Loop, error) {
+			return devicetainteviction.New(d.Client, d.Informers, d.Recorder(devicetainteviction.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return attachdetach.New(d.Client, d.Informers, d.Recorder(attachdetach.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) { return storageprotection.Claims(d.Client, d.Informers, d.Clock) },
+		func() (*reconcile.Loop, error) { return storageprotection.Volumes(d.Client, d.Informers) },
+		func() (*reconcile.Loop, error) { return storageprotection.AttributesClasses(d.Client, d.Informers) },
+		func() (*reconcile.Loop, error) {
+			return autoscale.New(d.Client, d.Informers, d.Recorder(autoscale.Component), d.Clock)
+		},
+		func() (*reconcile.Loop, error) { return ttl.New(d.Client, d.Informers, d.Clock) },
+		func() (*reconcile.Loop, error) {
+			return storagemigration.New(d.Client, d.Metadata, d.Informers, d.Clock)
+		},
+		func() (*reconcile.Loop, error) {
+			return garbage.New(garbage.Config{
+				Discovery: d.Client.Discovery(), Metadata: d.Metadata, Recorder: d.Recorder(garbage.Component), Shared: informerOf,
+			})
+		},
+	} {
+		loop, err := newLoop()
+		if err != nil {
+			return nil, fmt.Errorf("make controllers: %w", err)
+		}
+		if loop != nil {
+			loops = append(loops, loop)
+		}
+	}
+	return loops, nil
+}
+
+// cached are the resources that the API server, the scheduler and the controllers have informers for anyway, and those
+// with few and small objects. The garbage collector uses these informers instead of watches of its own, which cost more.
+var cached = []schema.GroupVersionResource{
+	{Version: "v1", Resource: "namespaces"},
+	{Version: "v1", Resource: "nodes"},
+	{Version: "v1", Resource: "pods"},
+	{Version: "v1", Resource: "services"},
+	{Version: "v1", Resource: "endpoints"},
+	{Version: "v1", Resource: "configmaps"},
+	{Version: "v1", Resource: "serviceaccounts"},
+	{Version: "v1", Resource: "replicationcontrollers"},
+	{Version: "v1", Resource: "persistentvolumeclaims"},
+	{Version: "v1", Resource: "persistentvolumes"},
+	{Version: "v1", Resource: "resourcequotas"},
+	{Group: "policy", Version: "v1", Resource: "poddisruptionbudgets"},
+	{Group: "coordination.k8s.io", Version: "v1", Resource: "leases"},
+	{Group: "discovery.k8s.io", Version: "v1", Resource: "endpointslices"},
+	{Group: "storage.k8s.io", Version: "v1", Resource: "storageclasses"},
+	{Group: "storage.k8s.io", Version: "v1", Resource: "volumeattributesclasses"},
+	{Group: "storage.k8s.io", Version: "v1", Resource: "volumeattachments"},
+	{Group: "storage.k8s.io", Version: "v1", Resource: "csidrivers"},
+	{Group: "apps", Version: "v1", Resource: "replicasets"},
+	{Group: "apps", Version: "v1", Resource: "deployments"},
+	{Group: "apps", Version: "v1", Resource: "daemonsets"},
+	{Group: "apps", Version: "v1", Resource: "statefulsets"},
+	{Group: "apps", Version: "v1", Resource: "controllerrevisions"},
+	{Group: "batch", Version: "v1", Resource: "jobs"},
+	{Group: "batch", Version: "v1", Resource: "cronjobs"},
+	{Group: "resource.k8s.io", Version: "v1", Resource: "resourceclaims"},
+	{Group: "resource.k8s.io", Version: "v1", Resource: "resourceclaimtemplates"},
+	{Group: "resource.k8s.io", Version: "v1", Resource: "resourceslices"},
+	{Group: "resource.k8s.io", Version: "v1", Resource: "deviceclasses"},
+	{Group: "resource.k8s.io", Version: "v1", Resource: "devicetaintrules"},
+	{Group: "storage.k8s.io", Version: "v1", Resource: "csinodes"},
+	{Group: "storage.k8s.io", Version: "v1", Resource: "csistoragecapacities"},
+	{Group: "autoscaling", Version: "v2", Resource: "horizontalpodautoscalers"},
+	{Group: "certificates.k8s.io", Version: "v1", Resource: "certificatesigningrequests"},
+	{Group: "networking.k8s.io", Version: "v1", Resource: "networkpolicies"},
+	{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "roles"},
+	{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "rolebindings"},
+	{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "clusterroles"},
+	{Group: "rbac.authorization.k8s.io", Version: "v1", Resource: "clusterrolebindings"},
+	{Group: "admissionregistration.k8s.io", Version: "v1", Resource: "mutatingwebhookconfigurations"},
+	{Group: "admissionregistration.k8s.io", Version: "v1", Resource: "validatingwebhookconfigurations"},
+	{Group: "admissionregistration.k8s.io", Version: "v1", Resource: "mutatingadmissionpolicies"},
+	{Group: "admissionregistration.k8s.io", Version: "v1", Resource: "mutatingadmissionpolicybindings"},
+	{Group: "admissionregistration.k8s.io", Version: "v1", Resource: "validatingadmissionpolicies"},
+	{Group: "admissionregistration.k8s.io", Version: "v1", Resource: "validatingadmissionpolicybindings"},
+	{Group: "flowcontrol.apiserver.k8s.io", Version: "v1", Resource: "flowschemas"},
+	{Group: "flowcontrol.apiserver.k8s.io", Version: "v1", Resource: "prioritylevelconfigurations"},
+	{Group: "storagemigration.k8s.io", Version: "v1", Resource: "storageversionmigrations"},
+	{Version: "v1", Resource: "limitranges"},
+	{Group: "networking.k8s.io", Version: "v1", Resource: "ingressclasses"},
+	{Group: "networking.k8s.io", Version: "v1", Resource: "ipaddresses"},
+	{Group: "networking.k8s.io", Version: "v1", Resource: "servicecidrs"},
+	{Group: "node.k8s.io", Version: "v1", Resource: "runtimeclasses"},
+	{Group: "scheduling.k8s.io", Version: "v1", Resource: "priorityclasses"},
+}
+
+// cachedInformers returns the informer of each cached resource, and nil for other resources.
+func cachedInformers(factory informer.Factory) func(schema.GroupVersionResource) cache.SharedIndexInformer {
+	found := map[schema.GroupVersionResource]cache.SharedIndexInformer{}
+	for _, r := range cached {
+		found[r] = factory.Informer(r)
+	}
+	return func(r schema.GroupVersionResource) cache.SharedIndexInformer { return found[r] }
+}

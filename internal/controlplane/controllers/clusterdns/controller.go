@@ -1,0 +1,124 @@
+// Package clusterdns maintains the Service kube-dns in kube-system, by which pods reach the DNS resolvers on the
+// nodes. Its address is in every pod's resolv.conf. To use another resolver, a user adds a selector to the
+// Service, and the controller leaves it alone from then on.
+package clusterdns
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	discoverylisters "k8s.io/client-go/listers/discovery/v1"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+type controller struct {
+	client   kubernetes.Interface
+	ips      []netip.Addr
+	services corelisters.ServiceLister
+	nodes    corelisters.NodeLister
+	slices   discoverylisters.EndpointSliceLister
+}
+
+// New returns a controller for a Service with the given addresses, one per IP family.
+func New(client kubernetes.Interface, factory informer.Factory, ips []netip.Addr) (*reconcile.Loop, error) {
+	if len(ips) == 0 {
+		return nil, errors.New("clusterdns: the service needs an address")
+	}
+	slices := informer.EndpointSlices(factory)
+	c := &controller{client: client, ips: ips, services: informer.Services(factory).Lister(), nodes: informer.Nodes(factory).Lister(), slices: slices.Lister()}
+	loop := reconcile.New("clusterdns", 1, c.reconcile)
+	only := func(mine bool) []string {
+		if mine {
+			return []string{service}
+		}
+		return nil
+	}
+	return loop, errors.Join(
+		loop.Watch(informer.Namespaces(factory).Informer(), func(o any) []string { return only(o.(*v1.Namespace).Name == namespace) }),
+		loop.Watch(informer.Nodes(factory).Informer(), func(o any) []string { return only(o.(*v1.Node).Annotations[Annotation] != "") }),
+		loop.Watch(informer.Services(factory).Informer(), func(o any) []string {
+			s := o.(*v1.Service)
+			return only(s.Namespace == namespace && s.Name == service)
+		}),
+		loop.Watch(slices.Informer(), func(o any) []string {
+			return only(o.(*discovery.EndpointSlice).Labels[discovery.LabelManagedBy] == managedBy)
+		}),
+	)
+}
+
+func (c *controller) reconcile(ctx context.Context, _ string) error {
+	have, err := c.services.Services(namespace).Get(service)
+	if apierrors.IsNotFound(err) {
+		have, err = c.create(ctx)
+		if apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err) {
+			return nil // an event of the Service or the namespace will follow
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("keep service %s: %w", service, err)
+	}
+	var want map[string]*discovery.EndpointSlice
+	if have.Spec.Selector == nil {
+		nodes, err := c.nodes.List(labels.Everything())
+		if err != nil {
+			return err
+		}
+		want = wantSlices(nodes)
+	}
+	slices, err := c.slices.EndpointSlices(namespace).List(labels.Set{discovery.LabelManagedBy: managedBy}.AsSelectorPreValidated())
+	if err != nil {
+		return err
+	}
+	if err := c.act(ctx, plan(want, slices)); err != nil {
+		return fmt.Errorf("endpoints of service %s: %w", service, err)
+	}
+	return nil
+}
+
+// create creates the Service, or returns it if it exists and the cache does not show it yet.
+func (c *controller) create(ctx context.Context) (*v1.Service, error) {
+	services := c.client.CoreV1().Services(namespace)
+	created, err := services.Create(ctx, wantService(c.ips), metav1.CreateOptions{})
+	if apierrors.IsInvalid(err) { // the API server looks at the address first, which the Service itself has
+		if have, getErr := services.Get(ctx, service, metav1.GetOptions{}); getErr == nil {
+			return have, nil
+		}
+	}
+	return created, err
+}
+
+func (c *controller) act(ctx context.Context, s step) error {
+	objects := c.client.DiscoveryV1().EndpointSlices(namespace)
+	var failed []error
+	for _, o := range s.create {
+		_, err := objects.Create(ctx, o, metav1.CreateOptions{})
+		failed = append(failed, ignore(apierrors.IsAlreadyExists, err))
+	}
+	for _, o := range s.update {
+		_, err := objects.Update(ctx, o, metav1.UpdateOptions{})
+		failed = append(failed, ignore(func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsNotFound(err) }, err))
+	}
+	for _, o := range s.remove {
+		failed = append(failed, ignore(apierrors.IsNotFound, objects.Delete(ctx, o.Name, metav1.DeleteOptions{})))
+	}
+	return errors.Join(failed...)
+}
+
+// ignore returns nil if the error only means that the cache is outdated; an event will follow.
+func ignore(behind func(error) bool, err error) error {
+	if behind(err) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,157 @@
+// Package cronjob creates Jobs on a schedule. It sleeps until the next start time of each CronJob. If it missed
+// start times, it starts one Job, provided that startingDeadlineSeconds allows it.
+package cronjob
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	batchv1 "k8s.io/api/batch/v1"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	listers "k8s.io/client-go/listers/batch/v1"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Component names the source of the controller's events.
+const Component = "cronjob-controller"
+
+type controller struct {
+	client   kubernetes.Interface
+	cronJobs listers.CronJobLister
+	jobs     podcontrol.Controlled[*batchv1.Job]
+	latest   reconcile.LastWritten[*batchv1.CronJob]
+	recorder record.EventRecorder
+	clock    clock.PassiveClock
+	loop     *reconcile.Loop
+}
+
+// New returns a controller that watches CronJobs and Jobs.
+func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
+	jobs, err := podcontrol.NewControlled[*batchv1.Job](informer.Jobs(factory).Informer())
+	if err != nil {
+		return nil, err
+	}
+	c := &controller{client: client, cronJobs: informer.CronJobs(factory).Lister(), jobs: jobs, recorder: recorder, clock: clock}
+	c.loop = reconcile.New("cronjob", 2, reconcile.ForEach(func(namespace, name string) (*batchv1.CronJob, error) {
+		return c.cronJobs.CronJobs(namespace).Get(name)
+	}, c.reconcile))
+	if err := c.loop.WatchOwners(informer.CronJobs(factory).Informer(), c.latest.Forget); err != nil {
+		return nil, err
+	}
+	return c.loop, c.loop.Watch(informer.Jobs(factory).Informer(), func(o any) []string {
+		if key, ok := podcontrol.ControllerKey(o.(*batchv1.Job), Kind.GroupKind()); ok {
+			return []string{key}
+		}
+		return nil
+	})
+}
+
+func (c *controller) reconcile(ctx context.Context, cached *batchv1.CronJob) error {
+	cj := c.latest.Newest(cached)
+	jobs := c.jobs.By(cj.UID)
+	missing, err := c.findMissing(ctx, cj, jobs)
+	if err != nil {
+		return err
+	}
+	s := plan(cj, jobs, missing, c.clock.Now())
+	for _, e := range s.events {
+		c.recorder.Event(cj, e.kind, e.reason, e.message)
+	}
+	failed := c.act(ctx, cj, &s)
+	if s.recheck > 0 {
+		c.loop.AddAfter(reconcile.KeyOf(cached), s.recheck)
+	}
+	if equality.Semantic.DeepEqual(cj.Status, s.status) {
+		return failed
+	}
+	now := cj.DeepCopy()
+	now.Status = s.status
+	err = c.latest.Written(c.client.BatchV1().CronJobs(cached.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{}))
+	if apierrors.IsNotFound(err) {
+		err = nil
+	}
+	return errors.Join(failed, err)
+}
+
+// findMissing asks the API server for active jobs that the cache does not show, and returns those that don't
+// exist.
+func (c *controller) findMissing(ctx context.Context, cj *batchv1.CronJob, jobs []*batchv1.Job) (map[types.UID]bool, error) {
+	cached := map[types.UID]bool{}
+	for _, j := range jobs {
+		cached[j.UID] = true
+	}
+	missing := map[types.UID]bool{}
+	for _, r := range cj.Status.Active {
+		if cached[r.UID] {
+			continue
+		}
+		j, err := c.client.BatchV1().Jobs(r.Namespace).Get(ctx, r.Name, metav1.GetOptions{})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return nil, err
+		}
+		missing[r.UID] = err != nil || j.UID != r.UID
+	}
+	return missing, nil
+}
+
+func (c *controller) act(ctx context.Context, cj *batchv1.CronJob, s *step) error {
+	var failed []error
+	for _, j := range s.remove {
+		failed = append(failed, c.remove(ctx, cj, s, j.Name, j.UID))
+	}
+	for _, r := range s.replace {
+		if err := c.remove(ctx, cj, s, r.Name, r.UID); err != nil {
+			return fmt.Errorf("could not replace job %s/%s: %w", r.Namespace, r.Name, err)
+		}
+	}
+	if s.create != nil {
+		failed = append(failed, c.create(ctx, cj, s))
+	}
+	return errors.Join(failed...)
+}
+
+func (c *controller) remove(ctx context.Context, cj *batchv1.CronJob, s *step, name string, uid types.UID) error {
+	background := metav1.DeletePropagationBackground
+	err := c.client.BatchV1().Jobs(cj.Namespace).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: &background, Preconditions: metav1.NewUIDPreconditions(string(uid))})
+	if err != nil && !apierrors.IsNotFound(err) {
+		c.recorder.Eventf(cj, v1.EventTypeWarning, "FailedDelete", "Deleted job: %v", err)
+		return err
+	}
+	s.removeActive(uid)
+	c.recorder.Eventf(cj, v1.EventTypeNormal, "SuccessfulDelete", "Deleted job %v", name)
+	return nil
+}
+
+func (c *controller) create(ctx context.Context, cj *batchv1.CronJob, s *step) error {
+	jobs := c.client.BatchV1().Jobs(cj.Namespace)
+	made, err := jobs.Create(ctx, s.create, metav1.CreateOptions{})
+	switch {
+	case apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause):
+		return nil
+	case apierrors.IsAlreadyExists(err): // created before the controller stopped, but not recorded in the status
+		if made, err = jobs.Get(ctx, s.create.Name, metav1.GetOptions{}); err != nil || !metav1.IsControlledBy(made, cj) {
+			return err
+		}
+	case err != nil:
+		c.recorder.Eventf(cj, v1.EventTypeWarning, "FailedCreate", "Error creating job: %v", err)
+		return err
+	default:
+		c.recorder.Eventf(cj, v1.EventTypeNormal, "SuccessfulCreate", "Created job %v", made.Name)
+	}
+	s.status.Active = append(s.status.Active, v1.ObjectReference{
+		Kind: "Job", APIVersion: batchv1.SchemeGroupVersion.String(), Namespace: made.Namespace, Name: made.Name, UID: made.UID, ResourceVersion: made.ResourceVersion,
+	})
+	s.status.LastScheduleTime = &metav1.Time{Time: s.at}
+	return nil
+}

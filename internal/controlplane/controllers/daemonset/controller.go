@@ -1,0 +1,202 @@
+// Package daemonset runs one pod of each DaemonSet on every eligible node. The scheduler assigns the pods: each
+// has a node affinity to the name of its node.
+package daemonset
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/kubernetes"
+	appslisters "k8s.io/client-go/listers/apps/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/util/flowcontrol"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/controlplane/controllers/revision"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Kind is the owner kind that this controller handles.
+var Kind = appsv1.SchemeGroupVersion.WithKind("DaemonSet")
+
+// Component names the source of the controller's events.
+const Component = "daemonset-controller"
+
+// generationLabel identified a pod's template before there were ControllerRevisions.
+const generationLabel = "pod-template-generation"
+
+// Limits of the backoff for pods that keep failing on a node.
+const (
+	initialBackoff = time.Second
+	maxBackoff     = 15 * time.Minute
+)
+
+type controller struct {
+	client    kubernetes.Interface
+	sets      appslisters.DaemonSetLister
+	nodes     corelisters.NodeLister
+	control   *podcontrol.Control
+	revisions *revision.Store
+	backoff   *flowcontrol.Backoff
+	recorder  record.EventRecorder
+	clock     clock.PassiveClock
+	loop      *reconcile.Loop
+	latest    reconcile.LastWritten[*appsv1.DaemonSet]
+}
+
+// New returns a controller that watches DaemonSets, their pods and revisions, and nodes.
+func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.Clock) (*reconcile.Loop, error) {
+	c := &controller{
+		client: client, sets: informer.DaemonSets(factory).Lister(), nodes: informer.Nodes(factory).Lister(), recorder: recorder, clock: clock,
+		backoff: flowcontrol.NewBackOff(initialBackoff, maxBackoff),
+	}
+	c.backoff.Clock = clock
+	var err error
+	if c.revisions, err = revision.NewStore(client, informer.ControllerRevisions(factory).Informer(), Kind, appsv1.DefaultDaemonSetUniqueLabelKey, clock); err != nil {
+		return nil, err
+	}
+	if c.control, err = podcontrol.New(client, informer.Pods(factory).Informer(), recorder, Kind, clock); err != nil {
+		return nil, err
+	}
+	c.loop = reconcile.New("daemonset", 2, reconcile.ForEach(func(namespace, name string) (*appsv1.DaemonSet, error) { return c.sets.DaemonSets(namespace).Get(name) }, c.reconcile))
+	return c.loop, errors.Join(
+		c.loop.WatchOwners(informer.DaemonSets(factory).Informer(), c.control.Forget, c.latest.Forget, c.revisions.Forget),
+		c.loop.WatchChanges(informer.ControllerRevisions(factory).Informer(), c.revisions.Keys),
+		c.loop.WatchChanges(informer.Pods(factory).Informer(), podcontrol.OwnerKeys(Kind.GroupKind(), c.matchingKeys)),
+		c.loop.WatchChanges(informer.Nodes(factory).Informer(), c.nodeChanged),
+	)
+}
+
+// nodeChanged returns all DaemonSets if labels or taints of a node have changed, because these decide where pods
+// run.
+func (c *controller) nodeChanged(old, current any) (keys []string) {
+	before, wasThere := old.(*v1.Node)
+	now, isThere := current.(*v1.Node)
+	if wasThere && isThere && labels.Equals(before.Labels, now.Labels) && equality.Semantic.DeepEqual(before.Spec.Taints, now.Spec.Taints) {
+		return nil
+	}
+	sets, err := c.sets.List(labels.Everything())
+	if err != nil {
+		return nil
+	}
+	for _, ds := range sets {
+		keys = append(keys, ds.Namespace+"/"+ds.Name)
+	}
+	return keys
+}
+
+func (c *controller) matchingKeys(p *v1.Pod) []string {
+	sets, err := c.sets.DaemonSets(p.Namespace).List(labels.Everything())
+	if err != nil {
+		return nil
+	}
+	return podcontrol.MatchingKeys(p, sets, func(ds *appsv1.DaemonSet) *metav1.LabelSelector { return ds.Spec.Selector })
+}
+
+func (c *controller) reconcile(ctx context.Context, ds *appsv1.DaemonSet) error {
+	ds = c.latest.Newest(ds)
+	selector, err := metav1.LabelSelectorAsSelector(ds.Spec.Selector)
+	if err != nil || selector.Empty() {
+		c.recorder.Event(ds, v1.EventTypeWarning, "SelectingAll", "This daemon set is selecting all pods. A non-empty selector is required.")
+		return nil
+	}
+	if ds.DeletionTimestamp != nil {
+		return nil
+	}
+	getLive := func(ctx context.Context) (metav1.Object, error) {
+		return c.client.AppsV1().DaemonSets(ds.Namespace).Get(ctx, ds.Name, metav1.GetOptions{})
+	}
+	current, others, collisions, err := c.revisions.Sync(ctx, ds, selector, &ds.Spec.Template, ds.Status.CollisionCount, getLive)
+	if err != nil || current == nil {
+		return err
+	}
+	pods, err := c.control.OwnedPods(ctx, ds, podcontrol.BySelector[*v1.Pod](selector), getLive)
+	if err != nil {
+		return err
+	}
+	nodes, err := c.nodes.List(labels.Everything())
+	if err != nil {
+		return err
+	}
+	c.loop.SetSize(reconcile.KeyOf(ds), len(pods)+len(nodes))
+	s := plan(snapshot{
+		ds: ds, nodes: nodes, pods: pods, hash: current.Labels[appsv1.DefaultDaemonSetUniqueLabelKey], now: c.clock.Now(),
+		backoff: func(node string) time.Duration { return c.backoffOf(ds, node) },
+	})
+	if collisions > 0 {
+		s.status.CollisionCount = &collisions
+	}
+	return c.act(ctx, ds, s, current, revision.Surplus(others, ds.Spec.RevisionHistoryLimit, func(r *appsv1.ControllerRevision) bool {
+		return slices.ContainsFunc(pods, func(p *v1.Pod) bool {
+			hash := p.Labels[appsv1.DefaultDaemonSetUniqueLabelKey]
+			return hash != "" && hash == r.Labels[appsv1.DefaultDaemonSetUniqueLabelKey]
+		})
+	}))
+}
+
+func (c *controller) act(ctx context.Context, ds *appsv1.DaemonSet, s step, current *appsv1.ControllerRevision, surplus []*appsv1.ControllerRevision) error {
+	for _, e := range s.events {
+		c.recorder.Event(ds, e.kind, e.reason, e.message)
+	}
+	for _, node := range s.failed {
+		c.backoff.Next(backoffKey(ds, node), c.clock.Now())
+	}
+	if s.recheck > 0 {
+		c.loop.AddAfter(ds.Namespace+"/"+ds.Name, s.recheck)
+	}
+	hash := current.Labels[appsv1.DefaultDaemonSetUniqueLabelKey]
+	_, made := podcontrol.SlowStart(len(s.create), func(i int) error { return c.control.Create(ctx, ds, newPod(ds, s.create[i], hash)) })
+	removed := podcontrol.InParallel(s.remove, func(p *v1.Pod) error { return c.control.Delete(ctx, ds, p) })
+	failed := errors.Join(made, removed)
+	if failed == nil {
+		failed = c.revisions.Remove(ctx, ds, surplus)
+	}
+	if equality.Semantic.DeepEqual(ds.Status, s.status) {
+		return failed
+	}
+	now := ds.DeepCopy()
+	now.Status = s.status
+	err := c.latest.Written(c.client.AppsV1().DaemonSets(ds.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{}))
+	if err != nil && !apierrors.IsNotFound(err) {
+		failed = errors.Join(failed, fmt.Errorf("status of daemon set %s/%s: %w", ds.Namespace, ds.Name, err))
+	}
+	return failed
+}
+
+func backoffKey(ds *appsv1.DaemonSet, node string) string {
+	return fmt.Sprintf("%s/%d/%s", ds.UID, ds.Status.ObservedGeneration, node)
+}
+
+// backoffOf returns how long the replacement of a failed pod still has to wait.
+func (c *controller) backoffOf(ds *appsv1.DaemonSet, node string) time.Duration {
+	key := backoffKey(ds, node)
+	if !c.backoff.IsInBackOffSinceUpdate(key, c.clock.Now()) {
+		return 0
+	}
+	return c.backoff.Get(key)
+}
+
+func newPod(ds *appsv1.DaemonSet, node, hash string) *v1.Pod {
+	p := podcontrol.NewPod(&ds.Spec.Template, ds, Kind)
+	p.Labels = maps.Clone(p.Labels)
+	p.Labels[appsv1.DefaultDaemonSetUniqueLabelKey] = hash
+	if generation := ds.Annotations[appsv1.DeprecatedTemplateGeneration]; generation != "" {
+		p.Labels[generationLabel] = generation
+	}
+	p.Spec.Tolerations = tolerations(&p.Spec)
+	p.Spec.Affinity = withNodeAffinity(p.Spec.Affinity, node)
+	return p
+}

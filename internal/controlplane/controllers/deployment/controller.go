@@ -1,0 +1,258 @@
+package deployment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	listers "k8s.io/client-go/listers/apps/v1"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Kind is the owner kind that this controller handles.
+var Kind = appsv1.SchemeGroupVersion.WithKind("Deployment")
+
+// Component names the source of the controller's events.
+const Component = "deployment-controller"
+
+type controller struct {
+	client       kubernetes.Interface
+	deployments  listers.DeploymentLister
+	sets         podcontrol.Controlled[*appsv1.ReplicaSet]
+	pods         *podcontrol.Control
+	recentWrites *reconcile.RecentWrites[*appsv1.ReplicaSet]
+	recorder     record.EventRecorder
+	clock        clock.PassiveClock
+	loop         *reconcile.Loop
+	latest       reconcile.LastWritten[*appsv1.Deployment]
+}
+
+// New returns a controller that watches Deployments and ReplicaSets. It only reads pods.
+func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
+	deployments, sets, pods := informer.Deployments(factory), informer.ReplicaSets(factory), informer.Pods(factory).Informer()
+	c := &controller{client: client, deployments: deployments.Lister(), recorder: recorder, clock: clock}
+	var err error
+	if c.pods, err = podcontrol.New(client, pods, recorder, Kind, clock); err != nil {
+		return nil, err
+	}
+	if c.sets, err = podcontrol.NewControlled[*appsv1.ReplicaSet](sets.Informer()); err != nil {
+		return nil, err
+	}
+	c.recentWrites = reconcile.NewRecentWrites(sets.Informer().GetIndexer().LastStoreSyncResourceVersion, func(rs *appsv1.ReplicaSet) *appsv1.ReplicaSet {
+		leaving := *rs
+		leaving.DeletionTimestamp = &metav1.Time{Time: clock.Now()}
+		return &leaving
+	})
+	c.loop = reconcile.New("deployment", 4, reconcile.ForEach(func(namespace, name string) (*appsv1.Deployment, error) {
+		return c.deployments.Deployments(namespace).Get(name)
+	}, c.reconcile))
+	c.loop.WaitFor(pods)
+	if err := c.loop.WatchOwners(deployments.Informer(), c.latest.Forget); err != nil {
+		return nil, err
+	}
+	return c.loop, c.loop.WatchChanges(sets.Informer(), podcontrol.OwnerKeys(Kind.GroupKind(), c.matchingKeys))
+}
+
+func (c *controller) matchingKeys(rs *appsv1.ReplicaSet) []string {
+	all, err := c.deployments.Deployments(rs.Namespace).List(labels.Everything())
+	if err != nil {
+		return nil
+	}
+	return podcontrol.MatchingKeys(rs, all, func(d *appsv1.Deployment) *metav1.LabelSelector { return d.Spec.Selector })
+}
+
+func (c *controller) reconcile(ctx context.Context, d *appsv1.Deployment) error {
+	d = c.latest.Newest(d)
+	selector, err := metav1.LabelSelectorAsSelector(d.Spec.Selector)
+	if err != nil || selector.Empty() {
+		c.recorder.Event(d, v1.EventTypeWarning, "SelectingAll", "This deployment is selecting all pods. A non-empty selector is required.")
+		return nil
+	}
+	sets, err := c.claim(ctx, d, selector)
+	if err != nil {
+		return err
+	}
+	step := plan(d, sets, func(current *appsv1.ReplicaSet) bool { return c.hasOldPods(sets, current) }, c.clock.Now())
+	return c.act(ctx, d, step)
+}
+
+// claim returns the ReplicaSets of a Deployment, after adopting and releasing some.
+func (c *controller) claim(ctx context.Context, d *appsv1.Deployment, selector labels.Selector) ([]*appsv1.ReplicaSet, error) {
+	all, err := c.recentWrites.List(d.UID, func() ([]*appsv1.ReplicaSet, error) { return c.sets.ByOrNone(d), nil })
+	if err != nil {
+		return nil, err
+	}
+	claims := podcontrol.Classify(d, podcontrol.BySelector[*appsv1.ReplicaSet](selector), all)
+	for _, rs := range claims.Release {
+		if _, err := c.patch(ctx, rs, podcontrol.ReleasePatch(rs, d.UID)); err != nil {
+			return nil, err
+		}
+	}
+	if len(claims.Adopt) == 0 {
+		return claims.Owned, nil
+	}
+	err = podcontrol.CanAdopt(ctx, d, func(ctx context.Context) (metav1.Object, error) {
+		return c.client.AppsV1().Deployments(d.Namespace).Get(ctx, d.Name, metav1.GetOptions{})
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, rs := range claims.Adopt {
+		adopted, err := c.patch(ctx, rs, podcontrol.AdoptPatch(rs, d, Kind))
+		if err != nil {
+			return nil, err
+		}
+		if adopted != nil {
+			claims.Owned = append(claims.Owned, adopted)
+		}
+	}
+	return claims.Owned, nil
+}
+
+// patch returns the changed ReplicaSet, or nil if it was deleted.
+func (c *controller) patch(ctx context.Context, rs *appsv1.ReplicaSet, body []byte) (*appsv1.ReplicaSet, error) {
+	patched, err := c.client.AppsV1().ReplicaSets(rs.Namespace).Patch(ctx, rs.Name, types.StrategicMergePatchType, body, metav1.PatchOptions{})
+	if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) { // invalid: the UID differs, since it was created again
+		return nil, nil
+	}
+	return patched, err
+}
+
+// hasOldPods reports whether pods of ReplicaSets other than current have not terminated yet.
+func (c *controller) hasOldPods(sets []*appsv1.ReplicaSet, current *appsv1.ReplicaSet) bool {
+	for _, rs := range sets {
+		if current != nil && rs.UID == current.UID {
+			continue
+		}
+		pods, err := c.pods.PodsOf(rs, false)
+		if err != nil || slices.ContainsFunc(pods, func(p *v1.Pod) bool { return !podcontrol.IsTerminal(p) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *controller) act(ctx context.Context, d *appsv1.Deployment, s step) error {
+	for _, e := range s.events {
+		c.recorder.Event(d, e.kind, e.reason, e.message)
+	}
+	if s.template != nil {
+		_, err := c.client.AppsV1().Deployments(d.Namespace).Update(ctx, s.template, metav1.UpdateOptions{})
+		return err
+	}
+	if s.create != nil {
+		if done, err := c.create(ctx, d, s.create); !done {
+			return err
+		}
+	}
+	for _, change := range s.change {
+		if err := c.updateReplicaSet(ctx, d, change); err != nil {
+			return err
+		}
+	}
+	for _, rs := range s.remove {
+		err := c.client.AppsV1().ReplicaSets(rs.Namespace).Delete(ctx, rs.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(rs.UID))})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return err
+		}
+		c.recentWrites.Deleted(d.UID, rs.UID)
+	}
+	if s.recheck > 0 {
+		c.loop.AddAfter(d.Namespace+"/"+d.Name, s.recheck)
+	}
+	return c.writeStatus(ctx, d, s.status, s.revision)
+}
+
+func (c *controller) writeStatus(ctx context.Context, d *appsv1.Deployment, status appsv1.DeploymentStatus, revision string) error {
+	if equality.Semantic.DeepEqual(d.Status, status) && (revision == "" || d.Annotations[revisionAnnotation] == revision) {
+		return nil
+	}
+	now := d.DeepCopy()
+	now.Status = status
+	if revision != "" {
+		if now.Annotations == nil {
+			now.Annotations = map[string]string{}
+		}
+		now.Annotations[revisionAnnotation] = revision // UpdateStatus of a Deployment writes annotations, too
+	}
+	err := c.latest.Written(c.client.AppsV1().Deployments(d.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{}))
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+func (c *controller) updateReplicaSet(ctx context.Context, d *appsv1.Deployment, change change) error {
+	rs, err := c.client.AppsV1().ReplicaSets(d.Namespace).Update(ctx, change.replicaSet, metav1.UpdateOptions{})
+	if err != nil {
+		return fmt.Errorf("replica set %s: %w", change.replicaSet.Name, err)
+	}
+	switch to := size(rs); {
+	case to > change.from:
+		c.recorder.Eventf(d, v1.EventTypeNormal, "ScalingReplicaSet", "Scaled up replica set %s from %d to %d", rs.Name, change.from, to)
+	case to < change.from:
+		c.recorder.Eventf(d, v1.EventTypeNormal, "ScalingReplicaSet", "Scaled down replica set %s from %d to %d", rs.Name, change.from, to)
+	}
+	return nil
+}
+
+// create creates the ReplicaSet for the Deployment's template. proceed says whether the rest of the step may
+// follow.
+func (c *controller) create(ctx context.Context, d *appsv1.Deployment, rs *appsv1.ReplicaSet) (proceed bool, err error) {
+	made, err := c.client.AppsV1().ReplicaSets(d.Namespace).Create(ctx, rs, metav1.CreateOptions{})
+	switch {
+	case err == nil:
+		c.recentWrites.Created(d.UID, made)
+		if n := size(made); n > 0 {
+			c.recorder.Eventf(d, v1.EventTypeNormal, "ScalingReplicaSet", "Scaled up replica set %s from 0 to %d", made.Name, n)
+		}
+		return true, nil
+	case apierrors.IsAlreadyExists(err):
+		return false, c.resolveCollision(ctx, d, rs)
+	case apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) || ctx.Err() != nil:
+		return false, nil
+	}
+	message := fmt.Sprintf("Failed to create new replica set %q: %v", rs.Name, err)
+	c.recorder.Event(d, v1.EventTypeWarning, failedCreate, message)
+	if hasDeadline(d) {
+		status := *d.Status.DeepCopy()
+		setCondition(&status, appsv1.DeploymentProgressing, v1.ConditionFalse, failedCreate, message, c.clock.Now())
+		err = errors.Join(err, c.writeStatus(ctx, d, status, ""))
+	}
+	return false, err
+}
+
+// resolveCollision handles a name that is already taken: by the ReplicaSet itself, which the cache does not show
+// yet, or by one of another template with the same hash.
+func (c *controller) resolveCollision(ctx context.Context, d *appsv1.Deployment, rs *appsv1.ReplicaSet) error {
+	other, err := c.client.AppsV1().ReplicaSets(d.Namespace).Get(ctx, rs.Name, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if metav1.IsControlledBy(other, d) && equalIgnoringHash(&other.Spec.Template, &d.Spec.Template) {
+		c.recentWrites.Created(d.UID, other)
+		c.loop.Add(reconcile.KeyOf(d))
+		return nil
+	}
+	status := *d.Status.DeepCopy()
+	collisions := int32(1)
+	if status.CollisionCount != nil {
+		collisions += *status.CollisionCount
+	}
+	status.CollisionCount = &collisions
+	return c.writeStatus(ctx, d, status, "")
+}

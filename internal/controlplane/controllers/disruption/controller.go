@@ -1,0 +1,271 @@
+// Package disruption updates the status of PodDisruptionBudgets, by which the API server allows or denies
+// evictions.
+package disruption
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	appslisters "k8s.io/client-go/listers/apps/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	policylisters "k8s.io/client-go/listers/policy/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Component names the source of the controller's events.
+const Component = "controllermanager"
+
+// podPrefix marks keys of pods whose DisruptionTarget condition may be stale.
+const podPrefix = "pod|"
+
+type controller struct {
+	client      kubernetes.Interface
+	budgets     policylisters.PodDisruptionBudgetLister
+	budgetsOf   func(namespace string, pod map[string]string) []*policyv1.PodDisruptionBudget
+	pods        corelisters.PodLister
+	podsOf      informer.PodFinder
+	sets        appslisters.ReplicaSetLister
+	deployments appslisters.DeploymentLister
+	stateful    appslisters.StatefulSetLister
+	rcs         corelisters.ReplicationControllerLister
+	recorder    record.EventRecorder
+	clock       clock.PassiveClock
+	loop        *reconcile.Loop
+}
+
+// New returns a controller that watches budgets and pods, and reads the pods' controllers.
+func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
+	budgetsOf, err := informer.Selecting(informer.PodDisruptionBudgets(factory).Informer(), selectorOf)
+	if err != nil {
+		return nil, err
+	}
+	podsOf, err := informer.SelectedPods(informer.Pods(factory).Informer())
+	if err != nil {
+		return nil, err
+	}
+	c := &controller{
+		client: client, recorder: recorder, clock: clock, budgetsOf: budgetsOf, podsOf: podsOf,
+		budgets: informer.PodDisruptionBudgets(factory).Lister(), pods: informer.Pods(factory).Lister(), sets: informer.ReplicaSets(factory).Lister(),
+		deployments: informer.Deployments(factory).Lister(), stateful: informer.StatefulSets(factory).Lister(), rcs: informer.ReplicationControllers(factory).Lister(),
+	}
+	c.loop = reconcile.New("disruption", 2, c.reconcile)
+	for _, i := range []cache.SharedIndexInformer{informer.ReplicaSets(factory).Informer(), informer.Deployments(factory).Informer(), informer.StatefulSets(factory).Informer(), informer.ReplicationControllers(factory).Informer()} {
+		c.loop.WaitFor(i)
+	}
+	return c.loop, errors.Join(
+		c.loop.Watch(informer.PodDisruptionBudgets(factory).Informer(), nil),
+		c.loop.WatchChanges(informer.Pods(factory).Informer(), c.podChanged),
+	)
+}
+
+func (c *controller) podChanged(old, current any) (keys []string) {
+	seen := map[string]bool{}
+	for _, o := range []any{old, current} {
+		p, ok := o.(*v1.Pod)
+		if !ok {
+			continue
+		}
+		for _, b := range c.budgetsOf(p.Namespace, p.Labels) {
+			key := reconcile.KeyOf(b)
+			if !seen[key] {
+				seen[key] = true
+				keys = append(keys, key)
+			}
+		}
+	}
+	if p, ok := current.(*v1.Pod); ok {
+		if _, has := staleIn(p, c.clock.Now()); has {
+			keys = append(keys, podPrefix+p.Namespace+"/"+p.Name)
+		}
+	}
+	return keys
+}
+
+// selectorOf returns the budget's selector. An empty one matches all pods of the namespace.
+func selectorOf(b *policyv1.PodDisruptionBudget) labels.Selector {
+	s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+	if err != nil {
+		return labels.Nothing()
+	}
+	return s
+}
+
+func (c *controller) reconcile(ctx context.Context, key string) error {
+	if pod, isPod := strings.CutPrefix(key, podPrefix); isPod {
+		return c.clearStaleCondition(ctx, key, pod)
+	}
+	namespace, name, err := cache.SplitMetaNamespaceKey(key)
+	if err != nil {
+		return err
+	}
+	b, err := c.budgets.PodDisruptionBudgets(namespace).Get(name)
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	o, err := c.evaluate(ctx, b)
+	if err != nil {
+		return errors.Join(c.write(ctx, b, failedStatus(b, err)), err)
+	}
+	for _, p := range o.notDeleted {
+		c.recorder.Eventf(p, v1.EventTypeWarning, "NotDeleted", "Pod was expected by PDB %s/%s to be deleted but it wasn't", b.Namespace, b.Name)
+	}
+	if o.recheck > 0 {
+		c.loop.AddAfter(key, o.recheck)
+	}
+	return c.write(ctx, b, o.status)
+}
+
+func (c *controller) evaluate(ctx context.Context, b *policyv1.PodDisruptionBudget) (outcome, error) {
+	pods := c.podsOf(b.Namespace, selectorOf(b))
+	c.loop.SetSize(reconcile.KeyOf(b), len(pods))
+	if len(pods) == 0 {
+		c.recorder.Event(b, v1.EventTypeNormal, "NoPods", "No matching pods found")
+	}
+	wanted := 0
+	if isRelative(b) {
+		var unmanaged bool
+		var err error
+		if wanted, unmanaged, err = c.expectedPods(ctx, pods); err != nil {
+			c.recorder.Eventf(b, v1.EventTypeWarning, "CalculateExpectedPodCountFailed", "Failed to calculate the number of expected pods: %v", err)
+			return outcome{}, err
+		}
+		if unmanaged {
+			c.recorder.Eventf(b, v1.EventTypeWarning, "UnmanagedPods", "Pods selected by this PodDisruptionBudget (selector: %v) were found "+
+				"to be unmanaged. As a result, the status of the PDB cannot be calculated correctly, which may result in undefined behavior. "+
+				"To account for these pods please set \".spec.minAvailable\" field of the PDB to an integer value.", b.Spec.Selector)
+		}
+	}
+	return plan(b, pods, wanted, c.clock.Now())
+}
+
+// expectedPods sums up the replicas of the pods' controllers.
+func (c *controller) expectedPods(ctx context.Context, pods []*v1.Pod) (total int, unmanaged bool, err error) {
+	seen := map[types.UID]bool{}
+	for _, p := range pods {
+		ref := metav1.GetControllerOfNoCopy(p)
+		if ref == nil {
+			unmanaged = true
+			continue
+		}
+		if seen[ref.UID] {
+			continue
+		}
+		seen[ref.UID] = true
+		uid, n, err := c.scaleOf(p.Namespace, ref)
+		if err != nil {
+			return 0, false, fmt.Errorf("found no controllers for pod %q: %w", p.Name, err)
+		}
+		if uid != ref.UID && seen[uid] {
+			continue // another ReplicaSet of the same Deployment
+		}
+		seen[uid] = true
+		total += int(n)
+	}
+	return total, unmanaged, nil
+}
+
+// scaleOf returns the UID and the replicas of a pod's controller, or of the Deployment that owns it.
+func (c *controller) scaleOf(namespace string, ref *metav1.OwnerReference) (types.UID, int32, error) {
+	switch group, _, _ := strings.Cut(ref.APIVersion, "/"); {
+	case group == "apps" && ref.Kind == "ReplicaSet":
+		rs, err := c.sets.ReplicaSets(namespace).Get(ref.Name)
+		if err != nil {
+			return "", 0, err
+		}
+		if above := metav1.GetControllerOfNoCopy(rs); above != nil && above.Kind == "Deployment" {
+			if d, err := c.deployments.Deployments(namespace).Get(above.Name); err == nil && d.UID == above.UID {
+				return d.UID, orOne(d.Spec.Replicas), nil
+			}
+		}
+		return rs.UID, orOne(rs.Spec.Replicas), nil
+	case group == "apps" && ref.Kind == "StatefulSet":
+		s, err := c.stateful.StatefulSets(namespace).Get(ref.Name)
+		if err != nil {
+			return "", 0, err
+		}
+		return s.UID, orOne(s.Spec.Replicas), nil
+	case ref.APIVersion == "v1" && ref.Kind == "ReplicationController":
+		rc, err := c.rcs.ReplicationControllers(namespace).Get(ref.Name)
+		if err != nil {
+			return "", 0, err
+		}
+		return rc.UID, orOne(rc.Spec.Replicas), nil
+	}
+	return "", 0, fmt.Errorf("%s %s does not tell its scale", ref.APIVersion, ref.Kind)
+}
+
+func orOne(n *int32) int32 {
+	if n == nil {
+		return 1
+	}
+	return *n
+}
+
+func (c *controller) write(ctx context.Context, b *policyv1.PodDisruptionBudget, status policyv1.PodDisruptionBudgetStatus) error {
+	if equality.Semantic.DeepEqual(b.Status, status) {
+		return nil
+	}
+	now := b.DeepCopy()
+	now.Status = status
+	_, err := c.client.PolicyV1().PodDisruptionBudgets(b.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// clearStaleCondition sets DisruptionTarget to false for a pod that was not deleted after all.
+func (c *controller) clearStaleCondition(ctx context.Context, key, pod string) error {
+	namespace, name, err := cache.SplitMetaNamespaceKey(pod)
+	if err != nil {
+		return err
+	}
+	p, err := c.pods.Pods(namespace).Get(name)
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	in, has := staleIn(p, c.clock.Now())
+	if !has {
+		return nil
+	}
+	if in > 0 {
+		c.loop.AddAfter(key, in)
+		return nil
+	}
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"uid": p.UID},
+		"status": map[string]any{"conditions": []v1.PodCondition{{
+			Type: v1.DisruptionTarget, Status: v1.ConditionFalse, LastTransitionTime: metav1.NewTime(c.clock.Now()), ObservedGeneration: p.Generation,
+		}}},
+	})
+	if err != nil {
+		return err
+	}
+	_, err = c.client.CoreV1().Pods(namespace).Patch(ctx, name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,103 @@
+package disruption
+
+import (
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/component-helpers/apps/poddisruptionbudget"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+)
+
+// deletionTimeout is how long an evicted pod counts as disrupted before its deletion. After that the eviction is
+// considered failed.
+const deletionTimeout = 2 * time.Minute
+
+// staleAfter is how long a pod may have the DisruptionTarget condition without being deleted.
+const staleAfter = 2 * time.Minute
+
+// isRelative reports whether a budget depends on the number of replicas of the pods' controllers.
+func isRelative(b *policyv1.PodDisruptionBudget) bool {
+	return b.Spec.MaxUnavailable != nil || b.Spec.MinAvailable != nil && b.Spec.MinAvailable.Type == intstr.String
+}
+
+// bounds returns how many pods a budget expects, and how many of them must be healthy. pods is the number of
+// matching pods, replicas the sum over their controllers.
+func bounds(b *policyv1.PodDisruptionBudget, pods, replicas int) (expected, desired int32, err error) {
+	switch spec := b.Spec; {
+	case spec.MaxUnavailable != nil:
+		n, err := intstr.GetScaledValueFromIntOrPercent(spec.MaxUnavailable, replicas, true)
+		return int32(replicas), int32(max(0, replicas-n)), err
+	case spec.MinAvailable != nil && spec.MinAvailable.Type == intstr.Int:
+		return int32(pods), spec.MinAvailable.IntVal, nil
+	case spec.MinAvailable != nil:
+		n, err := intstr.GetScaledValueFromIntOrPercent(spec.MinAvailable, replicas, true)
+		return int32(replicas), int32(n), err
+	}
+	return 0, 0, nil
+}
+
+// outcome is the result of plan.
+type outcome struct {
+	status     policyv1.PodDisruptionBudgetStatus
+	notDeleted []*v1.Pod // evicted long ago and still there
+	recheck    time.Duration
+}
+
+// plan computes the status. replicas is the sum over the pods' controllers.
+func plan(b *policyv1.PodDisruptionBudget, pods []*v1.Pod, replicas int, now time.Time) (outcome, error) {
+	expected, desired, err := bounds(b, len(pods), replicas)
+	if err != nil {
+		return outcome{}, err
+	}
+	o := outcome{status: policyv1.PodDisruptionBudgetStatus{
+		ObservedGeneration: b.Generation, ExpectedPods: expected, DesiredHealthy: desired, DisruptedPods: map[string]metav1.Time{}, Conditions: b.Status.DeepCopy().Conditions,
+	}}
+	for _, p := range pods {
+		if p.DeletionTimestamp != nil {
+			continue
+		}
+		if since, evicted := b.Status.DisruptedPods[p.Name]; evicted {
+			left := since.Add(deletionTimeout).Sub(now)
+			if left > 0 {
+				o.status.DisruptedPods[p.Name] = since
+				o.recheck = podcontrol.ShorterDelay(o.recheck, left)
+				continue
+			}
+			o.notDeleted = append(o.notDeleted, p)
+		}
+		if podcontrol.IsReady(p) {
+			o.status.CurrentHealthy++
+		}
+	}
+	if spare := o.status.CurrentHealthy - desired; expected > 0 && spare > 0 {
+		o.status.DisruptionsAllowed = spare
+	}
+	updated := &policyv1.PodDisruptionBudget{Status: o.status}
+	poddisruptionbudget.UpdateDisruptionAllowedCondition(updated)
+	o.status = updated.Status
+	return o, nil
+}
+
+// failedStatus allows no disruptions, because the budget can't be evaluated.
+func failedStatus(b *policyv1.PodDisruptionBudget, err error) policyv1.PodDisruptionBudgetStatus {
+	st := *b.Status.DeepCopy()
+	st.DisruptionsAllowed = 0
+	apimeta.SetStatusCondition(&st.Conditions, metav1.Condition{
+		Type: policyv1.DisruptionAllowedCondition, Status: metav1.ConditionFalse, Reason: policyv1.SyncFailedReason, Message: err.Error(), ObservedGeneration: st.ObservedGeneration,
+	})
+	return st
+}
+
+// staleIn returns the time until a pod's DisruptionTarget condition becomes stale, if it has one.
+func staleIn(p *v1.Pod, now time.Time) (in time.Duration, has bool) {
+	c := podcontrol.FindCondition(p, v1.DisruptionTarget)
+	if p.DeletionTimestamp != nil || podcontrol.IsTerminal(p) || c == nil || c.Status != v1.ConditionTrue || c.Reason == v1.PodReasonTerminationByKubelet {
+		return 0, false
+	}
+	return max(0, c.LastTransitionTime.Add(staleAfter).Sub(now)), true
+}

@@ -1,0 +1,148 @@
+// Package endpoints maintains the Endpoints objects of Services with a selector. They are the predecessor of
+// EndpointSlices, and some clients still read them.
+package endpoints
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/kubernetes"
+	listers "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/endpointslice/util"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Component names the source of the controller's events.
+const Component = "endpoint-controller"
+
+type controller struct {
+	client    kubernetes.Interface
+	services  listers.ServiceLister
+	podsOf    informer.PodFinder
+	endpoints listers.EndpointsLister
+	triggers  *util.TriggerTimeTracker
+	recorder  record.EventRecorder
+	loop      *reconcile.Loop
+}
+
+// New returns a controller that watches Services, pods and Endpoints. podServices returns the Services that a
+// pod's change concerns.
+func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder,
+	podServices func(old, current any) []string,
+) (*reconcile.Loop, error) {
+	podsOf, err := informer.SelectedPods(informer.Pods(factory).Informer())
+	if err != nil {
+		return nil, err
+	}
+	c := &controller{
+		client:    client,
+		services:  informer.Services(factory).Lister(),
+		podsOf:    podsOf,
+		endpoints: informer.Endpoints(factory).Lister(),
+		triggers:  util.NewTriggerTimeTracker(),
+		recorder:  recorder,
+	}
+	c.loop = reconcile.New("endpoint", 2, c.reconcile)
+	if err := c.loop.Watch(informer.Services(factory).Informer(), nil); err != nil {
+		return nil, err
+	}
+	if err := c.loop.WatchChanges(informer.Pods(factory).Informer(), podServices); err != nil {
+		return nil, err
+	}
+	return c.loop, c.loop.Watch(informer.Endpoints(factory).Informer(), managedKeys)
+}
+
+// managedKeys ignores Endpoints created by hand, which may exist before their Service.
+func managedKeys(o any) []string {
+	if e := o.(*v1.Endpoints); e.Labels[managedBy] == name {
+		return []string{reconcile.KeyOf(e)}
+	}
+	return nil
+}
+
+func (c *controller) reconcile(ctx context.Context, key string) error {
+	namespace, name, err := cache.SplitMetaNamespaceKey(key)
+	if err != nil {
+		return err
+	}
+	service, err := c.services.Services(namespace).Get(name)
+	if apierrors.IsNotFound(err) {
+		c.triggers.DeleteService(namespace, name)
+		return c.remove(ctx, namespace, name)
+	}
+	if err != nil || service.Spec.Type == v1.ServiceTypeExternalName || service.Spec.Selector == nil {
+		return err
+	}
+	pods := c.podsOf(namespace, labels.Set(service.Spec.Selector).AsSelectorPreValidated())
+	c.loop.SetSize(key, len(pods))
+	have, err := c.endpoints.Endpoints(namespace).Get(name)
+	if apierrors.IsNotFound(err) {
+		have, err = &v1.Endpoints{}, nil
+	}
+	if err != nil {
+		return err
+	}
+	since := c.triggers.ComputeEndpointLastChangeTriggerTime(namespace, service, pods)
+	want := desired(service, have, plan(service, pods))
+	if have.ResourceVersion != "" && equal(have, want) {
+		return nil
+	}
+	stamp(want, since)
+	return c.write(ctx, service, want)
+}
+
+func stamp(want *v1.Endpoints, since time.Time) {
+	delete(want.Annotations, v1.EndpointsLastChangeTriggerTime)
+	if since.IsZero() {
+		return
+	}
+	if want.Annotations == nil {
+		want.Annotations = map[string]string{}
+	}
+	want.Annotations[v1.EndpointsLastChangeTriggerTime] = since.UTC().Format(time.RFC3339Nano)
+}
+
+func (c *controller) write(ctx context.Context, service *v1.Service, want *v1.Endpoints) error {
+	objects := c.client.CoreV1().Endpoints(want.Namespace)
+	reason, did := "FailedToUpdateEndpoint", fmt.Sprintf("Failed to update endpoint %v/%v", service.Namespace, service.Name)
+	write := func() error { _, err := objects.Update(ctx, want, metav1.UpdateOptions{}); return err }
+	if want.ResourceVersion == "" {
+		reason, did = "FailedToCreateEndpoint", fmt.Sprintf("Failed to create endpoint for service %v/%v", service.Namespace, service.Name)
+		write = func() error { _, err := objects.Create(ctx, want, metav1.CreateOptions{}); return err }
+	}
+	err := write()
+	switch {
+	case err == nil, ctx.Err() != nil, apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause):
+		return nil
+	case apierrors.IsAlreadyExists(err), apierrors.IsConflict(err):
+		return nil // the cache is outdated; an event will follow
+	}
+	c.recorder.Event(want, v1.EventTypeWarning, reason, did+": "+err.Error())
+	return err
+}
+
+// remove deletes the Endpoints of a deleted Service, except those that hold a lock of an old form of leader
+// election: they never had a Service.
+func (c *controller) remove(ctx context.Context, namespace, name string) error {
+	have, err := c.endpoints.Endpoints(namespace).Get(name)
+	if apierrors.IsNotFound(err) || err == nil && have.Annotations["control-plane.alpha.kubernetes.io/leader"] != "" {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	err = c.client.CoreV1().Endpoints(namespace).Delete(ctx, name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(have.UID))})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}

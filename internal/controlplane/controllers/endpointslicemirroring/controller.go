@@ -1,0 +1,111 @@
+// Package endpointslicemirroring creates EndpointSlices for Endpoints that users or programs have written for
+// Services without a selector.
+package endpointslicemirroring
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+type controller struct {
+	client    kubernetes.Interface
+	services  corelisters.ServiceLister
+	endpoints corelisters.EndpointsLister
+	slicesOf  func(namespace, service string) []*discoveryv1.EndpointSlice
+}
+
+// New returns a controller that watches Services, Endpoints and EndpointSlices.
+func New(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
+	sliceInformer := informer.EndpointSlices(factory).Informer()
+	slicesOf, err := informer.SlicesOfServices(sliceInformer)
+	if err != nil {
+		return nil, err
+	}
+	c := &controller{client: client, services: informer.Services(factory).Lister(), endpoints: informer.Endpoints(factory).Lister(), slicesOf: slicesOf}
+	loop := reconcile.New("endpoint_slice_mirroring", 1, c.reconcile)
+	return loop, errors.Join(
+		loop.Watch(informer.Services(factory).Informer(), nil),
+		loop.Watch(informer.Endpoints(factory).Informer(), nil),
+		loop.Watch(sliceInformer, func(o any) []string {
+			if s := o.(*discoveryv1.EndpointSlice); s.Labels[discoveryv1.LabelManagedBy] == managedBy {
+				return []string{s.Namespace + "/" + s.Labels[discoveryv1.LabelServiceName]}
+			}
+			return nil
+		}),
+	)
+}
+
+func (c *controller) reconcile(ctx context.Context, key string) error {
+	namespace, service, err := cache.SplitMetaNamespaceKey(key)
+	if err != nil {
+		return err
+	}
+	want, err := c.wanted(namespace, service)
+	if err != nil {
+		return err
+	}
+	have := slices.DeleteFunc(c.slicesOf(namespace, service), func(s *discoveryv1.EndpointSlice) bool { return s.Labels[discoveryv1.LabelManagedBy] != managedBy })
+	if err := c.act(ctx, namespace, plan(want, have)); err != nil {
+		return fmt.Errorf("mirror endpoints %s: %w", key, err)
+	}
+	return nil
+}
+
+// wanted returns the slices for a Service. There are none if it does not exist or has a selector.
+func (c *controller) wanted(namespace, service string) (map[string]*discoveryv1.EndpointSlice, error) {
+	s, err := c.services.Services(namespace).Get(service)
+	if apierrors.IsNotFound(err) || err == nil && s.Spec.Selector != nil {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	e, err := c.endpoints.Endpoints(namespace).Get(service)
+	if apierrors.IsNotFound(err) || err == nil && isExcluded(e) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return wanted(e), nil
+}
+
+func (c *controller) act(ctx context.Context, namespace string, s step) error {
+	objects := c.client.DiscoveryV1().EndpointSlices(namespace)
+	var failed []error
+	for _, o := range s.create {
+		_, err := objects.Create(ctx, o, metav1.CreateOptions{})
+		if apierrors.IsAlreadyExists(err) || apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) {
+			err = nil // an event will follow, or the namespace is being deleted
+		}
+		failed = append(failed, err)
+	}
+	for _, o := range s.update {
+		_, err := objects.Update(ctx, o, metav1.UpdateOptions{})
+		if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
+			err = nil // the cache is outdated; an event will follow
+		}
+		failed = append(failed, err)
+	}
+	for _, o := range s.remove {
+		err := objects.Delete(ctx, o.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(o.UID))})
+		if apierrors.IsNotFound(err) {
+			err = nil
+		}
+		failed = append(failed, err)
+	}
+	return errors.Join(failed...)
+}

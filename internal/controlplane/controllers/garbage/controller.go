@@ -1,0 +1,384 @@
+package garbage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/discovery"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/lru"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+)
+
+const (
+	workers = 6
+	// discoverKey is the key that updates the list of resources.
+	discoverKey = "kinds"
+	// absentOwners is the size of the cache for owners that don't exist. It saves requests if an owner had many
+	// dependents.
+	absentOwners = 500
+	// releasedOwners is the size of the cache for owners that have left their dependents behind.
+	releasedOwners = 10_000
+	// unwatchedOwner is the time after which an object is checked again if its owner exists but can't be watched.
+	unwatchedOwner = 30 * time.Second
+	rediscover     = 5 * time.Minute
+	// syncTimeout limits the wait for resources that can't be listed, for example because of a broken webhook.
+	syncTimeout = 30 * time.Second
+)
+
+// afterNewKind are the delays after which the resources are discovered again when a CRD or APIService has changed.
+// The API server needs some time until it serves them.
+var afterNewKind = []time.Duration{100 * time.Millisecond, time.Second, 5 * time.Second}
+
+// kindSources are the resources that add new kinds.
+var kindSources = map[schema.GroupResource]bool{
+	{Group: "apiextensions.k8s.io", Resource: "customresourcedefinitions"}: true,
+	{Group: "apiregistration.k8s.io", Resource: "apiservices"}:             true,
+}
+
+// Component names the source of the controller's events.
+const Component = "garbage-collector-controller"
+
+// Config has what the garbage collector needs.
+type Config struct {
+	Discovery discovery.ServerResourcesInterface
+	Metadata  metadata.Interface
+	Recorder  record.EventRecorder
+	// Shared returns the shared informer of a resource, or nil if there is none.
+	Shared func(schema.GroupVersionResource) cache.SharedIndexInformer
+}
+
+type collector struct {
+	Config
+	graph  *graph
+	absent *lru.Cache // the keys are identities
+	// released has the UIDs of owners whose dependents were to stay. Dependents that come into sight after their owner has gone, because
+	// a controller was just creating them, stay too.
+	released *lru.Cache
+	loop     *reconcile.Loop
+	next     time.Time // before which discover does not ask again; for discover alone, which never runs twice at a time
+
+	mu       sync.Mutex
+	kinds    map[schema.GroupKind]kind
+	monitors map[schema.GroupVersionKind]*monitor
+	all      context.Context // parent context of all monitors
+	running  sync.WaitGroup
+	complete bool // all monitors have delivered their initial list
+	since    time.Time
+}
+
+// New returns the garbage collector.
+func New(config Config) (*reconcile.Loop, error) {
+	c := &collector{
+		Config: config, graph: newGraph(), absent: lru.New(absentOwners), released: lru.New(releasedOwners),
+		kinds: map[schema.GroupKind]kind{}, monitors: map[schema.GroupVersionKind]*monitor{},
+	}
+	c.loop = reconcile.New("garbage_collector_attempt_to_delete", workers, c.reconcile)
+	c.loop.RunAlongside(c.run)
+	return c.loop, nil
+}
+
+// run runs the monitors while the loop runs.
+func (c *collector) run(ctx context.Context) {
+	c.mu.Lock()
+	c.all, c.since = ctx, time.Now()
+	c.mu.Unlock()
+	c.loop.Add(discoverKey)
+	<-ctx.Done()
+	c.mu.Lock()
+	for _, m := range c.monitors {
+		m.stop()
+	}
+	c.mu.Unlock()
+	c.running.Wait()
+}
+
+func (c *collector) reconcile(ctx context.Context, key string) error {
+	if key == discoverKey {
+		return c.discover()
+	}
+	if !c.isComplete() {
+		c.loop.AddAfter(key, 20*time.Millisecond) // happens only during the start
+		return nil
+	}
+	return c.collect(ctx, types.UID(key))
+}
+
+// isComplete reports whether the graph contains all existing objects. Before that, an owner could seem to have no
+// dependents.
+func (c *collector) isComplete() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.complete {
+		return true
+	}
+	for _, m := range c.monitors {
+		if !m.synced() && time.Since(c.since) < syncTimeout {
+			return false
+		}
+	}
+	c.complete = len(c.monitors) > 0
+	return c.complete
+}
+
+// discoverShare is the part of the time that may be spent on discovery: one in this many. The API's description is long
+// when there are many custom resources, and it changes with each of them.
+const discoverShare = 20
+
+// discover starts and stops monitors, so that there is one for every resource.
+func (c *collector) discover() error {
+	if wait := time.Until(c.next); wait > 0 {
+		c.loop.AddAfter(discoverKey, wait)
+		return nil
+	}
+	began := time.Now()
+	lists, failure := c.Discovery.ServerPreferredResources()
+	if failure != nil && !discovery.IsGroupDiscoveryFailedError(failure) {
+		return fmt.Errorf("discover the API's kinds: %w", failure)
+	}
+	now := kindsOf(lists)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.next = time.Now().Add(time.Since(began) * discoverShare)
+	if c.all == nil || c.all.Err() != nil {
+		return nil
+	}
+	if failure != nil { // keep the resources of an API group that does not respond
+		for gk, k := range c.kinds {
+			if _, found := now[gk]; !found {
+				now[gk] = k
+			}
+		}
+	}
+	c.kinds = now
+	wanted := map[schema.GroupVersionKind]bool{}
+	var failed []error
+	for _, k := range now {
+		if !k.watched {
+			continue
+		}
+		wanted[k.kind] = true
+		if c.monitors[k.kind] == nil {
+			failed = append(failed, c.start(k))
+		}
+	}
+	for gvk, m := range c.monitors {
+		if !wanted[gvk] {
+			m.stop()
+			delete(c.monitors, gvk)
+		}
+	}
+	c.loop.AddAfter(discoverKey, rediscover)
+	return errors.Join(failed...)
+}
+
+func (c *collector) start(k kind) error {
+	if informer := c.Shared(k.resource); informer != nil {
+		m, err := watchShared(informer, k, c)
+		if err != nil {
+			return err
+		}
+		c.monitors[k.kind] = m
+		return nil
+	}
+	c.running.Add(1)
+	c.monitors[k.kind] = watchMetadata(c.all, c.Metadata, k, c, c.running.Done)
+	return nil
+}
+
+var _ feed = (*collector)(nil)
+
+func (c *collector) observed(k kind, o metav1.Object) {
+	id := identity{kind: k.kind, namespace: o.GetNamespace(), name: o.GetName(), uid: o.GetUID()}
+	c.enqueue(c.graph.observe(object{identity: id, owners: o.GetOwnerReferences(), phase: phaseOf(o)}))
+	if kindSources[k.resource.GroupResource()] {
+		c.kindsChanged()
+	}
+}
+
+func (c *collector) kindsChanged() {
+	for _, d := range afterNewKind {
+		c.loop.AddAfter(discoverKey, d)
+	}
+}
+
+func (c *collector) deleted(uid types.UID) {
+	v, known := c.graph.view(uid)
+	if !known {
+		return
+	}
+	look, wasOwner := c.graph.deleted(uid)
+	if wasOwner {
+		c.absent.Add(v.object.identity, nil)
+	}
+	c.enqueue(look)
+	if v.object.kind.Kind == "CustomResourceDefinition" || v.object.kind.Kind == "APIService" {
+		c.kindsChanged()
+	}
+}
+
+func (c *collector) replaced(k kind, uids map[types.UID]bool) {
+	for _, uid := range c.graph.ofKind(k.kind) {
+		if !uids[uid] {
+			c.deleted(uid)
+		}
+	}
+}
+
+func (c *collector) enqueue(uids []types.UID) {
+	for _, uid := range uids {
+		c.loop.Add(string(uid))
+	}
+}
+
+// collect evaluates one object.
+func (c *collector) collect(ctx context.Context, uid types.UID) error {
+	v, known := c.graph.view(uid)
+	if !known {
+		return nil
+	}
+	switch v.object.phase {
+	case orphaning:
+		return c.orphan(ctx, v)
+	case emptying:
+		look, done := awaitDependents(v.object, v.dependents)
+		if done {
+			return c.removeFinalizer(ctx, v.object.identity, metav1.FinalizerDeleteDependents)
+		}
+		c.enqueue(look)
+		return nil
+	case leaving:
+		return nil
+	}
+	return c.evaluate(ctx, v)
+}
+
+// evaluate decides about an object by its owners, and carries the decision out.
+func (c *collector) evaluate(ctx context.Context, v view) error {
+	if !c.graph.isDoubtful(v.object) {
+		return nil // its owners have been found since
+	}
+	live, err := c.get(ctx, v.object.identity)
+	if apierrors.IsNotFound(err) || err == nil && live.UID != v.object.uid {
+		return nil // the watch will report it, too
+	}
+	if err != nil {
+		return err
+	}
+	if live.DeletionTimestamp != nil {
+		return nil
+	}
+	owners, err := c.owners(ctx, v.object.identity, live.OwnerReferences)
+	if errors.Is(err, errUnresolvable) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	verdict := judge(live.Finalizers, owners, v.dependents)
+	if len(verdict.drop) > 0 {
+		return c.setOwners(ctx, v.object.identity, func(refs []metav1.OwnerReference) []metav1.OwnerReference { return without(refs, verdict.drop) })
+	}
+	if verdict.unblock {
+		if err := c.setOwners(ctx, v.object.identity, unblocking); err != nil {
+			return err
+		}
+		live.ResourceVersion = ""
+	}
+	if verdict.remove != nil {
+		slog.Debug("Deleting what lost its owners", "kind", v.object.kind.Kind, "namespace", v.object.namespace, "name", v.object.name)
+		return c.remove(ctx, v.object.identity, live, *verdict.remove)
+	}
+	return nil
+}
+
+// errUnresolvable is returned for a cluster-scoped object that refers to a namespaced owner.
+var errUnresolvable = errors.New("a cluster-scoped object cannot have a namespaced owner")
+
+func (c *collector) owners(ctx context.Context, dependent identity, refs []metav1.OwnerReference) ([]owner, error) {
+	owners := make([]owner, 0, len(refs))
+	for _, ref := range refs {
+		state, err := c.stateOf(ctx, dependent, ref)
+		if err != nil {
+			return nil, err
+		}
+		owners = append(owners, owner{ref, state})
+	}
+	return owners, nil
+}
+
+// stateOf returns the state of an owner from the graph or else from the API server.
+func (c *collector) stateOf(ctx context.Context, dependent identity, ref metav1.OwnerReference) (ownerState, error) {
+	if p, known := c.graph.ownerInGraph(ref, dependent.namespace); known {
+		if p == emptying {
+			return waiting, nil
+		}
+		return exists, nil // also if it is being deleted, since an event will follow its deletion
+	}
+	if _, left := c.released.Get(ref.UID); left {
+		return orphaned, nil
+	}
+	means := identity{kind: schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind), namespace: dependent.namespace, name: ref.Name, uid: ref.UID}
+	cluster := means
+	cluster.namespace = ""
+	for _, id := range []identity{means, cluster} {
+		if _, isAbsent := c.absent.Get(id); isAbsent {
+			return absent, nil
+		}
+	}
+	live, err := c.get(ctx, means)
+	switch {
+	case apierrors.IsNotFound(err) || err == nil && live.UID != ref.UID:
+		c.absent.Add(means, nil)
+		c.reportNamespace(dependent, ref)
+		return absent, nil
+	case err != nil:
+		return 0, err
+	}
+	c.loop.AddAfter(string(dependent.uid), unwatchedOwner)
+	if phaseOf(live) == emptying {
+		return waiting, nil
+	}
+	return exists, nil
+}
+
+// reportNamespace records a warning about an owner reference to another namespace.
+func (c *collector) reportNamespace(dependent identity, ref metav1.OwnerReference) {
+	o, known := c.graph.view(ref.UID)
+	if !known || o.object.namespace == "" || o.object.namespace == dependent.namespace {
+		return
+	}
+	apiVersion, kind := dependent.kind.ToAPIVersionAndKind()
+	about := &v1.ObjectReference{Kind: kind, APIVersion: apiVersion, Namespace: dependent.namespace, Name: dependent.name, UID: dependent.uid}
+	c.Recorder.Eventf(about, v1.EventTypeWarning, "OwnerRefInvalidNamespace", "ownerRef [%s/%s, namespace: %s, name: %s, uid: %s] does not exist in namespace %q",
+		ref.APIVersion, ref.Kind, dependent.namespace, ref.Name, ref.UID, dependent.namespace)
+}
+
+// orphan removes the owner references from the dependents of an owner, and then its finalizer.
+func (c *collector) orphan(ctx context.Context, v view) error {
+	c.released.Add(v.object.uid, nil)
+	var failed []error
+	drop := []types.UID{v.object.uid}
+	for _, d := range v.dependents {
+		err := c.setOwners(ctx, d.identity, func(refs []metav1.OwnerReference) []metav1.OwnerReference { return without(refs, drop) })
+		if err != nil && !apierrors.IsNotFound(err) {
+			failed = append(failed, err)
+		}
+	}
+	if err := errors.Join(failed...); err != nil {
+		return fmt.Errorf("orphan the dependents of %s %s: %w", v.object.kind.Kind, v.object.name, err)
+	}
+	return c.removeFinalizer(ctx, v.object.identity, metav1.FinalizerOrphanDependents)
+}

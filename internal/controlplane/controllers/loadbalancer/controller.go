@@ -1,0 +1,159 @@
+// Package loadbalancer gives Services of type LoadBalancer the addresses of the nodes. The service proxy of each node
+// accepts connections to these addresses on the Service's ports.
+//
+// Services with a loadBalancerClass, or with addresses that another controller has assigned, are left alone. So another
+// implementation, such as MetalLB, can take over all Services or some of them.
+package loadbalancer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Component names the source of the controller's events.
+const Component = "service-controller"
+
+type controller struct {
+	client   kubernetes.Interface
+	services corelisters.ServiceLister
+	nodes    corelisters.NodeLister
+	slicesOf func(namespace, service string) []*discoveryv1.EndpointSlice
+	recorder record.EventRecorder
+	loop     *reconcile.Loop
+}
+
+// New returns a controller that watches Services, nodes and EndpointSlices.
+func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder) (*reconcile.Loop, error) {
+	endpoints := informer.EndpointSlices(factory).Informer()
+	slicesOf, err := informer.SlicesOfServices(endpoints)
+	if err != nil {
+		return nil, err
+	}
+	c := &controller{client: client, services: informer.Services(factory).Lister(), nodes: informer.Nodes(factory).Lister(), slicesOf: slicesOf, recorder: recorder}
+	c.loop = reconcile.New("service", 1, reconcile.ForEach(func(namespace, name string) (*v1.Service, error) { return c.services.Services(namespace).Get(name) }, c.reconcile))
+	if err := c.loop.WatchChanges(informer.Services(factory).Informer(), c.serviceChanged); err != nil {
+		return nil, err
+	}
+	if err := c.loop.WatchChanges(informer.Nodes(factory).Informer(), c.nodeChanged); err != nil {
+		return nil, err
+	}
+	return c.loop, c.loop.Watch(endpoints, c.serviceOf)
+}
+
+// serviceChanged returns all managed Services if the change may resolve a port conflict between them.
+func (c *controller) serviceChanged(old, current any) []string {
+	before, _ := old.(*v1.Service)
+	now, _ := current.(*v1.Service)
+	switch {
+	case before != nil && usesNodeAddresses(before) && (now == nil || !usesNodeAddresses(now) || !equality.Semantic.DeepEqual(before.Spec.Ports, now.Spec.Ports)):
+		return append(c.managedKeys(), reconcile.KeyOf(before))
+	case now != nil && now.Spec.Type == v1.ServiceTypeLoadBalancer:
+		return []string{reconcile.KeyOf(now)}
+	}
+	return nil
+}
+
+// nodeChanged ignores heartbeats.
+func (c *controller) nodeChanged(old, current any) []string {
+	before, _ := old.(*v1.Node)
+	now, _ := current.(*v1.Node)
+	if before != nil && now != nil && slices.Equal(addressesOf(before), addressesOf(now)) {
+		return nil
+	}
+	return c.managedKeys()
+}
+
+// serviceOf returns the Service of an EndpointSlice if its addresses depend on where its endpoints are.
+func (c *controller) serviceOf(o any) []string {
+	slice := o.(*discoveryv1.EndpointSlice)
+	s, err := c.services.Services(slice.Namespace).Get(slice.Labels[discoveryv1.LabelServiceName])
+	if err != nil || !isManaged(s) || !isLocal(s) {
+		return nil
+	}
+	return []string{reconcile.KeyOf(s)}
+}
+
+func (c *controller) managed() []*v1.Service {
+	all, err := c.services.List(labels.Everything())
+	if err != nil {
+		return nil // reading from an informer's cache never fails
+	}
+	return slices.DeleteFunc(all, func(s *v1.Service) bool { return !usesNodeAddresses(s) })
+}
+
+func (c *controller) managedKeys() (keys []string) {
+	for _, s := range c.managed() {
+		keys = append(keys, reconcile.KeyOf(s))
+	}
+	return keys
+}
+
+func (c *controller) reconcile(ctx context.Context, s *v1.Service) error {
+	if s.Spec.Type != v1.ServiceTypeLoadBalancer {
+		return c.updateStatus(ctx, s, withdrawn(s))
+	}
+	if !isManaged(s) {
+		return nil
+	}
+	now := metav1.Now()
+	switch left := leftToOthers(s, now); {
+	case !isAssignedHere(s):
+		return c.updateStatus(ctx, s, withdrawn(s))
+	case isRemoved(s):
+		return c.updateStatus(ctx, s, removed(s, now))
+	case left > 0:
+		c.loop.AddAfter(reconcile.KeyOf(s), left)
+		return nil
+	}
+	nodes, err := c.nodes.List(labels.Everything())
+	if err != nil {
+		return err
+	}
+	if isLocal(s) {
+		nodes = withEndpoints(nodes, c.nodesWithEndpoints(s))
+	}
+	status, conflict := plan(s, c.managed(), nodes, now)
+	if conflict != "" && !equality.Semantic.DeepEqual(s.Status, status) {
+		c.recorder.Event(s, v1.EventTypeWarning, "PortConflict", conflict)
+	}
+	return c.updateStatus(ctx, s, status)
+}
+
+// updateStatus writes the status of a Service if it has changed.
+func (c *controller) updateStatus(ctx context.Context, s *v1.Service, status v1.ServiceStatus) error {
+	if equality.Semantic.DeepEqual(s.Status, status) {
+		return nil
+	}
+	updated := s.DeepCopy()
+	updated.Status = status
+	if _, err := c.client.CoreV1().Services(s.Namespace).UpdateStatus(ctx, updated, metav1.UpdateOptions{}); err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("status of service %s: %w", reconcile.KeyOf(s), err)
+	}
+	return nil
+}
+
+func (c *controller) nodesWithEndpoints(s *v1.Service) map[string]bool {
+	ready := map[string]bool{}
+	for _, slice := range c.slicesOf(s.Namespace, s.Name) {
+		for _, e := range slice.Endpoints {
+			if e.NodeName != nil && (e.Conditions.Ready == nil || *e.Conditions.Ready) {
+				ready[*e.NodeName] = true
+			}
+		}
+	}
+	return ready
+}

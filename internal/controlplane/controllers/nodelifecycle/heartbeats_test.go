@@ -1,0 +1,67 @@
+package nodelifecycle
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// TestClocksOfNodesMayDiffer has nodes renew their leases by clocks that are days behind and ahead, and one clock is put
+// right. They count as silent when they no longer do.
+func TestClocksOfNodesMayDiffer(t *testing.T) {
+	for _, skew := range []time.Duration{-48 * time.Hour, 48 * time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			there := func() time.Time { return time.Now().Add(skew) }
+			lease := &coordinationv1.Lease{
+				ObjectMeta: metav1.ObjectMeta{Name: "n", Namespace: v1.NamespaceNodeLease},
+				Spec:       coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: there()}},
+			}
+			client := fake.NewClientset(lease, &v1.Node{
+				ObjectMeta: metav1.ObjectMeta{Name: "n", CreationTimestamp: metav1.Now()},
+				Status:     v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue, LastHeartbeatTime: metav1.NewTime(there())}}},
+			})
+			factory := informer.New(client)
+			loop, err := New(client, factory, record.NewFakeRecorder(10), clock.RealClock{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			factory.Start(t.Context().Done())
+			factory.WaitForCacheSync(t.Context().Done())
+			go loop.Run(t.Context())
+			ready := func() v1.ConditionStatus {
+				node, err := client.CoreV1().Nodes().Get(t.Context(), "n", metav1.GetOptions{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				return status(node, v1.NodeReady)
+			}
+			for i := range 30 {
+				if i == 15 {
+					skew = 0
+				}
+				lease = lease.DeepCopy()
+				lease.Spec.RenewTime = &metav1.MicroTime{Time: there()}
+				if _, err := client.CoordinationV1().Leases(lease.Namespace).Update(t.Context(), lease, metav1.UpdateOptions{}); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(gracePeriod / 5)
+				if got := ready(); got != v1.ConditionTrue {
+					t.Fatalf("after %d renewals, %v off: Ready is %s", i+1, skew, got)
+				}
+			}
+			time.Sleep(gracePeriod + time.Second)
+			if got := ready(); got != v1.ConditionUnknown {
+				t.Errorf("a silent node: Ready is %s", got)
+			}
+		})
+	}
+}

@@ -1,0 +1,85 @@
+package nodelifecycle
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// TestEvictionsInAnOutage counts the nodes whose pods are evicted, 25 s after some have failed one shortly after the other.
+func TestEvictionsInAnOutage(t *testing.T) {
+	for name, test := range map[string]struct {
+		zones []health
+		want  int
+	}{
+		"one node":                     {[]health{{2, 1}}, 1},
+		"two of three":                 {[]health{{1, 2}}, 2},
+		"a minority, one by one":       {[]health{{6, 5}}, 3},
+		"the only node":                {[]health{{0, 1}}, 0},
+		"the server is cut off":        {[]health{{1, 4}}, 0},
+		"most of a large zone, slowly": {[]health{{11, 40}}, 1},
+		"a whole zone":                 {[]health{{0, 5}, {1, 0}}, 3},
+		"all zones":                    {[]health{{0, 2}, {0, 2}}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				if got := evictingAfterOutage(t, test.zones); got != test.want {
+					t.Errorf("%d nodes, want %d", got, test.want)
+				}
+			})
+		})
+	}
+}
+
+func evictingAfterOutage(t *testing.T, zones []health) (evicting int) {
+	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	client := fake.NewClientset()
+	var failing []*v1.Node
+	for zone, h := range zones {
+		for i := range h.ready + h.notReady {
+			node := &v1.Node{
+				ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(zone, "-", i), Labels: map[string]string{v1.LabelTopologyZone: fmt.Sprint(zone)}},
+				Status:     v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}},
+			}
+			must(client.Tracker().Add(node))
+			if i < h.notReady {
+				failing = append(failing, node)
+			}
+		}
+	}
+	factory := informer.New(client)
+	loop, err := New(client, factory, &record.FakeRecorder{}, clock.RealClock{})
+	must(err)
+	factory.Start(t.Context().Done())
+	go loop.Run(t.Context())
+	for _, node := range failing {
+		time.Sleep(time.Millisecond)
+		node.Status.Conditions[0].Status = v1.ConditionFalse
+		_, err := client.CoreV1().Nodes().UpdateStatus(t.Context(), node, metav1.UpdateOptions{})
+		must(err)
+	}
+	time.Sleep(25 * time.Second)
+	nodes, err := client.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
+	must(err)
+	for i := range nodes.Items {
+		if isEvicting(&nodes.Items[i]) {
+			evicting++
+		}
+	}
+	return evicting
+}

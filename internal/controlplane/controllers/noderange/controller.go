@@ -1,0 +1,232 @@
+// Package noderange assigns a range of pod addresses of each IP family to every node.
+//
+// Input: nodes. Output: their spec.podCIDRs, and an annotation with the ranges of the whole
+// cluster. A range never changes, unless its node asks for more pods than it has addresses:
+// then it grows in place as far as its neighbours are free, so all pods keep their addresses.
+// The controller remembers what it last saw or assigned, so that a new node costs little among thousands.
+package noderange
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Annotation is set on nodes. Its value is the prefix that contains the pod addresses of all nodes, or two of them,
+// separated by a comma.
+const Annotation = "proa.dev/cluster-cidr"
+
+// PodsAnnotation is set by a node on itself. Its value is how many pods the node wants addresses for. Nodes
+// without it get a range of the usual size.
+const PodsAnnotation = "proa.dev/max-pods"
+
+// Config has the ranges of each IP family, the primary one first.
+type Config []Family
+
+// Family has the ranges of one IP family.
+type Family struct {
+	Cluster  netip.Prefix       // the range of the whole cluster
+	Bits     func(pods int) int // prefix length of the range of a node with so many pods; the usual one for 0
+	Reserved netip.Prefix       // the server's own range, which is reserved even if its node does not exist
+}
+
+type controller struct {
+	families Config
+	client   kubernetes.Interface
+	nodes    corelisters.NodeLister
+	loop     *reconcile.Loop
+	held     map[string]held // by the name of the node; nil before the first reconciliation
+	// taken has the reserved ranges and those in held. It is kept in order, because the search for a free range sorts it.
+	taken []netip.Prefix
+	// waiting has the names of the nodes for which no range was left, or only a smaller one than they need.
+	waiting sets.Set[string]
+	full    bool // no range is left, which has been logged
+	// last is the most recent assignment. The search starts after it, so that the range of a deleted node is
+	// reused as late as possible.
+	last []netip.Prefix // by family
+}
+
+// held is what a node has. Every change of a node gets here, so that all nodes are known.
+type held struct {
+	node   types.UID
+	texts  []string // as the node has them
+	shares []netip.Prefix
+	isNew  bool // just assigned, and perhaps not in the cache yet
+}
+
+func heldBy(n *v1.Node) held { return held{n.UID, n.Spec.PodCIDRs, RangesOf([]*v1.Node{n}), false} }
+
+// New returns a controller that watches nodes.
+func New(client kubernetes.Interface, factory informer.Factory, c Config) (*reconcile.Loop, error) {
+	for _, f := range c {
+		if bits := f.Bits(0); bits < f.Cluster.Bits() || bits > 64 || f.Cluster.Addr().Is4() && bits > 30 {
+			return nil, fmt.Errorf("noderange: no shares of %d bits in %s", bits, f.Cluster)
+		}
+	}
+	nodes := informer.Nodes(factory)
+	n := &controller{
+		families: c, client: client, nodes: nodes.Lister(), waiting: sets.New[string](), last: make([]netip.Prefix, len(c)),
+	}
+	for _, f := range c {
+		n.take(f.Reserved)
+	}
+	n.loop = reconcile.New("noderange", 1, n.reconcile)
+	return n.loop, n.loop.Watch(nodes.Informer(), nil)
+}
+
+// reconcile looks at the other nodes only if the node needs addresses, because every status update of every node gets here.
+func (n *controller) reconcile(ctx context.Context, name string) error {
+	if n.held == nil {
+		all, err := n.nodes.List(labels.Everything())
+		if err != nil {
+			return err
+		}
+		n.held = make(map[string]held, len(all))
+		for _, node := range all {
+			n.hold(node.Name, heldBy(node))
+		}
+	}
+	node, err := n.nodes.Get(name)
+	if apierrors.IsNotFound(err) {
+		n.release(name)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	h := n.held[name]
+	same := h.node == node.UID && slices.Equal(node.Spec.PodCIDRs, h.texts)
+	if h.node == node.UID && h.isNew && !same {
+		return nil // the cache is late
+	}
+	if h.isNew || !same {
+		n.hold(name, heldBy(node))
+	}
+	pods, _ := strconv.Atoi(node.Annotations[PodsAnnotation])
+	if node.Spec.PodCIDR == "" {
+		if n.waiting.Has(name) {
+			return nil
+		}
+		return n.assign(ctx, node, pods)
+	}
+	n.waiting.Delete(name)
+	if pods == 0 {
+		return nil
+	}
+	return n.grow(ctx, node, pods)
+}
+
+// release forgets a deleted node. Its range may be what others wait for.
+func (n *controller) release(name string) {
+	n.hold(name, held{})
+	delete(n.held, name)
+	for other := range n.waiting {
+		n.loop.Add(other)
+	}
+	clear(n.waiting)
+	n.full = false
+}
+
+// hold replaces what a node has.
+func (n *controller) hold(name string, h held) {
+	for _, share := range n.held[name].shares {
+		at, _ := slices.BinarySearchFunc(n.taken, share, netip.Prefix.Compare)
+		n.taken = slices.Delete(n.taken, at, at+1)
+	}
+	for _, share := range h.shares {
+		n.take(share)
+	}
+	n.held[name] = h
+}
+
+func (n *controller) take(share netip.Prefix) {
+	at, _ := slices.BinarySearchFunc(n.taken, share, netip.Prefix.Compare)
+	n.taken = slices.Insert(n.taken, at, share)
+}
+
+func (n *controller) assign(ctx context.Context, node *v1.Node, pods int) error {
+	var shares []netip.Prefix
+	for i, f := range n.families {
+		share, ok := f.newRange(pods, n.last[i], n.taken)
+		if !ok {
+			if !n.full {
+				slog.Warn("No pod addresses are left for further nodes", "node", node.Name, "range", f.Cluster)
+			}
+			n.full = true
+			n.waiting.Insert(node.Name)
+			return nil
+		}
+		shares = append(shares, share)
+	}
+	if err := n.patch(ctx, node, shares); err != nil {
+		return err
+	}
+	n.last = shares
+	return nil
+}
+
+// grow gives the node more addresses if it needs them and they are free.
+func (n *controller) grow(ctx context.Context, node *v1.Node, pods int) error {
+	shares := RangesOf([]*v1.Node{node})
+	if len(shares) != len(n.families) {
+		return nil
+	}
+	for i, f := range n.families {
+		if shares[i] = f.Grown(shares[i], pods, n.taken); shares[i].Bits() > f.Bits(pods) {
+			n.waiting.Insert(node.Name)
+		}
+	}
+	if slices.Equal(texts(shares), node.Spec.PodCIDRs) {
+		return nil
+	}
+	return n.patch(ctx, node, shares)
+}
+
+// patch writes the ranges of the node, unless it is gone.
+func (n *controller) patch(ctx context.Context, node *v1.Node, shares []netip.Prefix) error {
+	clusters := make([]netip.Prefix, len(n.families))
+	for i, f := range n.families {
+		clusters[i] = f.Cluster
+	}
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"uid": node.UID, "annotations": map[string]string{Annotation: strings.Join(texts(clusters), ",")}},
+		"spec":     map[string]any{"podCIDR": shares[0].String(), "podCIDRs": texts(shares)},
+	})
+	if err != nil {
+		return err
+	}
+	// A strategic merge patch would add to the list.
+	if _, err := n.client.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
+		if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
+			return nil
+		}
+		return fmt.Errorf("give node %s its pod addresses: %w", node.Name, err)
+	}
+	n.hold(node.Name, held{node.UID, texts(shares), shares, true})
+	return nil
+}
+
+func texts(ranges []netip.Prefix) []string {
+	out := make([]string, len(ranges))
+	for i, r := range ranges {
+		out[i] = r.String()
+	}
+	return out
+}

@@ -1,0 +1,243 @@
+package persistentvolume
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	storagelisters "k8s.io/client-go/listers/storage/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/podclaims"
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/kube/storageclass"
+)
+
+// Component names the source of the controller's events.
+const Component = "persistentvolume-controller"
+
+// volumePrefix marks the keys of volumes. Keys without it are those of claims.
+const volumePrefix = "volume|"
+
+// retryDelay is the time after which a claim without a volume is reconciled without an event, so that the event
+// about what it waits for does not expire.
+const retryDelay = 15 * time.Minute
+
+type controller struct {
+	client   kubernetes.Interface
+	claims   corelisters.PersistentVolumeClaimLister
+	volumes  corelisters.PersistentVolumeLister
+	classes  storagelisters.StorageClassLister
+	pods     cache.Indexer
+	index    indexes
+	recorder record.EventRecorder
+	// The caches are combined with the controller's own latest writes.
+	latestClaims  reconcile.LastWritten[*v1.PersistentVolumeClaim]
+	latestVolumes reconcile.LastWritten[*v1.PersistentVolume]
+}
+
+// New returns a controller that watches claims, volumes, storage classes and the pods that wait for claims. It has
+// only one worker: two could choose the same volume for two claims.
+func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder) (*reconcile.Loop, error) {
+	c := &controller{
+		client: client, recorder: recorder, claims: informer.PersistentVolumeClaims(factory).Lister(), volumes: informer.PersistentVolumes(factory).Lister(),
+		classes: informer.StorageClasses(factory).Lister(), pods: informer.Pods(factory).Informer().GetIndexer(),
+	}
+	if err := errors.Join(podclaims.Index(informer.Pods(factory).Informer()), c.index.register(informer.PersistentVolumeClaims(factory).Informer(), informer.PersistentVolumes(factory).Informer())); err != nil {
+		return nil, err
+	}
+	var loop *reconcile.Loop
+	loop = reconcile.New("persistentvolume", 1, func(ctx context.Context, key string) error {
+		next, pending, err := c.reconcile(ctx, key)
+		for _, k := range next {
+			loop.Add(k)
+		}
+		if pending {
+			loop.AddAfter(key, retryDelay)
+		}
+		return err
+	})
+	return loop, errors.Join(
+		loop.Watch(informer.PersistentVolumeClaims(factory).Informer(), c.claimChanged),
+		loop.Watch(informer.PersistentVolumes(factory).Informer(), c.volumeChanged),
+		loop.Watch(informer.StorageClasses(factory).Informer(), c.classChanged),
+		loop.WatchChanges(informer.Pods(factory).Informer(), podAdded),
+	)
+}
+
+// claimChanged returns the claim and the volumes that refer to it.
+func (c *controller) claimChanged(o any) []string {
+	claim := o.(*v1.PersistentVolumeClaim)
+	key := reconcile.KeyOf(claim)
+	return append(c.index.volumesOf(key), key)
+}
+
+// volumeChanged returns the volume, the claims that refer to it, and those that it may suit.
+func (c *controller) volumeChanged(o any) []string {
+	volume := o.(*v1.PersistentVolume)
+	keys := append(c.index.claimsOf(volume.Name), volumePrefix+volume.Name)
+	if volume.Status.Phase == v1.VolumeAvailable {
+		keys = append(keys, c.index.pending(storagehelpers.GetPersistentVolumeClass(volume))...)
+	}
+	return keys
+}
+
+// classChanged returns the claims that wait for the class, or for a default class.
+func (c *controller) classChanged(o any) []string {
+	class := o.(*storagev1.StorageClass)
+	keys := c.index.pending(class.Name)
+	if storageclass.IsDefault(class) {
+		keys = append(keys, c.index.pending("")...)
+	}
+	return keys
+}
+
+// podAdded returns the claims of a new pod without a node: they have their first consumer now.
+func podAdded(old, current any) []string {
+	p, ok := current.(*v1.Pod)
+	if !ok || old != nil || p.Spec.NodeName != "" {
+		return nil
+	}
+	return podclaims.Keys(p)
+}
+
+func (c *controller) reconcile(ctx context.Context, key string) (next []string, pending bool, err error) {
+	if name, is := strings.CutPrefix(key, volumePrefix); is {
+		next, err = c.reconcileVolume(ctx, name)
+		return next, false, err
+	}
+	pending, err = c.reconcileClaim(ctx, key)
+	return nil, pending, err
+}
+
+func (c *controller) reconcileClaim(ctx context.Context, key string) (pending bool, err error) {
+	namespace, name, err := cache.SplitMetaNamespaceKey(key)
+	if err != nil {
+		return false, err
+	}
+	claim, err := c.claims.PersistentVolumeClaims(namespace).Get(name)
+	if apierrors.IsNotFound(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	claim = c.latestClaims.Newest(claim)
+	view, err := c.newClaimView(claim)
+	if err != nil {
+		return false, err
+	}
+	o, err := planClaim(view)
+	if err != nil {
+		return false, err
+	}
+	volume := view.volume
+	if o.volume != nil {
+		volume = find(view.volumes, o.volume.Name)
+	}
+	return o.claim != nil && o.claim.Status.Phase == v1.ClaimPending, c.write(ctx, volume, claim, o)
+}
+
+func (c *controller) reconcileVolume(ctx context.Context, name string) (next []string, err error) {
+	volume, err := c.volumes.Get(name)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	volume = c.latestVolumes.Newest(volume)
+	claim, err := c.claimOf(ctx, volume)
+	if err != nil {
+		return nil, err
+	}
+	o := planVolume(volume, claim)
+	return o.next, c.write(ctx, volume, claim, o)
+}
+
+// candidatesFor returns the volume that a claim names, or all volumes if it names none.
+func (c *controller) candidatesFor(claim *v1.PersistentVolumeClaim) ([]*v1.PersistentVolume, error) {
+	if claim.Spec.VolumeName == "" {
+		return c.volumes.List(labels.Everything())
+	}
+	volume, err := c.volumes.Get(claim.Spec.VolumeName)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	return []*v1.PersistentVolume{volume}, err
+}
+
+// newClaimView gathers everything that concerns a claim.
+func (c *controller) newClaimView(claim *v1.PersistentVolumeClaim) (claimView, error) {
+	view := claimView{claim: claim}
+	volumes, err := c.candidatesFor(claim)
+	if err != nil {
+		return view, err
+	}
+	for _, v := range volumes {
+		view.volumes = append(view.volumes, c.latestVolumes.Newest(v))
+	}
+	view.volume = find(view.volumes, claim.Spec.VolumeName)
+	classes, err := c.classes.List(labels.Everything())
+	if err != nil {
+		return view, err
+	}
+	name := storagehelpers.GetPersistentVolumeClaimClass(claim)
+	for _, class := range classes {
+		if class.Name == name {
+			view.class = class
+		}
+	}
+	if d := storageclass.Default(classes); d != nil {
+		view.defaultClass = d.Name
+	}
+	pods, err := podclaims.Using(c.pods, claim.Namespace, claim.Name)
+	for _, p := range pods {
+		if p.Spec.NodeName == "" && !podclaims.Ended(p) {
+			view.waiting = append(view.waiting, p.Name)
+		}
+	}
+	slices.Sort(view.waiting)
+	return view, err
+}
+
+func find(volumes []*v1.PersistentVolume, name string) *v1.PersistentVolume {
+	i := slices.IndexFunc(volumes, func(v *v1.PersistentVolume) bool { return v.Name == name })
+	if i < 0 {
+		return nil
+	}
+	return volumes[i]
+}
+
+// claimOf returns the claim that a volume's claimRef refers to. It asks the API server whether a missing claim was
+// deleted, because the caches are independent, and releasing a volume may delete its data.
+func (c *controller) claimOf(ctx context.Context, volume *v1.PersistentVolume) (*v1.PersistentVolumeClaim, error) {
+	ref := volume.Spec.ClaimRef
+	if ref == nil || ref.UID == "" {
+		return nil, nil
+	}
+	claim, err := c.claims.PersistentVolumeClaims(ref.Namespace).Get(ref.Name)
+	if err == nil && claim.UID == ref.UID {
+		return c.latestClaims.Newest(claim), nil
+	}
+	claim, err = c.client.CoreV1().PersistentVolumeClaims(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err) || err == nil && claim.UID != ref.UID:
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return claim, nil
+}

@@ -1,0 +1,95 @@
+package persistentvolume
+
+import (
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+)
+
+// planVolume decides about a volume. claim is the one that claimRef refers to by name and UID, or nil if it was
+// deleted.
+func planVolume(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) outcome {
+	ref := volume.Spec.ClaimRef
+	switch {
+	case ref == nil || ref.UID == "": // free, or reserved for a claim that does not exist yet
+		return outcome{volume: inPhase(volume, v1.VolumeAvailable, "")}
+	case claim == nil:
+		return release(volume)
+	case claim.Spec.VolumeName == volume.Name:
+		return outcome{volume: inPhase(volume, v1.VolumeBound, "")}
+	case claim.Spec.VolumeName == "":
+		return completeBinding(volume, claim)
+	case isDynamic(volume) && volume.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimDelete:
+		return release(volume) // provisioned for the claim, which has got another volume since
+	}
+	return outcome{volume: unbind(volume)}
+}
+
+func inPhase(volume *v1.PersistentVolume, phase v1.PersistentVolumePhase, message string) *v1.PersistentVolume {
+	if volume.Status.Phase == phase {
+		return nil
+	}
+	v := volume.DeepCopy()
+	v.Status.Phase, v.Status.Message = phase, message
+	return v
+}
+
+// isDynamic reports whether a provisioner has created the volume.
+func isDynamic(volume *v1.PersistentVolume) bool {
+	_, is := volume.Annotations[storagehelpers.AnnDynamicallyProvisioned]
+	return is
+}
+
+// completeBinding leaves the claim's part of a binding to the claim's reconciliation.
+func completeBinding(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) (o outcome) {
+	if storagehelpers.CheckVolumeModeMismatches(&claim.Spec, &volume.Spec) {
+		o.claim = claim
+		o.addEvent(v1.EventTypeWarning, "VolumeMismatch", fmt.Sprintf("Cannot bind PersistentVolume %q to requested PersistentVolumeClaim due to incompatible volumeMode.", volume.Name))
+		o.events = append(o.events, event{
+			ofVolume: true, kind: v1.EventTypeWarning, reason: "VolumeMismatch",
+			message: fmt.Sprintf("Cannot bind PersistentVolume to requested PersistentVolumeClaim %q due to incompatible volumeMode.", claim.Name),
+		})
+		return o
+	}
+	o.next = []string{reconcile.KeyOf(claim)}
+	return o
+}
+
+// release decides about a volume whose claim was deleted. The volume's provisioner deletes the data when it sees
+// the phase.
+func release(volume *v1.PersistentVolume) outcome {
+	o := outcome{}
+	v := volume
+	if v.Status.Phase != v1.VolumeReleased && v.Status.Phase != v1.VolumeFailed {
+		v = inPhase(volume, v1.VolumeReleased, "")
+		o.volume = v
+	}
+	reason, message := "", ""
+	switch v.Spec.PersistentVolumeReclaimPolicy {
+	case v1.PersistentVolumeReclaimRetain:
+	case v1.PersistentVolumeReclaimDelete:
+		if !isDeletedExternally(v) {
+			reason, message = "VolumeFailedDelete", fmt.Sprintf("error getting deleter volume plugin for volume %q: no deletable volume plugin matched", v.Name)
+		}
+	case v1.PersistentVolumeReclaimRecycle:
+		reason, message = "VolumeFailedRecycle", "No recycler plugin found for the volume!"
+	default:
+		reason, message = "VolumeUnknownReclaimPolicy", "Volume has unrecognized PersistentVolumeReclaimPolicy"
+	}
+	if reason == "" || v.Status.Phase == v1.VolumeFailed {
+		return o
+	}
+	o.volume = inPhase(v, v1.VolumeFailed, message)
+	o.events = append(o.events, event{ofVolume: true, kind: v1.EventTypeWarning, reason: reason, message: message})
+	return o
+}
+
+// isDeletedExternally reports whether a provisioner or CSI driver deletes the volume.
+func isDeletedExternally(volume *v1.PersistentVolume) bool {
+	provisioner := volume.Annotations[storagehelpers.AnnDynamicallyProvisioned]
+	return volume.Spec.CSI != nil || provisioner != "" && !strings.HasPrefix(provisioner, "kubernetes.io/")
+}

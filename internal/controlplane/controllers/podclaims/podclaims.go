@@ -1,0 +1,65 @@
+// Package podclaims finds the pods that use a PersistentVolumeClaim. Several controllers need that, so they share
+// one index of the pod cache.
+package podclaims
+
+import (
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/kube/pods"
+)
+
+const index = "persistentvolumeclaim"
+
+// Index adds the index that Using needs to the pod informer.
+func Index(pods cache.SharedIndexInformer) error {
+	_, err := informer.Index(pods, index, Keys)
+	return err
+}
+
+// Keys returns the keys (namespace/name) of the claims that a pod uses, including those of its ephemeral volumes.
+func Keys(p *v1.Pod) (keys []string) {
+	for _, name := range pods.ClaimNames(p) {
+		keys = append(keys, p.Namespace+"/"+name)
+	}
+	return keys
+}
+
+// Name returns the name of a volume's claim, as pods.ClaimName does.
+func Name(p *v1.Pod, vol *v1.Volume) string { return pods.ClaimName(p, vol) }
+
+// Using returns the pods that use a claim.
+func Using(pods cache.Indexer, namespace, name string) ([]*v1.Pod, error) {
+	objects, err := pods.ByIndex(index, namespace+"/"+name)
+	if err != nil {
+		return nil, fmt.Errorf("pods that use claim %s/%s: %w", namespace, name, err)
+	}
+	found := make([]*v1.Pod, 0, len(objects))
+	for _, o := range objects {
+		if p, ok := o.(*v1.Pod); ok {
+			found = append(found, p)
+		}
+	}
+	return found, nil
+}
+
+// Ended reports whether no container of the pod runs any more: the pod has terminated, or it is being deleted and
+// all its containers have terminated.
+func Ended(p *v1.Pod) bool {
+	if p.Status.Phase == v1.PodSucceeded || p.Status.Phase == v1.PodFailed {
+		return true
+	}
+	return p.DeletionTimestamp != nil && noneRuns(p.Status.ContainerStatuses)
+}
+
+func noneRuns(statuses []v1.ContainerStatus) bool {
+	for i := range statuses {
+		if s := &statuses[i].State; s.Terminated == nil && s.Waiting == nil {
+			return false
+		}
+	}
+	return true
+}

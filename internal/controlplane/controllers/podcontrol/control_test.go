@@ -1,0 +1,43 @@
+package podcontrol
+
+import (
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/record"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+func TestFewCreationsInATerminatingNamespace(t *testing.T) {
+	client, clock := fake.NewClientset(), clocktesting.NewFakeClock(time.Unix(1000, 0))
+	client.PrependReactor("create", "pods", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return true, nil, &apierrors.StatusError{ErrStatus: metav1.Status{Details: &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: v1.NamespaceTerminatingCause}}}}}
+	})
+	control, err := New(client, informer.Pods(informer.New(client)).Informer(), &record.FakeRecorder{}, schema.GroupVersionKind{}, clock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": "a"}}}
+	for i, step := range []struct {
+		after    time.Duration
+		owner    types.UID
+		requests int
+	}{{0, "a", 1}, {0, "a", 1}, {0, "b", 2}, {2 * refusalPeriod, "a", 3}} {
+		clock.Step(step.after)
+		owner := &v1.ReplicationController{ObjectMeta: metav1.ObjectMeta{UID: step.owner}}
+		_, err := SlowStart(500, func(int) error { return control.Create(t.Context(), owner, pod) })
+		if got := len(client.Actions()); got != step.requests || err != nil {
+			t.Errorf("step %d: %d requests so far, want %d; %v", i, got, step.requests, err)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package podcontrol
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// byController indexes objects by the UID of their controller, and those without one by their namespace.
+const byController = "controller"
+
+func controllerOf[T metav1.Object](o T) []string {
+	if ref := metav1.GetControllerOfNoCopy(o); ref != nil {
+		return []string{string(ref.UID)}
+	}
+	return []string{orphansOf(o.GetNamespace())}
+}
+
+func orphansOf(namespace string) string { return "orphan/" + namespace }
+
+// Controlled finds objects in a cache by their controller.
+type Controlled[T metav1.Object] struct{ find func(key string) []T }
+
+// NewControlled adds the index to the informer, unless another controller has.
+func NewControlled[T metav1.Object](objects cache.SharedIndexInformer) (Controlled[T], error) {
+	find, err := informer.Index(objects, byController, controllerOf[T])
+	return Controlled[T]{find}, err
+}
+
+// By returns the objects that an owner controls.
+func (c Controlled[T]) By(owner types.UID) []T { return c.find(string(owner)) }
+
+// ByOrNone returns the objects that an owner controls, and those in its namespace that have no controller. An object that the owner
+// adopts meanwhile is never missing: the owner would make another one in its place.
+func (c Controlled[T]) ByOrNone(owner metav1.Object) []T {
+	orphans := c.find(orphansOf(owner.GetNamespace())) // read first, since objects go from here to the others
+	own := c.By(owner.GetUID())
+	return append(own, slices.DeleteFunc(orphans, func(o T) bool {
+		return slices.ContainsFunc(own, func(adopted T) bool { return adopted.GetUID() == o.GetUID() })
+	})...)
+}

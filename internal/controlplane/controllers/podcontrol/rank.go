@@ -1,0 +1,118 @@
+package podcontrol
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/pods"
+)
+
+// SortForDeletion sorts pods so that those to delete first come first, in the order that the ReplicaSet
+// documentation defines: not scheduled, pending, not ready, low deletion cost, on a node with many related pods,
+// recently ready, many restarts, recently created. Times are compared on a logarithmic scale, and by UID if they
+// are about equal, so that scaling down does not always remove the newest pods.
+func SortForDeletion(pods, related []*v1.Pod, now time.Time) {
+	onNode := map[string]int{}
+	for _, p := range related {
+		if IsActive(p) {
+			onNode[p.Spec.NodeName]++
+		}
+	}
+	slices.SortStableFunc(pods, func(a, b *v1.Pod) int {
+		return cmp.Or(
+			trueFirst(a.Spec.NodeName == "", b.Spec.NodeName == ""),
+			cmp.Compare(phaseOrder(a), phaseOrder(b)),
+			trueFirst(!IsReady(a), !IsReady(b)),
+			cmp.Compare(deletionCost(a), deletionCost(b)),
+			cmp.Compare(onNode[b.Spec.NodeName], onNode[a.Spec.NodeName]),
+			byReadyTime(a, b, now),
+			byRestarts(a, b),
+			byAge(a.CreationTimestamp.Time, b.CreationTimestamp.Time, a, b, now),
+		)
+	})
+}
+
+// trueFirst compares two booleans.
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+func phaseOrder(p *v1.Pod) int {
+	switch p.Status.Phase {
+	case v1.PodPending:
+		return 0
+	case v1.PodRunning:
+		return 2
+	}
+	return 1
+}
+
+func deletionCost(p *v1.Pod) int32 {
+	value := p.Annotations[v1.PodDeletionCost]
+	if strings.HasPrefix(value, "+") || len(value) > 1 && value[0] == '0' {
+		return 0 // the API accepts only the canonical form
+	}
+	cost, err := strconv.ParseInt(value, 10, 32)
+	if err != nil {
+		return 0
+	}
+	return int32(cost)
+}
+
+func byReadyTime(a, b *v1.Pod, now time.Time) int {
+	if !IsReady(a) || !IsReady(b) {
+		return 0
+	}
+	return byAge(FindCondition(a, v1.PodReady).LastTransitionTime.Time, FindCondition(b, v1.PodReady).LastTransitionTime.Time, a, b, now)
+}
+
+func byAge(ta, tb time.Time, a, b *v1.Pod, now time.Time) int {
+	switch {
+	case ta.Equal(tb):
+		return 0
+	case ta.IsZero() || tb.IsZero():
+		return trueFirst(ta.IsZero(), tb.IsZero())
+	}
+	return cmp.Or(cmp.Compare(magnitude(now.Sub(ta)), magnitude(now.Sub(tb))), cmp.Compare(a.UID, b.UID))
+}
+
+func magnitude(age time.Duration) int {
+	if age <= 0 {
+		return -1
+	}
+	return int(math.Log2(float64(age)))
+}
+
+func byRestarts(a, b *v1.Pod) int {
+	aMain, aSidecars := maxRestarts(a)
+	bMain, bSidecars := maxRestarts(b)
+	return cmp.Or(cmp.Compare(bMain, aMain), cmp.Compare(bSidecars, aSidecars))
+}
+
+func maxRestarts(p *v1.Pod) (main, sidecars int32) {
+	for _, c := range p.Status.ContainerStatuses {
+		main = max(main, c.RestartCount)
+	}
+	always := map[string]bool{}
+	for _, c := range p.Spec.InitContainers {
+		always[c.Name] = pods.IsSidecar(&c)
+	}
+	for _, c := range p.Status.InitContainerStatuses {
+		if always[c.Name] {
+			sidecars = max(sidecars, c.RestartCount)
+		}
+	}
+	return main, sidecars
+}

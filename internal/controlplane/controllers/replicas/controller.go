@@ -1,0 +1,105 @@
+package replicas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+)
+
+// API gives access to one of the two kinds.
+type API interface {
+	// Get returns the object from the cache, or a NotFound error.
+	Get(namespace, name string) (Set, error)
+	// GetLive reads the object from the API server.
+	GetLive(ctx context.Context, namespace, name string) (metav1.Object, error)
+	UpdateStatus(ctx context.Context, s Set, status Status) error
+	// Forget removes what is stored about a deleted object.
+	Forget(uid types.UID)
+	// Siblings returns the UIDs of the objects with the same controller, including this one.
+	Siblings(s Set) []types.UID
+	// MatchingKeys returns the keys of the objects whose selector matches an orphaned pod.
+	MatchingKeys(pod *v1.Pod) []string
+}
+
+type controller struct {
+	api     API
+	control *podcontrol.Control
+	clock   clock.PassiveClock
+	loop    *reconcile.Loop
+}
+
+// New returns the controller for one kind. sets and pods are its informers.
+func New(name string, api API, control *podcontrol.Control, sets, pods cache.SharedIndexInformer, clock clock.PassiveClock) (*reconcile.Loop, error) {
+	c := &controller{api: api, control: control, clock: clock}
+	c.loop = reconcile.New(name, 4, reconcile.ForEach(api.Get, c.reconcile))
+	if err := c.loop.WatchOwners(sets, control.Forget, api.Forget); err != nil {
+		return nil, err
+	}
+	return c.loop, c.loop.WatchChanges(pods, podcontrol.OwnerKeys(control.Kind.GroupKind(), api.MatchingKeys))
+}
+
+func (c *controller) reconcile(ctx context.Context, s Set) error {
+	all, err := c.control.PodsOf(s.Object, true)
+	if err != nil {
+		return err
+	}
+	c.loop.SetSize(reconcile.KeyOf(s.Object), len(all))
+	getLive := func(ctx context.Context) (metav1.Object, error) {
+		return c.api.GetLive(ctx, s.Object.GetNamespace(), s.Object.GetName())
+	}
+	active, err := c.control.Claim(ctx, s.Object, podcontrol.BySelector[*v1.Pod](s.Selector), podcontrol.Filter(all, podcontrol.IsActive), getLive)
+	if err != nil {
+		return err
+	}
+	terminating := podcontrol.Filter(all, func(p *v1.Pod) bool {
+		return podcontrol.IsTerminating(p) && metav1.IsControlledBy(p, s.Object) && podcontrol.BySelector[*v1.Pod](s.Selector)(p)
+	})
+	failure := c.manageReplicas(ctx, s, active)
+	now, recheck := newStatus(s, active, len(terminating), failure, c.clock.Now())
+	if recheck > 0 {
+		c.loop.AddAfter(reconcile.KeyOf(s.Object), recheck)
+	}
+	if !equality.Semantic.DeepEqual(now, s.Status) {
+		if err := c.api.UpdateStatus(ctx, s, now); err != nil && !apierrors.IsNotFound(err) {
+			return errors.Join(failure, fmt.Errorf("status of %s: %w", reconcile.KeyOf(s.Object), err))
+		}
+	}
+	return failure
+}
+
+// manageReplicas creates or deletes pods.
+func (c *controller) manageReplicas(ctx context.Context, s Set, active []*v1.Pod) error {
+	var related []*v1.Pod
+	if len(active) > int(s.Replicas) {
+		related = c.relatedPods(s)
+	}
+	step := plan(s, active, related, c.clock.Now())
+	if step.create > 0 {
+		_, err := podcontrol.SlowStart(step.create, func(int) error {
+			return c.control.Create(ctx, s.Object, podcontrol.NewPod(s.Template, s.Object, c.control.Kind))
+		})
+		return err
+	}
+	return podcontrol.InParallel(step.remove, func(p *v1.Pod) error { return c.control.Delete(ctx, s.Object, p) })
+}
+
+func (c *controller) relatedPods(s Set) (related []*v1.Pod) {
+	for _, uid := range c.api.Siblings(s) {
+		pods, err := c.control.PodsOf(&metav1.ObjectMeta{UID: uid, Namespace: s.Object.GetNamespace()}, false)
+		if err == nil {
+			related = append(related, pods...)
+		}
+	}
+	return related
+}

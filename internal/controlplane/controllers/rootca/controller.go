@@ -1,0 +1,65 @@
+// Package rootca publishes the cluster's certificate authority as the ConfigMap kube-root-ca.crt in every
+// namespace. Service account volumes take ca.crt from it.
+package rootca
+
+import (
+	"context"
+	"maps"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+const name = "kube-root-ca.crt"
+
+// description is an annotation that explains the ConfigMap.
+const description = "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes clusters."
+
+// New returns a controller that publishes the PEM bundle ca. It restores the ConfigMap after a change or deletion.
+func New(client kubernetes.Interface, factory informer.Factory, ca []byte) (*reconcile.Loop, error) {
+	want := map[string]string{"ca.crt": string(ca)}
+	namespaces := informer.Namespaces(factory).Lister()
+	configMaps := client.CoreV1().ConfigMaps
+	loop := reconcile.New("root_ca_cert_publisher", 1, func(ctx context.Context, key string) error {
+		ns, err := namespaces.Get(key)
+		if apierrors.IsNotFound(err) || err == nil && ns.Status.Phase == v1.NamespaceTerminating {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		have, err := configMaps(key).Get(ctx, name, metav1.GetOptions{})
+		switch {
+		case apierrors.IsNotFound(err):
+			made := &v1.ConfigMap{
+				ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"kubernetes.io/description": description}},
+				Data:       want,
+			}
+			_, err = configMaps(key).Create(ctx, made, metav1.CreateOptions{})
+			if apierrors.IsAlreadyExists(err) || apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) {
+				return nil
+			}
+			return err
+		case err != nil || maps.Equal(have.Data, want):
+			return err
+		}
+		have = have.DeepCopy()
+		have.Data = want
+		_, err = configMaps(key).Update(ctx, have, metav1.UpdateOptions{})
+		return err
+	})
+	if err := loop.Watch(informer.Namespaces(factory).Informer(), nil); err != nil {
+		return nil, err
+	}
+	return loop, loop.Watch(informer.ConfigMaps(factory).Informer(), func(o any) []string {
+		if m := o.(*v1.ConfigMap); m.Name == name {
+			return []string{m.Namespace}
+		}
+		return nil
+	})
+}

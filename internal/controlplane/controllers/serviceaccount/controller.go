@@ -1,0 +1,48 @@
+// Package serviceaccount creates the service account "default" in every namespace.
+package serviceaccount
+
+import (
+	"context"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+const name = "default"
+
+// New returns a controller that watches namespaces and service accounts. It creates a deleted account again.
+func New(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
+	namespaces, accounts := informer.Namespaces(factory).Lister(), informer.ServiceAccounts(factory).Lister()
+	loop := reconcile.New("serviceaccount", 1, func(ctx context.Context, key string) error {
+		ns, err := namespaces.Get(key)
+		if apierrors.IsNotFound(err) || err == nil && ns.Status.Phase == v1.NamespaceTerminating {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if _, err := accounts.ServiceAccounts(key).Get(name); !apierrors.IsNotFound(err) {
+			return err
+		}
+		account := &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		_, err = client.CoreV1().ServiceAccounts(key).Create(ctx, account, metav1.CreateOptions{})
+		if apierrors.IsAlreadyExists(err) || apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) {
+			return nil
+		}
+		return err
+	})
+	if err := loop.Watch(informer.Namespaces(factory).Informer(), nil); err != nil {
+		return nil, err
+	}
+	return loop, loop.Watch(informer.ServiceAccounts(factory).Informer(), func(o any) []string {
+		if account := o.(*v1.ServiceAccount); account.Name == name {
+			return []string{account.Namespace}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,289 @@
+package statefulset
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+)
+
+// version is a revision's name and template.
+type version struct {
+	name     string
+	template *v1.PodTemplateSpec
+}
+
+// snapshot is the input of plan.
+type snapshot struct {
+	set             *appsv1.StatefulSet
+	pods            []*v1.Pod // controlled by the StatefulSet
+	current, update version
+	now             time.Time
+	staleClaims     func(p *v1.Pod) bool // reports whether claims of an earlier pod of that name are being deleted
+}
+
+// step is what plan decided to do.
+type step struct {
+	create         []*v1.Pod
+	remove         []*v1.Pod
+	updateIdentity []*v1.Pod // pods with wrong identity labels
+	claims         []*v1.Pod // pending pods whose claims may be missing
+	status         appsv1.StatefulSetStatus
+	recheck        time.Duration
+}
+
+// planner holds the state of one call of plan.
+type planner struct {
+	snapshot
+	replicas []*v1.Pod       // by ordinal, including those to create
+	exists   map[string]bool // by pod name
+	surplus  []*v1.Pod       // beyond the replicas, highest ordinal first
+	step     step
+}
+
+func plan(s snapshot) step {
+	w := &planner{snapshot: s, exists: map[string]bool{}, replicas: make([]*v1.Pod, specReplicas(s.set))}
+	for _, p := range s.pods {
+		ordinal, ok := ordinalOf(s.set, p)
+		switch {
+		case !ok:
+		case inRange(s.set, ordinal):
+			w.replicas[ordinal-startOrdinal(s.set)] = p
+			w.exists[p.Name] = true
+		default:
+			w.surplus = append(w.surplus, p)
+		}
+	}
+	for i, p := range w.replicas {
+		if p == nil {
+			w.replicas[i] = w.newVersionedPod(i)
+		}
+	}
+	slices.SortFunc(w.surplus, func(a, b *v1.Pod) int {
+		i, _ := ordinalOf(s.set, a)
+		k, _ := ordinalOf(s.set, b)
+		return cmp.Compare(k, i)
+	})
+	w.updateStatus()
+	if s.set.DeletionTimestamp == nil {
+		w.manage()
+	}
+	w.completeUpdate()
+	return w.step
+}
+
+// newVersionedPod returns the pod of an index. Below the partition it has the old template.
+func (w *planner) newVersionedPod(index int) *v1.Pod {
+	v := w.update
+	strategy := w.set.Spec.UpdateStrategy
+	old := 0
+	switch {
+	case strategy.RollingUpdate != nil:
+		old = w.partition()
+	case strategy.Type == appsv1.RollingUpdateStatefulSetStrategyType:
+		old = int(w.set.Status.CurrentReplicas)
+	}
+	if index < old {
+		v = w.current
+	}
+	return newPod(w.set, v.template, v.name, startOrdinal(w.set)+index)
+}
+
+func (w *planner) partition() int {
+	if r := w.set.Spec.UpdateStrategy.RollingUpdate; r != nil && r.Partition != nil {
+		return int(*r.Partition)
+	}
+	return 0
+}
+
+func (w *planner) available(p *v1.Pod) bool {
+	yes, in := podcontrol.IsAvailable(p, w.set.Spec.MinReadySeconds, w.now)
+	w.step.recheck = podcontrol.ShorterDelay(w.step.recheck, in)
+	return yes
+}
+
+func (w *planner) unavailable(p *v1.Pod) bool { return !w.available(p) || p.DeletionTimestamp != nil }
+
+func (w *planner) parallel() bool {
+	return w.set.Spec.PodManagementPolicy == appsv1.ParallelPodManagement
+}
+
+func (w *planner) rolling() bool {
+	t := w.set.Spec.UpdateStrategy.Type
+	return t == appsv1.RollingUpdateStatefulSetStrategyType || t == ""
+}
+
+func (w *planner) updateStatus() {
+	st := appsv1.StatefulSetStatus{
+		ObservedGeneration: w.set.Generation, CurrentRevision: w.current.name, UpdateRevision: w.update.name,
+		CollisionCount: w.set.Status.CollisionCount, Conditions: w.set.Status.Conditions,
+	}
+	for _, p := range w.pods {
+		st.Replicas++
+		if p.Status.Phase == v1.PodRunning && podcontrol.IsReady(p) {
+			st.ReadyReplicas++
+			if w.available(p) {
+				st.AvailableReplicas++
+			}
+		}
+		if p.DeletionTimestamp != nil {
+			continue
+		}
+		if revisionOf(p) == w.current.name {
+			st.CurrentReplicas++
+		}
+		if revisionOf(p) == w.update.name {
+			st.UpdatedReplicas++
+		}
+	}
+	w.step.status = st
+}
+
+// manage processes the pods in order: first those that should exist, then surplus ones, then those to update. With
+// OrderedReady, the first pod that is not as it should be ends the reconciliation.
+func (w *planner) manage() {
+	for i, p := range w.replicas {
+		if ok := w.ensureRunning(p); !ok && !w.parallel() {
+			if i >= w.partition() && w.rolling() {
+				w.replaceIdle(p)
+			}
+			return
+		}
+	}
+	unhealthy := w.firstUnavailable()
+	for _, p := range w.surplus {
+		if ok := w.scaleDown(p, unhealthy); !ok && !w.parallel() {
+			return
+		}
+	}
+	if w.rolling() {
+		w.rollingUpdate()
+	}
+}
+
+// replaceIdle deletes an outdated pod that runs no container. It may never get ready, for example because of the
+// wrong image that the update corrects, and the update would wait for it.
+func (w *planner) replaceIdle(p *v1.Pod) {
+	if w.old(p) && !runsContainer(p) {
+		w.deleteOutdated(p)
+	}
+}
+
+func runsContainer(p *v1.Pod) bool {
+	if len(p.Status.ContainerStatuses) == 0 {
+		return p.Status.Phase == v1.PodRunning
+	}
+	return slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(c v1.ContainerStatus) bool { return c.State.Running != nil })
+}
+
+// ensureRunning creates or replaces a pod if necessary. ok is false if later pods have to wait for it.
+func (w *planner) ensureRunning(p *v1.Pod) (ok bool) {
+	switch {
+	case !w.exists[p.Name]:
+		if !w.staleClaims(p) {
+			w.step.create = append(w.step.create, p)
+		}
+		return false
+	case podcontrol.IsTerminal(p): // created again after its deletion
+		w.remove(p)
+		return false
+	case p.Status.Phase == v1.PodPending && p.DeletionTimestamp == nil:
+		w.step.claims = append(w.step.claims, p)
+	}
+	if p.DeletionTimestamp != nil || p.Status.Phase != v1.PodRunning || !w.available(p) {
+		return false
+	}
+	if p.Labels[appsv1.StatefulSetPodNameLabel] != p.Name {
+		w.step.updateIdentity = append(w.step.updateIdentity, p)
+	}
+	return true
+}
+
+func (w *planner) remove(p *v1.Pod) {
+	if p.DeletionTimestamp == nil {
+		w.step.remove = append(w.step.remove, p)
+	}
+}
+
+// scaleDown deletes a surplus pod. With OrderedReady all other pods must be healthy, except that the first
+// unhealthy one may itself be the surplus pod.
+func (w *planner) scaleDown(p, unhealthy *v1.Pod) (ok bool) {
+	if p.DeletionTimestamp != nil {
+		return false
+	}
+	if !w.parallel() && p != unhealthy && (p.Status.Phase != v1.PodRunning || !w.available(p)) {
+		return false
+	}
+	w.remove(p)
+	return false
+}
+
+// firstUnavailable returns the unavailable pod with the lowest ordinal.
+func (w *planner) firstUnavailable() *v1.Pod {
+	for _, p := range w.replicas {
+		if w.unavailable(p) {
+			return p
+		}
+	}
+	for _, p := range slices.Backward(w.surplus) {
+		if w.unavailable(p) {
+			return p
+		}
+	}
+	return nil
+}
+
+func (w *planner) old(p *v1.Pod) bool {
+	return w.exists[p.Name] && revisionOf(p) != w.update.name && p.DeletionTimestamp == nil && !slices.Contains(w.step.remove, p)
+}
+
+// rollingUpdate deletes pods of old revisions, from the highest ordinal down to the partition, within
+// maxUnavailable.
+func (w *planner) rollingUpdate() {
+	most := 1
+	if r := w.set.Spec.UpdateStrategy.RollingUpdate; r != nil && r.MaxUnavailable != nil {
+		if n, err := intstr.GetScaledValueFromIntOrPercent(r.MaxUnavailable, len(w.replicas), false); err == nil {
+			most = max(n, 1)
+		}
+	}
+	missing := 0
+	for _, p := range w.replicas {
+		if w.unavailable(p) {
+			missing++
+		}
+	}
+	from := min(w.partition(), len(w.replicas))
+	if w.parallel() { // deleting an unavailable pod costs nothing
+		for _, p := range slices.Backward(w.replicas[from:]) {
+			if w.old(p) && !w.available(p) {
+				w.deleteOutdated(p)
+			}
+		}
+	}
+	for _, p := range slices.Backward(w.replicas[from:]) {
+		if missing < most && w.old(p) {
+			w.deleteOutdated(p)
+			missing++
+		}
+	}
+}
+
+func (w *planner) deleteOutdated(p *v1.Pod) {
+	w.remove(p)
+	if revisionOf(p) == w.current.name {
+		w.step.status.CurrentReplicas--
+	}
+}
+
+// completeUpdate makes the update revision the current one after all pods have it.
+func (w *planner) completeUpdate() {
+	st, n := &w.step.status, int32(specReplicas(w.set))
+	if st.UpdatedReplicas == n && st.ReadyReplicas == n && st.Replicas == n {
+		st.CurrentReplicas, st.CurrentRevision = st.UpdatedReplicas, st.UpdateRevision
+	}
+}

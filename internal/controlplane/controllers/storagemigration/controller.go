@@ -1,0 +1,147 @@
+// Package storagemigration carries out StorageVersionMigrations: it has the API server store all objects of a resource
+// again, in the current version and with the current encryption key.
+package storagemigration
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	svmv1 "k8s.io/api/storagemigration/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	listers "k8s.io/client-go/listers/storagemigration/v1"
+	"k8s.io/client-go/metadata"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/controlplane/controllers/served"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+const (
+	fieldManager = "storage-version-migrator-controller"
+	pageSize     = 500
+	// definitionTime is how long a migration waits for a resource that is not served yet.
+	definitionTime = time.Minute
+)
+
+type controller struct {
+	client     kubernetes.Interface
+	metadata   metadata.Interface
+	migrations listers.StorageVersionMigrationLister
+	clock      clock.PassiveClock
+}
+
+// New returns a controller that watches StorageVersionMigrations.
+func New(client kubernetes.Interface, objects metadata.Interface, factory informer.Factory, clock clock.PassiveClock) (*reconcile.Loop, error) {
+	migrations := informer.StorageVersionMigrations(factory)
+	c := &controller{client, objects, migrations.Lister(), clock}
+	loop := reconcile.New("storage_version_migrator", 1, c.reconcile)
+	return loop, loop.Watch(migrations.Informer(), nil)
+}
+
+func (c *controller) reconcile(ctx context.Context, name string) error {
+	m, err := c.migrations.Get(name)
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil || finished(m) {
+		return err
+	}
+	m = m.DeepCopy()
+	resource, _, err := served.Version(c.client.Discovery(), schema.GroupResource(m.Spec.Resource))
+	if err != nil {
+		return err
+	}
+	if resource.Empty() {
+		err := fmt.Errorf("%s: the resource is not served", m.Spec.Resource.String())
+		if c.clock.Since(m.CreationTimestamp.Time) > definitionTime {
+			return c.end(ctx, m, err)
+		}
+		return err
+	}
+	objects := c.metadata.Resource(resource)
+	if m.Status.ResourceVersion == "" {
+		newest, err := objects.List(ctx, metav1.ListOptions{Limit: 1})
+		if err != nil {
+			return err
+		}
+		m.Status.ResourceVersion = newest.ResourceVersion
+		if m, err = c.report(ctx, m, svmv1.MigrationRunning, "StorageVersionMigrationInProgress", "The migration is running"); err != nil {
+			return err
+		}
+	}
+	if err := storeAll(ctx, objects); err != nil {
+		if isTransient(err) {
+			return err
+		}
+		return c.end(ctx, m, err)
+	}
+	return c.end(ctx, m, nil)
+}
+
+func finished(m *svmv1.StorageVersionMigration) bool {
+	return meta.IsStatusConditionTrue(m.Status.Conditions, string(svmv1.MigrationSucceeded)) || meta.IsStatusConditionTrue(m.Status.Conditions, string(svmv1.MigrationFailed))
+}
+
+// end reports the end of a migration; failure is nil if it has succeeded.
+func (c *controller) end(ctx context.Context, m *svmv1.StorageVersionMigration, failure error) (err error) {
+	if failure == nil {
+		_, err = c.report(ctx, m, svmv1.MigrationSucceeded, "StorageVersionMigrationSucceeded", "Migration completed")
+	} else {
+		_, err = c.report(ctx, m, svmv1.MigrationFailed, "StorageVersionMigrationFailed", failure.Error())
+	}
+	return err
+}
+
+func (c *controller) report(ctx context.Context, m *svmv1.StorageVersionMigration, condition svmv1.MigrationConditionType, reason, message string) (*svmv1.StorageVersionMigration, error) {
+	meta.SetStatusCondition(&m.Status.Conditions, metav1.Condition{
+		Type: string(condition), Status: metav1.ConditionTrue, Reason: reason, Message: message, LastTransitionTime: metav1.NewTime(c.clock.Now()),
+	})
+	return c.client.StoragemigrationV1().StorageVersionMigrations().UpdateStatus(ctx, m, metav1.UpdateOptions{})
+}
+
+// storeAll has the API server write every object that is stored in another way than it would be now: it does so for a
+// patch that changes nothing.
+func storeAll(ctx context.Context, objects metadata.Getter) error {
+	for next := ""; ; {
+		page, err := objects.List(ctx, metav1.ListOptions{Limit: pageSize, Continue: next})
+		if err != nil {
+			return err
+		}
+		for i := range page.Items {
+			if err := store(ctx, objects, &page.Items[i]); err != nil {
+				return fmt.Errorf("%s: %w", reconcile.KeyOf(&page.Items[i]), err)
+			}
+		}
+		if next = page.Continue; next == "" {
+			return nil
+		}
+	}
+}
+
+func store(ctx context.Context, objects metadata.Getter, object *metav1.PartialObjectMetadata) error {
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": object.UID, "resourceVersion": object.ResourceVersion}})
+	if err != nil {
+		return err
+	}
+	_, err = objects.Namespace(object.Namespace).Patch(ctx, object.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldManager})
+	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) { // deleted, or written since
+		return nil
+	}
+	return err
+}
+
+// isTransient reports whether another try may succeed.
+func isTransient(err error) bool {
+	status := apierrors.APIStatus(nil)
+	return !errors.As(err, &status) || apierrors.IsServerTimeout(err) || apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err) ||
+		apierrors.IsInternalError(err) || apierrors.IsTimeout(err) || apierrors.IsResourceExpired(err)
+}

@@ -1,0 +1,64 @@
+package join
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+
+	"github.com/proa-project/proa/internal/controlplane/pki"
+)
+
+// ServerName is the DNS name by which the server's certificate is verified. The address
+// is not checked: it changes with the network, and may be translated on the way.
+const ServerName = "kubernetes"
+
+// fetchCA returns the certificate with the hash caHash from the chain that the server
+// presents, once it has verified that this CA signed the server's certificate.
+func fetchCA(ctx context.Context, server *url.URL, caHash string) (*x509.Certificate, error) {
+	dialer := tls.Dialer{Config: &tls.Config{
+		InsecureSkipVerify: true, // the chain is verified below, against caHash
+		ServerName:         ServerName, MinVersion: tls.VersionTLS12,
+	}}
+	conn, err := dialer.DialContext(ctx, "tcp", hostPort(server))
+	if err != nil {
+		return nil, fmt.Errorf("connect to the API server at %s: %w", server, err)
+	}
+	defer conn.Close()
+	chain := conn.(*tls.Conn).ConnectionState().PeerCertificates
+	for _, ca := range chain {
+		if pki.CertHash(ca) != caHash {
+			continue
+		}
+		roots := x509.NewCertPool()
+		roots.AddCert(ca)
+		if _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, DNSName: ServerName}); err != nil {
+			return nil, fmt.Errorf("certificate of %s: %w", server, err)
+		}
+		return ca, nil
+	}
+	return nil, fmt.Errorf("the server at %s belongs to another cluster: no certificate in its chain has the hash %s", server, caHash)
+}
+
+// parseServer parses the URL of an API server; it must be https.
+func parseServer(server string) (*url.URL, error) {
+	u, err := url.Parse(server)
+	if err == nil && (u.Scheme != "https" || u.Hostname() == "") {
+		err = errors.New("want https://HOST:PORT")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--server %q: %w", server, err)
+	}
+	return u, nil
+}
+
+// hostPort returns the address to dial.
+func hostPort(u *url.URL) string {
+	if u.Port() == "" {
+		return net.JoinHostPort(u.Hostname(), "443")
+	}
+	return u.Host
+}

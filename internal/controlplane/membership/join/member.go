@@ -1,0 +1,310 @@
+package join
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	certificatesv1 "k8s.io/api/certificates/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/cert"
+	"k8s.io/client-go/util/certificate"
+	"k8s.io/client-go/util/certificate/csr"
+	"k8s.io/client-go/util/keyutil"
+
+	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+const (
+	// signTimeout bounds the wait for the first certificate.
+	signTimeout = time.Minute
+	// clientQPS and clientBurst are the kubelet's defaults.
+	clientQPS, clientBurst = 50, 100
+	// servicesUser is the user that a node impersonates for its service proxy, DNS server
+	// and volume provisioner, which need more than the node authorizer allows.
+	servicesUser = "proa:node-services"
+)
+
+var errUnknownToken = errors.New("the server does not know this token, or it has expired: make another with `proa token create`")
+
+// Config of a Member. Token and CAHash are needed until Dir has the node's keys.
+type Config struct {
+	Dir    string
+	Server string // https://HOST:PORT
+	Node   string
+	Token  string // ID.SECRET
+	CAHash string // sha256:…, see pki.CertHash
+}
+
+// Member is this machine as a node of a cluster.
+type Member struct {
+	config  Config
+	server  *url.URL
+	servers *servers
+	ca      *x509.Certificate
+	caPEM   []byte
+	client  certificate.FileStore
+	serving certificate.Manager
+}
+
+// Open joins the cluster, or loads the keys of a node that has joined before.
+func Open(ctx context.Context, c Config) (*Member, error) {
+	m := &Member{config: c}
+	var err error
+	if m.server, err = parseServer(c.Server); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("join: %w", err)
+	}
+	m.servers = openServers(c.Dir, hostPort(m.server))
+	if err := m.loadCA(ctx); err != nil {
+		return nil, err
+	}
+	if m.client, err = certificate.NewFileStore("client", c.Dir, c.Dir, "", ""); err != nil {
+		return nil, fmt.Errorf("join: %w", err)
+	}
+	if err := m.ensureClientCert(ctx); err != nil {
+		return nil, err
+	}
+	return m, m.saveCA()
+}
+
+func (m *Member) loadCA(ctx context.Context) (err error) {
+	path := m.caPath()
+	m.caPEM, err = os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		if m.config.CAHash == "" || m.config.Token == "" {
+			return errors.New("joining a cluster takes --token and --ca-hash, as `proa token create` prints them on its server")
+		}
+		if m.ca, err = fetchCA(ctx, m.server, m.config.CAHash); err != nil {
+			return err
+		}
+		m.caPEM = pki.CertPEM(m.ca.Raw)
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+	if m.ca, err = pki.ParsePEM(m.caPEM); err != nil {
+		return fmt.Errorf("join: %s: %w", path, err)
+	}
+	if hash := m.config.CAHash; hash != "" && hash != pki.CertHash(m.ca) {
+		return fmt.Errorf("this folder holds a node of another cluster, whose CA has the hash %s; `proa down --purge` removes it", pki.CertHash(m.ca))
+	}
+	return nil
+}
+
+func (m *Member) caPath() string { return filepath.Join(m.config.Dir, "ca.crt") }
+
+// saveCA writes the CA certificate. It is called after the cluster has signed the node's
+// certificate, so that a failed attempt leaves no trace.
+func (m *Member) saveCA() error {
+	if _, err := os.Stat(m.caPath()); err == nil {
+		return nil
+	}
+	return atomicfile.Write(m.caPath(), m.caPEM, 0o600)
+}
+
+// ensureClientCert requests a client certificate unless there is a valid one.
+func (m *Member) ensureClientCert(ctx context.Context) error {
+	have, err := m.client.Current()
+	if err == nil && have.Leaf != nil && time.Now().Before(have.Leaf.NotAfter) {
+		return nil
+	}
+	if m.config.Token == "" {
+		return errors.New("the node's certificate has expired, or is gone: join again with a new token of `proa token create`")
+	}
+	return m.requestClientCert(ctx)
+}
+
+// requestClientCert requests a client certificate with the bootstrap token.
+func (m *Member) requestClientCert(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, signTimeout)
+	defer cancel()
+	keyPEM, err := keyutil.MakeEllipticPrivateKeyPEM()
+	if err != nil {
+		return fmt.Errorf("join: make a key: %w", err)
+	}
+	key, err := keyutil.ParsePrivateKeyPEM(keyPEM)
+	if err != nil {
+		return fmt.Errorf("join: make a key: %w", err)
+	}
+	asked, err := cert.MakeCSRFromTemplate(key, m.clientTemplate())
+	if err != nil {
+		return fmt.Errorf("join: make a request: %w", err)
+	}
+	config := m.baseConfig()
+	config.BearerToken = m.config.Token
+	api, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+	name, uid, err := csr.RequestCertificateWithContext(ctx, api, asked, "", certificatesv1.KubeAPIServerClientKubeletSignerName, nil, clientUsages, key)
+	if apierrors.IsUnauthorized(err) {
+		return errUnknownToken
+	}
+	if err != nil {
+		return fmt.Errorf("join: ask for a certificate: %w", err)
+	}
+	signed, err := csr.WaitForCertificate(ctx, api, name, uid)
+	if err != nil {
+		return fmt.Errorf("join: the server signs no certificate for this node: %w", err)
+	}
+	_, err = m.client.Update(signed, keyPEM)
+	return err
+}
+
+var (
+	clientUsages  = []certificatesv1.KeyUsage{certificatesv1.UsageDigitalSignature, certificatesv1.UsageClientAuth}
+	servingUsages = []certificatesv1.KeyUsage{certificatesv1.UsageDigitalSignature, certificatesv1.UsageServerAuth}
+)
+
+func (m *Member) subject() pkix.Name {
+	return pkix.Name{CommonName: "system:node:" + m.config.Node, Organization: []string{"system:nodes"}}
+}
+
+func (m *Member) clientTemplate() *x509.CertificateRequest {
+	return &x509.CertificateRequest{Subject: m.subject()}
+}
+
+// baseConfig is a client configuration without credentials.
+func (m *Member) baseConfig() *rest.Config {
+	c := ServerConfig(m.config.Server, m.caPEM)
+	c.Dial, c.WrapTransport = m.servers.dial, m.servers.observe
+	return c
+}
+
+// SetServers sets the addresses of the cluster's API servers, as HOST:PORT. Clients of Config change
+// over to another one when theirs does not answer.
+func (m *Member) SetServers(addrs []string) error { return m.servers.set(addrs) }
+
+// SuperviseServer moves the clients of Config to another server when theirs accepts connections but can't serve: it is cut off
+// from the other servers, hangs, or has a full disk. It returns when ctx ends.
+func (m *Member) SuperviseServer(ctx context.Context, log *slog.Logger) {
+	m.servers.supervise(ctx, func(ctx context.Context, addr string) error { return ready(ctx, addr, m.caPEM) }, log)
+}
+
+// Reachable returns an error if no server of the cluster answers.
+func (m *Member) Reachable(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
+	defer cancel()
+	client, err := kubernetes.NewForConfig(m.baseConfig())
+	if err != nil {
+		return err
+	}
+	err = client.Discovery().RESTClient().Get().AbsPath("/version").Do(ctx).Error()
+	if _, answered := errors.AsType[*apierrors.StatusError](err); err == nil || answered {
+		return nil
+	}
+	return fmt.Errorf("no server of its cluster answers: %w", err)
+}
+
+// ServerPort returns the port of the cluster's API servers.
+func (m *Member) ServerPort() string {
+	_, port, err := net.SplitHostPort(hostPort(m.server))
+	if err != nil {
+		return ""
+	}
+	return port
+}
+
+// Config returns a client configuration with the node's certificate. client-go reloads
+// the file when it is renewed.
+func (m *Member) Config() *rest.Config {
+	c := m.baseConfig()
+	c.CertFile, c.KeyFile = m.client.CurrentPath(), m.client.CurrentPath()
+	return c
+}
+
+// ServicesConfig returns a client configuration for the node's network services, see
+// servicesUser.
+func (m *Member) ServicesConfig() *rest.Config {
+	c := m.Config()
+	c.Impersonate.UserName = servicesUser
+	return c
+}
+
+// CA returns the CA that signs all certificates of the cluster.
+func (m *Member) CA() *x509.Certificate { return m.ca }
+
+// Expires returns when the node's client certificate expires. It is renewed before that
+// while the server answers. The zero time means that it can't be read.
+func (m *Member) Expires() time.Time {
+	have, err := m.client.Current()
+	if err != nil || have.Leaf == nil {
+		return time.Time{}
+	}
+	return have.Leaf.NotAfter
+}
+
+// Addresses returns the API server's address, IPv4 if it has one, and the local address from which this
+// machine reaches it. No packet is sent.
+func (m *Member) Addresses(ctx context.Context) (server, local netip.Addr, err error) {
+	return route(ctx, hostPort(m.server))
+}
+
+func route(ctx context.Context, to string) (remote, local netip.Addr, err error) {
+	conn, err := (&net.Dialer{}).DialContext(ctx, "udp4", to)
+	if err != nil {
+		conn, err = (&net.Dialer{}).DialContext(ctx, "udp6", to)
+	}
+	if err != nil {
+		return remote, local, fmt.Errorf("route to the API server: %w", err)
+	}
+	defer conn.Close()
+	return udpAddr(conn.RemoteAddr()), udpAddr(conn.LocalAddr()), nil
+}
+
+func udpAddr(a net.Addr) netip.Addr { return a.(*net.UDPAddr).AddrPort().Addr().Unmap() }
+
+// StartRotation starts to renew both certificates before they expire, until ctx ends.
+// nodeAddr is the address of the node's HTTPS server.
+func (m *Member) StartRotation(ctx context.Context, nodeAddr netip.Addr) error {
+	serving, err := certificate.NewFileStore("serving", m.config.Dir, m.config.Dir, "", "")
+	if err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+	clients := func(*tls.Certificate) (kubernetes.Interface, error) { return kubernetes.NewForConfig(m.Config()) }
+	client, err := certificate.NewManager(&certificate.Config{
+		Ctx: &ctx, Name: "node's client certificate", ClientsetFn: clients, CertificateStore: m.client,
+		SignerName: certificatesv1.KubeAPIServerClientKubeletSignerName, Template: m.clientTemplate(), Usages: clientUsages,
+	})
+	if err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+	m.serving, err = certificate.NewManager(&certificate.Config{
+		Ctx: &ctx, Name: "node's serving certificate", ClientsetFn: clients, CertificateStore: serving,
+		SignerName: certificatesv1.KubeletServingSignerName, Usages: servingUsages,
+		Template: &x509.CertificateRequest{Subject: m.subject(), DNSNames: []string{m.config.Node}, IPAddresses: []net.IP{nodeAddr.AsSlice()}},
+	})
+	if err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+	client.Start()
+	m.serving.Start()
+	return nil
+}
+
+// ServingCert returns the certificate of the node's HTTPS server. It is an error until the
+// cluster has signed it.
+func (m *Member) ServingCert() (*tls.Certificate, error) {
+	if c := m.serving.Current(); c != nil {
+		return c, nil
+	}
+	return nil, errors.New("the cluster has not signed the node's serving certificate yet")
+}

@@ -1,0 +1,158 @@
+package join
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"k8s.io/client-go/util/connrotation"
+
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+const (
+	// dialTimeout bounds the connection to one server before the next one is tried.
+	dialTimeout = 2 * time.Second
+	// silenceTimeout ends a connection to a machine that acknowledges nothing any more.
+	silenceTimeout = 5 * time.Second
+)
+
+// servers are the API servers of the cluster, as HOST:PORT. The one that answered last is the
+// first. They are kept in a file, so that a node can start while the server that it joined
+// is away. Any of them will do, because their certificates are verified by ServerName.
+type servers struct {
+	path  string
+	given string
+
+	connections *connrotation.ConnectionTracker // of dial
+	doubts      chan doubt                      // holds one, until supervise looks into it
+
+	mu    sync.Mutex
+	addrs []string
+}
+
+// KeepServers stores the cluster's servers in dir, as HOST:PORT, for ReachableServer.
+func KeepServers(dir string, addrs []string) error {
+	return openServers(dir, "").set(addrs)
+}
+
+// Servers returns the servers kept in dir, as HOST:PORT.
+func Servers(dir string) []string { return openServers(dir, "").addrs }
+
+// ReachableServer returns the first of the servers kept in dir that accepts a connection; ""
+// if there is none.
+func ReachableServer(ctx context.Context, dir string) string {
+	conn, err := openServers(dir, "").connect(ctx)
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	return conn.RemoteAddr().String()
+}
+
+// openServers returns the kept servers and the given one, if that is not "".
+func openServers(dir, given string) *servers {
+	s := &servers{path: filepath.Join(dir, "servers.json"), given: given, connections: connrotation.NewConnectionTracker(), doubts: make(chan doubt, 1)}
+	if data, err := os.ReadFile(s.path); err == nil {
+		_ = json.Unmarshal(data, &s.addrs) // without it there is the given one
+	}
+	s.addrs = s.withGiven(s.addrs)
+	return s
+}
+
+// withGiven returns the servers with the given one, which is the first if it was missing.
+func (s *servers) withGiven(addrs []string) []string {
+	if s.given == "" || slices.Contains(addrs, s.given) {
+		return addrs
+	}
+	return append([]string{s.given}, addrs...)
+}
+
+// set replaces all servers but the given one.
+func (s *servers) set(addrs []string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wanted := s.withGiven(addrs)
+	next := slices.DeleteFunc(slices.Clone(s.addrs), func(a string) bool { return !slices.Contains(wanted, a) })
+	for _, a := range wanted {
+		if !slices.Contains(next, a) {
+			next = append(next, a)
+		}
+	}
+	if slices.Equal(next, s.addrs) {
+		return nil
+	}
+	s.addrs = next
+	data, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(s.path, data, 0o600)
+}
+
+// dial connects to any server if addr is the given one. Another address is
+// that of an HTTP proxy, which knows only the given server.
+func (s *servers) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if addr != s.given {
+		return (&net.Dialer{}).DialContext(ctx, network, addr)
+	}
+	conn, err := s.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.connections.Track(conn), nil
+}
+
+// connect connects to the first server that answers.
+func (s *servers) connect(ctx context.Context) (net.Conn, error) {
+	addrs := s.list()
+	if len(addrs) == 0 {
+		return nil, errors.New("no server of the cluster is known")
+	}
+	dialer := net.Dialer{
+		Timeout: dialTimeout, Control: limitSilence,
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: silenceTimeout, Interval: time.Second, Count: 3},
+	}
+	var failed []error
+	for _, addr := range addrs {
+		conn, err := dialer.DialContext(ctx, "tcp", addr)
+		if err == nil {
+			s.prefer(addr)
+			return conn, nil
+		}
+		failed = append(failed, err)
+	}
+	return nil, errors.Join(failed...)
+}
+
+func (s *servers) list() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.addrs)
+}
+
+func (s *servers) prefer(addr string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if i := slices.Index(s.addrs, addr); i > 0 {
+		s.addrs = append([]string{addr}, slices.Delete(slices.Clone(s.addrs), i, i+1)...)
+	}
+}
+
+func limitSilence(_, _ string, c syscall.RawConn) error {
+	var err error
+	if failed := c.Control(func(fd uintptr) {
+		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(silenceTimeout/time.Millisecond))
+	}); failed != nil {
+		return failed
+	}
+	return err
+}

@@ -1,0 +1,84 @@
+package scheduler
+
+import (
+	"context"
+	"log/slog"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// BindFunc stores a binding, and returns the API's errors.
+type BindFunc func(context.Context, *v1.Binding) error
+
+func bindByRequest(client kubernetes.Interface) BindFunc {
+	return func(ctx context.Context, b *v1.Binding) error {
+		return client.CoreV1().Pods(b.Namespace).Bind(ctx, b, metav1.CreateOptions{})
+	}
+}
+
+// bind runs in its own goroutine. It binds the pod's claims first, then the pod.
+func (s *Scheduler) bind(ctx context.Context, pod *v1.Pod, nodeName string, reserved reservations, a attempt) {
+	bindingBegan := s.config.Clock.Now()
+	err := s.bindClaimsAndPod(ctx, pod, nodeName, reserved)
+	if err == nil {
+		bindingDuration.Observe(s.config.Clock.Since(bindingBegan).Seconds())
+		s.countScheduled(a)
+		s.config.Recorder.Eventf(pod, v1.EventTypeNormal, "Scheduled", "Successfully assigned %s/%s to %s", pod.Namespace, pod.Name, nodeName)
+		return
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	s.countAttempt(resultError, a.began)
+	s.send(ctx, func() {
+		reserved.release()
+		s.forgetAssumed(pod, err)
+	})
+}
+
+func (s *Scheduler) bindClaimsAndPod(ctx context.Context, pod *v1.Pod, nodeName string, reserved reservations) error {
+	if err := reserved.bind(ctx); err != nil {
+		return err
+	}
+	select {
+	case s.bindSlots <- struct{}{}:
+		defer func() { <-s.bindSlots }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return s.config.Bind(ctx, &v1.Binding{
+		ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
+		Target:     v1.ObjectReference{Kind: "Node", Name: nodeName},
+	})
+}
+
+// forgetAssumed removes a pod from the node that it could not be bound to, and schedules it again unless it has
+// been deleted or another program has bound it.
+func (s *Scheduler) forgetAssumed(pod *v1.Pod, err error) {
+	s.cluster.RemovePod(pod.UID)
+	s.queue.ClusterChanged(helpedByPodRemoval, nil)
+	now, lost := informer.Pods(s.config.Informers).Lister().Pods(pod.Namespace).Get(pod.Name)
+	if lost != nil || now.UID != pod.UID {
+		s.queue.Remove(pod.UID)
+		return
+	}
+	s.podChanged(now, now)
+	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
+		s.queue.AddFailed(pod.UID, s.config.Clock.Now())
+	} else if s.queue.Has(pod.UID) {
+		s.retryAfterError(now, err)
+	}
+}
+
+// retryAfterError reports an error that says nothing about whether the pod fits, and schedules the pod again after
+// a backoff.
+func (s *Scheduler) retryAfterError(pod *v1.Pod, err error) {
+	slog.Warn("Scheduling failed", "pod", pod.Namespace+"/"+pod.Name, "err", err)
+	s.queue.AddFailed(pod.UID, s.config.Clock.Now())
+	s.reporter.report(pod, statusUpdate{reason: v1.PodReasonSchedulerError, message: err.Error()})
+}

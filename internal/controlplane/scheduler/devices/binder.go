@@ -1,0 +1,225 @@
+package devices
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	resourceinformers "k8s.io/client-go/informers/resource/v1"
+	"k8s.io/client-go/kubernetes"
+	resourcelisters "k8s.io/client-go/listers/resource/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/dynamic-resource-allocation/cel"
+	"k8s.io/dynamic-resource-allocation/resourceclaim"
+	"k8s.io/dynamic-resource-allocation/resourceslice/tracker"
+	"k8s.io/dynamic-resource-allocation/structured"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/assumed"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// features are those that v1.37 has on by default.
+var features = structured.Features{
+	AdminAccess: true, PrioritizedList: true, PartitionableDevices: true, DeviceTaints: true,
+	DeviceBindingAndStatus: true, ConsumableCapacity: true, FractionalCapacityRange: true,
+}
+
+// compiledSelectors is how many CEL selectors are kept, as by kube-scheduler.
+const compiledSelectors = 10
+
+// Binder implements scheduler.Claims on the shared informers.
+type Binder struct {
+	scheduler.ChangeNotifier // of all objects that concern devices
+	client                   kubernetes.Interface
+	claims                   resourcelisters.ResourceClaimLister
+	classes                  classes
+	slices                   *tracker.Tracker
+	selectors                *cel.Cache
+	allocated                *allocated
+	written                  assumed.Objects[*resourceapi.ResourceClaim]
+
+	mu       sync.Mutex
+	inFlight map[types.UID]bool // claims that Reserve has allocated and Bind has not written yet; guarded by mu
+}
+
+var _ scheduler.Claims = (*Binder)(nil)
+
+// New registers with the informers, so it must be called before they start. It works until ctx ends.
+func New(ctx context.Context, client kubernetes.Interface, factory informer.Factory) (*Binder, error) {
+	slices, err := tracker.StartTracker(ctx, tracker.Options{
+		EnableDeviceTaintRules: true, EnableConsumableCapacity: true, KubeClient: client,
+		SliceInformer: resourceinformers.ToTypedResourceSliceInformer(informer.ResourceSlices(factory)),
+		TaintInformer: resourceinformers.ToTypedDeviceTaintRuleInformer(informer.DeviceTaintRules(factory)),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("scheduler's devices: %w", err)
+	}
+	b := &Binder{
+		client: client, claims: informer.ResourceClaims(factory).Lister(), classes: classes{informer.DeviceClasses(factory).Lister()}, slices: slices,
+		selectors: cel.NewCache(compiledSelectors, cel.Features{EnableConsumableCapacity: true}),
+		allocated: newAllocated(), inFlight: map[types.UID]bool{},
+	}
+	anyChange := cache.ResourceEventHandlerFuncs{
+		AddFunc: func(any) { b.Notify() }, UpdateFunc: func(any, any) { b.Notify() }, DeleteFunc: func(any) { b.Notify() },
+	}
+	for _, add := range []func() (cache.ResourceEventHandlerRegistration, error){
+		func() (cache.ResourceEventHandlerRegistration, error) { return slices.AddEventHandler(anyChange) },
+		func() (cache.ResourceEventHandlerRegistration, error) {
+			return informer.DeviceClasses(factory).Informer().AddEventHandler(anyChange)
+		},
+		func() (cache.ResourceEventHandlerRegistration, error) {
+			return informer.ResourceClaims(factory).Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
+				AddFunc: b.claimChanged, UpdateFunc: func(_, now any) { b.claimChanged(now) }, DeleteFunc: b.claimDeleted,
+			})
+		},
+	} {
+		if _, err := add(); err != nil {
+			return nil, fmt.Errorf("scheduler's devices: %w", err)
+		}
+	}
+	return b, nil
+}
+
+func (b *Binder) claimChanged(o any) {
+	claim := o.(*resourceapi.ResourceClaim)
+	b.mu.Lock()
+	if !b.inFlight[claim.UID] {
+		b.allocated.set(claim.UID, b.written.Latest(claim).Status.Allocation)
+	}
+	b.mu.Unlock()
+	b.Notify()
+}
+
+func (b *Binder) claimDeleted(o any) {
+	if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok {
+		o = tombstone.Obj
+	}
+	b.allocated.set(o.(*resourceapi.ResourceClaim).UID, nil)
+	b.Notify()
+}
+
+// PodClaims returns the devices that a pod asks for. Allocated claims restrict the pod to the nodes that reach their
+// devices; the others are allocated for each node that Filter is called with.
+func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
+	extended, err := b.classes.extendedRequests(pod)
+	if err != nil || len(pod.Spec.ResourceClaims) == 0 && len(extended) == 0 {
+		return nil, "", err
+	}
+	p := newPodClaims(b, pod)
+	p.deviceClassOf = extended
+	if claim := b.boundExtended(pod); claim == nil {
+		p.extended = extended
+	} else if allNodes, err := p.add(claim); allNodes != "" || err != nil {
+		return nil, allNodes, err
+	}
+	for i := range pod.Spec.ResourceClaims {
+		claim, allNodes, err := b.claimOf(pod, &pod.Spec.ResourceClaims[i])
+		if allNodes != "" || err != nil {
+			return nil, allNodes, err
+		}
+		if claim == nil {
+			continue
+		}
+		if allNodes, err := p.add(claim); allNodes != "" || err != nil {
+			return nil, allNodes, err
+		}
+	}
+	if len(p.claims) == 0 && len(extended) == 0 {
+		return nil, "", nil
+	}
+	return p, "", p.prepare()
+}
+
+// boundExtended returns the claim for extended resources that an earlier attempt to bind the pod has created, or nil.
+func (b *Binder) boundExtended(pod *v1.Pod) *resourceapi.ResourceClaim {
+	if pod.Status.ExtendedResourceClaimStatus == nil {
+		return nil
+	}
+	claim, err := b.claims.ResourceClaims(pod.Namespace).Get(pod.Status.ExtendedResourceClaimStatus.ResourceClaimName)
+	if err != nil || !metav1.IsControlledBy(claim, pod) || claim.DeletionTimestamp != nil {
+		return nil
+	}
+	return b.written.Latest(claim)
+}
+
+// claimOf returns a claim of the pod; nil if it needs none, or the reason why the pod has to wait.
+func (b *Binder) claimOf(pod *v1.Pod, reference *v1.PodResourceClaim) (claim *resourceapi.ResourceClaim, allNodes string, err error) {
+	name, mustCheckOwner, err := resourceclaim.Name(pod, reference)
+	if errors.Is(err, resourceclaim.ErrClaimNotFound) {
+		return nil, "", scheduler.ErrClaimsMissing
+	}
+	if err != nil || name == nil {
+		return nil, "", err
+	}
+	claim, err = b.claims.ResourceClaims(pod.Namespace).Get(*name)
+	switch {
+	case apierrors.IsNotFound(err):
+		return nil, fmt.Sprintf("resourceclaim %q not found", *name), nil
+	case err != nil:
+		return nil, "", err
+	case claim.DeletionTimestamp != nil:
+		return nil, fmt.Sprintf("resourceclaim %q is being deleted", claim.Name), nil
+	}
+	if mustCheckOwner {
+		if err := resourceclaim.IsForPod(pod, claim, false); err != nil {
+			return nil, err.Error(), nil
+		}
+	}
+	return b.written.Latest(claim), "", nil
+}
+
+func (b *Binder) isInFlight(claim types.UID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.inFlight[claim]
+}
+
+// classes implements structured.DeviceClassLister.
+type classes struct {
+	resourcelisters.DeviceClassLister
+}
+
+func (c classes) List() ([]*resourceapi.DeviceClass, error) {
+	return c.DeviceClassLister.List(labels.Everything())
+}
+
+// missing returns the reason why a claim can't be allocated for lack of a class.
+func (c classes) missing(claim *resourceapi.ResourceClaim) string {
+	for _, r := range claim.Spec.Devices.Requests {
+		if r.Exactly != nil {
+			if reason := c.missingClass(r.Name, r.Exactly.DeviceClassName); reason != "" {
+				return reason
+			}
+		}
+		for _, sub := range r.FirstAvailable {
+			if reason := c.missingClass(r.Name+"/"+sub.Name, sub.DeviceClassName); reason != "" {
+				return reason
+			}
+		}
+	}
+	return ""
+}
+
+func (c classes) missingClass(request, class string) string {
+	if _, err := c.Get(class); apierrors.IsNotFound(err) {
+		return fmt.Sprintf("request %s: device class %s does not exist", request, class)
+	}
+	return ""
+}
+
+// reachableFrom returns the nodes that reach the devices of an allocation; nil for all.
+func reachableFrom(allocation *resourceapi.AllocationResult) (*nodeaffinity.NodeSelector, error) {
+	if allocation.NodeSelector == nil {
+		return nil, nil
+	}
+	return nodeaffinity.NewNodeSelector(allocation.NodeSelector)
+}

@@ -1,0 +1,122 @@
+package devices
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/uuid"
+
+	"github.com/proa-project/proa/internal/kube/pods"
+)
+
+// extendedRequests returns the extended resources that a pod requests and that the devices of a class provide, with the
+// class of each. A class provides deviceclass.resource.kubernetes.io/CLASS, and the resource that its spec names.
+func (c classes) extendedRequests(pod *v1.Pod) (map[v1.ResourceName]string, error) {
+	requested := map[v1.ResourceName]bool{}
+	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		for name, amount := range container.Resources.Requests {
+			if strings.Contains(string(name), "/") && !amount.IsZero() {
+				requested[name] = true
+			}
+		}
+	}
+	if len(requested) == 0 {
+		return nil, nil
+	}
+	all, err := c.List()
+	if err != nil {
+		return nil, err
+	}
+	// Of several classes the newest counts.
+	slices.SortFunc(all, func(a, b *resourceapi.DeviceClass) int {
+		if order := a.CreationTimestamp.Compare(b.CreationTimestamp.Time); order != 0 {
+			return order
+		}
+		return strings.Compare(b.Name, a.Name)
+	})
+	found := map[v1.ResourceName]string{}
+	for _, class := range all {
+		if own := v1.ResourceName(resourceapi.ResourceDeviceClassPrefix + class.Name); requested[own] {
+			found[own] = class.Name
+		}
+		if named := class.Spec.ExtendedResourceName; named != nil && requested[v1.ResourceName(*named)] {
+			found[v1.ResourceName(*named)] = class.Name
+		}
+	}
+	return found, nil
+}
+
+// extendedClaim is the claim for the extended resources that a pod gets as devices on one node. It exists only in memory
+// until the pod is bound.
+type extendedClaim struct {
+	*resourceapi.ResourceClaim
+	mappings []v1.ContainerExtendedResourceRequest
+}
+
+// extendedClaimFor returns the claim for the resources that the node has no device plugin for, or nil.
+func extendedClaimFor(pod *v1.Pod, classOf map[v1.ResourceName]string, node *v1.Node) *extendedClaim {
+	c := &extendedClaim{ResourceClaim: &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{
+		GenerateName: pod.Name + "-extended-resources-", Namespace: pod.Namespace, UID: types.UID(uuid.NewUUID()),
+		Annotations:     map[string]string{resourceapi.ExtendedResourceClaimAnnotation: "true"},
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: pod.Name, UID: pod.UID, Controller: new(true)}},
+	}}}
+	for _, name := range slices.Sorted(maps.Keys(classOf)) {
+		if amount := node.Status.Allocatable[name]; amount.IsZero() {
+			c.request(pod, name, classOf[name])
+		}
+	}
+	if len(c.Spec.Devices.Requests) == 0 {
+		return nil
+	}
+	return c
+}
+
+// request adds the devices for one resource. An init container uses those of containers that don't run beside it.
+func (c *extendedClaim) request(pod *v1.Pod, name v1.ResourceName, class string) {
+	inits := len(pod.Spec.InitContainers)
+	all := slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)
+	isShort := func(i int) bool { return i < inits && !pods.IsSidecar(&all[i]) }
+	of := map[int]resourceapi.DeviceRequest{}
+	add := func(i int, reusable ...int) {
+		amount := all[i].Resources.Requests[name]
+		missing := amount.Value()
+		for _, other := range reusable {
+			if r, has := of[other]; has && missing > 0 {
+				c.mappings = append(c.mappings, v1.ContainerExtendedResourceRequest{ContainerName: all[i].Name, ResourceName: string(name), RequestName: r.Name})
+				missing -= r.Exactly.Count
+			}
+		}
+		if missing <= 0 {
+			return
+		}
+		position := slices.Index(slices.Sorted(maps.Keys(all[i].Resources.Requests)), name)
+		r := resourceapi.DeviceRequest{Name: fmt.Sprintf("container-%d-request-%d", i, position), Exactly: &resourceapi.ExactDeviceRequest{
+			DeviceClassName: class, AllocationMode: resourceapi.DeviceAllocationModeExactCount, Count: missing}}
+		of[i] = r
+		c.Spec.Devices.Requests = append(c.Spec.Devices.Requests, r)
+		c.mappings = append(c.mappings, v1.ContainerExtendedResourceRequest{ContainerName: all[i].Name, ResourceName: string(name), RequestName: r.Name})
+	}
+	for i := range all {
+		if !isShort(i) {
+			add(i)
+		}
+	}
+	for i := range inits {
+		if !isShort(i) {
+			continue
+		}
+		var reusable []int
+		for other := range all {
+			if other != i && (other > i || isShort(other)) {
+				reusable = append(reusable, other)
+			}
+		}
+		add(i, reusable...)
+	}
+}

@@ -1,0 +1,184 @@
+package devices
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	resourceapi "k8s.io/api/resource/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/dynamic-resource-allocation/resourceclaim"
+	"k8s.io/dynamic-resource-allocation/structured"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
+)
+
+// allocationTimeout limits the search for devices on one node. It is the default of kube-scheduler.
+const allocationTimeout = 10 * time.Second
+
+// podClaims implements scheduler.PodClaims.
+type podClaims struct {
+	*Binder
+	pod           *v1.Pod
+	claims        []*resourceapi.ResourceClaim
+	reachable     map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector // of allocated claims that not every node reaches
+	unreachable   map[*resourceapi.ResourceClaim]bool                       // allocated claims that Filter has found a node not to reach
+	free          []*resourceapi.ResourceClaim                              // claims that have to be allocated
+	allocator     structured.Allocator                                      // of free
+	deviceClassOf map[v1.ResourceName]string                                // the class whose devices provide an extended resource
+	extended      map[v1.ResourceName]string                                // deviceClassOf; nil if the claim for these resources exists already
+	results       map[string]result                                         // by node
+	allocationErr error                                                     // returned by Reserve on any node
+}
+
+// result is what Filter has found on a node: an allocation for each free claim, and for extended if that is not nil.
+type result struct {
+	allocations []resourceapi.AllocationResult
+	extended    *extendedClaim
+}
+
+var (
+	_ scheduler.PodClaims                = (*podClaims)(nil)
+	_ scheduler.ClaimDeallocator         = (*podClaims)(nil)
+	_ scheduler.ExtendedResourceProvider = (*podClaims)(nil)
+	_ scheduler.DeviceScorer             = (*podClaims)(nil)
+)
+
+func newPodClaims(b *Binder, pod *v1.Pod) *podClaims {
+	return &podClaims{
+		Binder: b, pod: pod, results: map[string]result{},
+		reachable: map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector{}, unreachable: map[*resourceapi.ResourceClaim]bool{},
+	}
+}
+
+// add checks whether the pod can use a claim. allNodes is the reason if it has to wait.
+func (p *podClaims) add(claim *resourceapi.ResourceClaim) (allNodes string, err error) {
+	p.claims = append(p.claims, claim)
+	switch allocation := claim.Status.Allocation; {
+	case allocation != nil && !resourceclaim.CanBeReserved(claim) && !resourceclaim.IsReservedForPod(p.pod, claim, false):
+		return "resourceclaim in use", nil
+	case allocation != nil:
+		selector, err := reachableFrom(allocation)
+		if selector != nil {
+			p.reachable[claim] = selector
+		}
+		return "", err
+	case p.isInFlight(claim.UID):
+		return fmt.Sprintf("resource claim %s/%s is in the process of being allocated", claim.Namespace, claim.Name), nil
+	}
+	p.free = append(p.free, claim)
+	return p.classes.missing(claim), nil
+}
+
+// prepare makes the allocator if there is something to allocate.
+func (p *podClaims) prepare() error {
+	if len(p.free) == 0 && len(p.extended) == 0 {
+		return nil
+	}
+	slices, err := p.slices.ListPatchedResourceSlices()
+	if err != nil {
+		return err
+	}
+	p.allocator, err = structured.NewAllocator(context.Background(), features, p.allocated.devices(), p.classes, slices, p.Binder.selectors)
+	return err
+}
+
+func refuse(reason string) []scheduler.Reason {
+	return []scheduler.Reason{{Text: reason, Filter: scheduler.DynamicResources}}
+}
+
+// Filter returns the reasons why the node lacks devices for the claims.
+func (p *podClaims) Filter(node *v1.Node) []scheduler.Reason {
+	for claim, nodes := range p.reachable {
+		if !nodes.Match(node) {
+			p.unreachable[claim] = true
+			return refuse("resourceclaim not available on the node")
+		}
+	}
+	if p.allocator == nil {
+		return nil
+	}
+	wanted, extended := p.free, extendedClaimFor(p.pod, p.extended, node)
+	if extended != nil {
+		wanted = append(slices.Clip(wanted), extended.ResourceClaim)
+	}
+	if len(wanted) == 0 { // the node has the extended resources itself
+		p.results[node.Name] = result{}
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), allocationTimeout)
+	defer cancel()
+	allocations, err := p.allocator.Allocate(ctx, node, wanted)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		p.allocationErr = fmt.Errorf("node %s: timed out trying to allocate devices", node.Name)
+	case err != nil && !errors.Is(err, structured.ErrFailedAllocationOnNode):
+		p.allocationErr = err
+	}
+	if err != nil {
+		return refuse(err.Error())
+	}
+	if len(allocations) != len(wanted) {
+		return refuse("cannot allocate all claims")
+	}
+	p.results[node.Name] = result{allocations, extended}
+	return nil
+}
+
+// ProvidesExtendedResource reports whether a device class names the resource.
+func (p *podClaims) ProvidesExtendedResource(resource v1.ResourceName) bool {
+	return p.deviceClassOf[resource] != ""
+}
+
+// Deallocate ends the allocation of one claim whose devices not every node reaches, unless other pods use it.
+func (p *podClaims) Deallocate(ctx context.Context) error {
+	for claim := range p.unreachable {
+		if len(claim.Status.ReservedFor) > 1 || len(claim.Status.ReservedFor) == 1 && claim.Status.ReservedFor[0].UID != p.pod.UID {
+			continue
+		}
+		claim = claim.DeepCopy()
+		claim.Status = resourceapi.ResourceClaimStatus{}
+		_, err := p.client.ResourceV1().ResourceClaims(claim.Namespace).UpdateStatus(ctx, claim, metav1.UpdateOptions{})
+		return err
+	}
+	return nil
+}
+
+// Reserve allocates the devices that Filter found on the node.
+func (p *podClaims) Reserve(nodeName string) (scheduler.Reservation, error) {
+	if p.allocationErr != nil {
+		return nil, p.allocationErr
+	}
+	found, has := p.results[nodeName]
+	if p.allocator != nil && !has {
+		return nil, fmt.Errorf("claim allocation not found for node %s", nodeName)
+	}
+	r := &reservation{Binder: p.Binder, pod: p.pod}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	allocate := func(claim *resourceapi.ResourceClaim) *resourceapi.AllocationResult {
+		allocation := &found.allocations[0]
+		found.allocations = found.allocations[1:]
+		p.inFlight[claim.UID] = true
+		p.allocated.set(claim.UID, allocation)
+		return allocation
+	}
+	for _, claim := range p.claims {
+		if resourceclaim.IsReservedForPod(p.pod, claim, false) {
+			continue
+		}
+		b := binding{claim: claim}
+		if claim.Status.Allocation == nil {
+			b.allocation = allocate(claim)
+		}
+		r.bindings = append(r.bindings, b)
+	}
+	if found.extended != nil {
+		r.extended, r.allocation = found.extended, allocate(found.extended.ResourceClaim)
+	}
+	return r, nil
+}

@@ -1,0 +1,149 @@
+package scheduler
+
+import (
+	"context"
+	"maps"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// addEventHandlers registers handlers that send each change to Run's goroutine. stop removes them.
+func (s *Scheduler) addEventHandlers(ctx context.Context) (registrations []cache.ResourceEventHandlerRegistration, stop func(), err error) {
+	var stops []func()
+	stop = func() {
+		for _, f := range stops {
+			f()
+		}
+	}
+	for _, h := range []struct {
+		informer cache.SharedIndexInformer
+		changed  func(old, now any)
+		deleted  func(any)
+	}{
+		{informer.Pods(s.config.Informers).Informer(), s.podChanged, s.podDeleted},
+		{informer.Nodes(s.config.Informers).Informer(), s.nodeChanged, s.nodeDeleted},
+		{informer.Namespaces(s.config.Informers).Informer(), s.namespaceChanged, s.namespaceDeleted},
+		{informer.Services(s.config.Informers).Informer(), s.serviceChanged, func(any) { s.cluster.DropClasses() }},
+		{informer.ReplicationControllers(s.config.Informers).Informer(), s.replicationControllerChanged, func(any) {}},
+	} {
+		r, err := h.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
+			AddFunc:    func(o any) { s.send(ctx, func() { h.changed(nil, o) }) },
+			UpdateFunc: func(old, o any) { s.send(ctx, func() { h.changed(old, o) }) },
+			DeleteFunc: func(o any) {
+				if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok {
+					o = tombstone.Obj
+				}
+				s.send(ctx, func() { h.deleted(o) })
+			},
+		})
+		if err != nil {
+			stop()
+			return nil, nil, err
+		}
+		registrations = append(registrations, r)
+		stops = append(stops, func() { _ = h.informer.RemoveEventHandler(r) })
+	}
+	return registrations, stop, nil
+}
+
+func (s *Scheduler) podChanged(old, now any) {
+	before, _ := old.(*v1.Pod)
+	pod := now.(*v1.Pod)
+	if before != nil && before.UID != pod.UID { // deleted and created again under the same name
+		s.podDeleted(before)
+		before = nil
+	}
+	if pod.Spec.NodeName != "" || isTerminal(pod) {
+		s.assignedPodChanged(before, pod)
+		return
+	}
+	if _, assumed := s.cluster.NodeOf(pod.UID); assumed {
+		return
+	}
+	if s.gated[pod.UID] = len(pod.Spec.SchedulingGates) > 0; !s.gated[pod.UID] {
+		delete(s.gated, pod.UID)
+	}
+	if !isSchedulable(pod) {
+		s.queue.Remove(pod.UID)
+		s.nominate(pod, "")
+		return
+	}
+	if before == nil && pod.Status.NominatedNodeName != "" || before != nil && before.Status.NominatedNodeName != pod.Status.NominatedNodeName {
+		s.nominate(pod, pod.Status.NominatedNodeName)
+	}
+	s.queue.Set(pod, worthRetry(before, pod))
+}
+
+// assignedPodChanged handles a pod that has a node or has terminated.
+func (s *Scheduler) assignedPodChanged(before, pod *v1.Pod) {
+	s.queue.Remove(pod.UID)
+	s.nominate(pod, "")
+	s.cluster.SetPod(pod)
+	if f := helpedByPodUpdate(before, pod); f != 0 {
+		s.nodeStateChanged(f, pod.Spec.NodeName)
+	}
+}
+
+// isSchedulable reports whether this scheduler is responsible for the pod, and the pod is neither being deleted
+// nor held back by a scheduling gate.
+func isSchedulable(pod *v1.Pod) bool {
+	return pod.Spec.SchedulerName == Name && pod.DeletionTimestamp == nil && len(pod.Spec.SchedulingGates) == 0
+}
+
+func (s *Scheduler) podDeleted(o any) {
+	pod := o.(*v1.Pod)
+	_, placed := s.cluster.NodeOf(pod.UID)
+	delete(s.gated, pod.UID)
+	s.queue.Remove(pod.UID)
+	s.nominate(pod, "")
+	s.cluster.RemovePod(pod.UID)
+	if placed {
+		s.nodeStateChanged(helpedByPodRemoval, pod.Spec.NodeName)
+	}
+}
+
+func (s *Scheduler) nodeStateChanged(helped Filters, nodeName string) {
+	s.queue.ClusterChanged(helped, func(p *podInfo, failed Filters) bool { return s.cluster.mayHelp(p, failed, nodeName) })
+}
+
+func (s *Scheduler) nodeChanged(old, now any) {
+	before, _ := old.(*v1.Node)
+	node := now.(*v1.Node)
+	s.cluster.SetNode(node)
+	if f := helpedByNodeUpdate(before, node); f != 0 {
+		s.nodeStateChanged(f, node.Name)
+	}
+}
+
+// nodeDeleted also retries pods with spread constraints: with one domain less, the others may be within the skew.
+func (s *Scheduler) nodeDeleted(o any) {
+	s.cluster.RemoveNode(o.(*v1.Node).Name)
+	s.queue.ClusterChanged(PodTopologySpread, nil)
+}
+
+func (s *Scheduler) namespaceChanged(_, now any) {
+	n := now.(*v1.Namespace)
+	s.cluster.SetNamespace(n.Name, n.Labels)
+	s.queue.ClusterChanged(InterPodAffinity, nil)
+}
+
+func (s *Scheduler) namespaceDeleted(o any) { s.cluster.RemoveNamespace(o.(*v1.Namespace).Name) }
+
+// serviceChanged drops the equivalence classes if the Service selects other pods than before, because the default
+// spread constraints depend on that.
+func (s *Scheduler) serviceChanged(old, now any) {
+	if before, _ := old.(*v1.Service); before == nil || !maps.Equal(before.Spec.Selector, now.(*v1.Service).Spec.Selector) {
+		s.cluster.DropClasses()
+	}
+}
+
+// replicationControllerChanged does the same for ReplicationControllers. The selectors of ReplicaSets and StatefulSets
+// can't be changed.
+func (s *Scheduler) replicationControllerChanged(old, now any) {
+	if before, _ := old.(*v1.ReplicationController); before != nil && !maps.Equal(before.Spec.Selector, now.(*v1.ReplicationController).Spec.Selector) {
+		s.cluster.DropClasses()
+	}
+}

@@ -1,0 +1,232 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Name is the value of schedulerName in the pods that this scheduler is responsible for.
+const Name = "default-scheduler"
+
+// Config has what a scheduler needs. All fields except Volumes and Devices are required. Without them, such claims
+// don't restrict where a pod can run.
+type Config struct {
+	Client    kubernetes.Interface
+	Informers informer.Factory
+	Recorder  record.EventRecorder
+	Clock     clock.WithTicker
+	Volumes   Claims
+	Devices   Claims
+	// Bind assigns a pod to a node; nil: by a request of Client.
+	Bind BindFunc
+}
+
+// Validate returns an error if a required field is missing.
+func (c Config) Validate() error {
+	if c.Client == nil || c.Informers == nil || c.Recorder == nil || c.Clock == nil {
+		return errors.New("scheduler: Client, Informers, Recorder and Clock are required")
+	}
+	return nil
+}
+
+// Scheduler assigns pods to nodes. Only Run's goroutine accesses cluster and queue.
+type Scheduler struct {
+	config    Config
+	listers   listers
+	changes   chan func() // changes to apply to cluster and queue, in order
+	cluster   *Cluster
+	queue     *Queue
+	attempts  int                // number of pods tried so far
+	gated     map[types.UID]bool // pods with scheduling gates
+	reporter  *statusReporter
+	bindSlots chan struct{} // semaphore that limits concurrent bindings
+}
+
+// maxBindings is the number of concurrent binding requests. etcd commits concurrent writes in one batch: with 64 the
+// processors wait for the disk.
+const maxBindings = 256
+
+// New returns a scheduler. It requests its informers, so it must be called before the factory starts.
+func New(config Config) (*Scheduler, error) {
+	if err := config.Validate(); err != nil {
+		return nil, err
+	}
+	if config.Bind == nil {
+		config.Bind = bindByRequest(config.Client)
+	}
+	listers, err := newListers(config.Informers)
+	if err != nil {
+		return nil, err
+	}
+	s := &Scheduler{
+		config: config, listers: listers, changes: make(chan func(), 256), cluster: NewCluster(), queue: NewQueue(),
+		reporter: newStatusReporter(config), bindSlots: make(chan struct{}, maxBindings), gated: map[types.UID]bool{},
+	}
+	registerMetrics()
+	informer.Pods(config.Informers).Informer()
+	informer.Nodes(config.Informers).Informer()
+	informer.Namespaces(config.Informers).Informer()
+	return s, nil
+}
+
+// Run schedules pods until ctx ends.
+func (s *Scheduler) Run(ctx context.Context) error {
+	registrations, stop, err := s.addEventHandlers(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	defer s.reporter.run(ctx)()
+	for _, k := range s.config.claimKinds() {
+		k.OnChange(func() { s.send(ctx, func() { s.queue.ClusterChanged(k.helped, claimChangeMayHelp) }) })
+	}
+	s.waitForSync(ctx, registrations...)
+	for {
+		s.applyPendingChanges()
+		s.countPending()
+		if s.scheduleNext(ctx) {
+			continue
+		}
+		if !s.wait(ctx) {
+			return nil
+		}
+	}
+}
+
+// wait blocks until the cluster changes or a pod is due. It returns false when ctx has ended.
+func (s *Scheduler) wait(ctx context.Context) bool {
+	var due <-chan time.Time
+	if at, ok := s.queue.NextDue(); ok {
+		timer := s.config.Clock.NewTimer(at.Sub(s.config.Clock.Now()))
+		defer timer.Stop()
+		due = timer.C()
+	}
+	select {
+	case <-ctx.Done():
+		return false
+	case change := <-s.changes:
+		change()
+	case <-due:
+	}
+	return true
+}
+
+// waitForSync applies the informers' initial lists before any pod is scheduled. Otherwise a pod could be reported
+// unschedulable for lack of nodes that are merely listed later.
+func (s *Scheduler) waitForSync(ctx context.Context, registrations ...cache.ResourceEventHandlerRegistration) {
+	synced := make(chan struct{})
+	go func() {
+		defer close(synced)
+		for _, r := range registrations {
+			cache.WaitFor(ctx, "", r.HasSyncedChecker())
+		}
+	}()
+	for {
+		select {
+		case change := <-s.changes:
+			change()
+		case <-synced:
+			return
+		}
+	}
+}
+
+// applyPendingChanges applies all changes known by now, so that a burst of pods is scheduled by priority.
+func (s *Scheduler) applyPendingChanges() {
+	for {
+		select {
+		case change := <-s.changes:
+			change()
+		default:
+			return
+		}
+	}
+}
+
+// send passes a change to Run's goroutine.
+func (s *Scheduler) send(ctx context.Context, change func()) {
+	select {
+	case s.changes <- change:
+	case <-ctx.Done():
+	}
+}
+
+// scheduleNext schedules one pod. It returns false if no pod is ready to be scheduled.
+func (s *Scheduler) scheduleNext(ctx context.Context) bool {
+	began := s.config.Clock.Now()
+	pod, ok := s.queue.Pop(began)
+	if !ok || ctx.Err() != nil {
+		return false
+	}
+	s.attempts++
+	request, rejected, err := s.newRequest(pod)
+	switch {
+	case errors.Is(err, ErrClaimsMissing):
+		s.queue.AddUnschedulable(pod.UID, AllFilters, s.config.Clock.Now())
+	case err != nil:
+		s.countAttempt(resultError, began)
+		s.retryAfterError(pod.Pod, err)
+	case rejected != nil:
+		s.countAttempt(resultUnschedulable, began)
+		s.handleUnschedulable(ctx, pod.Pod, rejected)
+	default:
+		nodeName, fitErr := s.cluster.Place(request)
+		algorithmDuration.Observe(s.config.Clock.Since(began).Seconds())
+		if fitErr != nil {
+			s.countAttempt(resultUnschedulable, began)
+			s.handleUnschedulable(ctx, pod.Pod, fitErr)
+		} else {
+			s.assume(ctx, pod, nodeName, request.Claims, began)
+		}
+	}
+	return true
+}
+
+// newRequest gathers what scheduling the pod needs from other objects. rejected is not nil if the pod fits on no node
+// at all because of its claims.
+func (s *Scheduler) newRequest(pod *podInfo) (r PodRequest, rejected *FitError, err error) {
+	r = PodRequest{Pod: pod.Pod, info: pod}
+	if len(s.cluster.existingNodes()) > 1 {
+		r.DefaultSelector = func() (labels.Selector, bool) { return s.listers.defaultSelector(pod.Pod) }
+	}
+	for _, k := range s.config.claimKinds() {
+		claims, allNodes, err := k.PodClaims(pod.Pod)
+		if err != nil {
+			return r, nil, err
+		}
+		if allNodes != "" {
+			return r, s.cluster.rejectAll(r, k.filter, allNodes), nil
+		}
+		if claims != nil {
+			r.Claims = append(r.Claims, claims)
+		}
+	}
+	return r, nil, nil
+}
+
+// assume stores the pod on its node at once and binds it in the background. began is when this attempt did.
+func (s *Scheduler) assume(ctx context.Context, pod *podInfo, nodeName string, claims []PodClaims, began time.Time) {
+	reserved, err := reserve(claims, nodeName)
+	if err != nil {
+		s.countAttempt(resultError, began)
+		s.retryAfterError(pod.Pod, err)
+		return
+	}
+	if s.cluster.NominatedNode(pod.UID) != nodeName {
+		s.nominate(pod.Pod, "")
+	}
+	s.cluster.Assume(pod, nodeName)
+	s.queue.ClusterChanged(helpedByPodAddition, nil)
+	count, first := s.queue.Attempts(pod.UID)
+	go s.bind(ctx, pod.Pod, nodeName, reserved, attempt{began: began, count: count, first: first})
+}

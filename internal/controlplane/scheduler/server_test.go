@@ -1,0 +1,278 @@
+package scheduler_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	schedulingv1 "k8s.io/api/scheduling/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/devices"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/volumes"
+	"github.com/proa-project/proa/internal/kube/eventsink"
+)
+
+const ns = "default"
+
+// cluster is a real API server with the scheduler. Its nodes exist only as objects.
+type cluster struct {
+	*apitest.Server
+	t         testing.TB
+	scheduler *scheduler.Scheduler
+}
+
+func start(t testing.TB) cluster {
+	t.Helper()
+	c := startServer(t)
+	c.runScheduler()
+	return c
+}
+
+// startServer returns a cluster whose scheduler does not run yet.
+func startServer(t testing.TB) cluster {
+	t.Helper()
+	if t, ok := t.(*testing.T); ok {
+		t.Parallel()
+	}
+	s := apitest.Start(t)
+	c := cluster{Server: s, t: t}
+	_, err := s.Client.CoreV1().ServiceAccounts(ns).Create(t.Context(), &v1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}, metav1.CreateOptions{})
+	c.must(err)
+	ctx := t.Context()
+	events := eventsink.New(ctx, s.Client.CoreV1(), s.EventCreator())
+	factory := s.Server.Informers()
+	allocator, err := devices.New(ctx, s.Client, factory)
+	c.must(err)
+	binder, err := volumes.New(s.Client, factory)
+	c.must(err)
+	sched, err := scheduler.New(scheduler.Config{
+		Client: s.Client, Informers: factory, Clock: clock.RealClock{}, Devices: allocator, Volumes: binder, Bind: s.Binder(),
+		Recorder: events.NewRecorder(scheme.Scheme, v1.EventSource{Component: scheduler.Name}),
+	})
+	c.must(err)
+	c.scheduler = sched
+	factory.Start(ctx.Done())
+	factory.WaitForCacheSync(ctx.Done())
+	return c
+}
+
+func (c cluster) runScheduler() {
+	done := make(chan error, 1)
+	go func() { done <- c.scheduler.Run(c.t.Context()) }()
+	c.t.Cleanup(func() { c.must(<-done) })
+}
+
+func (c cluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c cluster) addNode(name, cpu string, change ...func(*v1.Node)) {
+	c.t.Helper()
+	n := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{v1.LabelHostname: name}}, Status: v1.NodeStatus{
+		Allocatable: v1.ResourceList{"cpu": resource.MustParse(cpu), "memory": resource.MustParse("1Gi"), "pods": resource.MustParse("10")}}}
+	for _, f := range change {
+		f(n)
+	}
+	c.createNode(n)
+}
+
+func (c cluster) createNode(n *v1.Node) {
+	c.t.Helper()
+	nodes := c.Client.CoreV1().Nodes()
+	created, err := nodes.Create(c.t.Context(), n, metav1.CreateOptions{})
+	c.must(err)
+	created.Spec.Taints = n.Spec.Taints // the API server adds the not-ready taint, and no node agent removes it
+	_, err = nodes.Update(c.t.Context(), created, metav1.UpdateOptions{})
+	c.must(err)
+}
+
+func (c cluster) addPod(name, cpu string, change ...func(*v1.Pod)) {
+	c.t.Helper()
+	p := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c", Image: "i", Resources: v1.ResourceRequirements{
+		Requests: v1.ResourceList{"cpu": resource.MustParse(cpu)}}}}}}
+	for _, f := range change {
+		f(p)
+	}
+	c.createPod(p)
+}
+
+func (c cluster) createPod(p *v1.Pod) {
+	c.t.Helper()
+	_, err := c.Client.CoreV1().Pods(ns).Create(c.t.Context(), p, metav1.CreateOptions{})
+	c.must(err)
+}
+
+func (c cluster) pod(name string) *v1.Pod {
+	p, err := c.Client.CoreV1().Pods(ns).Get(c.t.Context(), name, metav1.GetOptions{})
+	if err != nil {
+		return &v1.Pod{}
+	}
+	return p
+}
+
+func (c cluster) condition(name string) v1.PodCondition {
+	for _, condition := range c.pod(name).Status.Conditions {
+		if condition.Type == v1.PodScheduled {
+			return condition
+		}
+	}
+	return v1.PodCondition{}
+}
+
+func (c cluster) eventually(what string, ok func() bool) {
+	c.t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); !ok(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			pods, _ := c.Client.CoreV1().Pods(ns).List(c.t.Context(), metav1.ListOptions{})
+			for _, p := range pods.Items {
+				c.t.Logf("pod %s on %q: %v", p.Name, p.Spec.NodeName, p.Status.Conditions)
+			}
+			c.t.Fatalf("never: %s", what)
+		}
+	}
+}
+
+func (c cluster) eventuallyOn(name, node string) {
+	c.t.Helper()
+	c.eventually(name+" is on "+node, func() bool { return c.pod(name).Spec.NodeName == node })
+}
+
+func TestPendingPodsAreExplainedAndRetried(t *testing.T) {
+	c := start(t)
+	c.addPod("p", "2")
+	c.eventually("there are no nodes", func() bool { return c.condition("p").Message == "no nodes available to schedule pods" })
+	c.addNode("small", "1")
+	c.eventually("it says what is short", func() bool {
+		return strings.HasPrefix(c.condition("p").Message, "0/1 nodes are available: 1 Insufficient cpu.") && c.condition("p").Reason == v1.PodReasonUnschedulable
+	})
+	c.addNode("tainted", "4", func(n *v1.Node) { n.Spec.Taints = []v1.Taint{{Key: "own", Effect: v1.TaintEffectNoSchedule}} })
+	c.eventually("every node says why", func() bool {
+		return fmt.Sprint(c.scheduler.Refusals(t.Context(), c.pod("p"))) == "[{small [Insufficient cpu]} {tainted [node(s) had untolerated taint(s)]}]"
+	})
+	c.addNode("large", "4")
+	c.eventuallyOn("p", "large")
+	if got := c.scheduler.Refusals(t.Context(), c.pod("p")); len(got) != 0 {
+		t.Errorf("it has a node, and %v", got)
+	}
+
+	c.addPod("gated", "1", func(p *v1.Pod) { p.Spec.SchedulingGates = []v1.PodSchedulingGate{{Name: "example.com/gate"}} })
+	if got := c.condition("gated").Reason; got != v1.PodReasonSchedulingGated {
+		t.Errorf("reason %q", got)
+	}
+	p := c.pod("gated")
+	p.Spec.SchedulingGates = nil
+	_, err := c.Client.CoreV1().Pods(ns).Update(t.Context(), p, metav1.UpdateOptions{})
+	c.must(err)
+	c.eventually("the gate opens", func() bool { return c.pod("gated").Spec.NodeName != "" })
+
+	c.addPod("foreign", "1m", func(p *v1.Pod) { p.Spec.SchedulerName = "other" })
+	c.addPod("after", "1m")
+	c.eventually("the next one is placed", func() bool { return c.pod("after").Spec.NodeName != "" })
+	if got := c.pod("foreign"); got.Spec.NodeName != "" || len(got.Status.Conditions) != 0 {
+		t.Errorf("another scheduler's pod was touched: %+v", got.Status)
+	}
+}
+
+// addHighPriority creates a priority class, and returns what gives it to a pod.
+func (c cluster) addHighPriority() func(*v1.Pod) {
+	c.t.Helper()
+	_, err := c.Client.SchedulingV1().PriorityClasses().Create(c.t.Context(), &schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: "high"}, Value: 7}, metav1.CreateOptions{})
+	c.must(err)
+	c.eventually("the class is known", func() bool {
+		_, err := c.Client.CoreV1().Pods(ns).Create(c.t.Context(), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x"}, Spec: v1.PodSpec{PriorityClassName: "high", Containers: []v1.Container{{Name: "c", Image: "i"}}}},
+			metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return err == nil
+	})
+	return func(p *v1.Pod) { p.Spec.PriorityClassName = "high" }
+}
+
+func TestPreemptionOnServer(t *testing.T) {
+	c := start(t)
+	c.addNode("n", "2")
+	keep := func(p *v1.Pod) { p.Finalizers = []string{"example.com/watched"} }
+	c.addPod("low", "2", keep)
+	c.eventuallyOn("low", "n")
+	c.addPod("high", "1", c.addHighPriority())
+	c.eventually("the node is nominated", func() bool { return c.pod("high").Status.NominatedNodeName == "n" })
+	c.eventually("the pod in the way is ended", func() bool { return c.pod("low").DeletionTimestamp != nil })
+	disrupted := false
+	for _, condition := range c.pod("low").Status.Conditions {
+		disrupted = disrupted || condition.Type == v1.DisruptionTarget && condition.Reason == v1.PodReasonPreemptionByScheduler
+	}
+	if !disrupted {
+		t.Errorf("no DisruptionTarget: %+v", c.pod("low").Status.Conditions)
+	}
+	if got := c.pod("high").Spec.NodeName; got != "" {
+		t.Errorf("it is on %s before there is room", got)
+	}
+	low := c.pod("low")
+	low.Finalizers = nil
+	_, err := c.Client.CoreV1().Pods(ns).Update(t.Context(), low, metav1.UpdateOptions{})
+	c.must(err)
+	zero := int64(0)
+	c.must(c.Client.CoreV1().Pods(ns).Delete(t.Context(), "low", metav1.DeleteOptions{GracePeriodSeconds: &zero}))
+	c.eventuallyOn("high", "n")
+	if got := c.pod("high").Status.NominatedNodeName; got != "" {
+		t.Errorf("still nominated: %s", got)
+	}
+}
+
+// A pod that goes elsewhere leaves the room on its nominated node to the pods that wait for it.
+func TestNominationEnds(t *testing.T) {
+	c := start(t)
+	high := c.addHighPriority()
+	c.addNode("large", "4")
+	c.addPod("victim", "3")
+	c.eventuallyOn("victim", "large")
+	c.addNode("small", "2", func(n *v1.Node) { n.Status.Allocatable[v1.ResourceMemory] = resource.MustParse("1Mi") })
+	c.addPod("other", "2", high, func(p *v1.Pod) {
+		p.Spec.NodeSelector = map[string]string{v1.LabelHostname: "small"}
+	})
+	c.eventuallyOn("other", "small")
+	c.addPod("preemptor", "2", high)
+	c.eventually("the node is nominated", func() bool { return c.pod("preemptor").Status.NominatedNodeName == "large" })
+	c.addPod("waiting", "1", func(p *v1.Pod) {
+		p.Spec.Containers[0].Resources.Requests[v1.ResourceMemory] = resource.MustParse("2Mi")
+	})
+	c.eventually("it fits nowhere", func() bool { return c.condition("waiting").Status == v1.ConditionFalse })
+	c.must(c.Client.CoreV1().Pods(ns).Delete(t.Context(), "other", *metav1.NewDeleteOptions(0)))
+	c.eventuallyOn("preemptor", "small")
+	c.eventuallyOn("waiting", "large")
+}
+
+// All pods of a burst are bound, and no node gets more than it can allocate.
+func TestBurstIsSpread(t *testing.T) {
+	c := start(t)
+	for _, n := range []string{"a", "b", "c"} {
+		c.addNode(n, "1")
+	}
+	for i := range 30 {
+		c.addPod(fmt.Sprint("p", i), "100m")
+	}
+	on := map[string]int{}
+	c.eventually("all are bound", func() bool {
+		clear(on)
+		pods, err := c.Client.CoreV1().Pods(ns).List(t.Context(), metav1.ListOptions{})
+		c.must(err)
+		for _, p := range pods.Items {
+			on[p.Spec.NodeName]++
+		}
+		return on[""] == 0
+	})
+	for _, n := range []string{"a", "b", "c"} {
+		if on[n] != 10 {
+			t.Errorf("%d pods on %s, want 10", on[n], n)
+		}
+	}
+}

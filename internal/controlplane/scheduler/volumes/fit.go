@@ -1,0 +1,124 @@
+package volumes
+
+import (
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
+)
+
+// The reasons, in the wording of kube-scheduler. Preemption can free an attachment slot, but it can't move
+// a volume to another node.
+var (
+	reasonNodeAffinity   = scheduler.Reason{Text: "node(s) didn't match PersistentVolume's node affinity", Filter: scheduler.VolumeBinding}
+	reasonNoneToBind     = scheduler.Reason{Text: "node(s) didn't find available persistent volumes to bind", Filter: scheduler.VolumeBinding}
+	reasonNoCapacity     = scheduler.Reason{Text: "node(s) did not have enough free storage", Filter: scheduler.VolumeBinding}
+	reasonMissingVolume  = scheduler.Reason{Text: "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)", Filter: scheduler.VolumeBinding}
+	reasonZone           = scheduler.Reason{Text: "node(s) had no available volume zone", Filter: scheduler.VolumeBinding}
+	reasonTooManyVolumes = scheduler.Reason{Text: "node(s) exceed max volume count", Resolvable: true, Filter: scheduler.VolumeBinding}
+)
+
+// boundClaim is a claim with its volume, which is nil if it does not exist.
+type boundClaim struct {
+	claim  *v1.PersistentVolumeClaim
+	volume *v1.PersistentVolume
+}
+
+// unboundClaim is a claim that waits for its first consumer, with the volumes that it may get.
+type unboundClaim struct {
+	claim   *v1.PersistentVolumeClaim
+	class   *storagev1.StorageClass
+	volumes []*v1.PersistentVolume
+}
+
+// claims are the claims of one pod.
+type claims struct {
+	bound   []boundClaim
+	unbound []unboundClaim // sorted by size: small claims first, so that they don't take the larger volumes
+}
+
+// choice has the volumes that a pod would get on a node.
+type choice struct {
+	match     []boundClaim // existing volumes for claims
+	provision []newVolume
+}
+
+// newVolume is one that has to be provisioned for a claim.
+type newVolume struct {
+	claim *v1.PersistentVolumeClaim
+	class string
+	from  *storagev1.CSIStorageCapacity // nil if the driver doesn't publish its capacity
+}
+
+// fit finds volumes for all claims on a node, or returns the reasons why it can't.
+func (c *claims) fit(node *v1.Node, space storageCapacity) (choice, []scheduler.Reason) {
+	if reasons := c.checkBound(node); len(reasons) > 0 {
+		return choice{}, reasons
+	}
+	var chosen choice
+	taken := map[string]*v1.PersistentVolume{}
+	for _, l := range c.unbound {
+		selected, calling := l.claim.Annotations[storagehelpers.AnnSelectedNode]
+		if calling && selected != node.Name {
+			return choice{}, []scheduler.Reason{reasonNoneToBind}
+		}
+		if !calling {
+			volume, err := storagehelpers.FindMatchingVolume(l.claim, l.volumes, node, taken, true, true)
+			if err == nil && volume != nil {
+				taken[volume.Name] = volume
+				chosen.match = append(chosen.match, boundClaim{l.claim, volume})
+				continue
+			}
+		}
+		if !canProvision(l.class, node) {
+			return choice{}, []scheduler.Reason{reasonNoneToBind}
+		}
+		from, ok := space.find(l.claim, l.class, node)
+		if !ok {
+			return choice{}, []scheduler.Reason{reasonNoCapacity}
+		}
+		chosen.provision = append(chosen.provision, newVolume{l.claim, l.class.Name, from})
+	}
+	return chosen, nil
+}
+
+// checkBound returns the reasons why the node can't access volumes that are already bound.
+func (c *claims) checkBound(node *v1.Node) (reasons []scheduler.Reason) {
+	gone, away := false, false
+	for _, b := range c.bound {
+		switch {
+		case b.volume == nil:
+			gone = true
+		case storagehelpers.CheckNodeAffinity(b.volume, node.Labels) != nil:
+			away = true
+		}
+	}
+	if away {
+		reasons = append(reasons, reasonNodeAffinity)
+	}
+	if gone {
+		reasons = append(reasons, reasonMissingVolume)
+	}
+	if len(reasons) == 0 && !c.inZone(node) {
+		reasons = append(reasons, reasonZone)
+	}
+	return reasons
+}
+
+// canProvision reports whether the class's provisioner may create a volume for the node.
+func canProvision(class *storagev1.StorageClass, node *v1.Node) bool {
+	if class.Provisioner == "" || class.Provisioner == storagehelpers.NotSupportedProvisioner {
+		return false
+	}
+	if len(class.AllowedTopologies) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(class.AllowedTopologies, func(term v1.TopologySelectorTerm) bool {
+		return len(term.MatchLabelExpressions) > 0 && !slices.ContainsFunc(term.MatchLabelExpressions, func(r v1.TopologySelectorLabelRequirement) bool {
+			return !slices.Contains(r.Values, node.Labels[r.Key])
+		})
+	})
+}

@@ -1,0 +1,93 @@
+package volumes
+
+import (
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
+)
+
+// device identifies a volume to its CSI driver. A volume that does not exist yet is identified by its claim.
+type device struct{ driver, handle string }
+
+func deviceOf(claim *v1.PersistentVolumeClaim, volume *v1.PersistentVolume, class *storagev1.StorageClass) (device, bool) {
+	switch {
+	case volume != nil && volume.Spec.CSI != nil:
+		return device{volume.Spec.CSI.Driver, volume.Spec.CSI.VolumeHandle}, true
+	case volume == nil && class != nil:
+		return device{class.Provisioner, "claim " + claim.Namespace + "/" + claim.Name}, true
+	}
+	return device{}, false
+}
+
+// checkLimits returns the reasons why the node's CSI drivers can't attach the devices in want in addition to those
+// in attached.
+func checkLimits(node *storagev1.CSINode, want []device, attached map[device]bool, driver func(string) *storagev1.CSIDriver) []scheduler.Reason {
+	for _, d := range want {
+		if lacksDriver(node, driver(d.driver)) {
+			return []scheduler.Reason{{Text: d.driver + " CSI driver is not installed on the node", Filter: scheduler.VolumeBinding}}
+		}
+	}
+	if node == nil {
+		return nil
+	}
+	count := map[string]int{}
+	for d := range attached {
+		count[d.driver]++
+	}
+	for _, d := range want {
+		if !attached[d] {
+			attached[d] = true
+			count[d.driver]++
+		}
+	}
+	for _, installed := range node.Spec.Drivers {
+		if a := installed.Allocatable; a != nil && a.Count != nil && usesDriver(want, installed.Name) && count[installed.Name] > int(*a.Count) {
+			return []scheduler.Reason{reasonTooManyVolumes}
+		}
+	}
+	return nil
+}
+
+func usesDriver(want []device, driver string) bool {
+	for _, d := range want {
+		if d.driver == driver {
+			return true
+		}
+	}
+	return false
+}
+
+// lacksDriver reports whether a node has no instance of a driver that pods may not be scheduled without.
+func lacksDriver(node *storagev1.CSINode, driver *storagev1.CSIDriver) bool {
+	if driver == nil || driver.Spec.PreventPodSchedulingIfMissing == nil || !*driver.Spec.PreventPodSchedulingIfMissing {
+		return false
+	}
+	if node == nil {
+		return true
+	}
+	for _, d := range node.Spec.Drivers {
+		if d.Name == driver.Name {
+			return false
+		}
+	}
+	return true
+}
+
+// attachedDevices returns the devices of VolumeAttachments.
+func attachedDevices(attachments []*storagev1.VolumeAttachment, volume func(string) *v1.PersistentVolume) map[device]bool {
+	attached := map[device]bool{}
+	for _, a := range attachments {
+		if a.Spec.Source.PersistentVolumeName == nil {
+			continue
+		}
+		if v := volume(*a.Spec.Source.PersistentVolumeName); v != nil && v.Spec.CSI != nil {
+			attached[device{v.Spec.CSI.Driver, v.Spec.CSI.VolumeHandle}] = true
+		} else {
+			attached[device{a.Spec.Attacher, fmt.Sprintf("attachment %s", a.Name)}] = true
+		}
+	}
+	return attached
+}

@@ -1,0 +1,99 @@
+package doctor
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/osthread"
+)
+
+// inNewNamespace calls do in a new network namespace that is deleted afterwards.
+func inNewNamespace(do func() error) error {
+	return osthread.Do(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+			return err
+		}
+		return do()
+	})
+}
+
+// feature is a capability of the kernel's network stack that proa uses.
+type feature struct {
+	name   string // as a user would search for it
+	module string
+	try    func() error
+}
+
+// features are what the networks of pods, services and network policies are made of.
+var features = []feature{
+	{"veth links", "veth", link(func() netlink.Link {
+		return &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "a"}, PeerName: "b"}
+	})},
+	{"bridges", "bridge", link(func() netlink.Link { return &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "c"}} })},
+	{"connection tracking", "nft_ct", rule(nftables.ChainTypeFilter, nftables.ChainHookForward, &expr.Ct{Key: expr.CtKeySTATE, Register: 1})},
+	{"address types", "nft_fib_ipv4", rule(nftables.ChainTypeFilter, nftables.ChainHookPrerouting, &expr.Fib{Register: 1, FlagDADDR: true, ResultADDRTYPE: true})},
+	{"rejecting", "nft_reject_ipv4", rule(nftables.ChainTypeFilter, nftables.ChainHookForward, &expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: 3})},
+	{"random numbers", "nft_numgen", rule(nftables.ChainTypeFilter, nftables.ChainHookForward, &expr.Numgen{Register: 1, Modulus: 2, Type: unix.NFT_NG_RANDOM})},
+	{"masquerading", "nft_masq", rule(nftables.ChainTypeNAT, nftables.ChainHookPostrouting, &expr.Masq{FullyRandom: true})},
+	{"address translation", "nft_nat", rule(nftables.ChainTypeNAT, nftables.ChainHookPrerouting,
+		&expr.Immediate{Register: 1, Data: []byte{127, 0, 0, 1}},
+		&expr.Immediate{Register: 2, Data: binaryutil.BigEndian.PutUint16(80)},
+		&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: 1, RegProtoMin: 2, Specified: true})},
+}
+
+// tunnels tries the links between nodes, which a cluster of one node does not need.
+func tunnels() error {
+	return inNewNamespace(link(func() netlink.Link {
+		return &netlink.Vxlan{LinkAttrs: netlink.LinkAttrs{Name: "d"}, VxlanId: 1, Port: 8472}
+	}))
+}
+
+func link(wanted func() netlink.Link) func() error {
+	return func() error { return netlink.LinkAdd(wanted()) }
+}
+
+// rule returns a function that adds an nftables rule with the expressions.
+func rule(kind nftables.ChainType, hook *nftables.ChainHook, exprs ...expr.Any) func() error {
+	return func() error {
+		c, err := nftables.New()
+		if err != nil {
+			return err
+		}
+		table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyIPv4, Name: "proa-doctor"})
+		chain := c.AddChain(&nftables.Chain{Table: table, Name: fmt.Sprint(kind, *hook), Type: kind, Hooknum: hook, Priority: nftables.ChainPriorityFilter})
+		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: exprs})
+		return c.Flush()
+	}
+}
+
+// network tries the features in a new network namespace and names all that are missing.
+func network() error {
+	var missing, modules []string
+	var reasons []error
+	err := inNewNamespace(func() error {
+		for _, f := range features {
+			if err := f.try(); err != nil {
+				missing, modules = append(missing, f.name), append(modules, f.module)
+				reasons = append(reasons, err)
+			}
+		}
+		return nil
+	})
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	if errors.Is(reasons[0], unix.EPERM) {
+		return fmt.Errorf("may not be changed: %w", reasons[0])
+	}
+	return remedied{
+		fmt.Errorf("the kernel lacks %s (%w)", strings.Join(missing, ", "), reasons[0]),
+		"Load the modules with `modprobe -a " + strings.Join(modules, " ") + "`; a kernel that has none of them can't run pods",
+	}
+}

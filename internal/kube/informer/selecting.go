@@ -1,0 +1,37 @@
+package informer
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kube/selectors"
+)
+
+// selected is an index of the objects that select others, by one of the labels that they ask for.
+const selected = "selected"
+
+// Selecting returns a function that finds the objects of an informer that select a pod with these labels, without a look at
+// all objects of the namespace. They must not be changed.
+func Selecting[T metav1.Object](informer cache.SharedIndexInformer, selectorOf func(T) labels.Selector) (find func(namespace string, pod map[string]string) []T, err error) {
+	return SelectingIn(informer, T.GetNamespace, selectorOf)
+}
+
+// SelectingIn is like Selecting, for objects that are grouped by something else than their namespace. A scope has no slash.
+func SelectingIn[T any](informer cache.SharedIndexInformer, scopeOf func(T) string, selectorOf func(T) labels.Selector) (find func(scope string, set map[string]string) []T, err error) {
+	asking, err := Index(informer, selected, func(o T) []string {
+		selector := selectorOf(o)
+		if labels.MatchesNothing(selector) {
+			return nil
+		}
+		return []string{selectors.Key(scopeOf(o), selector)}
+	})
+	return func(scope string, set map[string]string) (candidates []T) {
+		for _, key := range selectors.LabelKeys(scope, set) {
+			candidates = append(candidates, asking(key)...)
+		}
+		return slices.DeleteFunc(candidates, func(o T) bool { return !selectorOf(o).Matches(labels.Set(set)) })
+	}, err
+}

@@ -1,0 +1,46 @@
+// Package localpath defines the built-in storage class, which the API server creates and the node
+// agents provision.
+package localpath
+
+import (
+	"path/filepath"
+
+	"github.com/proa-project/proa/internal/kube/storageclass"
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+)
+
+// Names in the API.
+const (
+	Class       = "local-path"
+	Provisioner = "proa.dev/local-path"
+	// Finalizer is on volumes whose data must be removed before the object.
+	Finalizer = "proa.dev/local-path"
+)
+
+// StorageClass returns the default class: its volumes are folders on the node on which the first pod
+// of a claim runs.
+func StorageClass() *storagev1.StorageClass {
+	waits, remove, grows := storagev1.VolumeBindingWaitForFirstConsumer, v1.PersistentVolumeReclaimDelete, true
+	return &storagev1.StorageClass{
+		ObjectMeta:           metav1.ObjectMeta{Name: Class, Annotations: map[string]string{storageclass.DefaultAnnotation: "true"}},
+		Provisioner:          Provisioner,
+		ReclaimPolicy:        &remove,
+		VolumeBindingMode:    &waits,
+		AllowVolumeExpansion: &grows,
+	}
+}
+
+// Folder returns the folder of a volume that this class has provisioned, or "" for all other volumes. root is the folder in which
+// the node keeps them. The path in the volume only shows whether it was made there: it can't be changed, and is wrong once the data
+// folder has been moved.
+func Folder(volume *v1.PersistentVolume, root string) string {
+	local := volume.Spec.Local
+	if local == nil || volume.Annotations[storagehelpers.AnnDynamicallyProvisioned] != Provisioner ||
+		filepath.Base(local.Path) != volume.Name || filepath.Base(filepath.Dir(local.Path)) != filepath.Base(root) {
+		return ""
+	}
+	return filepath.Join(root, volume.Name)
+}

@@ -1,0 +1,21 @@
+// Package manifest reads files with API objects in YAML or JSON.
+package manifest
+
+import (
+	"bytes"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/proa-project/proa/internal/kube/bom"
+)
+
+// NewDecoder returns a decoder of the documents in a file, which may begin with a byte order mark.
+func NewDecoder(content []byte) (*yaml.YAMLOrJSONDecoder, error) {
+	content, err := bom.ToUTF8(content)
+	if err != nil {
+		return nil, err
+	}
+	// The library loses a last line of 4096 bytes, or a multiple of them, that has no newline.
+	return yaml.NewYAMLOrJSONDecoder(bytes.NewReader(append(slices.Clip(content), '\n')), 4096), nil
+}

@@ -1,0 +1,131 @@
+package cni
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/containernetworking/cni/libcni"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// record is what a sandbox was attached with. Later versions read it.
+type record struct {
+	PluginDirs []string           `json:"pluginDirs"`
+	Network    network            `json:"network"`
+	Runtime    libcni.RuntimeConf `json:"runtime"`
+	Addrs      []netip.Addr       `json:"addrs,omitempty"` // none until Attach has succeeded
+}
+
+// network is a network configuration in the form of the CNI specification.
+type network struct {
+	CNIVersion   string            `json:"cniVersion"`
+	Name         string            `json:"name"`
+	DisableCheck bool              `json:"disableCheck,omitempty"`
+	Plugins      []json.RawMessage `json:"plugins"`
+}
+
+func networkOf(l *libcni.NetworkConfigList) network {
+	n := network{CNIVersion: l.CNIVersion, Name: l.Name, DisableCheck: l.DisableCheck}
+	for _, p := range l.Plugins {
+		n.Plugins = append(n.Plugins, p.Bytes)
+	}
+	return n
+}
+
+func (n network) list() (*libcni.NetworkConfigList, error) {
+	data, err := json.Marshal(n)
+	if err != nil {
+		return nil, err
+	}
+	return libcni.NetworkConfFromBytes(data)
+}
+
+// live returns whether the sandbox's network namespace is still there.
+func (r record) live() bool {
+	var fs unix.Statfs_t
+	return unix.Statfs(r.Runtime.NetNS, &fs) == nil && fs.Type == unix.NSFS_MAGIC
+}
+
+// records has a file for each sandbox, and below results those that libcni keeps for plugins.
+type records struct{ dir string }
+
+func (s records) path(sandboxID string) string { return filepath.Join(s.dir, sandboxID+".json") }
+
+func (s records) read(sandboxID string) (r record, err error) {
+	data, err := os.ReadFile(s.path(sandboxID))
+	if err != nil {
+		return r, err
+	}
+	if err := json.Unmarshal(data, &r); err != nil {
+		return r, fmt.Errorf("%s: %w", s.path(sandboxID), err)
+	}
+	return r, nil
+}
+
+func (s records) write(r record) error {
+	data, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(s.path(r.Runtime.ContainerID), data, 0o600)
+}
+
+// all returns the records that can be read; the error names the others.
+func (s records) all() (all []record, err error) {
+	entries, err := os.ReadDir(s.dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if id, ok := strings.CutSuffix(e.Name(), ".json"); ok {
+			r, readErr := s.read(id)
+			if readErr == nil {
+				all = append(all, r)
+			}
+			err = errors.Join(err, readErr)
+		}
+	}
+	return all, err
+}
+
+func (s records) plugins(dirs []string) *libcni.CNIConfig {
+	return libcni.NewCNIConfigWithCacheDir(dirs, s.dir, nil)
+}
+
+// check returns an error if the plugins find the sandbox's network damaged. Networks before
+// version 0.4.0 of the specification can't be checked.
+func (s records) check(ctx context.Context, r record) error {
+	list, err := r.Network.list()
+	if err == nil {
+		err = s.plugins(r.PluginDirs).CheckNetworkList(ctx, list, &r.Runtime)
+	}
+	if errors.Is(err, libcni.ErrorCheckNotSupp) {
+		return nil
+	}
+	return err
+}
+
+func (s records) detach(ctx context.Context, r record) error {
+	list, err := r.Network.list()
+	if err != nil {
+		return err
+	}
+	if !r.live() {
+		r.Runtime.NetNS = "" // plugins then release what is not in the namespace
+	}
+	if err := s.plugins(r.PluginDirs).DelNetworkList(ctx, list, &r.Runtime); err != nil {
+		return fmt.Errorf("CNI network %s: %w", list.Name, err)
+	}
+	if err := os.Remove(s.path(r.Runtime.ContainerID)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}

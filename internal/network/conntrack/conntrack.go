@@ -1,0 +1,81 @@
+// Package conntrack removes UDP flows that lead to the wrong place.
+//
+// UDP has no connections of its own: the kernel remembers where a client's first packet
+// went, and a client that goes on sending from one socket would stay with a pod that is
+// gone, or with the answer that there is none, as long as it sends.
+package conntrack
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/netdump"
+)
+
+// tries is how often the kernel is asked. Its list is incomplete, and the call fails, when
+// flows come and go while it is read.
+const tries = 5
+
+// Flow is what a client sends to, and who answers.
+type Flow struct {
+	To     netip.AddrPort
+	ToNode bool // To is an address of this machine
+	Answer netip.AddrPort
+}
+
+// DeleteUDP has the kernel forget the flows of IPv4 or IPv6 that match. Their next packet
+// is looked at as the first of a new one.
+func DeleteUDP(ipv6 bool, matches func(Flow) bool) error {
+	family := netlink.InetFamily(unix.AF_INET)
+	if ipv6 {
+		family = unix.AF_INET6
+	}
+	addrs, err := netdump.Consistent(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, int(family)) })
+	if err != nil {
+		return fmt.Errorf("list the node's addresses: %w", err)
+	}
+	f := filter{matches: matches, node: map[netip.Addr]bool{}}
+	for _, a := range addrs {
+		f.node[addrOf(a.IP)] = true
+	}
+	for try := 1; ; try++ {
+		_, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, family, f)
+		if err == nil {
+			return nil
+		}
+		if try == tries {
+			return fmt.Errorf("delete UDP flows: %w", err)
+		}
+		time.Sleep(time.Duration(try) * 10 * time.Millisecond)
+	}
+}
+
+type filter struct {
+	matches func(Flow) bool
+	node    map[netip.Addr]bool
+}
+
+var _ netlink.CustomConntrackFilter = filter{}
+
+// MatchConntrackFlow reports whether a flow is to be deleted.
+func (f filter) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+	if flow.Forward.Protocol != unix.IPPROTO_UDP {
+		return false
+	}
+	to := addrOf(flow.Forward.DstIP)
+	return to.IsValid() && f.matches(Flow{
+		To:     netip.AddrPortFrom(to, flow.Forward.DstPort),
+		ToNode: f.node[to],
+		Answer: netip.AddrPortFrom(addrOf(flow.Reverse.SrcIP), flow.Reverse.SrcPort),
+	})
+}
+
+func addrOf(ip net.IP) netip.Addr {
+	a, _ := netip.AddrFromSlice(ip)
+	return a.Unmap()
+}

@@ -1,0 +1,261 @@
+package dns
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Port that resolvers listen on.
+const Port = 53
+
+// ttl is that of cluster names, in seconds. It also bounds how long clients remember that a
+// name does not exist yet.
+const ttl = 5
+
+// Config of a Server. All fields are required, but for those that say so.
+type Config struct {
+	Addrs         []netip.Addr // of this node, one for each IP family; the server listens here alone
+	ServiceIPs    []netip.Addr // cluster IPs by which pods reach it
+	Domain        string       // of the cluster
+	ClusterRanges []netip.Prefix
+	ResolvConf    string // file that names the upstream servers
+	Informers     informer.Factory
+	Log           *slog.Logger
+}
+
+// Validate names the field that is wrong.
+func (c Config) Validate() error {
+	_, domain := dns.IsDomainName(c.Domain)
+	switch {
+	case len(c.Addrs) == 0:
+		return errors.New("dns: Addrs are missing")
+	case len(c.ServiceIPs) == 0:
+		return errors.New("dns: ServiceIPs are missing")
+	case c.Domain == "" || !domain:
+		return fmt.Errorf("dns: Domain %q: want a domain name", c.Domain)
+	case c.ResolvConf == "" || c.Informers == nil || c.Log == nil:
+		return errors.New("dns: ResolvConf, Informers and Log are required")
+	}
+	return nil
+}
+
+// Server answers on UDP and TCP.
+type Server struct {
+	zone    *Zone
+	synced  []cache.DoneChecker
+	forward *forwarder
+	sockets []sockets // one for each address
+	log     *slog.Logger
+}
+
+// sockets have the same address and port.
+type sockets struct {
+	udp net.PacketConn
+	tcp net.Listener
+}
+
+func (s sockets) close() {
+	s.udp.Close()
+	s.tcp.Close()
+}
+
+// New opens the sockets and registers with the informers. Queries are answered by Run.
+func New(c Config) (*Server, error) {
+	if err := c.Validate(); err != nil {
+		return nil, err
+	}
+	catalog, err := newCatalog(c.Informers)
+	if err != nil {
+		return nil, fmt.Errorf("dns: %w", err)
+	}
+	s := &Server{
+		zone:    &Zone{Domain: c.Domain, Servers: c.ServiceIPs, ClusterRanges: c.ClusterRanges, TTL: ttl, Catalog: catalog},
+		synced:  catalog.synced,
+		forward: newForwarder(&upstreams{path: c.ResolvConf, excluded: slices.Concat(c.ServiceIPs, c.Addrs)}),
+		log:     c.Log,
+	}
+	for _, a := range c.Addrs {
+		l, err := listen(a)
+		if err != nil {
+			s.close()
+			return nil, fmt.Errorf("dns: %w", err)
+		}
+		s.sockets = append(s.sockets, l)
+	}
+	return s, nil
+}
+
+func (s *Server) close() {
+	for _, l := range s.sockets {
+		l.close()
+	}
+}
+
+// listen opens port 53, or any other port if another program has that one on all addresses:
+// pods use the service's port, which is translated.
+func listen(addr netip.Addr) (sockets, error) {
+	l, err := listenOn(netip.AddrPortFrom(addr, Port))
+	for range 10 { // a free UDP port need not be a free TCP port
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			break
+		}
+		l, err = listenOn(netip.AddrPortFrom(addr, 0))
+	}
+	return l, err
+}
+
+func listenOn(addr netip.AddrPort) (sockets, error) {
+	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
+	if err != nil {
+		return sockets{}, err
+	}
+	tcp, err := net.Listen("tcp", udp.LocalAddr().String())
+	if err != nil {
+		udp.Close()
+		return sockets{}, err
+	}
+	return sockets{udp, tcp}, nil
+}
+
+// Addrs returns the addresses and ports that the server listens on, one for each IP family.
+func (s *Server) Addrs() (addrs []netip.AddrPort) {
+	for _, l := range s.sockets {
+		addrs = append(addrs, l.udp.LocalAddr().(*net.UDPAddr).AddrPort())
+	}
+	return addrs
+}
+
+// Run answers queries until ctx ends. Those that come before the informers have synced wait
+// in the socket.
+func (s *Server) Run(ctx context.Context) error {
+	defer s.close()
+	if !cache.WaitFor(ctx, "", s.synced...) {
+		return nil
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	handler := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.serve(ctx, w, q) })
+	var servers []*dns.Server
+	for _, l := range s.sockets {
+		servers = append(servers, &dns.Server{PacketConn: l.udp, Handler: handler}, &dns.Server{Listener: l.tcp, Handler: handler})
+	}
+	for _, server := range servers {
+		started := make(chan struct{})
+		server.NotifyStartedFunc = func() { close(started) }
+		g.Go(server.ActivateAndServe)
+		g.Go(func() error {
+			<-ctx.Done()
+			<-started
+			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+			defer cancel()
+			_ = server.ShutdownContext(bounded) // what is still being answered ends when its socket closes
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return fmt.Errorf("dns: %w", err)
+	}
+	return nil
+}
+
+func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
+	answer := s.answer(ctx, q)
+	size := dns.MaxMsgSize
+	if _, isUDP := w.RemoteAddr().(*net.UDPAddr); isUDP {
+		size = dns.MinMsgSize
+	}
+	if o := q.IsEdns0(); o != nil {
+		answer.SetEdns0(udpSize, o.Do())
+		size = min(max(size, int(o.UDPSize())), dns.MaxMsgSize)
+	}
+	answer.Compress = true
+	answer.Truncate(size)
+	if err := w.WriteMsg(answer); err != nil {
+		s.log.Debug("A DNS answer was not sent", "to", w.RemoteAddr(), "err", err)
+	}
+}
+
+func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
+	reply := new(dns.Msg).SetReply(q)
+	reply.RecursionAvailable = true
+	edns := q.IsEdns0()
+	switch {
+	case edns != nil && edns.Version() != 0:
+		reply.Rcode = dns.RcodeBadVers // RFC 6891, 6.1.3
+		return reply
+	case q.Opcode != dns.OpcodeQuery:
+		reply.Rcode = dns.RcodeNotImplemented
+		return reply
+	case len(q.Question) != 1 || q.Question[0].Qclass != dns.ClassINET || isTransfer(q.Question[0].Qtype):
+		reply.Rcode = dns.RcodeRefused
+		return reply
+	}
+	question := q.Question[0]
+	found, inCluster := s.zone.Resolve(question)
+	if !inCluster {
+		s.addUpstreamAnswer(reply, s.upstream(ctx, q, question))
+		return reply
+	}
+	reply.Authoritative = true
+	reply.Rcode, reply.Answer, reply.Extra = found.Rcode, found.Records, found.Extra
+	if found.ExternalAlias != "" {
+		reply.Authoritative = false
+		s.addUpstreamAnswer(reply, s.upstream(ctx, q, dns.Question{Name: found.ExternalAlias, Qtype: question.Qtype, Qclass: question.Qclass}))
+		return reply
+	}
+	if len(reply.Answer) == 0 || reply.Rcode != dns.RcodeSuccess {
+		reply.Ns = []dns.RR{s.zone.SOA()}
+	}
+	shuffle(reply.Answer)
+	return reply
+}
+
+func isTransfer(qtype uint16) bool { return qtype == dns.TypeAXFR || qtype == dns.TypeIXFR }
+
+// upstream returns upstream's answer, or SERVFAIL if there is none.
+func (s *Server) upstream(ctx context.Context, q *dns.Msg, question dns.Question) *dns.Msg {
+	o := q.IsEdns0()
+	m, err := s.forward.resolve(ctx, question, o != nil && o.Do(), q.CheckingDisabled)
+	if err != nil {
+		s.log.Debug("A name was not resolved upstream", "name", question.Name, "err", err)
+		return &dns.Msg{MsgHdr: dns.MsgHdr{Rcode: dns.RcodeServerFailure}}
+	}
+	return m
+}
+
+// addUpstreamAnswer appends upstream's answer to a reply that may have a CNAME already.
+func (s *Server) addUpstreamAnswer(reply, m *dns.Msg) {
+	reply.Rcode = m.Rcode
+	reply.AuthenticatedData = m.AuthenticatedData
+	reply.Answer = append(reply.Answer, m.Answer...)
+	reply.Ns = m.Ns
+	for _, rr := range m.Extra {
+		if rr.Header().Rrtype != dns.TypeOPT {
+			reply.Extra = append(reply.Extra, rr)
+		}
+	}
+}
+
+// shuffle changes the order of the addresses, because many clients take the first one. CNAME
+// records stay in front.
+func shuffle(records []dns.RR) {
+	first := slices.IndexFunc(records, func(rr dns.RR) bool { return rr.Header().Rrtype != dns.TypeCNAME })
+	if first < 0 {
+		return
+	}
+	rest := records[first:]
+	rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+}

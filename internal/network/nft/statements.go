@@ -1,0 +1,213 @@
+package nft
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+)
+
+// Bits of a packet's mark. They never leave the machine.
+const (
+	// MasqueradeMark is what Kubernetes' proxies mark packets with whose source is to
+	// be rewritten on the way out.
+	MasqueradeMark = 0x4000
+	// AcceptMark is on packets of pods and services that other firewalls of the
+	// machine must let through; see internal/network/packetfilter.
+	AcceptMark = 0x1000
+)
+
+// InSet matches if the set holds the fields' values.
+func InSet(set string, fields ...Field) Statement { return inSet(set, false, fields) }
+
+// NotInSet matches if the set does not hold the fields' values.
+func NotInSet(set string, fields ...Field) Statement { return inSet(set, true, fields) }
+
+func inSet(set string, invert bool, fields []Field) Statement {
+	text, exprs := load(fields)
+	sign := " @"
+	if invert {
+		sign = " != @"
+	}
+	return Statement{text + sign + set, append(exprs, &expr.Lookup{SourceRegister: firstRegister, SetName: set, Invert: invert})}
+}
+
+// VerdictMap gives the verdict that the map holds for the fields' values. Without one, the next rule follows.
+func VerdictMap(name string, fields ...Field) Statement {
+	text, exprs := load(fields)
+	return Statement{text + " vmap @" + name, append(exprs, &expr.Lookup{SourceRegister: firstRegister, IsDestRegSet: true, SetName: name})}
+}
+
+// DNAT rewrites the destination to the address and port that a map gives for the fields' values.
+func (f *Family) DNAT(mapName string, fields ...Field) Statement {
+	text, exprs := load(fields)
+	exprs = append(exprs, &expr.Lookup{SourceRegister: firstRegister, DestRegister: firstRegister, IsDestRegSet: true, SetName: mapName})
+	return Statement{"dnat to " + text + " map @" + mapName, append(exprs, f.dnatToRegisters(firstRegister))}
+}
+
+// RandomDNAT rewrites the destination to the address and port that a map gives for a random
+// number below count.
+func (f *Family) RandomDNAT(mapName string, count uint32) Statement {
+	text, number := random(count)
+	return Statement{"dnat to " + text + " map @" + mapName, []expr.Any{
+		number, &expr.Lookup{SourceRegister: firstRegister, DestRegister: firstRegister, IsDestRegSet: true, SetName: mapName}, f.dnatToRegisters(firstRegister),
+	}}
+}
+
+// DNATTo rewrites the destination to one address and port.
+func (f *Family) DNATTo(to netip.AddrPort) Statement {
+	port := firstRegister + f.Address.Bytes/4
+	return Statement{"dnat to " + to.String(), []expr.Any{
+		&expr.Immediate{Register: firstRegister, Data: to.Addr().AsSlice()},
+		&expr.Immediate{Register: port, Data: binary.BigEndian.AppendUint16(nil, to.Port())},
+		f.dnatToRegisters(firstRegister),
+	}}
+}
+
+// RandomVerdict gives the verdict that a map holds for a random number below count.
+func RandomVerdict(mapName string, count uint32) Statement {
+	text, number := random(count)
+	return Statement{text + " vmap @" + mapName, []expr.Any{number, &expr.Lookup{SourceRegister: firstRegister, IsDestRegSet: true, SetName: mapName}}}
+}
+
+func random(count uint32) (text string, number expr.Any) {
+	return fmt.Sprintf("numgen random mod %d", count), &expr.Numgen{Register: firstRegister, Modulus: count, Type: unix.NFT_NG_RANDOM}
+}
+
+// UpdateSet adds a field's value to a dynamic set, or restarts its timeout if it is there. If the set
+// is full, it stays as it is, and the rule's further statements are skipped.
+func UpdateSet(set string, f Field, timeout time.Duration) Statement {
+	text, exprs := load([]Field{f})
+	return Statement{fmt.Sprintf("update @%s { %s timeout %ds }", set, text, int(timeout.Seconds())),
+		append(exprs, &expr.Dynset{SrcRegKey: firstRegister, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout})}
+}
+
+// dnatToRegisters rewrites the destination to an address and a port that lie in registers.
+func (f *Family) dnatToRegisters(register uint32) expr.Any {
+	return &expr.NAT{
+		Type: expr.NATTypeDestNAT, Family: uint32(f.Table), Specified: true,
+		RegAddrMin: register, RegProtoMin: register + f.Address.Bytes/4,
+	}
+}
+
+// Masquerade rewrites the source to the node's address on the way out.
+func Masquerade() Statement {
+	return Statement{"masquerade fully-random", []expr.Any{&expr.Masq{FullyRandom: true}}}
+}
+
+// ToThisNode matches packets to an address of this machine.
+func ToThisNode() Statement {
+	return Statement{"fib daddr type local", addressType(&expr.Fib{Register: firstRegister, FlagDADDR: true, ResultADDRTYPE: true})}
+}
+
+// ToReachableNode is ToThisNode without the loopback address of IPv6: the kernel drops replies
+// to that address that come from another machine, so a connection to it must stay on this one.
+func (f *Family) ToReachableNode() Statement {
+	here := ToThisNode()
+	if f == IPv4 {
+		return here
+	}
+	remote := f.Daddr().NotIn(f.Loopback)
+	return Statement{remote.Text + " " + here.Text, append(remote.Exprs, here.Exprs...)}
+}
+
+// FromThisNode matches packets from an address of this machine.
+func FromThisNode() Statement {
+	return Statement{"fib saddr type local", addressType(&expr.Fib{Register: firstRegister, FlagSADDR: true, ResultADDRTYPE: true})}
+}
+
+func addressType(e *expr.Fib) []expr.Any {
+	return []expr.Any{e, &expr.Cmp{Op: expr.CmpOpEq, Register: firstRegister, Data: binaryutil.NativeEndian.PutUint32(unix.RTN_LOCAL)}}
+}
+
+// FromLinks matches packets that come in by a link whose name begins so.
+func FromLinks(prefix string) Statement {
+	return Statement{fmt.Sprintf("iifname %q", prefix+"*"), []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyIIFNAME, Register: firstRegister},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: firstRegister, Data: []byte(prefix)}, // shorter than a name: a match of its beginning
+	}}
+}
+
+// ToLink matches packets that go out by a link.
+func ToLink(name string) Statement {
+	return Statement{fmt.Sprintf("oifname %q", name), []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyOIFNAME, Register: firstRegister},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: firstRegister, Data: append([]byte(name), 0)},
+	}}
+}
+
+// statusDNAT is IPS_DST_NAT of nf_conntrack_common.h.
+const statusDNAT = 1 << 5
+
+// DestinationTranslated matches connections whose destination was rewritten.
+func DestinationTranslated() Statement {
+	return Statement{"ct status dnat", flags(&expr.Ct{Key: expr.CtKeySTATUS, Register: firstRegister}, statusDNAT)}
+}
+
+// NewConnection matches packets of connections that have no reply yet.
+func NewConnection() Statement {
+	return Statement{"ct state new", flags(&expr.Ct{Key: expr.CtKeySTATE, Register: firstRegister}, expr.CtStateBitNEW)}
+}
+
+// Established matches packets of connections that have a reply, and ICMP errors about them.
+func Established() Statement {
+	return Statement{"ct state established,related", flags(&expr.Ct{Key: expr.CtKeySTATE, Register: firstRegister}, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED)}
+}
+
+// Marked matches packets with a bit of their mark set.
+func Marked(bit uint32) Statement {
+	return Statement{fmt.Sprintf("meta mark & %#x != 0", bit), flags(&expr.Meta{Key: expr.MetaKeyMARK, Register: firstRegister}, bit)}
+}
+
+// flags matches if one of the bits is set in the value that load puts into the first register.
+func flags(load expr.Any, bits uint32) []expr.Any {
+	return []expr.Any{
+		load,
+		&expr.Bitwise{SourceRegister: firstRegister, DestRegister: firstRegister, Len: 4, Mask: binaryutil.NativeEndian.PutUint32(bits), Xor: make([]byte, 4)},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: firstRegister, Data: make([]byte, 4)},
+	}
+}
+
+// SetMark sets a bit of the mark.
+func SetMark(bit uint32) Statement {
+	return Statement{fmt.Sprintf("meta mark set meta mark | %#x", bit), changeMark(bit, bit)}
+}
+
+// ClearMark clears a bit of the mark.
+func ClearMark(bit uint32) Statement {
+	return Statement{fmt.Sprintf("meta mark set meta mark & ~%#x", bit), changeMark(bit, 0)}
+}
+
+func changeMark(bit, to uint32) []expr.Any {
+	return []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyMARK, Register: firstRegister},
+		&expr.Bitwise{
+			SourceRegister: firstRegister, DestRegister: firstRegister, Len: 4,
+			Mask: binaryutil.NativeEndian.PutUint32(^bit), Xor: binaryutil.NativeEndian.PutUint32(to),
+		},
+		&expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: firstRegister},
+	}
+}
+
+// Unreachable is the ICMP code that the sender of a rejected packet gets.
+type Unreachable string
+
+// Reasons, as nft(8) calls them.
+const (
+	HostUnreachable Unreachable = "host-unreachable"
+	PortUnreachable Unreachable = "port-unreachable"
+)
+
+// Reject refuses a packet with an ICMP error.
+func (f *Family) Reject(why Unreachable) Statement {
+	return Statement{"reject with icmp " + string(why), []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: f.unreachable[why]}}}
+}
+
+// ResetTCP refuses a TCP connection as a host does on a port without a listener.
+func ResetTCP() Statement {
+	return Statement{"reject with tcp reset", []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}}
+}

@@ -1,0 +1,229 @@
+package packetfilter
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"github.com/google/nftables/userdata"
+	"github.com/google/nftables/xt"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// ruleset is what the kernel has of tables that are not ours.
+type ruleset struct {
+	conn   *nftables.Conn
+	chains []*nftables.Chain
+	rules  map[*nftables.Chain][]*nftables.Rule // as they are asked for
+}
+
+// readRuleset leaves IPv6 out unless it is asked for: pods may have no such addresses.
+func readRuleset(conn *nftables.Conn, ipv6 bool) (*ruleset, error) {
+	all, err := conn.ListChains()
+	if err != nil {
+		return nil, fmt.Errorf("list nftables chains: %w", err)
+	}
+	r := &ruleset{conn: conn, rules: map[*nftables.Chain][]*nftables.Rule{}}
+	for _, c := range all {
+		if !isOurs(c.Table.Name) && seesPods(c.Table, ipv6) {
+			r.chains = append(r.chains, c)
+		}
+	}
+	return r, nil
+}
+
+func seesPods(t *nftables.Table, ipv6 bool) bool {
+	return t.Family == nftables.TableFamilyIPv4 || t.Family == nftables.TableFamilyINet || t.Family == nftables.TableFamilyIPv6 && ipv6
+}
+
+// filters are the base chains that a packet of a pod or a service may be dropped in.
+func (r *ruleset) filters() []*nftables.Chain {
+	hooks := []nftables.ChainHook{*nftables.ChainHookForward, *nftables.ChainHookInput, *nftables.ChainHookOutput}
+	return slices.DeleteFunc(slices.Clone(r.chains), func(c *nftables.Chain) bool {
+		return c.Hooknum == nil || c.Type != nftables.ChainTypeFilter || !slices.Contains(hooks, *c.Hooknum)
+	})
+}
+
+func (r *ruleset) rulesOf(c *nftables.Chain) ([]*nftables.Rule, error) {
+	if rules, ok := r.rules[c]; ok {
+		return rules, nil
+	}
+	rules, err := r.conn.GetRules(c.Table, c)
+	if err != nil {
+		return nil, fmt.Errorf("list rules of %s %s: %w", c.Table.Name, c.Name, err)
+	}
+	r.rules[c] = rules
+	return rules, nil
+}
+
+// canDrop reports whether a chain, or one that it leads to, drops or rejects anything.
+func (r *ruleset) canDrop(c *nftables.Chain, seen map[string]bool) (bool, error) {
+	if c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop {
+		return true, nil
+	}
+	seen[c.Name] = true
+	rules, err := r.rulesOf(c)
+	if err != nil {
+		return false, err
+	}
+	for _, rule := range rules {
+		for _, e := range rule.Exprs {
+			drops, next := verdictOf(e)
+			if drops {
+				return true, nil
+			}
+			if next == "" || seen[next] {
+				continue
+			}
+			i := slices.IndexFunc(r.chains, func(o *nftables.Chain) bool {
+				return o.Name == next && o.Table.Name == c.Table.Name && o.Table.Family == c.Table.Family
+			})
+			if i < 0 {
+				continue
+			}
+			if drops, err := r.canDrop(r.chains[i], seen); drops || err != nil {
+				return drops, err
+			}
+		}
+	}
+	return false, nil
+}
+
+// verdictOf an expression: whether it ends packets, and which chain it leads to.
+func verdictOf(e expr.Any) (drops bool, next string) {
+	switch v := e.(type) {
+	case *expr.Verdict:
+		return v.Kind == expr.VerdictDrop, v.Chain
+	case *expr.Reject:
+		return true, ""
+	case *expr.Target: // an extension of iptables
+		return v.Name == "REJECT", ""
+	}
+	return false, ""
+}
+
+func comment(clusterID string) string { return "proa-" + clusterID }
+
+// isMarked reports whether a rule bears a comment, written by us, or by iptables-restore
+// from what iptables-save printed of ours.
+func isMarked(r *nftables.Rule, want string) bool {
+	if text, ok := userdata.GetString(r.UserData, userdata.TypeComment); ok && text == want {
+		return true
+	}
+	return slices.ContainsFunc(r.Exprs, func(e expr.Any) bool {
+		m, ok := e.(*expr.Match)
+		if !ok || m.Name != "comment" {
+			return false
+		}
+		switch info := m.Info.(type) {
+		case *xt.Comment:
+			return string(*info) == want
+		case *xt.Unknown:
+			text, _, _ := bytes.Cut(*info, []byte{0})
+			return string(text) == want
+		}
+		return false
+	})
+}
+
+// openFirewalls has every foreign chain that can drop packets accept those of pods and
+// services first. Chains that have the rule are left alone.
+func (f *Filter) openFirewalls() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	conn, err := f.connect()
+	if err != nil {
+		return err
+	}
+	all, err := readRuleset(conn, f.hasIPv6())
+	if err != nil {
+		return err
+	}
+	var failed []error
+	for _, c := range all.filters() {
+		opened, err := f.open(all, c)
+		if opened {
+			f.config.Log.Info("Another firewall drops packets; it now accepts those of pods and services", "table", c.Table.Name, "chain", c.Name)
+		}
+		failed = append(failed, err)
+	}
+	if f.config.NetNS == 0 {
+		failed = append(failed, openLegacy(comment(f.config.ClusterID)))
+	}
+	return errors.Join(failed...)
+}
+
+// hasIPv6 reports whether the cluster has rules for IPv6. The caller holds the lock.
+func (f *Filter) hasIPv6() bool {
+	for id := range f.tables {
+		if id.Family == nftables.TableFamilyIPv6 {
+			return true
+		}
+	}
+	return false
+}
+
+func (f *Filter) open(all *ruleset, c *nftables.Chain) (opened bool, err error) {
+	mark := comment(f.config.ClusterID)
+	rules, err := all.rulesOf(c)
+	if err != nil || slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return isMarked(r, mark) }) {
+		return false, err
+	}
+	if drops, err := all.canDrop(c, map[string]bool{}); !drops || err != nil {
+		return false, err
+	}
+	conn, err := f.connectToWrite()
+	if err != nil {
+		return false, err
+	}
+	conn.InsertRule(&nftables.Rule{Table: c.Table, Chain: c, Exprs: acceptRule(c), UserData: userdata.AppendString(nil, userdata.TypeComment, mark)})
+	if err := conn.Flush(); err != nil {
+		return false, fmt.Errorf("accept pods' packets in %s %s: %w", c.Table.Name, c.Name, err)
+	}
+	return true, nil
+}
+
+// acceptRule accepts packets with nft.AcceptMark. In a chain of iptables it has the form
+// that `iptables -m mark --mark 0x1000/0x1000 -j ACCEPT` gives it: iptables-nft refuses
+// to list or save a table that holds anything it would not write itself.
+func acceptRule(c *nftables.Chain) []expr.Any {
+	match := nft.Marked(nft.AcceptMark).Exprs
+	if c.Table.Family != nftables.TableFamilyINet && c.Table.Name == "filter" && slices.Contains([]string{"INPUT", "FORWARD", "OUTPUT"}, c.Name) {
+		// struct xt_mark_mtinfo1 { __u32 mark, mask; __u8 invert; }, aligned to 8 bytes
+		info := make(xt.Unknown, 16)
+		binary.NativeEndian.PutUint32(info, nft.AcceptMark)
+		binary.NativeEndian.PutUint32(info[4:], nft.AcceptMark)
+		match = []expr.Any{&expr.Match{Name: "mark", Rev: 1, Info: &info}}
+	}
+	return append(slices.Clone(match), &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictAccept})
+}
+
+// closeFirewalls removes a cluster's accept rules.
+func closeFirewalls(conn *nftables.Conn, clusterID string) error {
+	all, err := readRuleset(conn, true)
+	if err != nil {
+		return err
+	}
+	for _, c := range all.filters() {
+		rules, err := all.rulesOf(c)
+		if err != nil {
+			return err
+		}
+		for _, r := range rules {
+			if isMarked(r, comment(clusterID)) {
+				if err := conn.DelRule(r); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	if err := conn.Flush(); err != nil {
+		return fmt.Errorf("remove rules from other firewalls: %w", err)
+	}
+	return closeLegacy(comment(clusterID))
+}

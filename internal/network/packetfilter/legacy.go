@@ -1,0 +1,137 @@
+package packetfilter
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// legacyFilter is Linux's second packet filter for one IP family, which nftables does not show. Old
+// firewalls use it by the program.
+type legacyFilter struct {
+	program string
+	tables  string // the file that lists the tables in use
+}
+
+var legacyFilters = []legacyFilter{
+	{"iptables-legacy", "/proc/thread-self/net/ip_tables_names"},
+	{"ip6tables-legacy", "/proc/thread-self/net/ip6_tables_names"},
+}
+
+// errNoLegacyProgram means that the machine has no program that can change the rules of ip_tables.
+var errNoLegacyProgram = errors.New("the kernel filters packets by ip_tables too, and the program iptables-legacy is not installed to accept those of pods there: install the package iptables")
+
+// inUse reports whether anybody has made it filter packets.
+func (l legacyFilter) inUse() (bool, error) {
+	tables, err := os.ReadFile(l.tables)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return strings.Contains(string(tables), "filter\n"), err
+}
+
+func (l legacyFilter) run(args ...string) (string, error) {
+	cmd := exec.Command(l.program, append([]string{"--wait", "5"}, args...)...)
+	out, err := cmd.CombinedOutput()
+	if errors.Is(err, exec.ErrNotFound) {
+		return "", errNoLegacyProgram
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", cmd, err, strings.TrimSpace(string(out)))
+	}
+	return string(out), nil
+}
+
+func legacyRule(mark string) []string {
+	bits := fmt.Sprintf("%#x/%#x", nft.AcceptMark, nft.AcceptMark)
+	return []string{"-m", "mark", "--mark", bits, "-m", "comment", "--comment", mark, "-j", "ACCEPT"}
+}
+
+var legacyChains = []string{"INPUT", "FORWARD", "OUTPUT"}
+
+// openLegacy does for ip_tables what openFirewalls does for nftables.
+func openLegacy(mark string) error {
+	var failed []error
+	for _, l := range legacyFilters {
+		failed = append(failed, l.open(mark))
+	}
+	return errors.Join(failed...)
+}
+
+func (l legacyFilter) open(mark string) error {
+	inUse, err := l.inUse()
+	if err != nil || !inUse {
+		return err
+	}
+	rules, err := l.run("-S")
+	if err != nil {
+		return err
+	}
+	if !strings.Contains(rules, "DROP") && !strings.Contains(rules, "REJECT") {
+		return nil
+	}
+	for _, chain := range legacyChains {
+		if hasLegacyRule(rules, chain, mark) {
+			continue
+		}
+		if _, err := l.run(append([]string{"-I", chain}, legacyRule(mark)...)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func closeLegacy(mark string) error {
+	var failed []error
+	for _, l := range legacyFilters {
+		failed = append(failed, l.close(mark))
+	}
+	return errors.Join(failed...)
+}
+
+func (l legacyFilter) close(mark string) error {
+	inUse, err := l.inUse()
+	if err != nil || !inUse {
+		return err
+	}
+	rules, err := l.run("-S")
+	if errors.Is(err, errNoLegacyProgram) {
+		return nil // then none of ours are there
+	}
+	for _, chain := range legacyChains {
+		if err == nil && hasLegacyRule(rules, chain, mark) {
+			_, err = l.run(append([]string{"-D", chain}, legacyRule(mark)...)...)
+		}
+	}
+	return err
+}
+
+// hasLegacyRule looks for our comment in what `iptables -S` printed.
+func hasLegacyRule(rules, chain, mark string) bool {
+	for line := range strings.Lines(rules) {
+		if strings.HasPrefix(line, "-A "+chain+" ") && strings.Contains(line, "--comment "+mark+" ") {
+			return true
+		}
+	}
+	return false
+}
+
+// LegacyProblem is nil unless the kernel filters packets by ip_tables and proa has no
+// means to let those of pods through.
+func LegacyProblem() error {
+	for _, l := range legacyFilters {
+		inUse, err := l.inUse()
+		if err != nil {
+			return err
+		}
+		if _, err := exec.LookPath(l.program); inUse && err != nil {
+			return errNoLegacyProgram
+		}
+	}
+	return nil
+}

@@ -1,0 +1,165 @@
+package packetfilter
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+	"syscall"
+
+	"github.com/google/nftables"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// bufferSize bounds the sockets' buffers, in bytes: the first transaction of a node in
+// a cluster with tens of thousands of services is megabytes, and so are its answers.
+// Memory is taken only as it is used.
+const bufferSize = 128 << 20
+
+// socketOptions prepare the sockets of transactions and remember their ports, by which
+// the monitor knows our own changes.
+type socketOptions struct {
+	mu    sync.Mutex
+	ports map[uint32]bool
+}
+
+// connect returns a connection for reading.
+func (f *Filter) connect() (*nftables.Conn, error) {
+	return nftables.New(nftables.WithNetNSFd(f.config.NetNS))
+}
+
+// connectToWrite returns a connection for one transaction.
+func (f *Filter) connectToWrite() (*nftables.Conn, error) {
+	return nftables.New(nftables.WithNetNSFd(f.config.NetNS), nftables.WithSockOptions(f.socket.prepare))
+}
+
+func (s *socketOptions) prepare(c *netlink.Conn) error {
+	if err := errors.Join(c.SetWriteBuffer(bufferSize), c.SetReadBuffer(bufferSize)); err != nil {
+		return err
+	}
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var name unix.Sockaddr
+	if e := raw.Control(func(fd uintptr) { name, err = unix.Getsockname(int(fd)) }); e != nil || err != nil {
+		return errors.Join(e, err)
+	}
+	if a, ok := name.(*unix.SockaddrNetlink); ok {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.ports[a.Pid] = true
+	}
+	return nil
+}
+
+// isOwn reports whether a transaction came from one of our sockets, each of which makes one.
+func (s *socketOptions) isOwn(port uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	own := s.ports[port]
+	delete(s.ports, port)
+	return own
+}
+
+// tableSet is the tables that another program changed.
+type tableSet map[nft.TableID]bool
+
+func (s tableSet) addTo(all map[nft.TableID]bool) {
+	for id := range s {
+		all[id] = true
+	}
+}
+
+// monitor reports transactions by others until ctx ends; then the channel is closed.
+func (f *Filter) monitor(ctx context.Context) (<-chan tableSet, error) {
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{NetNS: f.config.NetNS})
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(conn.SetReadBuffer(bufferSize), conn.JoinGroup(unix.NFNLGRP_NFTABLES)); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	reports := make(chan tableSet)
+	go func() {
+		defer close(reports)
+		defer conn.Close()
+		defer context.AfterFunc(ctx, func() { conn.Close() })()
+		f.receive(ctx, conn, reports)
+	}()
+	return reports, nil
+}
+
+func (f *Filter) receive(ctx context.Context, conn *netlink.Conn, reports chan<- tableSet) {
+	report := func(s tableSet) {
+		select {
+		case reports <- s:
+		case <-ctx.Done():
+		}
+	}
+	changed := tableSet{}
+	for ctx.Err() == nil {
+		messages, err := conn.Receive()
+		if errors.Is(err, syscall.ENOBUFS) {
+			report(f.missing())
+			continue
+		}
+		if err != nil {
+			return // closed because ctx has ended, or broken
+		}
+		for _, m := range messages {
+			if m.Header.Type != unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_NEWGEN {
+				if id, ok := changedTable(m); ok {
+					changed[id] = true
+				}
+				continue
+			}
+			// The end of a transaction.
+			if !f.socket.isOwn(m.Header.PID) {
+				report(changed)
+			}
+			changed = tableSet{}
+		}
+	}
+}
+
+// missing are tables that the kernel no longer has, for when reports were lost.
+func (f *Filter) missing() tableSet {
+	gone := tableSet{}
+	conn, err := f.connect()
+	if err != nil {
+		return gone
+	}
+	tables, err := conn.ListTables()
+	if err != nil {
+		return gone
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id := range f.tables {
+		gone[id] = true
+	}
+	for _, t := range tables {
+		delete(gone, nft.TableID{Family: t.Family, Name: t.Name})
+	}
+	return gone
+}
+
+// changedTable of a message about any kind of object: the table's name is always the
+// first attribute (NFTA_TABLE_NAME, NFTA_CHAIN_TABLE, … are 1), behind the family.
+func changedTable(m netlink.Message) (nft.TableID, bool) {
+	const header = 4 // struct nfgenmsg
+	if m.Header.Type>>8 != unix.NFNL_SUBSYS_NFTABLES || len(m.Data) < header {
+		return nft.TableID{}, false
+	}
+	attributes, err := netlink.NewAttributeDecoder(m.Data[header:])
+	if err != nil || !attributes.Next() || attributes.Type() != unix.NFTA_TABLE_NAME {
+		return nft.TableID{}, false
+	}
+	name := string(bytes.TrimRight(attributes.Bytes(), "\x00"))
+	return nft.TableID{Family: nftables.TableFamily(m.Data[0]), Name: name}, true
+}

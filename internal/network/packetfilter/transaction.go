@@ -1,0 +1,151 @@
+package packetfilter
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// elementsPerMessage keeps a netlink attribute below its limit of 64 KiB.
+const elementsPerMessage = 200
+
+// transaction collects messages that the kernel applies together or not at all.
+type transaction struct {
+	conn *nftables.Conn
+	errs []error
+}
+
+func (f *Filter) begin() (*transaction, error) {
+	conn, err := f.connectToWrite()
+	return &transaction{conn: conn}, err
+}
+
+func (tx *transaction) commit() error {
+	if err := errors.Join(tx.errs...); err != nil {
+		return err
+	}
+	return tx.conn.Flush()
+}
+
+// install replaces whatever the kernel has of the table.
+func (tx *transaction) install(t *nft.Table) {
+	table := kernelTable(t.ID)
+	tx.conn.AddTable(table) // so that deleting it can't fail
+	tx.conn.DelTable(table)
+	tx.conn.AddTable(table)
+	tx.update(t.All(), nft.NewChange(t.ID))
+}
+
+// update adds objects before others refer to them, and removes them after.
+func (tx *transaction) update(added, removed *nft.Change) {
+	table := kernelTable(added.Table)
+	sets := map[string]*nftables.Set{}
+	for name, s := range added.Sets {
+		sets[name] = kernelSet(table, s)
+		tx.check(tx.conn.AddSet(sets[name], nil))
+	}
+	for name, c := range added.Chains {
+		if removed.Chains[name] != nil {
+			tx.conn.FlushChain(&nftables.Chain{Table: table, Name: name})
+			continue
+		}
+		tx.conn.AddChain(kernelChain(table, c))
+	}
+	set := func(name string) *nftables.Set {
+		if sets[name] == nil {
+			sets[name] = &nftables.Set{Table: table, Name: name, IsMap: true}
+		}
+		return sets[name]
+	}
+	for name, elements := range removed.Elements {
+		for part := range slices.Chunk(kernelElements(elements), elementsPerMessage) {
+			tx.check(tx.conn.SetDeleteElements(set(name), part))
+		}
+	}
+	for name, elements := range added.Elements {
+		for part := range slices.Chunk(kernelElements(elements), elementsPerMessage) {
+			tx.check(tx.conn.SetAddElements(set(name), part))
+		}
+	}
+	for name, c := range added.Chains {
+		for _, r := range c.Rules {
+			tx.conn.AddRule(&nftables.Rule{Table: table, Chain: &nftables.Chain{Table: table, Name: name}, Exprs: r.Exprs()})
+		}
+	}
+	tx.remove(table, added, removed)
+}
+
+// remove deletes chains and sets that nothing refers to once their own rules are gone.
+func (tx *transaction) remove(table *nftables.Table, added, removed *nft.Change) {
+	var chains []*nftables.Chain
+	for name := range removed.Chains {
+		if added.Chains[name] == nil {
+			chains = append(chains, &nftables.Chain{Table: table, Name: name})
+		}
+	}
+	for _, c := range chains {
+		tx.conn.FlushChain(c)
+	}
+	for name := range removed.Sets {
+		tx.conn.DelSet(&nftables.Set{Table: table, Name: name})
+	}
+	for _, c := range chains {
+		tx.conn.DelChain(c)
+	}
+}
+
+func (tx *transaction) check(err error) {
+	if err != nil {
+		tx.errs = append(tx.errs, err)
+	}
+}
+
+func kernelTable(id nft.TableID) *nftables.Table {
+	return &nftables.Table{Family: id.Family, Name: id.Name}
+}
+
+func kernelChain(t *nftables.Table, c *nft.Chain) *nftables.Chain {
+	chain := &nftables.Chain{Table: t, Name: c.Name}
+	if c.Hook != nil {
+		chain.Type, chain.Hooknum, chain.Priority = c.Hook.Type, &c.Hook.Number, &c.Hook.Priority
+	}
+	return chain
+}
+
+func kernelSet(t *nftables.Table, s *nft.Set) *nftables.Set {
+	set := &nftables.Set{
+		Table: t, Name: s.Name, KeyType: nftables.MustConcatSetType(s.Key...), Concatenation: len(s.Key) > 1, Interval: s.Interval,
+		IsMap: s.Verdicts || s.Value != nil, Constant: s.Size > 0, Size: max(s.Size, s.Dynamic), Dynamic: s.Dynamic > 0, HasTimeout: s.Dynamic > 0,
+	}
+	if s.Key[0] == nftables.TypeInteger {
+		set.KeyByteOrder = binaryutil.NativeEndian
+	}
+	if s.Verdicts {
+		set.DataType = nftables.TypeVerdict
+	} else if s.Value != nil {
+		set.DataType = nftables.MustConcatSetType(s.Value...)
+	}
+	return set
+}
+
+// kernelElements are sorted: the kernel wants the beginning of a range before its end.
+func kernelElements(elements map[string]*nft.Element) []nftables.SetElement {
+	sorted := slices.SortedFunc(maps.Values(elements), func(a, b *nft.Element) int { return strings.Compare(a.Key, b.Key) })
+	all := make([]nftables.SetElement, len(sorted))
+	for i, e := range sorted {
+		all[i] = nftables.SetElement{Key: []byte(e.Key), IntervalEnd: e.End}
+		if e.Value != "" {
+			all[i].Val = []byte(e.Value)
+		}
+		if v := e.Verdict; v != (nft.VerdictTarget{}) {
+			all[i].VerdictData = v.Expr()
+		}
+	}
+	return all
+}

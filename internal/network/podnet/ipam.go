@@ -1,0 +1,48 @@
+package podnet
+
+import "net/netip"
+
+// ipam allocates the addresses of a range in turn. An address that was released is
+// the last to be allocated again, so a client that still uses it does not reach
+// another pod.
+type ipam struct {
+	pod  netip.Prefix
+	last netip.Addr
+	used map[netip.Addr]bool
+}
+
+func newIPAM(r netip.Prefix) *ipam {
+	own := nodeAddr(r)
+	return &ipam{pod: r.Masked(), last: own, used: map[netip.Addr]bool{own: true}}
+}
+
+func (p *ipam) markUsed(a netip.Addr) {
+	p.used[a] = true
+	if a.Compare(p.last) > 0 && p.pod.Contains(a) {
+		p.last = a
+	}
+}
+
+func (p *ipam) release(a netip.Addr) { delete(p.used, a) }
+
+// allocate returns the first free address after the last allocated one.
+func (p *ipam) allocate() (netip.Addr, bool) {
+	for a := p.successor(p.last); ; a = p.successor(a) {
+		if !p.used[a] {
+			p.used[a], p.last = true, a
+			return a, true
+		}
+		if a == p.last {
+			return netip.Addr{}, false // all the way round
+		}
+	}
+}
+
+// successor returns the next address; after the last but one, which is followed by the
+// broadcast address, the range begins again.
+func (p *ipam) successor(a netip.Addr) netip.Addr {
+	if a = a.Next(); p.pod.Contains(a.Next()) {
+		return a
+	}
+	return nodeAddr(p.pod)
+}

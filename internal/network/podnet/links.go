@@ -1,0 +1,260 @@
+package podnet
+
+import (
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
+)
+
+const podLink = "eth0"
+
+// Interface names hold 15 bytes.
+const (
+	nodeLinkPrefix = "proa"
+	tunnelPrefix   = "proax"
+)
+
+func nodeLinkName(clusterID string) string { return nodeLinkPrefix + clusterID }
+
+// isOwnLink reports whether a link is of a cluster.
+func isOwnLink(clusterID, link string) bool {
+	return link == nodeLinkName(clusterID) || link == tunnelName(clusterID) || link == wireguardName(clusterID) || strings.HasPrefix(link, linkPrefix(clusterID))
+}
+
+// hardwareAddr returns the address of the link end that carries the IP address a.
+//
+// Every link is created with it. udev gives links without an explicit address
+// another one shortly after they appear (MACAddressPolicy=persistent in
+// systemd.link(5)), which would make the neighbour entries that name it wrong.
+func hardwareAddr(a netip.Addr) net.HardwareAddr {
+	b := a.AsSlice()
+	if a.Is6() { // the last bytes of all nodes' own addresses are the same
+		h := fnv.New32a()
+		h.Write(b)
+		b = h.Sum(nil)
+	}
+	return net.HardwareAddr{0x02, 0x70, b[0], b[1], b[2], b[3]} // 0x02: locally administered
+}
+
+// linkPrefix begins the names of a cluster's pod links.
+func linkPrefix(clusterID string) string { return "p" + clusterID[:5] + "_" }
+
+func linkName(clusterID, sandboxID string) string {
+	h := fnv.New32a()
+	h.Write([]byte(sandboxID))
+	return fmt.Sprintf("%s%08x", linkPrefix(clusterID), h.Sum32())
+}
+
+// addNodeLink creates the node link with the node's addresses and the routes to the
+// cluster's ranges. The link has no neighbours: a packet to an address that no pod has
+// ends there.
+func addNodeLink(c Config) error {
+	name := nodeLinkName(c.ClusterID)
+	err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name, HardwareAddr: hardwareAddr(c.Subnets[0].node())}})
+	if err != nil && !errors.Is(err, syscall.EEXIST) {
+		return fmt.Errorf("make link %s: %w", name, err)
+	}
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return fmt.Errorf("find link %s: %w", name, err)
+	}
+	if err := netlink.LinkSetUp(link); err != nil {
+		return fmt.Errorf("set %s up: %w", name, err)
+	}
+	for _, s := range c.Subnets {
+		if err := addSubnet(link, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func addSubnet(link netlink.Link, s Subnet) error {
+	name := link.Attrs().Name
+	if err := addNodeAddr(link, s.node()); err != nil {
+		return err
+	}
+	for _, r := range []netip.Prefix{s.Cluster, s.Service} {
+		if !r.IsValid() {
+			continue
+		}
+		route := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(r), Scope: netlink.SCOPE_LINK, Src: s.node().AsSlice()}
+		if err := netlink.RouteReplace(route); err != nil {
+			return fmt.Errorf("route %s to %s: %w", r, name, err)
+		}
+	}
+	if s.Pods.Addr().Is6() {
+		return forwardIPv6()
+	}
+	return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0)
+}
+
+// addNodeAddr gives a link an address of the node, which other links may have too.
+func addNodeAddr(link netlink.Link, a netip.Addr) error {
+	name := link.Attrs().Name
+	if a.Is6() {
+		if err := enableIPv6(name); err != nil {
+			return err
+		}
+	}
+	if err := netlink.AddrReplace(link, address(a)); err != nil {
+		return fmt.Errorf("give %s the address %s: %w", name, a, err)
+	}
+	return nil
+}
+
+// prepareNodesLink makes a link to other nodes ready for clients whose source is rewritten.
+// Masquerading takes the address of the link: without the node's own there, answers would come
+// back beside the link, if at all.
+func prepareNodesLink(link netlink.Link, own []netip.Addr) error {
+	for _, a := range own {
+		if err := addNodeAddr(link, a); err != nil {
+			return err
+		}
+	}
+	return routeLoopbackClients(link.Attrs().Name)
+}
+
+// address returns what gives a link an address that nobody else can have: IPv6 need not look
+// for duplicates, and may use it at once.
+func address(a netip.Addr) *netlink.Addr {
+	addr := &netlink.Addr{IPNet: hostNet(a)}
+	if a.Is6() {
+		addr.Flags = unix.IFA_F_NODAD
+	}
+	return addr
+}
+
+func linkExists(name string) bool {
+	_, err := netlink.LinkByName(name) // net.InterfaceByName lists all links
+	return err == nil
+}
+
+// addPodLink creates the veth, with one end in the pod's namespace, and the routes on both
+// sides. gateways are the node's addresses, one for each of the pod's.
+func addPodLink(a attachment, path string, gateways []netip.Addr) error {
+	ns, err := netns.GetFromPath(path)
+	if err != nil {
+		return fmt.Errorf("open network namespace %s: %w", path, err)
+	}
+	defer ns.Close()
+	veth := &netlink.Veth{
+		LinkAttrs:        netlink.LinkAttrs{Name: a.Link, Flags: net.FlagUp, HardwareAddr: hardwareAddr(gateways[0])},
+		PeerName:         podLink,
+		PeerNamespace:    netlink.NsFd(ns),
+		PeerHardwareAddr: hardwareAddr(a.Addr),
+	}
+	if err := netlink.LinkAdd(veth); err != nil {
+		return fmt.Errorf("make link %s: %w", a.Link, err)
+	}
+	if err := configurePodEnd(ns, a, gateways); err != nil {
+		return err
+	}
+	return configureHostEnd(veth, a, gateways) // LinkAdd has set its index
+}
+
+// configurePodEnd sets the addresses and default routes through the node. The node's
+// hardware address is a permanent neighbour entry, so no packet waits for ARP.
+func configurePodEnd(ns netns.NsHandle, a attachment, gateways []netip.Addr) error {
+	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
+	if err != nil {
+		return fmt.Errorf("enter network namespace: %w", err)
+	}
+	defer h.Close()
+	link, err := h.LinkByName(podLink)
+	if err != nil {
+		return fmt.Errorf("find %s in the pod: %w", podLink, err)
+	}
+	for _, addr := range a.addrs() {
+		if err := h.AddrAdd(link, address(addr)); err != nil {
+			return fmt.Errorf("give the pod the address %s: %w", addr, err)
+		}
+	}
+	if err := h.LinkSetUp(link); err != nil {
+		return fmt.Errorf("set %s up in the pod: %w", podLink, err)
+	}
+	index := link.Attrs().Index
+	for i, addr := range a.addrs() {
+		gateway := gateways[i]
+		for _, r := range []*netlink.Route{
+			{LinkIndex: index, Dst: hostNet(gateway), Scope: netlink.SCOPE_LINK},
+			{LinkIndex: index, Gw: gateway.AsSlice(), Src: addr.AsSlice()},
+		} {
+			if err := h.RouteAdd(r); err != nil {
+				return fmt.Errorf("add route %s in the pod: %w", r, err)
+			}
+		}
+		err := h.NeighSet(&netlink.Neigh{LinkIndex: index, State: netlink.NUD_PERMANENT, IP: gateway.AsSlice(), HardwareAddr: hardwareAddr(gateways[0])})
+		if err != nil {
+			return fmt.Errorf("add the node as a neighbour in the pod: %w", err)
+		}
+	}
+	return nil
+}
+
+func configureHostEnd(link netlink.Link, a attachment, gateways []netip.Addr) error {
+	if err := ignoreRouters(a.Link); err != nil {
+		return err
+	}
+	for i, addr := range a.addrs() {
+		prepare := preparePodLink4
+		if addr.Is6() {
+			prepare = preparePodLink6
+		}
+		if err := prepare(link, a, addr); err != nil {
+			return err
+		}
+		route := podRoute(addr)
+		route.LinkIndex = link.Attrs().Index
+		route.Src = gateways[i].AsSlice()
+		if err := netlink.RouteReplace(route); err != nil {
+			return fmt.Errorf("route %s to %s: %w", addr, a.Link, err)
+		}
+	}
+	return nil
+}
+
+func preparePodLink4(_ netlink.Link, a attachment, _ netip.Addr) error {
+	return routeLoopbackClients(a.Link)
+}
+
+// routeLoopbackClients lets clients that use a host port or node port on 127.0.0.1 reach the pods
+// behind a link. Without route_localnet the kernel drops such packets and their answers as martian,
+// although their source is rewritten. The rules drop all other packets to 127.0.0.0/8.
+func routeLoopbackClients(link string) error {
+	path := "/proc/sys/net/ipv4/conf/" + link + "/route_localnet"
+	if err := os.WriteFile(path, []byte("1"), 0); err != nil {
+		return fmt.Errorf("set route_localnet of %s: %w", link, err)
+	}
+	return nil
+}
+
+func podRoute(a netip.Addr) *netlink.Route {
+	return &netlink.Route{Dst: hostNet(a), Scope: netlink.SCOPE_LINK}
+}
+
+func deletePodRoutes(a attachment) error {
+	for _, addr := range a.addrs() {
+		if err := netlink.RouteDel(podRoute(addr)); err != nil && !errors.Is(err, syscall.ESRCH) {
+			return err
+		}
+	}
+	return nil
+}
+
+func hostNet(a netip.Addr) *net.IPNet {
+	return &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())}
+}
+
+func ipNet(p netip.Prefix) *net.IPNet {
+	return &net.IPNet{IP: p.Masked().Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
+}

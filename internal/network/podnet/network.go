@@ -1,0 +1,411 @@
+package podnet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/proa-project/proa/internal/network/conntrack"
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// Config of a node's network. All fields but NodePorts are required.
+type Config struct {
+	ClusterID string   // 8 hex digits; part of every name given to the kernel
+	Subnets   []Subnet // one for each IP family, the primary one first
+	StateDir  string   // below the run folder
+	Filter    PacketFilter
+	// NodePorts are TCP ports of the node itself that the cluster needs: the API server's
+	// and the kubelet's. Other firewalls of the machine let pods and nodes reach them.
+	NodePorts []uint16
+}
+
+// Subnet has the address ranges of one IP family.
+type Subnet struct {
+	Pods    netip.Prefix // this node's; the first address is the node's own
+	Cluster netip.Prefix // the pods of all nodes
+	Service netip.Prefix // invalid if services have no addresses of the family
+}
+
+func (s Subnet) node() netip.Addr { return nodeAddr(s.Pods) }
+
+func (s Subnet) family() *nft.Family { return nft.FamilyOf(s.Pods.Addr()) }
+
+// Validate names the field that is wrong.
+func (c Config) Validate() error {
+	switch {
+	case len(c.ClusterID) != 8:
+		return fmt.Errorf("network: ClusterID %q: want 8 hex digits", c.ClusterID)
+	case len(c.Subnets) == 0 || len(c.Subnets) > 2 || len(c.Subnets) == 2 && c.Subnets[0].family() == c.Subnets[1].family():
+		return fmt.Errorf("network: Subnets %v: want one for each IP family", c.Subnets)
+	case c.StateDir == "" || c.Filter == nil:
+		return errors.New("network: StateDir and Filter are required")
+	}
+	for _, s := range c.Subnets {
+		switch {
+		case !s.Pods.IsValid() || !s.Cluster.IsValid() || !s.Cluster.Contains(s.Pods.Addr()):
+			return fmt.Errorf("network: the cluster's range %q does not hold the node's %q", s.Cluster, s.Pods)
+		case s.Service.Overlaps(s.Cluster):
+			return fmt.Errorf("network: the range of services %q: want one apart from the pods' %q", s.Service, s.Cluster)
+		}
+	}
+	return nil
+}
+
+// HostPort sends traffic for a port of the node to a port of the pod.
+type HostPort struct {
+	Protocol      string     `json:"protocol"` // "tcp", "udp" or "sctp"
+	HostIP        netip.Addr `json:"hostIP"`   // invalid = every address of the node
+	HostPort      uint16     `json:"hostPort"`
+	ContainerPort uint16     `json:"containerPort"`
+}
+
+// Network is the running network of a node. Its methods are safe for
+// concurrent use.
+type Network struct {
+	config Config
+
+	mu    sync.Mutex // guards the fields below; not held during kernel calls
+	ipams []*ipam    // one for each subnet
+	pods  map[string]attachment
+	locks map[string]*sync.Mutex // serializes calls for one sandbox
+
+	hostPorts sync.Mutex // orders the changes of host ports; taken before mu
+}
+
+// attachment is what a file of the state folder holds.
+type attachment struct {
+	Addr      netip.Addr `json:"addr"`
+	Second    netip.Addr `json:"second,omitzero"` // of the second subnet
+	Link      string     `json:"link"`            // host end of the veth
+	HostPorts []HostPort `json:"hostPorts,omitempty"`
+}
+
+// addrs returns the addresses, in the order of the subnets.
+func (a attachment) addrs() []netip.Addr {
+	if a.Second.IsValid() {
+		return []netip.Addr{a.Addr, a.Second}
+	}
+	return []netip.Addr{a.Addr}
+}
+
+// addrIn returns the address of a family. It is false if the pod has none.
+func (a attachment) addrIn(f *nft.Family) (netip.Addr, bool) {
+	for _, addr := range a.addrs() {
+		if f.Has(addr) {
+			return addr, true
+		}
+	}
+	return netip.Addr{}, false
+}
+
+// New creates the node link, the routes and the rules, and takes over the sandboxes that an
+// earlier run attached.
+func New(config Config) (*Network, error) {
+	if err := config.Validate(); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(config.StateDir, 0o700); err != nil {
+		return nil, fmt.Errorf("network: %w", err)
+	}
+	n := &Network{config: config, locks: map[string]*sync.Mutex{}}
+	for _, s := range config.Subnets {
+		n.ipams = append(n.ipams, newIPAM(s.Pods))
+	}
+	var err error
+	if n.pods, err = load(config.StateDir); err != nil {
+		return nil, err
+	}
+	for _, a := range n.pods {
+		for i, addr := range a.addrs() {
+			n.ipams[i].markUsed(addr)
+		}
+		if err := ignoreRouters(a.Link); err != nil {
+			return nil, err
+		}
+	}
+	if err := addNodeLink(config); err != nil {
+		return nil, err
+	}
+	var tables []*nft.Change
+	for _, s := range config.Subnets {
+		table, err := compileTable(config, s, n.pods)
+		if err != nil {
+			return nil, err
+		}
+		tables = append(tables, table.All())
+	}
+	if err := config.Filter.Apply(tables...); err != nil {
+		return nil, fmt.Errorf("add packet rules: %w", err)
+	}
+	return n, raiseConntrackLimits(conntrackSettings) // the rules have loaded connection tracking
+}
+
+// NodeAddrs returns the node's own addresses, the first one of each of its pod ranges.
+func (n *Network) NodeAddrs() (addrs []netip.Addr) {
+	for _, s := range n.config.Subnets {
+		addrs = append(addrs, s.node())
+	}
+	return addrs
+}
+
+func nodeAddr(podCIDR netip.Prefix) netip.Addr { return podCIDR.Masked().Addr().Next() }
+
+// Grow replaces the node's pod ranges by larger ones that begin with the same address. Pods keep theirs.
+func (n *Network) Grow(pods []netip.Prefix) error {
+	var changes []*nft.Change
+	for i, s := range n.config.Subnets {
+		s.Pods = pods[i]
+		change := nft.NewChange(tableID(s.family(), n.config.ClusterID))
+		for _, chain := range natChains(n.config, s) {
+			change.PutChain(chain)
+		}
+		changes = append(changes, change)
+	}
+	if err := n.config.Filter.Apply(changes...); err != nil {
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for i, p := range pods {
+		n.ipams[i].pod = p
+	}
+	return nil
+}
+
+// Attach gives the network namespace at the path netns a link and an address of each subnet,
+// and makes the host ports lead there. A second call for a sandbox returns the first one's
+// addresses.
+func (n *Network) Attach(_ context.Context, sandboxID, netns string, ports []HostPort) ([]netip.Addr, error) {
+	defer n.lock(sandboxID)()
+	a, done, err := n.reserve(sandboxID, ports)
+	if err != nil {
+		return nil, err
+	}
+	if done && linkExists(a.Link) {
+		return a.addrs(), nil
+	}
+	if err := addPodLink(a, netns, n.NodeAddrs()); err != nil {
+		return nil, fmt.Errorf("attach sandbox %s: %w", shortID(sandboxID), errors.Join(err, n.release(sandboxID)))
+	}
+	if err := n.setHostPorts(a, true); err != nil {
+		return nil, fmt.Errorf("host ports of sandbox %s: %w", shortID(sandboxID), errors.Join(err, n.release(sandboxID)))
+	}
+	return a.addrs(), nil
+}
+
+// Detach releases the address and removes the host ports and the route. A sandbox that is
+// not attached is no error.
+func (n *Network) Detach(_ context.Context, sandboxID string) error {
+	defer n.lock(sandboxID)()
+	return n.release(sandboxID)
+}
+
+// Status returns an error if the node link is missing.
+func (n *Network) Status(context.Context) error {
+	if !linkExists(nodeLinkName(n.config.ClusterID)) {
+		return fmt.Errorf("link %s is gone; restart proa to bring it back", nodeLinkName(n.config.ClusterID))
+	}
+	return nil
+}
+
+// reserve saves what the sandbox gets before the kernel is changed: after a crash in
+// between, Detach finds the file and cleans up. done is true if the sandbox had it already.
+func (n *Network) reserve(sandboxID string, ports []HostPort) (a attachment, done bool, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if a, ok := n.pods[sandboxID]; ok {
+		return a, true, nil
+	}
+	a = attachment{Link: linkName(n.config.ClusterID, sandboxID), HostPorts: ports}
+	for i, to := range []*netip.Addr{&a.Addr, &a.Second}[:len(n.ipams)] {
+		addr, ok := n.ipams[i].allocate()
+		if !ok {
+			n.releaseAddrs(a)
+			return attachment{}, false, fmt.Errorf("no address is free in %s, which is the share of this node; delete pods, or let some run on another node", n.ipams[i].pod)
+		}
+		*to = addr
+	}
+	if err := save(n.config.StateDir, sandboxID, a); err != nil {
+		n.releaseAddrs(a)
+		return attachment{}, false, err
+	}
+	n.pods[sandboxID] = a
+	return a, false, nil
+}
+
+// releaseAddrs makes the addresses free again. The caller holds the lock.
+func (n *Network) releaseAddrs(a attachment) {
+	for i, addr := range a.addrs() {
+		n.ipams[i].release(addr)
+	}
+}
+
+func (n *Network) release(sandboxID string) error {
+	n.mu.Lock()
+	a, ok := n.pods[sandboxID]
+	n.mu.Unlock()
+	if !ok {
+		return nil
+	}
+	if err := n.setHostPorts(a, false); err != nil {
+		return fmt.Errorf("host ports of sandbox %s: %w", shortID(sandboxID), err)
+	}
+	// The link goes with its namespace, asynchronously and 100 times cheaper than
+	// by hand. What must not stay is the route: the address may be given again.
+	if err := deletePodRoutes(a); err != nil {
+		return fmt.Errorf("remove route of sandbox %s: %w", shortID(sandboxID), err)
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if err := os.Remove(statePath(n.config.StateDir, sandboxID)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	delete(n.pods, sandboxID)
+	n.releaseAddrs(a)
+	return nil
+}
+
+// setHostPorts adds or removes the host ports of a pod. UDP clients that go on sending from
+// one socket are then sent where new ones are.
+func (n *Network) setHostPorts(a attachment, add bool) error {
+	if len(a.HostPorts) == 0 {
+		return nil
+	}
+	n.hostPorts.Lock()
+	defer n.hostPorts.Unlock()
+	var changes []*nft.Change
+	for _, s := range n.config.Subnets {
+		c, err := n.hostPortChange(s.family(), a, add)
+		if err != nil {
+			return err
+		}
+		changes = append(changes, c)
+	}
+	if err := n.config.Filter.Apply(changes...); err != nil {
+		return err
+	}
+	for _, s := range n.config.Subnets {
+		if err := deleteStaleFlows(s.family(), a, add); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (n *Network) hostPortChange(f *nft.Family, a attachment, add bool) (*nft.Change, error) {
+	elements, err := hostPortElements(f, a)
+	if err != nil {
+		return nil, err
+	}
+	others := map[string]map[string]nft.Element{}
+	if !add {
+		if others, err = n.otherHostPorts(f, a); err != nil {
+			return nil, err
+		}
+	}
+	change := nft.NewChange(tableID(f, n.config.ClusterID))
+	for set, all := range elements {
+		for _, e := range all {
+			successor, taken := others[set][e.Key]
+			switch {
+			case add:
+				change.PutElement(set, e)
+			case taken:
+				change.PutElement(set, successor)
+			default:
+				change.DeleteElement(set, e)
+			}
+		}
+	}
+	return change, nil
+}
+
+// otherHostPorts returns what the host ports of all pods but one add to the sets, by set and
+// key. A pod that has ended may still be attached when its successor has the port already.
+func (n *Network) otherHostPorts(f *nft.Family, than attachment) (map[string]map[string]nft.Element, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	others := map[string]map[string]nft.Element{}
+	for _, a := range n.pods {
+		if a.Addr == than.Addr {
+			continue
+		}
+		elements, err := hostPortElements(f, a)
+		if err != nil {
+			return nil, err
+		}
+		for set, all := range elements {
+			if others[set] == nil {
+				others[set] = map[string]nft.Element{}
+			}
+			for _, e := range all {
+				others[set][e.Key] = e
+			}
+		}
+	}
+	return others, nil
+}
+
+// deleteStaleFlows removes the UDP flows of a pod's host ports that lead elsewhere than to
+// the pod, or if it has gone, those that lead to it.
+func deleteStaleFlows(f *nft.Family, a attachment, attached bool) error {
+	ports := map[uint16]bool{}
+	for _, p := range a.HostPorts {
+		if p.Protocol == "udp" {
+			ports[p.HostPort] = true
+		}
+	}
+	addr, ok := a.addrIn(f)
+	if len(ports) == 0 || !ok {
+		return nil
+	}
+	return conntrack.DeleteUDP(f == nft.IPv6, func(flow conntrack.Flow) bool {
+		return flow.ToNode && ports[flow.To.Port()] && (flow.Answer.Addr() == addr) != attached
+	})
+}
+
+// Sandboxes returns the IDs of the attached sandboxes.
+func (n *Network) Sandboxes() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	ids := make([]string, 0, len(n.pods))
+	for id := range n.pods {
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// Remove deletes the links of a cluster with their routes. Its sandboxes must have
+// ended.
+func Remove(clusterID string) error {
+	return errors.Join(removeLink(wireguardName(clusterID)), removeLink(tunnelName(clusterID)), removeLink(nodeLinkName(clusterID)))
+}
+
+func (n *Network) lock(sandboxID string) (unlock func()) {
+	n.mu.Lock()
+	m, ok := n.locks[sandboxID]
+	if !ok {
+		m = &sync.Mutex{}
+		n.locks[sandboxID] = m
+	}
+	n.mu.Unlock()
+	m.Lock()
+	return func() {
+		m.Unlock()
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if _, attached := n.pods[sandboxID]; !attached && m.TryLock() {
+			delete(n.locks, sandboxID)
+			m.Unlock()
+		}
+	}
+}
+
+func statePath(dir, sandboxID string) string { return filepath.Join(dir, sandboxID+".json") }
+
+func shortID(id string) string { return id[:min(len(id), 12)] }

@@ -1,0 +1,272 @@
+package podnet
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"time"
+
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+)
+
+// MachineAnnotation of a Node is the address of its machine, where other machines reach
+// it. The Node's own address is of its pod range and says nothing of that.
+const MachineAnnotation = "proa.dev/machine-address"
+
+// KeyAnnotation of a Node is the public key by which other nodes encrypt packets to its pods.
+const KeyAnnotation = "proa.dev/wireguard-key"
+
+// answerPeriod is how soon it is seen that a peer answers by the encrypted link. After answerChecks it
+// is looked at every addressPeriod.
+const (
+	answerPeriod = 500 * time.Millisecond
+	answerChecks = 40
+)
+
+// addressPeriod is how soon a machine notices that its address, or the server's, has
+// changed.
+const addressPeriod = 10 * time.Second
+
+// restForEach is how long Peers rests for each node after it has looked at all of them: some ten times as long as that
+// takes. Thousands of new nodes would otherwise keep a processor busy.
+const restForEach = 50 * time.Microsecond
+
+// MachineAddrs are the addresses by which machines reach each other. Either may be invalid.
+type MachineAddrs struct {
+	Own    netip.Addr // this machine's
+	Server netip.Addr // the control plane's, if that is on another machine
+}
+
+// Nodes has the nodes of the cluster.
+type Nodes interface {
+	Informer() cache.SharedIndexInformer
+	Lister() corelisters.NodeLister
+}
+
+// PeersConfig of Peers. All fields are required.
+type PeersConfig struct {
+	Node     string
+	PodCIDRs []netip.Prefix // this node's
+	Nodes    Nodes
+	Tunnel   *Tunnel
+	// Grow is called when the API shows a larger pod CIDR of this node, which begins with the same address.
+	Grow     func(podCIDRs []netip.Prefix) error
+	Remote   bool // the control plane is on another machine
+	Addrs    func(context.Context) MachineAddrs
+	Announce func(annotation, value string) // of this node, to the others
+	Log      *slog.Logger
+}
+
+// Peers keeps the tunnel in step with the cluster's nodes.
+type Peers struct {
+	PeersConfig
+	changed           chan struct{}
+	synced            cache.DoneChecker
+	unencryptedLogged bool
+}
+
+// NewPeers registers with the informer.
+func NewPeers(c PeersConfig) (*Peers, error) {
+	if c.Node == "" || len(c.PodCIDRs) == 0 || c.Nodes == nil || c.Tunnel == nil || c.Grow == nil || c.Addrs == nil || c.Announce == nil || c.Log == nil {
+		return nil, errors.New("network: all fields of PeersConfig are required")
+	}
+	p := &Peers{PeersConfig: c, changed: make(chan struct{}, 1)}
+	notify := func(any) {
+		select {
+		case p.changed <- struct{}{}:
+		default:
+		}
+	}
+	registration, err := c.Nodes.Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc: notify, DeleteFunc: notify,
+		UpdateFunc: func(old, current any) {
+			// Most updates are heartbeats, of every node.
+			if before, now := old.(*v1.Node), current.(*v1.Node); !slices.Equal(before.Spec.PodCIDRs, now.Spec.PodCIDRs) ||
+				before.Annotations[MachineAnnotation] != now.Annotations[MachineAnnotation] || before.Annotations[KeyAnnotation] != now.Annotations[KeyAnnotation] {
+				notify(now)
+			}
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.synced = registration.HasSyncedChecker()
+	return p, nil
+}
+
+// Run keeps the tunnel's peers equal to the cluster's other nodes until ctx ends.
+func (p *Peers) Run(ctx context.Context) error {
+	if !cache.WaitFor(ctx, "", p.synced) {
+		return nil
+	}
+	removals, err := watchRemovals(ctx)
+	if err != nil {
+		return err
+	}
+	ticker := time.NewTicker(addressPeriod)
+	defer ticker.Stop()
+	addrs := p.Addrs(ctx)
+	for checks := 0; ; checks++ {
+		nodes, err := p.Nodes.Lister().List(labels.Everything())
+		if err == nil {
+			p.followPodCIDRs()
+			err = p.Tunnel.Sync(tunnelPeersOf(nodes, p.Node, p.PodCIDRs, addrs.Server))
+		}
+		if err != nil {
+			p.Log.Warn("Some nodes' pods can't be reached", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Duration(len(nodes)) * restForEach):
+		}
+		var answer <-chan time.Time
+		if p.announceKey() && checks < answerChecks {
+			answer = time.After(answerPeriod)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-answer:
+		case <-p.changed:
+			checks = 0
+		case links, ok := <-removals:
+			if !ok {
+				return removalsEnded(ctx)
+			}
+			p.Tunnel.forget(links)
+		case <-ticker.C:
+			addrs = p.refresh(ctx, addrs)
+		}
+	}
+}
+
+// followPodCIDRs takes over pod CIDRs that have grown.
+func (p *Peers) followPodCIDRs() {
+	n, err := p.Nodes.Lister().Get(p.Node)
+	if err != nil {
+		return
+	}
+	now := podCIDRsOf(n)
+	if len(now) != len(p.PodCIDRs) || slices.Equal(now, p.PodCIDRs) {
+		return
+	}
+	for i, old := range p.PodCIDRs {
+		if now[i].Addr() != old.Addr() || now[i].Bits() > old.Bits() {
+			return // of a Node that somebody else has made
+		}
+	}
+	if err := p.Grow(now); err != nil {
+		p.Log.Warn("The node's larger pod CIDR is not in use", "podCIDRs", now, "err", err)
+		return
+	}
+	p.Log.Info("The node's pod CIDR has grown", "old", p.PodCIDRs, "new", now)
+	p.PodCIDRs = now
+}
+
+// announceKey publishes the public key of the encrypted link, and reports whether some nodes have not
+// answered there yet.
+func (p *Peers) announceKey() (waiting bool) {
+	e, text := p.Tunnel.Encryption(), ""
+	if e.Key != (wgtypes.Key{}) {
+		text = e.Key.String()
+	}
+	if n, err := p.Nodes.Lister().Get(p.Node); err == nil && n.Annotations[KeyAnnotation] != text {
+		p.Announce(KeyAnnotation, text)
+	}
+	if e.Missing != nil && !p.unencryptedLogged {
+		p.unencryptedLogged = true
+		p.Log.Info("Packets to other nodes are not encrypted, as this machine has no WireGuard", "err", e.Missing)
+	}
+	return e.Waiting
+}
+
+// refresh returns the current addresses, and announces this machine's if it has changed. While the
+// machine is offline it returns the old ones.
+func (p *Peers) refresh(ctx context.Context, old MachineAddrs) MachineAddrs {
+	now := p.Addrs(ctx)
+	if !now.Own.IsValid() || p.Remote && !now.Server.IsValid() {
+		return old
+	}
+	if now.Own != old.Own {
+		p.Log.Info("The machine's address has changed", "old", old.Own, "new", now.Own)
+		p.Announce(MachineAnnotation, now.Own.String())
+	}
+	return now
+}
+
+// tunnelPeersOf returns the other nodes that packets can be sent to. A node without MachineAnnotation
+// is taken to run on the control plane's machine, at server. If two nodes claim the same pod addresses
+// or the same key, the older one gets them.
+func tunnelPeersOf(nodes []*v1.Node, self string, own []netip.Prefix, server netip.Addr) (peers []Peer) {
+	nodes = slices.Clone(nodes)
+	slices.SortFunc(nodes, func(a, b *v1.Node) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+	var taken disjoint
+	for _, p := range own {
+		taken.add(p)
+	}
+	keys := map[wgtypes.Key]bool{}
+	for _, n := range nodes {
+		pods := podCIDRsOf(n)
+		if n.Name == self || len(pods) == 0 || slices.ContainsFunc(pods, taken.overlaps) {
+			continue
+		}
+		machine, err := netip.ParseAddr(n.Annotations[MachineAnnotation])
+		if err != nil {
+			machine = server
+		}
+		if !machine.IsValid() {
+			continue
+		}
+		for _, p := range pods {
+			taken.add(p)
+		}
+		peer := Peer{Pods: pods[0], Machine: machine}
+		key, err := wgtypes.ParseKey(n.Annotations[KeyAnnotation])
+		if err == nil && !keys[key] {
+			peer.Key, keys[key] = key, true
+		}
+		if len(pods) > 1 {
+			peer.SecondPods = pods[1]
+		}
+		peers = append(peers, peer)
+	}
+	return peers
+}
+
+// disjoint has prefixes that don't overlap, sorted by address, so that with thousands of nodes only neighbors are compared.
+type disjoint []netip.Prefix
+
+func (d disjoint) search(p netip.Prefix) int {
+	i, _ := slices.BinarySearchFunc(d, p, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
+	return i
+}
+
+func (d disjoint) overlaps(p netip.Prefix) bool {
+	i := d.search(p)
+	return i < len(d) && d[i].Overlaps(p) || i > 0 && d[i-1].Overlaps(p)
+}
+
+func (d *disjoint) add(p netip.Prefix) {
+	if !d.overlaps(p) {
+		*d = slices.Insert(*d, d.search(p), p)
+	}
+}
+
+// podCIDRsOf returns nothing for a node that has no range yet, or one that can't be read.
+func podCIDRsOf(n *v1.Node) (pods []netip.Prefix) {
+	for _, text := range n.Spec.PodCIDRs {
+		p, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil
+		}
+		pods = append(pods, p.Masked())
+	}
+	return pods
+}

@@ -1,0 +1,334 @@
+package podnet
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/netdump"
+)
+
+// Ranges of one cluster. SecondCluster and SecondService are of the other IP family than
+// Cluster and Service, and invalid in a cluster with one family.
+type Ranges struct {
+	Cluster       netip.Prefix `json:"cluster"` // pods of all nodes
+	Service       netip.Prefix `json:"service"`
+	SecondCluster netip.Prefix `json:"secondCluster,omitzero"`
+	SecondService netip.Prefix `json:"secondService,omitzero"`
+}
+
+// RangesOf returns the ranges that the flags name. Either may name none, one, or one for each
+// IP family, the primary one first.
+func RangesOf(cluster, service []netip.Prefix) (r Ranges, err error) {
+	for _, f := range []struct {
+		flag          string
+		values        []netip.Prefix
+		first, second *netip.Prefix
+	}{{"--cluster-cidr", cluster, &r.Cluster, &r.SecondCluster}, {"--service-cidr", service, &r.Service, &r.SecondService}} {
+		if len(f.values) > 2 || len(f.values) == 2 && f.values[0].Addr().Is4() == f.values[1].Addr().Is4() {
+			return Ranges{}, fmt.Errorf("%s %s: want one range, or two of which one is IPv4 and one IPv6", f.flag, Join(f.values))
+		}
+		for i, v := range f.values {
+			*[]*netip.Prefix{f.first, f.second}[i] = v
+		}
+	}
+	return r, r.Validate()
+}
+
+// Join returns the ranges as the flags take them.
+func Join(ranges []netip.Prefix) string {
+	texts := make([]string, len(ranges))
+	for i, r := range ranges {
+		texts[i] = r.String()
+	}
+	return strings.Join(texts, ",")
+}
+
+// Clusters returns the ranges of pods, the primary one first.
+func (r Ranges) Clusters() []netip.Prefix { return valid(r.Cluster, r.SecondCluster) }
+
+// Services returns the ranges of services, the primary one first.
+func (r Ranges) Services() []netip.Prefix { return valid(r.Service, r.SecondService) }
+
+// All returns all ranges.
+func (r Ranges) All() []netip.Prefix { return append(r.Clusters(), r.Services()...) }
+
+func valid(ranges ...netip.Prefix) []netip.Prefix {
+	return slices.DeleteFunc(ranges, func(p netip.Prefix) bool { return !p.IsValid() })
+}
+
+// InFamily returns the range that is of an address's family; the zero value if there is none.
+func InFamily(ranges []netip.Prefix, a netip.Addr) netip.Prefix {
+	if i := slices.IndexFunc(ranges, func(p netip.Prefix) bool { return p.Addr().Is4() == a.Is4() }); i >= 0 {
+		return ranges[i]
+	}
+	return netip.Prefix{}
+}
+
+// NodeBits returns the prefix length of a node's share of the cluster's range, such that the node can
+// run so many pods. The share is not smaller than usual, and not more than half of an IPv4 range.
+func NodeBits(cluster netip.Prefix, pods int) int {
+	bits := usualNodeBits(cluster)
+	for bits > cluster.Bits()+1 && PodsIn(netip.PrefixFrom(cluster.Addr(), bits)) < pods {
+		bits--
+	}
+	return bits
+}
+
+func usualNodeBits(cluster netip.Prefix) int {
+	if cluster.Addr().Is4() {
+		return 24
+	}
+	return 64
+}
+
+// PodsIn returns how many pods get an address of a node's share. The first two addresses and the last
+// one are not for pods.
+func PodsIn(share netip.Prefix) int {
+	return 1<<min(32, share.Addr().BitLen()-share.Bits()) - 3
+}
+
+// sizes that a cluster works with, in bits of the prefix: at most 2^16 nodes, and room for the
+// cluster's own services, of which DNS has the tenth address.
+func sizes(r netip.Prefix, service bool) (from, to int) {
+	switch {
+	case r.Addr().Is4() && service:
+		return 8, 28
+	case r.Addr().Is4():
+		return 8, usualNodeBits(r)
+	case service:
+		return 64, 124
+	}
+	return 48, usualNodeBits(r)
+}
+
+// Validate returns an error that names the flag whose value can't be used. Ranges that
+// are not set are left out.
+func (r Ranges) Validate() error {
+	for _, p := range r.Clusters() {
+		if err := validate("--cluster-cidr", p, false); err != nil {
+			return err
+		}
+		if s := InFamily(r.Services(), p.Addr()); s.IsValid() && s.Overlaps(p) {
+			return fmt.Errorf("--cluster-cidr %s and --service-cidr %s overlap", p, s)
+		}
+	}
+	for _, p := range r.Services() {
+		if err := validate("--service-cidr", p, true); err != nil {
+			return err
+		}
+		if r.Cluster.IsValid() && !InFamily(r.Clusters(), p.Addr()).IsValid() {
+			return fmt.Errorf("--service-cidr %s: no pod has an address of this family: name a range of it with --cluster-cidr too", p)
+		}
+	}
+	return nil
+}
+
+func validate(flag string, r netip.Prefix, service bool) error {
+	if from, to := sizes(r, service); r.Bits() < from || r.Bits() > to {
+		return fmt.Errorf("%s %s: want a range between /%d and /%d", flag, r, from, to)
+	}
+	if r != r.Masked() {
+		return fmt.Errorf("%s %s: the range begins at %s", flag, r, r.Masked())
+	}
+	return nil
+}
+
+// route is a destination that the machine knows a way to.
+type route struct {
+	to   netip.Prefix
+	link string
+}
+
+// routes of the machine, in all routing tables: VPNs often have one of their own.
+func routes(ipv6 bool) ([]route, error) {
+	var list []netlink.Route
+	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
+		if family == netlink.FAMILY_V6 && !ipv6 {
+			continue
+		}
+		some, err := netdump.Consistent(func() ([]netlink.Route, error) {
+			return netlink.RouteListFiltered(family, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+		})
+		if err != nil {
+			return nil, fmt.Errorf("list routes: %w", err)
+		}
+		list = append(list, some...)
+	}
+	names := map[int]string{}
+	links, err := netdump.Consistent(netlink.LinkList)
+	if err != nil {
+		return nil, fmt.Errorf("list links: %w", err)
+	}
+	for _, l := range links {
+		names[l.Attrs().Index] = l.Attrs().Name
+	}
+	var all []route
+	for _, r := range list {
+		if r.Dst == nil {
+			continue
+		}
+		addr, ok := netip.AddrFromSlice(r.Dst.IP)
+		ones, _ := r.Dst.Mask.Size()
+		if ok && ones > 0 {
+			all = append(all, route{netip.PrefixFrom(addr.Unmap(), ones), names[r.LinkIndex]})
+		}
+	}
+	return all, nil
+}
+
+// ChooseRanges fills in the ranges that are not wanted otherwise, with some that nothing on
+// this machine has a route to, so that clusters side by side, VPNs and other container
+// systems don't meet. Those of others, clusters that may be stopped, are not taken either.
+func ChooseRanges(want Ranges, others ...Ranges) (Ranges, error) {
+	if err := want.Validate(); err != nil {
+		return Ranges{}, err
+	}
+	if want.hasIPv6() {
+		if err := CheckIPv6(); err != nil {
+			return Ranges{}, err
+		}
+	}
+	used, err := routes(want.hasIPv6())
+	if err != nil {
+		return Ranges{}, err
+	}
+	return chooseRanges(want, used, others...)
+}
+
+func (r Ranges) hasIPv6() bool {
+	return slices.ContainsFunc(r.All(), func(p netip.Prefix) bool { return p.Addr().Is6() })
+}
+
+// blocks of private addresses that ranges are taken from, the usual one first: RFC 1918,
+// then those for carriers (RFC 6598) and for benchmarks (RFC 2544), which company
+// networks seldom use.
+var blocks = []struct{ first, last netip.Addr }{
+	{netip.MustParseAddr("10.42.0.0"), netip.MustParseAddr("10.253.0.0")},
+	{netip.MustParseAddr("172.18.0.0"), netip.MustParseAddr("172.31.0.0")},
+	{netip.MustParseAddr("100.64.0.0"), netip.MustParseAddr("100.127.0.0")},
+	{netip.MustParseAddr("198.18.0.0"), netip.MustParseAddr("198.19.0.0")},
+}
+
+// choice is a range of pods with one of services, in one family.
+type choice struct{ cluster, service netip.Prefix }
+
+// choices begins with 10.42.0.0/16 and 10.43.0.0/16, or their likes in IPv6.
+func choices(ipv6 bool) (all []choice) {
+	if ipv6 {
+		for n := 42; n < 253; n += 2 {
+			all = append(all, choice{unique(n, 56), unique(n+1, 112)})
+		}
+		return all
+	}
+	for _, b := range blocks {
+		for second := b.first.As4()[1]; second < b.last.As4()[1]; second += 2 {
+			all = append(all, choice{slash16(b.first, second), slash16(b.first, second+1)})
+		}
+	}
+	return all
+}
+
+// chooseRanges chooses for each family of the wanted ranges; without any, for IPv4.
+func chooseRanges(want Ranges, used []route, others ...Ranges) (Ranges, error) {
+	families := want.Clusters()
+	if len(families) == 0 {
+		families = want.Services()
+	}
+	if len(families) == 0 {
+		families = []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0)}
+	}
+	taken := func(p netip.Prefix) bool {
+		return slices.ContainsFunc(used, func(u route) bool { return u.to.Overlaps(p) }) ||
+			slices.ContainsFunc(others, func(o Ranges) bool { return slices.ContainsFunc(o.All(), p.Overlaps) })
+	}
+	var clusters, services []netip.Prefix
+	for _, f := range families {
+		c, err := choose(choice{InFamily(want.Clusters(), f.Addr()), InFamily(want.Services(), f.Addr())}, f.Addr().Is6(), taken)
+		if err != nil {
+			return Ranges{}, err
+		}
+		clusters, services = append(clusters, c.cluster), append(services, c.service)
+	}
+	if want.Service.IsValid() {
+		services = want.Services()
+	}
+	r, err := RangesOf(clusters, services)
+	if err != nil {
+		return Ranges{}, err
+	}
+	return r, r.check("", used)
+}
+
+// choose fills in what is not wanted otherwise.
+func choose(want choice, ipv6 bool, taken func(netip.Prefix) bool) (choice, error) {
+	for _, c := range choices(ipv6) {
+		if want.cluster.IsValid() {
+			c.cluster = want.cluster
+		}
+		if want.service.IsValid() {
+			c.service = want.service
+		}
+		if c.cluster.Overlaps(c.service) || !want.cluster.IsValid() && taken(c.cluster) || !want.service.IsValid() && taken(c.service) {
+			continue
+		}
+		return c, nil
+	}
+	return choice{}, errors.New("the machine has routes to all private addresses: name ranges that you don't need with --cluster-cidr and --service-cidr")
+}
+
+func slash16(block netip.Addr, second byte) netip.Prefix {
+	return netip.PrefixFrom(netip.AddrFrom4([4]byte{block.As4()[0], second, 0, 0}), 16)
+}
+
+// unique returns a range of unique local addresses (RFC 4193) that shows n, like fd00:10:42::/56.
+func unique(n, bits int) netip.Prefix {
+	return netip.PrefixFrom(netip.MustParseAddr(fmt.Sprintf("fd00:10:%d::", n)), bits)
+}
+
+// Check returns an error if packets to the ranges would go elsewhere than to this cluster:
+// to another cluster of the machine, or to a network that has come since.
+func (r Ranges) Check(clusterID string) error {
+	used, err := routes(r.hasIPv6())
+	if err != nil {
+		return err
+	}
+	return r.check(clusterID, used)
+}
+
+// CheckWithCNI is Check for a node whose pods get their network from CNI plugins: routes to
+// pods may be theirs.
+func (r Ranges) CheckWithCNI(clusterID string) error {
+	used, err := routes(r.hasIPv6())
+	if err != nil {
+		return err
+	}
+	return r.check(clusterID, slices.DeleteFunc(used, func(u route) bool {
+		return !strings.HasPrefix(u.link, nodeLinkPrefix) && slices.ContainsFunc(r.Clusters(), u.to.Overlaps)
+	}))
+}
+
+func (r Ranges) check(clusterID string, used []route) error {
+	for _, u := range used {
+		if clusterID != "" && isOwnLink(clusterID, u.link) {
+			continue
+		}
+		for _, own := range r.All() {
+			// A wider route, a VPN's to 10.0.0.0/8 say, goes on to work for all other
+			// addresses: the kernel takes the narrower one.
+			if !own.Overlaps(u.to) || u.to.Bits() < own.Bits() {
+				continue
+			}
+			if strings.HasPrefix(u.link, nodeLinkPrefix) {
+				return fmt.Errorf("another cluster of this machine uses the addresses %s of this one (link %s): stop it with `proa down --data-dir FOLDER`, or delete this cluster (`proa down --purge`) and create it again", own, u.link)
+			}
+			return fmt.Errorf("the machine has a route to %s over %s, in the cluster's range %s: remove the route, or delete the cluster (`proa down --purge`) and create it again with other ranges (--cluster-cidr, --service-cidr)", u.to, u.link, own)
+		}
+	}
+	return nil
+}

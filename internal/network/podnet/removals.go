@@ -1,0 +1,157 @@
+package podnet
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"syscall"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+)
+
+// everyLink stands for all links in reports of removals: a setting of the machine has changed, or reports were lost.
+const everyLink = -1
+
+// The sizes of struct rtmsg and struct netconfmsg, and NETCONFA_IFINDEX.
+const routeHeader, settingHeader, settingLink = 12, 4, 1
+
+// removalGroups are the kernel's reports of addresses, routes and settings (rtnetlink(7)).
+var removalGroups = []uint32{
+	unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE,
+	unix.RTNLGRP_IPV4_NETCONF, unix.RTNLGRP_IPV6_NETCONF,
+}
+
+// watchRemovals reports until ctx ends which links lose addresses or routes, by whomever, as a set of their indexes.
+// What happens between two reads of the channel is in one report.
+func watchRemovals(ctx context.Context) (<-chan map[int]bool, error) {
+	conn, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
+	if err != nil {
+		return nil, fmt.Errorf("watch addresses and routes: %w", err)
+	}
+	if err := subscribe(conn); err != nil {
+		return nil, errors.Join(fmt.Errorf("watch addresses and routes: %w", err), conn.Close())
+	}
+	removed, reports := make(chan int), make(chan map[int]bool)
+	go func() {
+		defer close(removed)
+		defer conn.Close()
+		defer context.AfterFunc(ctx, func() { conn.Close() })()
+		receiveRemovals(ctx, conn, removed)
+	}()
+	go func() {
+		defer close(reports)
+		gather(removed, reports)
+	}()
+	return reports, nil
+}
+
+// subscribe asks for the reports of removalGroups. A socket filter keeps those of new addresses and routes in the kernel, and
+// those of single links' settings: they are a dozen for each pod that starts.
+func subscribe(conn *netlink.Conn) error {
+	// A filter loads numbers in network byte order.
+	swapped := func(kind uint16) uint32 {
+		return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, kind)))
+	}
+	const kindAt, settingLinkAt = 4, unix.SizeofNlMsghdr + settingHeader + unix.SizeofRtAttr // the link is the first attribute
+	filter, err := bpf.Assemble([]bpf.Instruction{
+		bpf.LoadAbsolute{Off: kindAt, Size: 2},
+		bpf.JumpIf{Val: swapped(unix.RTM_DELADDR), SkipTrue: 4},
+		bpf.JumpIf{Val: swapped(unix.RTM_DELROUTE), SkipTrue: 3},
+		bpf.JumpIf{Val: swapped(unix.RTM_NEWNETCONF), SkipFalse: 3},
+		bpf.LoadAbsolute{Off: settingLinkAt, Size: 4},
+		bpf.JumpIf{Val: math.MaxUint32, SkipFalse: 1}, // everyLink
+		bpf.RetConstant{Val: math.MaxUint32},          // the whole report
+		bpf.RetConstant{Val: 0},
+	})
+	if err != nil {
+		return err
+	}
+	err = conn.SetBPF(filter)
+	for _, group := range removalGroups {
+		err = errors.Join(err, conn.JoinGroup(group))
+	}
+	return err
+}
+
+// removalsEnded returns the reason why a channel of removals is closed: nil if ctx has ended.
+func removalsEnded(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return nil
+	}
+	return errors.New("network: the kernel's reports of addresses and routes ended")
+}
+
+func receiveRemovals(ctx context.Context, conn *netlink.Conn, removed chan<- int) {
+	for ctx.Err() == nil {
+		messages, err := conn.Receive()
+		if errors.Is(err, syscall.ENOBUFS) {
+			removed <- everyLink
+			continue
+		}
+		if err != nil {
+			return // closed because ctx has ended, or broken
+		}
+		for _, m := range messages {
+			if link, ok := removedFrom(m); ok {
+				removed <- link
+			}
+		}
+	}
+}
+
+// gather sends what it receives as sets, until there is nothing more to receive.
+func gather(removed <-chan int, reports chan<- map[int]bool) {
+	links := map[int]bool{}
+	for {
+		var report chan<- map[int]bool
+		if len(links) > 0 {
+			report = reports
+		}
+		select {
+		case link, ok := <-removed:
+			if !ok {
+				return
+			}
+			links[link] = true
+		case report <- links:
+			links = map[int]bool{}
+		}
+	}
+}
+
+// removedFrom returns the index of the link that a message says has lost an address or a route.
+func removedFrom(m netlink.Message) (link int, ok bool) {
+	switch m.Header.Type {
+	case unix.RTM_DELADDR:
+		if len(m.Data) < unix.SizeofIfAddrmsg {
+			return 0, false
+		}
+		return int(binary.NativeEndian.Uint32(m.Data[4:])), true
+	case unix.RTM_DELROUTE:
+		return attribute(m.Data, routeHeader, unix.RTA_OIF)
+	case unix.RTM_NEWNETCONF:
+		return attribute(m.Data, settingHeader, settingLink)
+	}
+	return 0, false
+}
+
+// attribute returns a number that follows a message's header.
+func attribute(data []byte, header int, kind uint16) (value int, ok bool) {
+	if len(data) < header {
+		return 0, false
+	}
+	attributes, err := netlink.NewAttributeDecoder(data[header:])
+	if err != nil {
+		return 0, false
+	}
+	for attributes.Next() {
+		if attributes.Type() == kind {
+			return int(attributes.Int32()), true
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,126 @@
+package podnet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/proa-project/proa/internal/network/netdump"
+)
+
+// repairPause is the least time between two repairs. Every pod that ends has its route removed.
+const repairPause = time.Second
+
+// Run puts back what other programs remove from the node's links, until ctx ends: addresses, routes and forwarding.
+// systemd-networkd and others remove addresses and routes that they don't know from every link that their settings
+// match, and `sysctl --system` may switch forwarding off.
+func (n *Network) Run(ctx context.Context, log *slog.Logger) error {
+	removals, err := watchRemovals(ctx)
+	if err != nil {
+		return err
+	}
+	for {
+		var retry <-chan time.Time
+		restored, err := n.repair()
+		if err != nil {
+			log.Warn("The pod network is not complete", "err", err)
+			retry = time.After(10 * repairPause)
+		}
+		if restored > 0 {
+			log.Info("Routes to pods that another program had removed are back", "pods", restored)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(repairPause):
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-retry:
+		case _, ok := <-removals:
+			if !ok {
+				return removalsEnded(ctx)
+			}
+		}
+	}
+}
+
+// repair returns how many pods had no route.
+func (n *Network) repair() (restored int, err error) {
+	if err := addNodeLink(n.config); err != nil {
+		return 0, err
+	}
+	without, err := n.podsWithoutRoute()
+	if err != nil {
+		return 0, err
+	}
+	var failed []error
+	for _, id := range without {
+		done, err := n.restoreRoutes(id)
+		if err != nil {
+			failed = append(failed, err)
+		}
+		if done {
+			restored++
+		}
+	}
+	return restored, errors.Join(failed...)
+}
+
+// podsWithoutRoute returns the sandboxes, among them some that are just being attached or detached.
+func (n *Network) podsWithoutRoute() (ids []string, err error) {
+	routed := map[string]bool{}
+	for _, s := range n.config.Subnets {
+		routes, err := netdump.Consistent(func() ([]netlink.Route, error) { return netlink.RouteList(nil, int(s.family().Table)) })
+		if err != nil {
+			return nil, fmt.Errorf("list routes: %w", err)
+		}
+		for _, r := range routes {
+			if r.Dst != nil {
+				routed[r.Dst.String()] = true
+			}
+		}
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for id, a := range n.pods {
+		for _, addr := range a.addrs() {
+			if !routed[hostNet(addr).String()] {
+				ids = append(ids, id)
+				break
+			}
+		}
+	}
+	return ids, nil
+}
+
+// restoreRoutes is false for a pod that has gone, or whose link has, and for one that was just being attached.
+func (n *Network) restoreRoutes(sandboxID string) (bool, error) {
+	defer n.lock(sandboxID)()
+	n.mu.Lock()
+	a, ok := n.pods[sandboxID]
+	n.mu.Unlock()
+	if !ok {
+		return false, nil
+	}
+	link, err := netlink.LinkByName(a.Link)
+	if errors.As(err, &netlink.LinkNotFoundError{}) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	missing := slices.ContainsFunc(a.addrs(), func(addr netip.Addr) bool {
+		routes, err := netlink.RouteGet(addr.AsSlice())
+		return err != nil || len(routes) == 0 || routes[0].LinkIndex != link.Attrs().Index
+	})
+	err = configureHostEnd(link, a, n.NodeAddrs())
+	return missing && err == nil, err
+}

@@ -1,0 +1,120 @@
+package podnet
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/proa-project/proa/internal/network/netnstest"
+)
+
+// TestRemovedRoutesComeBack has another program do what systemd-networkd does to links that its settings match, and
+// `sysctl --system` to machines that are no routers.
+func TestRemovedRoutesComeBack(t *testing.T) {
+	m, _ := machines(t, 1500)
+	nsA, _ := m.pod(t, "a")
+	_, b := m.pod(t, "b")
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() {
+		ended <- netnstest.Inside(m.path, func() error { return m.network.Run(ctx, slog.New(slog.DiscardHandler)) })
+	}()
+	for _, c := range []struct {
+		name   string
+		change func() error
+	}{
+		{"addresses", func() error { return removeAddresses(nodeLinkName(m.network.config.ClusterID)) }},
+		{"routes", func() error { return removeRoutes("") }},
+		{"forwarding", func() error {
+			return errors.Join(os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0), setIPv6("all", "forwarding", "0"))
+		}},
+		{"the node's link", func() error { return removeLink(nodeLinkName(m.network.config.ClusterID)) }},
+	} {
+		within(t, m.path, c.change)
+		for _, addr := range b {
+			awaitAnswer(t, nsA, netip.AddrPortFrom(addr, 80).String(), "without "+c.name)
+		}
+	}
+	cancel()
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}
+
+// TestRemovedRoutesToOtherNodesComeBack shows it for the links to other nodes, which Peers keeps.
+func TestRemovedRoutesToOtherNodesComeBack(t *testing.T) {
+	a, b := machines(t, 1500)
+	a.sync(t, b.peer)
+	b.sync(t, a.peer)
+	nsA, _ := a.pod(t, "pod-a")
+	_, podB := b.pod(t, "pod-b")
+	var removals <-chan map[int]bool
+	within(t, a.path, func() (err error) {
+		if removals, err = watchRemovals(t.Context()); err != nil {
+			return err
+		}
+		return removeRoutes(a.tunnel.name)
+	})
+	for range podB { // a report may have the routes of one family alone
+		select {
+		case links := <-removals:
+			within(t, a.path, func() error { a.tunnel.forget(links); return nil })
+		case <-time.After(time.Second):
+		}
+	}
+	a.sync(t, b.peer)
+	for _, addr := range podB {
+		awaitAnswer(t, nsA, netip.AddrPortFrom(addr, 80).String(), "without the routes of "+a.tunnel.name)
+	}
+}
+
+func awaitAnswer(t *testing.T, from, addr, when string) {
+	t.Helper()
+	var err error
+	for range 20 {
+		within(t, from, func() error {
+			_, err = greet(addr)
+			return nil
+		})
+		if err == nil {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	t.Fatalf("%s: no answer from %s: %v", when, addr, err)
+}
+
+func removeAddresses(link string) error {
+	l, err := netlink.LinkByName(link)
+	if err != nil {
+		return err
+	}
+	addrs, err := netlink.AddrList(l, netlink.FAMILY_ALL)
+	for i := range addrs {
+		err = errors.Join(err, netlink.AddrDel(l, &addrs[i]))
+	}
+	return err
+}
+
+// removeRoutes removes all routes, or those of one link, that the kernel has not made itself.
+func removeRoutes(link string) (err error) {
+	var l netlink.Link
+	if link != "" {
+		if l, err = netlink.LinkByName(link); err != nil {
+			return err
+		}
+	}
+	routes, err := netlink.RouteList(l, netlink.FAMILY_ALL)
+	for i := range routes {
+		if routes[i].Protocol != 2 { // RTPROT_KERNEL
+			err = errors.Join(err, netlink.RouteDel(&routes[i]))
+		}
+	}
+	return err
+}

@@ -1,0 +1,182 @@
+package podnet
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// PacketFilter keeps the wanted rules in the kernel.
+type PacketFilter interface {
+	Apply(...*nft.Change) error
+}
+
+// Names of the sets in the table.
+const (
+	hostPorts     = "host_ports"       // protocol . port → address . port of a pod
+	hostPortsByIP = "host_ports_by_ip" // host address . protocol . port → the same
+	hairpin       = "hairpin"          // pods with host ports, which may reach themselves by them
+	tunnelPeers   = "tunnel_peers"     // machines of other nodes
+)
+
+func tableID(f *nft.Family, clusterID string) nft.TableID {
+	return nft.TableID{Family: f.Table, Name: "proa-" + clusterID}
+}
+
+// compileTable returns the node's table of one family for the given pods:
+//
+//	prerouting, output   host ports → pods
+//	postrouting          pods → outside take the node's address; so do clients on
+//	                     loopback, and a pod that reaches itself
+//	raw                  nothing from a pod or another node may reach the node's loopback addresses
+//	accept_…             packets that other firewalls must let through are marked
+//	unknown_…            a cluster address that nobody has, or that has no such port,
+//	                     is refused at once
+func compileTable(c Config, s Subnet, pods map[string]attachment) (*nft.Table, error) {
+	f := s.family()
+	change := nft.NewChange(tableID(f, c.ClusterID))
+	address, protocol, port := f.Address, nftables.TypeInetProto, nftables.TypeInetService
+	target := []nftables.SetDatatype{address, port}
+	change.PutSet(nft.Set{Name: hostPorts, Key: []nftables.SetDatatype{protocol, port}, Value: target})
+	change.PutSet(nft.Set{Name: hostPortsByIP, Key: []nftables.SetDatatype{address, protocol, port}, Value: target})
+	change.PutSet(nft.Set{Name: hairpin, Key: []nftables.SetDatatype{address, address}})
+	change.PutSet(nft.Set{Name: tunnelPeers, Key: []nftables.SetDatatype{address}})
+	for _, chain := range slices.Concat(natChains(c, s), acceptChains(c, s), refuseChains(c, s)) {
+		change.PutChain(chain)
+	}
+	for _, a := range pods {
+		elements, err := hostPortElements(f, a)
+		if err != nil {
+			return nil, err
+		}
+		for set, all := range elements {
+			for _, e := range all {
+				change.PutElement(set, e)
+			}
+		}
+	}
+	table := nft.NewTable(change.Table)
+	table.Apply(change)
+	return table, nil
+}
+
+// tunnelTable returns what makes the table of a family that pods have no addresses of: machines
+// may reach each other by it all the same.
+func tunnelTable(f *nft.Family, clusterID string) *nft.Change {
+	change := nft.NewChange(tableID(f, clusterID))
+	change.PutSet(nft.Set{Name: tunnelPeers, Key: []nftables.SetDatatype{f.Address}})
+	change.PutChain(base("accept_input", nftables.ChainTypeFilter, nftables.ChainHookInput, nftables.ChainPriorityMangle, fromTunnelPeers(f)))
+	change.PutChain(base("accept_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityMangle, toTunnelPeers(f)))
+	return change
+}
+
+func fromTunnelPeers(f *nft.Family) nft.Rule {
+	return nft.Rule{nft.InSet(tunnelPeers, f.Saddr()), nft.Protocol.Is(unix.IPPROTO_UDP), nft.Dport.Between(tunnelPort, wireguardPort), nft.SetMark(nft.AcceptMark)}
+}
+
+func toTunnelPeers(f *nft.Family) nft.Rule {
+	return nft.Rule{nft.InSet(tunnelPeers, f.Daddr()), nft.SetMark(nft.AcceptMark)}
+}
+
+func base(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority *nftables.ChainPriority, rules ...nft.Rule) nft.Chain {
+	return nft.Chain{Name: name, Hook: &nft.Hook{Type: kind, Number: *hook, Priority: *priority}, Rules: rules}
+}
+
+func natChains(c Config, s Subnet) []nft.Chain {
+	f := s.family()
+	saddr, daddr := f.Saddr(), f.Daddr()
+	toPods := []nft.Rule{
+		{f.ToReachableNode(), f.DNAT(hostPortsByIP, daddr, nft.Protocol, nft.Dport)},
+		{f.ToReachableNode(), f.DNAT(hostPorts, nft.Protocol, nft.Dport)},
+	}
+	notToLoopback := func(links string) nft.Rule {
+		return nft.Rule{nft.FromLinks(links), daddr.In(f.Loopback), nft.Drop.Do()}
+	}
+	return []nft.Chain{
+		base("raw", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw,
+			notToLoopback(linkPrefix(c.ClusterID)), notToLoopback(tunnelName(c.ClusterID)), notToLoopback(wireguardName(c.ClusterID))),
+		base("prerouting", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, toPods...),
+		base("output", nftables.ChainTypeNAT, nftables.ChainHookOutput, nftables.ChainPriorityNATDest, toPods...),
+		base("postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
+			nft.Rule{nft.InSet(hairpin, saddr, daddr), nft.Masquerade()},
+			nft.Rule{saddr.In(f.Loopback), nft.DestinationTranslated(), nft.Masquerade()},
+			nft.Rule{saddr.In(s.Pods), daddr.NotIn(s.Cluster), nft.Masquerade()}),
+	}
+}
+
+// acceptChains mark what other firewalls of the machine must let through: all that pods
+// send and get, and of what reaches the node itself only answers, services, the
+// control plane's ports, and the tunnel of other nodes.
+func acceptChains(c Config, s Subnet) []nft.Chain {
+	f := s.family()
+	saddr, daddr, accept := f.Saddr(), f.Daddr(), nft.SetMark(nft.AcceptMark)
+	input := []nft.Rule{
+		{saddr.In(s.Cluster), nft.Established(), accept},
+		{saddr.In(s.Cluster), nft.DestinationTranslated(), accept},
+		fromTunnelPeers(f),
+	}
+	own := netip.PrefixFrom(s.node(), s.node().BitLen())
+	for _, port := range c.NodePorts {
+		input = append(input, nft.Rule{saddr.In(s.Cluster), daddr.In(own), nft.Protocol.Is(unix.IPPROTO_TCP), nft.Dport.Between(port, port), accept})
+	}
+	mangle := nftables.ChainPriorityMangle
+	return []nft.Chain{
+		base("accept_forward", nftables.ChainTypeFilter, nftables.ChainHookForward, mangle,
+			nft.Rule{saddr.In(s.Cluster), accept}, nft.Rule{daddr.In(s.Cluster), accept}),
+		base("accept_input", nftables.ChainTypeFilter, nftables.ChainHookInput, mangle, input...),
+		base("accept_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, mangle,
+			nft.Rule{daddr.In(s.Cluster), accept}, toTunnelPeers(f)),
+	}
+}
+
+// refuseChains answer for cluster addresses that nobody has: their routes end at the
+// cluster's own link.
+func refuseChains(c Config, s Subnet) (chains []nft.Chain) {
+	f, unused := s.family(), nft.ToLink(nodeLinkName(c.ClusterID))
+	// To a hook on output, a packet of the node's own that was translated to a pod's
+	// address still leaves by the link it had before.
+	rules := []nft.Rule{{nft.DestinationTranslated(), nft.Accept.Do()}}
+	if s.Service.IsValid() { // a service has no such port
+		rules = append(rules, nft.Rule{unused, f.Daddr().In(s.Service), f.Reject(nft.PortUnreachable)})
+	}
+	rules = append(rules, nft.Rule{unused, f.Reject(nft.HostUnreachable)})
+	for name, hook := range map[string]*nftables.ChainHook{"unknown_forward": nftables.ChainHookForward, "unknown_output": nftables.ChainHookOutput} {
+		chains = append(chains, base(name, nftables.ChainTypeFilter, hook, nftables.ChainPriorityFilter, rules...))
+	}
+	return chains
+}
+
+// hostPortElements returns what the host ports of a pod add to the sets of a family.
+func hostPortElements(f *nft.Family, a attachment) (map[string][]nft.Element, error) {
+	elements := map[string][]nft.Element{}
+	addr, ok := a.addrIn(f)
+	if !ok {
+		return elements, nil
+	}
+	for _, p := range a.HostPorts {
+		if p.HostIP.IsValid() && !f.Has(p.HostIP) {
+			continue
+		}
+		protocol, ok := protocols[p.Protocol]
+		if !ok {
+			return nil, fmt.Errorf("host port %d: protocol %q: want tcp, udp or sctp", p.HostPort, p.Protocol)
+		}
+		e := nft.Element{Key: nft.Key(protocol, p.HostPort), Value: nft.Key(addr, p.ContainerPort)}
+		set := hostPorts
+		if p.HostIP.IsValid() && !p.HostIP.IsUnspecified() {
+			e.Key, set = nft.Key(p.HostIP)+e.Key, hostPortsByIP
+		}
+		elements[set] = append(elements[set], e)
+	}
+	if len(elements) > 0 {
+		elements[hairpin] = []nft.Element{{Key: nft.Key(addr, addr)}}
+	}
+	return elements, nil
+}
+
+var protocols = map[string]uint8{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_UDP, "sctp": unix.IPPROTO_SCTP}

@@ -1,0 +1,366 @@
+package podnet
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"github.com/proa-project/proa/internal/network/netdump"
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+const (
+	// tunnelPort is IANA's for VXLAN.
+	tunnelPort = 4789
+	// tunnelOverhead4 and tunnelOverhead6 are what the outer Ethernet, IP, UDP and VXLAN
+	// headers take.
+	tunnelOverhead4, tunnelOverhead6 = 50, 70
+	// smallestMTU that IPv6 allows; below it something else is wrong.
+	smallestMTU = 1280
+)
+
+// Peer is another node: its pod ranges, one for each IP family, and the address of its
+// machine, which packets to its pods are sent to.
+type Peer struct {
+	Pods       netip.Prefix
+	SecondPods netip.Prefix // invalid in a cluster with one family
+	Machine    netip.Addr
+	Key        wgtypes.Key // the public key of its encrypted link; zero if it has none
+}
+
+func (p Peer) ranges() []netip.Prefix {
+	if p.SecondPods.IsValid() {
+		return []netip.Prefix{p.Pods, p.SecondPods}
+	}
+	return []netip.Prefix{p.Pods}
+}
+
+// hardwareAddr returns the address of the peer's end of the tunnel.
+func (p Peer) hardwareAddr() net.HardwareAddr { return hardwareAddr(nodeAddr(p.Pods)) }
+
+// Tunnel carries packets to the pods of other nodes by VXLAN. Every entry is written by Sync:
+// no address is learned and no packet is flooded (docs/adr/0006-second-nodes.md). Without
+// peers there is no link.
+type Tunnel struct {
+	clusterID string
+	name      string
+	vni       uint32
+	own       []netip.Addr // this node's, of its pod ranges
+	filter    PacketFilter
+
+	mu        sync.Mutex
+	accepted  []Peer // whose packets other firewalls let through
+	applied   []Peer // by the last Sync; nil after one that failed
+	wireguard wireguardLink
+}
+
+// NewTunnel returns a tunnel without peers. The VXLAN network identifier, of which 24 bits are
+// used, must be the same on all nodes of a cluster and differ between clusters whose nodes
+// share a network.
+func NewTunnel(clusterID string, vni uint32, pods []netip.Prefix, filter PacketFilter) *Tunnel {
+	t := &Tunnel{clusterID: clusterID, name: tunnelName(clusterID), vni: vni & (1<<24 - 1), filter: filter}
+	for _, p := range pods {
+		t.own = append(t.own, nodeAddr(p))
+	}
+	t.wireguard = wireguardLink{name: wireguardName(clusterID), own: t.own}
+	return t
+}
+
+// ownIn returns this node's address of a family. It is false if the cluster has none.
+func (t *Tunnel) ownIn(f *nft.Family) (netip.Addr, bool) {
+	i := slices.IndexFunc(t.own, f.Has)
+	if i < 0 {
+		return netip.Addr{}, false
+	}
+	return t.own[i], true
+}
+
+func tunnelName(clusterID string) string { return tunnelPrefix + clusterID }
+
+// Sync makes these nodes' pods reachable and no others.
+func (t *Tunnel) Sync(peers []Peer) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	peers = slices.Clone(peers)
+	slices.SortFunc(peers, func(a, b Peer) int { return a.Pods.Addr().Compare(b.Pods.Addr()) })
+	if slices.Equal(peers, t.applied) && (len(peers) == 0 || linkExists(t.name)) {
+		return t.encrypt(peers)
+	}
+	if err := t.filter.Apply(t.acceptPeers(peers)...); err != nil {
+		return fmt.Errorf("accept packets of other nodes: %w", err)
+	}
+	t.applied = nil
+	if len(peers) == 0 {
+		return errors.Join(removeLink(t.name), t.wireguard.remove())
+	}
+	err := t.apply(peers)
+	if errors.Is(err, syscall.EAFNOSUPPORT) { // the machines had addresses of the other family before
+		err = errors.Join(removeLink(t.name), t.apply(peers))
+	}
+	if err != nil {
+		return err
+	}
+	t.applied = peers
+	return t.encrypt(peers)
+}
+
+// forget has the next Sync write everything again if a link to other nodes is one of those that have lost addresses or
+// routes.
+func (t *Tunnel) forget(links map[int]bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.accepted) == 0 {
+		return // there are no such links, and every pod that ends causes a report
+	}
+	for _, name := range []string{t.name, t.wireguard.name} {
+		if link, err := netlink.LinkByName(name); err == nil && (links[link.Attrs().Index] || links[everyLink]) {
+			t.applied, t.wireguard.configured = nil, nil
+		}
+	}
+}
+
+// encrypt routes packets over the encrypted link to all peers that answer there.
+func (t *Tunnel) encrypt(peers []Peer) error {
+	if len(peers) == 0 {
+		return nil
+	}
+	if err := t.wireguard.sync(peers); err != nil {
+		return fmt.Errorf("encrypt packets to other nodes: %w", err)
+	}
+	return nil
+}
+
+// Encryption is how far a node encrypts its packets to others.
+type Encryption struct {
+	Key     wgtypes.Key // public; zero without an encrypted link, which needs peers
+	Waiting bool        // for peers that have a key and don't answer
+	Missing error       // what the machine lacks for such a link
+}
+
+// Encryption returns the state after the last Sync.
+func (t *Tunnel) Encryption() Encryption {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return Encryption{Key: t.wireguard.key, Waiting: t.wireguard.waiting(t.applied), Missing: t.wireguard.missing}
+}
+
+func (t *Tunnel) apply(peers []Peer) error {
+	link, err := t.ensureLink(peers)
+	if err != nil {
+		return err
+	}
+	return errors.Join(t.deleteStale(link, peers), t.add(link, peers))
+}
+
+// acceptPeers returns the changes after which other firewalls of the machine accept the tunnels of
+// exactly these peers.
+func (t *Tunnel) acceptPeers(peers []Peer) (changes []*nft.Change) {
+	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {
+		before, now := machinesIn(f, t.accepted), machinesIn(f, peers)
+		if len(before)+len(now) == 0 {
+			continue
+		}
+		change := nft.NewChange(tableID(f, t.clusterID))
+		if _, own := t.ownIn(f); !own {
+			change = tunnelTable(f, t.clusterID)
+		}
+		for _, a := range before {
+			change.DeleteElement(tunnelPeers, nft.Element{Key: nft.Key(a)})
+		}
+		for _, a := range now {
+			change.PutElement(tunnelPeers, nft.Element{Key: nft.Key(a)})
+		}
+		changes = append(changes, change)
+	}
+	t.accepted = peers
+	return changes
+}
+
+func machinesIn(f *nft.Family, peers []Peer) (addrs []netip.Addr) {
+	for _, p := range peers {
+		if f.Has(p.Machine) {
+			addrs = append(addrs, p.Machine)
+		}
+	}
+	return addrs
+}
+
+// ensureLink returns the link, which an earlier run may have created.
+func (t *Tunnel) ensureLink(peers []Peer) (netlink.Link, error) {
+	mtu := tunnelMTU(peers)
+	link, err := netlink.LinkByName(t.name)
+	if errors.As(err, &netlink.LinkNotFoundError{}) {
+		wanted := &netlink.Vxlan{
+			LinkAttrs: netlink.LinkAttrs{Name: t.name, MTU: mtu, HardwareAddr: hardwareAddr(t.own[0])},
+			VxlanId:   int(t.vni), Port: tunnelPort, Learning: false,
+		}
+		if len(machinesIn(nft.IPv4, peers)) == 0 { // a link sends by one family alone
+			wanted.SrcAddr = net.IPv6unspecified
+		}
+		err = netlink.LinkAdd(wanted)
+		if err == nil {
+			link, err = netlink.LinkByName(t.name)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("make link %s to other nodes: %w", t.name, err)
+	}
+	if link.Attrs().MTU != mtu {
+		if err := netlink.LinkSetMTU(link, mtu); err != nil {
+			return nil, fmt.Errorf("set the MTU of %s to %d: %w", t.name, mtu, err)
+		}
+	}
+	if err := netlink.LinkSetUp(link); err != nil {
+		return nil, fmt.Errorf("set %s up: %w", t.name, err)
+	}
+	return link, prepareNodesLink(link, t.own)
+}
+
+// tunnelMTU returns the largest packet, in bytes, that reaches every peer in one piece.
+func tunnelMTU(peers []Peer) int {
+	mtu, overhead := 1500, tunnelOverhead4
+	for _, p := range peers {
+		if p.Machine.Is6() {
+			overhead = tunnelOverhead6
+		}
+		routes, err := netlink.RouteGet(p.Machine.AsSlice())
+		if err != nil || len(routes) == 0 {
+			continue // not reachable now; path MTU discovery does the rest
+		}
+		if link, err := netlink.LinkByIndex(routes[0].LinkIndex); err == nil {
+			mtu = min(mtu, link.Attrs().MTU)
+		}
+		if routes[0].MTU > 0 {
+			mtu = min(mtu, routes[0].MTU)
+		}
+	}
+	return max(mtu-overhead, smallestMTU)
+}
+
+// Three entries lead to a peer's pods: the route to them through its node address, the
+// neighbour entry with that address's hardware address, and the forwarding entry with the
+// machine to which packets for that hardware address are sent.
+
+func (t *Tunnel) routesTo(link netlink.Link, pods netip.Prefix) []*netlink.Route {
+	index, node := link.Attrs().Index, nodeAddr(pods)
+	r := &netlink.Route{LinkIndex: index, Dst: ipNet(pods), Gw: node.AsSlice(), Flags: int(netlink.FLAG_ONLINK)}
+	if own, ok := t.ownIn(nft.FamilyOf(node)); ok {
+		r.Src = own.AsSlice()
+	}
+	if node.Is4() {
+		return []*netlink.Route{r}
+	}
+	// IPv6 refuses a gateway that another route, ours to the whole cluster, leads to.
+	r.Flags = 0
+	return []*netlink.Route{{LinkIndex: index, Dst: hostNet(node), Scope: netlink.SCOPE_LINK}, r}
+}
+
+func neighbourEntry(link netlink.Link, p Peer, pods netip.Prefix) *netlink.Neigh {
+	return &netlink.Neigh{LinkIndex: link.Attrs().Index, State: netlink.NUD_PERMANENT, IP: nodeAddr(pods).AsSlice(), HardwareAddr: p.hardwareAddr()}
+}
+
+func forwardingEntry(link netlink.Link, p Peer) *netlink.Neigh {
+	return &netlink.Neigh{
+		LinkIndex: link.Attrs().Index, Family: unix.AF_BRIDGE, Flags: netlink.NTF_SELF, State: netlink.NUD_PERMANENT,
+		IP: p.Machine.AsSlice(), HardwareAddr: p.hardwareAddr(),
+	}
+}
+
+func (t *Tunnel) add(link netlink.Link, peers []Peer) error {
+	var failed []error
+	for _, p := range peers {
+		err := netlink.NeighSet(forwardingEntry(link, p))
+		for _, pods := range p.ranges() {
+			err = errors.Join(err, netlink.NeighSet(neighbourEntry(link, p, pods)))
+			for _, r := range t.routesTo(link, pods) {
+				err = errors.Join(err, netlink.RouteReplace(r))
+			}
+		}
+		if err != nil {
+			failed = append(failed, fmt.Errorf("tunnel to the pods %s at %s: %w", p.Pods, p.Machine, err))
+		}
+	}
+	return errors.Join(failed...)
+}
+
+// deleteStale removes the entries of nodes that are gone or have another address now.
+func (t *Tunnel) deleteStale(link netlink.Link, peers []Peer) error {
+	var failed []error
+	note := func(err error) {
+		if err != nil && !errors.Is(err, syscall.ESRCH) && !errors.Is(err, syscall.ENOENT) {
+			failed = append(failed, fmt.Errorf("remove an entry of %s: %w", t.name, err))
+		}
+	}
+	families := []int{unix.AF_BRIDGE}
+	for _, own := range t.own {
+		families = append(families, int(nft.FamilyOf(own).Table))
+	}
+	for _, family := range families {
+		entries, err := netdump.Consistent(func() ([]netlink.Neigh, error) { return netlink.NeighList(link.Attrs().Index, family) })
+		note(err)
+		for i := range entries {
+			e := &entries[i]
+			if e.State == netlink.NUD_PERMANENT && !slices.ContainsFunc(peers, func(p Peer) bool { return belongsTo(e, family, p) }) {
+				note(netlink.NeighDel(e))
+			}
+		}
+		if family == unix.AF_BRIDGE {
+			continue
+		}
+		routes, err := netdump.Consistent(func() ([]netlink.Route, error) { return netlink.RouteList(link, family) })
+		note(err)
+		for i := range routes {
+			r := &routes[i]
+			if isOfPeer(r) && !slices.ContainsFunc(peers, func(p Peer) bool { return leadsTo(r, p) }) {
+				note(netlink.RouteDel(r))
+			}
+		}
+	}
+	return errors.Join(failed...)
+}
+
+// isOfPeer is false for the routes that the kernel itself gives a link with IPv6.
+func isOfPeer(r *netlink.Route) bool {
+	if r.Dst == nil {
+		return false
+	}
+	ones, bits := r.Dst.Mask.Size()
+	return r.Gw != nil || ones == bits
+}
+
+func leadsTo(r *netlink.Route, p Peer) bool {
+	return slices.ContainsFunc(p.ranges(), func(pods netip.Prefix) bool {
+		to := r.Dst.String()
+		return to == ipNet(pods).String() || to == hostNet(nodeAddr(pods)).String()
+	})
+}
+
+func belongsTo(e *netlink.Neigh, family int, p Peer) bool {
+	ip, ok := netip.AddrFromSlice(e.IP)
+	if !ok || e.HardwareAddr.String() != p.hardwareAddr().String() {
+		return false
+	}
+	if family == unix.AF_BRIDGE {
+		return ip.Unmap() == p.Machine
+	}
+	return slices.ContainsFunc(p.ranges(), func(pods netip.Prefix) bool { return ip.Unmap() == nodeAddr(pods) })
+}
+
+func removeLink(name string) error {
+	link, err := netlink.LinkByName(name)
+	if errors.As(err, &netlink.LinkNotFoundError{}) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("find link %s: %w", name, err)
+	}
+	return netlink.LinkDel(link)
+}

@@ -1,0 +1,225 @@
+package podnet
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+	"golang.zx2c4.com/wireguard/wgctrl"
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"github.com/proa-project/proa/internal/network/netdump"
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+const (
+	wireguardPrefix = "proaw"
+	// wireguardPort is next to tunnelPort, so that one rule of a firewall lets both through.
+	wireguardPort = tunnelPort + 1
+	// wireguardOverhead is what WireGuard's headers take beyond those of VXLAN.
+	wireguardOverhead = 10
+	// wireguardMetric is better than the 1024 that IPv6 routes have by default.
+	wireguardMetric = 512
+	// keepalive keeps address translators between the machines open, and has the first packet sent
+	// before there is one of a pod.
+	keepalive = 25 * time.Second
+	// sessionTimeout is more than WireGuard's own 3 minutes.
+	sessionTimeout = 4 * time.Minute
+)
+
+func wireguardName(clusterID string) string { return wireguardPrefix + clusterID }
+
+// wireguardLink encrypts packets to the pods of other nodes. It carries the packets to a peer while that
+// answers; until then, and for nodes without a key, the VXLAN link does (Tunnel).
+type wireguardLink struct {
+	name       string
+	own        []netip.Addr
+	key        wgtypes.Key // public
+	missing    error       // why there is no such link; it is not tried again
+	configured []Peer      // of the last sync
+	answering  []Peer      // those with routes over this link
+}
+
+// sync configures the link for the peers if they have changed, and routes packets over it to those that
+// answer. If the kernel has no WireGuard, it sets missing and returns nil.
+func (l *wireguardLink) sync(peers []Peer) error {
+	if l.missing != nil {
+		return nil
+	}
+	client, err := wgctrl.New()
+	if err != nil {
+		l.missing = err
+		return nil
+	}
+	defer client.Close()
+	changed := !slices.Equal(peers, l.configured) || !linkExists(l.name)
+	if changed {
+		if err := l.ensureLink(client, max(tunnelMTU(peers)-wireguardOverhead, smallestMTU)); err != nil {
+			l.missing, l.key = err, wgtypes.Key{}
+			return removeLink(l.name)
+		}
+	}
+	device, err := client.Device(l.name)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", l.name, err)
+	}
+	if l.key = device.PublicKey; changed {
+		if err := client.ConfigureDevice(l.name, wgtypes.Config{Peers: peerChanges(device.Peers, peers)}); err != nil {
+			return fmt.Errorf("configure %s: %w", l.name, err)
+		}
+	}
+	answering := answeringOf(peers, device.Peers, time.Now())
+	if !changed && slices.Equal(answering, l.answering) {
+		return nil
+	}
+	if err := l.setRoutes(answering); err != nil {
+		return err
+	}
+	l.configured, l.answering = peers, answering
+	return nil
+}
+
+// answeringOf returns the peers with a session. Keepalives renew it every two minutes.
+func answeringOf(peers []Peer, sessions []wgtypes.Peer, now time.Time) (answering []Peer) {
+	for _, p := range peers {
+		if slices.ContainsFunc(sessions, func(s wgtypes.Peer) bool {
+			return s.PublicKey == p.Key && now.Sub(s.LastHandshakeTime) < sessionTimeout
+		}) {
+			answering = append(answering, p)
+		}
+	}
+	return answering
+}
+
+// waiting reports whether a peer with a key does not answer yet.
+func (l *wireguardLink) waiting(peers []Peer) bool {
+	return l.missing == nil && slices.ContainsFunc(peers, func(p Peer) bool { return p.Key != wgtypes.Key{} && !slices.Contains(l.answering, p) })
+}
+
+// remove deletes the link with its private key.
+func (l *wireguardLink) remove() error {
+	l.key, l.configured, l.answering = wgtypes.Key{}, nil, nil
+	return removeLink(l.name)
+}
+
+// ensureLink creates the link with a new private key, unless an earlier run has created it, and sets its MTU.
+func (l *wireguardLink) ensureLink(client *wgctrl.Client, mtu int) error {
+	link, err := netlink.LinkByName(l.name)
+	if errors.As(err, &netlink.LinkNotFoundError{}) {
+		if err = netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: l.name}}); err == nil {
+			link, err = netlink.LinkByName(l.name)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("make link %s: %w", l.name, err)
+	}
+	device, err := client.Device(l.name)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", l.name, err)
+	}
+	if device.PrivateKey == (wgtypes.Key{}) {
+		private, err := wgtypes.GeneratePrivateKey()
+		if err != nil {
+			return err
+		}
+		port := wireguardPort
+		if err := client.ConfigureDevice(l.name, wgtypes.Config{PrivateKey: &private, ListenPort: &port}); err != nil {
+			return fmt.Errorf("configure %s: %w", l.name, err)
+		}
+	}
+	if link.Attrs().MTU != mtu {
+		if err := netlink.LinkSetMTU(link, mtu); err != nil {
+			return fmt.Errorf("set the MTU of %s to %d: %w", l.name, mtu, err)
+		}
+	}
+	if err := netlink.LinkSetUp(link); err != nil {
+		return fmt.Errorf("set %s up: %w", l.name, err)
+	}
+	return prepareNodesLink(link, l.own)
+}
+
+// peerChanges returns the changes from the peers that the link has to the wanted ones. They interrupt no
+// session with a peer that stays.
+func peerChanges(have []wgtypes.Peer, want []Peer) (changes []wgtypes.PeerConfig) {
+	for _, h := range have {
+		if !slices.ContainsFunc(want, func(p Peer) bool { return p.Key == h.PublicKey }) {
+			changes = append(changes, wgtypes.PeerConfig{PublicKey: h.PublicKey, Remove: true})
+		}
+	}
+	for _, p := range want {
+		if p.Key == (wgtypes.Key{}) {
+			continue
+		}
+		interval := keepalive
+		c := wgtypes.PeerConfig{
+			PublicKey: p.Key, Endpoint: &net.UDPAddr{IP: p.Machine.AsSlice(), Port: wireguardPort},
+			PersistentKeepaliveInterval: &interval, ReplaceAllowedIPs: true,
+		}
+		for _, pods := range p.ranges() {
+			c.AllowedIPs = append(c.AllowedIPs, *ipNet(pods))
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}
+
+// routes returns the routes to the peer's pods and to its node's own address. The kernel prefers them to
+// those of the VXLAN link, since they are more specific or have a better metric.
+func (l *wireguardLink) routes(link netlink.Link, p Peer) (routes []*netlink.Route) {
+	for _, pods := range p.ranges() {
+		node := nodeAddr(pods)
+		r := netlink.Route{LinkIndex: link.Attrs().Index, Scope: netlink.SCOPE_LINK, Priority: wireguardMetric}
+		if i := slices.IndexFunc(l.own, nft.FamilyOf(node).Has); i >= 0 {
+			r.Src = l.own[i].AsSlice()
+		}
+		for _, dst := range append(halves(pods), netip.PrefixFrom(node, node.BitLen())) {
+			r.Dst = ipNet(dst)
+			routes = append(routes, new(r))
+		}
+	}
+	return routes
+}
+
+func halves(p netip.Prefix) []netip.Prefix {
+	first := p.Masked().Addr().AsSlice()
+	second := slices.Clone(first)
+	second[p.Bits()/8] |= 0x80 >> (p.Bits() % 8)
+	upper, _ := netip.AddrFromSlice(second)
+	return []netip.Prefix{netip.PrefixFrom(p.Masked().Addr(), p.Bits()+1), netip.PrefixFrom(upper, p.Bits()+1)}
+}
+
+// setRoutes replaces the routes over this link by those to these peers.
+func (l *wireguardLink) setRoutes(answering []Peer) error {
+	link, err := netlink.LinkByName(l.name)
+	if err != nil {
+		return err
+	}
+	var failed []error
+	wanted := map[string]bool{}
+	for _, p := range answering {
+		for _, r := range l.routes(link, p) {
+			wanted[r.Dst.String()] = true
+			failed = append(failed, netlink.RouteReplace(r))
+		}
+	}
+	for _, own := range l.own {
+		routes, err := netdump.Consistent(func() ([]netlink.Route, error) { return netlink.RouteList(link, int(nft.FamilyOf(own).Table)) })
+		failed = append(failed, err)
+		for i := range routes {
+			r := &routes[i]
+			if r.Dst == nil || r.Protocol == unix.RTPROT_KERNEL || wanted[r.Dst.String()] {
+				continue
+			}
+			if err := netlink.RouteDel(r); !errors.Is(err, syscall.ESRCH) {
+				failed = append(failed, err)
+			}
+		}
+	}
+	return errors.Join(failed...)
+}

@@ -1,0 +1,146 @@
+package podnet
+
+import (
+	"net/netip"
+	"os/exec"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+)
+
+// giveWireGuard makes sure that the machine can encrypt: by the kernel, or by the program
+// wireguard-go, which behaves as the kernel does.
+func (m *machine) giveWireGuard(t *testing.T) {
+	t.Helper()
+	name, kernel := m.tunnel.wireguard.name, false
+	within(t, m.path, func() error {
+		kernel = netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: name}}) == nil
+		return nil
+	})
+	if kernel {
+		return
+	}
+	program, err := exec.LookPath("wireguard-go")
+	if err != nil {
+		t.Skip("SKIPPED: packets between nodes are not encrypted here: the kernel has no WireGuard, and the program wireguard-go is not installed")
+	}
+	cmd := exec.Command("nsenter", "--net="+m.path, program, "-f", name)
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+	for range 200 {
+		made := false
+		within(t, m.path, func() error { made = linkExists(name); return nil })
+		if made {
+			time.Sleep(100 * time.Millisecond) // its socket comes a little later
+			return
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	t.Fatal("wireguard-go has made no link")
+}
+
+// sent returns the number of packets that the machine has sent by a link.
+func (m *machine) sent(t *testing.T, link string) (packets uint64) {
+	t.Helper()
+	within(t, m.path, func() error {
+		l, err := netlink.LinkByName(link)
+		if err == nil {
+			packets = l.Attrs().Statistics.TxPackets
+		}
+		return err
+	})
+	return packets
+}
+
+func TestPacketsBetweenNodesAreEncrypted(t *testing.T) {
+	for family, addrs := range map[string][2]string{"IPv4": {"192.0.2.1", "192.0.2.2"}, "IPv6": {"2001:db8::1", "2001:db8::2"}} {
+		t.Run("Over"+family, func(t *testing.T) {
+			a, b := machines(t, 1400)
+			a.peer.Machine, b.peer.Machine = netip.MustParseAddr(addrs[0]), netip.MustParseAddr(addrs[1])
+			encrypted(t, a, b)
+		})
+	}
+}
+
+func encrypted(t *testing.T, a, b *machine) {
+	t.Helper()
+	a.giveWireGuard(t)
+	b.giveWireGuard(t)
+	a.sync(t, b.peer)
+	b.sync(t, a.peer)
+	nsA, podA := a.pod(t, "pod-a")
+	nsB, podB := b.pod(t, "pod-b")
+	// reach checks all ways, and whether a sends by the encrypted link or by the other.
+	reach := func(encrypted bool) {
+		t.Helper()
+		plain, secure := a.sent(t, a.tunnel.name), a.sent(t, a.tunnel.wireguard.name)
+		for _, c := range []struct {
+			from       string
+			to, source []netip.Addr
+		}{{nsA, podB, podA}, {nsB, podA, podB}, {a.path, podB, a.network.NodeAddrs()}} {
+			for i, to := range c.to {
+				if got := greetFrom(t, c.from, netip.AddrPortFrom(to, 80).String()); got != c.source[i].String() {
+					t.Errorf("%s is seen as %s, want %s", c.from, got, c.source[i])
+				}
+			}
+		}
+		if plain, secure = a.sent(t, a.tunnel.name)-plain, a.sent(t, a.tunnel.wireguard.name)-secure; encrypted != (plain == 0) || encrypted && secure == 0 {
+			t.Errorf("%d packets were sent in plain text and %d encrypted, want encryption: %t", plain, secure, encrypted)
+		}
+	}
+	reach(false) // neither knows the other's key
+
+	for _, m := range []*machine{a, b} {
+		e := m.tunnel.Encryption()
+		if m.peer.Key = e.Key; e.Key == (wgtypes.Key{}) {
+			t.Fatalf("no key: %v", e.Missing)
+		}
+	}
+	a.sync(t, b.peer)
+	reach(false) // b does not know a's key yet
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+		a.sync(t, b.peer)
+		b.sync(t, a.peer)
+		if !a.tunnel.Encryption().Waiting && !b.tunnel.Encryption().Waiting {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatal("the machines don't answer each other by the encrypted link")
+		}
+	}
+	reach(true)
+
+	// A node that has lost WireGuard says so.
+	a.peer.Key, b.peer.Key = wgtypes.Key{}, wgtypes.Key{}
+	a.sync(t, b.peer)
+	b.sync(t, a.peer)
+	reach(false)
+	a.sync(t)
+	within(t, a.path, func() error {
+		if linkExists(a.tunnel.wireguard.name) || linkExists(a.tunnel.name) {
+			t.Error("without peers there are still links")
+		}
+		return nil
+	})
+}
+
+func TestHalves(t *testing.T) {
+	for whole, want := range map[string][]string{
+		"10.42.3.0/24":      {"10.42.3.0/25", "10.42.3.128/25"},
+		"10.42.4.0/23":      {"10.42.4.0/24", "10.42.5.0/24"},
+		"fd00:10:42:1::/64": {"fd00:10:42:1::/65", "fd00:10:42:1:8000::/65"},
+	} {
+		got := halves(netip.MustParsePrefix(whole))
+		if !slices.Equal(got, []netip.Prefix{netip.MustParsePrefix(want[0]), netip.MustParsePrefix(want[1])}) {
+			t.Errorf("halves of %s: %v, want %v", whole, got, want)
+		}
+	}
+}

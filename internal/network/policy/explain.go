@@ -1,0 +1,142 @@
+package policy
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
+
+// Connection is what policies are asked about.
+type Connection struct {
+	From, To Peer
+	Port     Port // Number 0 = any port: a rule for some ports only does not match
+}
+
+// Peer is one end of a connection.
+type Peer struct {
+	Pod       *Pod // nil: not a pod with a network of its own
+	Namespace labels.Set
+	Addr      netip.Addr
+	Node      string // of a pod; "" = outside of the cluster
+}
+
+// PeerOf a pod, in a namespace with these labels.
+func PeerOf(p *v1.Pod, namespace labels.Set) Peer {
+	peer := Peer{Pod: podOf(p, p.Spec.NodeName), Namespace: namespace, Node: p.Spec.NodeName}
+	if len(p.Status.PodIPs) > 0 { // none before the pod has started
+		peer.Addr, _ = netip.ParseAddr(p.Status.PodIPs[0].IP)
+	}
+	return peer
+}
+
+// Decision is what the policies of one end say.
+type Decision struct {
+	Direction string   `json:"direction"`           // "egress" or "ingress"
+	Policies  []string `json:"policies,omitempty"`  // that isolate the pod; none: everything is allowed
+	AllowedBy string   `json:"allowedBy,omitempty"` // the first of them that allows the connection; "" = none does
+	Exempt    bool     `json:"exempt,omitempty"`    // no policy applies from a pod to itself, or from a node to its pods
+}
+
+// Allowed reports whether this end lets the connection through.
+func (d Decision) Allowed() bool { return d.Exempt || len(d.Policies) == 0 || d.AllowedBy != "" }
+
+// Explain says which policies allow a connection and which don't, by the API's rules
+// alone: it is also what the compiled tables are tested against.
+func Explain(policies []*networking.NetworkPolicy, c Connection) []Decision {
+	decisions := []Decision{decide(policies, c, egress), decide(policies, c, ingress)}
+	toItself := c.From.Pod != nil && c.To.Pod != nil && c.From.Pod.ID == c.To.Pod.ID
+	fromNode := c.From.Pod == nil && c.From.Node != "" && c.From.Node == c.To.Node
+	for i := range decisions {
+		decisions[i].Exempt = toItself || fromNode
+	}
+	return decisions
+}
+
+func decide(policies []*networking.NetworkPolicy, c Connection, d direction) Decision {
+	decision := Decision{Direction: string(d)}
+	subject, other := c.From, c.To
+	if d == ingress {
+		subject, other = c.To, c.From
+	}
+	if subject.Pod == nil {
+		return decision
+	}
+	for _, o := range policies {
+		selects, err := inNamespace(o.Namespace, &o.Spec.PodSelector)
+		if err != nil || !appliesTo(o, d) || !selects.matches(subject.Pod, subject.Namespace) {
+			continue
+		}
+		name := o.Namespace + "/" + o.Name
+		decision.Policies = append(decision.Policies, name)
+		if decision.AllowedBy == "" && allows(o, d, other, c) {
+			decision.AllowedBy = name
+		}
+	}
+	slices.Sort(decision.Policies)
+	return decision
+}
+
+func allows(o *networking.NetworkPolicy, d direction, other Peer, c Connection) bool {
+	if d == ingress {
+		return slices.ContainsFunc(o.Spec.Ingress, func(r networking.NetworkPolicyIngressRule) bool {
+			return peerMatches(r.From, other, o.Namespace) && portMatches(r.Ports, c)
+		})
+	}
+	return slices.ContainsFunc(o.Spec.Egress, func(r networking.NetworkPolicyEgressRule) bool {
+		return peerMatches(r.To, other, o.Namespace) && portMatches(r.Ports, c)
+	})
+}
+
+func peerMatches(peers []networking.NetworkPolicyPeer, other Peer, namespace string) bool {
+	return len(peers) == 0 || slices.ContainsFunc(peers, func(p networking.NetworkPolicyPeer) bool {
+		if p.IPBlock != nil {
+			return blockHolds(p.IPBlock, other.Addr)
+		}
+		s, err := selectorOf(p, namespace)
+		return err == nil && other.Pod != nil && s.matches(other.Pod, other.Namespace)
+	})
+}
+
+func blockHolds(b *networking.IPBlock, a netip.Addr) bool {
+	holds := func(cidr string) bool {
+		p, err := netip.ParsePrefix(cidr)
+		return err == nil && p.Contains(a)
+	}
+	return holds(b.CIDR) && !slices.ContainsFunc(b.Except, holds)
+}
+
+func portMatches(ports []networking.NetworkPolicyPort, c Connection) bool {
+	return len(ports) == 0 || slices.ContainsFunc(ports, func(p networking.NetworkPolicyPort) bool {
+		switch {
+		case protocolNumber(p.Protocol) != c.Port.Protocol:
+			return false
+		case p.Port == nil:
+			return true
+		case c.Port.Number == 0:
+			return false
+		case p.Port.Type == intstr.String:
+			return c.To.Pod != nil && slices.Contains(c.To.Pod.Ports, NamedPort{p.Port.StrVal, c.Port})
+		case p.EndPort != nil:
+			return int32(c.Port.Number) >= p.Port.IntVal && int32(c.Port.Number) <= *p.EndPort
+		}
+		return int32(c.Port.Number) == p.Port.IntVal
+	})
+}
+
+// String says it in words.
+func (d Decision) String() string {
+	switch {
+	case d.Exempt:
+		return d.Direction + " is allowed: no policy applies from a pod to itself, or from a node to its pods"
+	case len(d.Policies) == 0:
+		return d.Direction + " is allowed: no policy isolates this end"
+	case d.AllowedBy != "":
+		return d.Direction + " is allowed by " + d.AllowedBy
+	}
+	return d.Direction + " is denied: no rule of " + strings.Join(d.Policies, ", ") + " allows it"
+}

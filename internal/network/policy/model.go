@@ -1,0 +1,338 @@
+package policy
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/google/nftables"
+	networking "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// Model holds what is known of the cluster and says what the table of one family must
+// hold. It touches nothing; Changes returns what is new since the last call.
+type Model struct {
+	family     *nft.Family
+	dns        Resolver
+	namespaces map[string]labels.Set
+	pods       map[string]*Pod               // by ID
+	policies   map[string]map[string]*policy // by namespace and name
+	change     *nft.Change
+
+	isolated map[string]map[direction][]*policy // by pod: the policies that apply to it here
+	users    map[*policy]int                    // isolated pods of a policy
+	podSets  map[string]*members                // by name
+	unused   map[string]bool                    // podSets that go with the next change unless a policy looks them up again
+	chains   map[string]int                     // users of the chains that pods have in common
+	owners   map[string]string                  // by address: the pod that has it
+}
+
+// members of a podSet.
+type members struct {
+	podSet
+	users int                      // policies that look it up
+	byPod map[string][]nft.Element // by ID
+	count map[nft.Element]int      // pods that an element comes from
+}
+
+const (
+	selfSet = "isolated_pods" // pairs of an isolated pod's address with itself
+	podMap  = "_pods"         // behind a direction: verdict map by address
+)
+
+// NewModel returns a model whose first change makes the whole table.
+func NewModel(table nft.TableID, f *nft.Family, dns Resolver) *Model {
+	m := &Model{
+		family: f, dns: dns, namespaces: map[string]labels.Set{}, pods: map[string]*Pod{}, policies: map[string]map[string]*policy{}, change: nft.NewChange(table),
+		isolated: map[string]map[direction][]*policy{}, users: map[*policy]int{}, podSets: map[string]*members{}, unused: map[string]bool{}, chains: map[string]int{}, owners: map[string]string{},
+	}
+	m.change.PutSet(nft.Set{Name: selfSet, Key: []nftables.SetDatatype{f.Address, f.Address}})
+	for i, d := range directions {
+		address := map[direction]nft.Field{egress: f.Saddr(), ingress: f.Daddr()}[d]
+		m.change.PutSet(nft.Set{Name: string(d) + podMap, Key: []nftables.SetDatatype{f.Address}, Verdicts: true})
+		m.change.PutChain(nft.Chain{
+			Name: string(d),
+			Hook: &nft.Hook{Type: nftables.ChainTypeFilter, Number: *nftables.ChainHookForward, Priority: *nftables.ChainPriorityFilter + nftables.ChainPriority(i)},
+			Rules: []nft.Rule{
+				{nft.Established(), nft.Accept.Do()},
+				{nft.InSet(selfSet, f.Saddr(), f.Daddr()), nft.Accept.Do()}, // a pod that reaches itself by its service
+				{nft.VerdictMap(string(d)+podMap, address)},
+			},
+		})
+	}
+	m.change.PutChain(nft.Chain{
+		Name:  "egress_to_node",
+		Hook:  &nft.Hook{Type: nftables.ChainTypeFilter, Number: *nftables.ChainHookInput, Priority: *nftables.ChainPriorityFilter},
+		Rules: []nft.Rule{{nft.Established(), nft.Accept.Do()}, {nft.VerdictMap(string(egress)+podMap, f.Saddr())}},
+	})
+	return m
+}
+
+// Changes returns what has changed since the last call.
+func (m *Model) Changes() *nft.Change {
+	for name := range m.unused {
+		if m.podSets[name].users == 0 {
+			delete(m.podSets, name)
+			m.change.DeleteSet(name)
+		}
+	}
+	clear(m.unused)
+	c := m.change
+	m.change = nft.NewChange(c.Table)
+	return c
+}
+
+// SetNamespace sets the labels of a namespace, which are nil once it is deleted.
+func (m *Model) SetNamespace(name string, l map[string]string) {
+	if maps.Equal(m.namespaces[name], l) {
+		return
+	}
+	if m.namespaces[name] = l; len(l) == 0 {
+		delete(m.namespaces, name)
+	}
+	for _, s := range m.podSets {
+		if s.selector.namespaces == nil {
+			continue
+		}
+		for _, p := range m.pods {
+			if p.Namespace == name {
+				m.updateMember(s, p.ID, p)
+			}
+		}
+	}
+}
+
+// SetPod adds or replaces a pod; nil removes it.
+func (m *Model) SetPod(id string, p *Pod) {
+	if reflect.DeepEqual(p, m.pods[id]) {
+		return
+	}
+	if p == nil {
+		delete(m.pods, id)
+	} else {
+		m.pods[id] = p
+	}
+	for _, s := range m.podSets {
+		m.updateMember(s, id, p)
+	}
+	m.isolate(id, p)
+}
+
+// SetPolicy adds or replaces a policy; nil removes it.
+func (m *Model) SetPolicy(namespace, name string, o *networking.NetworkPolicy) error {
+	var p *policy
+	if o != nil {
+		var err error
+		if p, err = compile(o, m.family, m.dns); err != nil {
+			return err
+		}
+	}
+	inNamespace := m.policies[namespace]
+	if inNamespace == nil {
+		inNamespace = map[string]*policy{}
+		m.policies[namespace] = inNamespace
+	}
+	if inNamespace[name] = p; p == nil {
+		delete(inNamespace, name)
+	}
+	for id, pod := range m.pods {
+		if pod.Namespace == namespace && pod.Local {
+			m.isolate(id, pod)
+		}
+	}
+	return nil
+}
+
+// isolate has the policies that select a pod of this node apply to it.
+func (m *Model) isolate(id string, p *Pod) {
+	old, now := m.isolated[id], map[direction][]*policy{}
+	if p != nil && p.Local {
+		for _, policy := range m.policies[p.Namespace] {
+			if !policy.selects.matches(p, nil) {
+				continue
+			}
+			for d := range policy.applies {
+				now[d] = append(now[d], policy)
+			}
+		}
+	}
+	for d := range now {
+		slices.SortFunc(now[d], func(a, b *policy) int { return strings.Compare(a.name, b.name) })
+	}
+	// What is still used is first used once more, so that it never goes and comes back.
+	for _, d := range directions {
+		m.use(now[d], d)
+	}
+	m.updateVerdicts(id, p, now)
+	for _, d := range directions {
+		m.release(old[d], d)
+	}
+	if len(now) == 0 {
+		delete(m.isolated, id)
+	} else {
+		m.isolated[id] = now
+	}
+}
+
+// sharedChain is that of all pods to which the same policies apply.
+func sharedChain(policies []*policy, d direction) string {
+	names := make([]string, len(policies))
+	for i, p := range policies {
+		names[i] = p.name
+	}
+	return "isolated-" + string(d) + "-" + hash(names)
+}
+
+// use counts one more pod to which these policies apply.
+func (m *Model) use(policies []*policy, d direction) {
+	if len(policies) == 0 {
+		return
+	}
+	chain := nft.Chain{Name: sharedChain(policies, d)}
+	for _, p := range policies {
+		if m.users[p]++; m.users[p] == 1 {
+			m.install(p)
+		}
+		chain.Rules = append(chain.Rules, nft.Rule{nft.Jump(p.chains[d].Name).Do()})
+	}
+	if m.chains[chain.Name]++; m.chains[chain.Name] == 1 {
+		chain.Rules = append(chain.Rules, nft.Rule{nft.Drop.Do()})
+		m.change.PutChain(chain)
+	}
+}
+
+func (m *Model) release(policies []*policy, d direction) {
+	if len(policies) == 0 {
+		return
+	}
+	name := sharedChain(policies, d)
+	if m.chains[name]--; m.chains[name] == 0 {
+		delete(m.chains, name)
+		m.change.DeleteChain(name)
+	}
+	for _, p := range policies {
+		if m.users[p]--; m.users[p] == 0 {
+			delete(m.users, p)
+			m.uninstall(p)
+		}
+	}
+}
+
+// install puts the rules of a policy into the table.
+func (m *Model) install(p *policy) {
+	for _, s := range p.podSets {
+		m.usePodSet(s)
+	}
+	for _, s := range p.sets {
+		m.change.PutSet(s.Set, s.elements...)
+	}
+	for _, c := range p.chains {
+		m.change.PutChain(c)
+	}
+}
+
+// uninstall removes them, but for what the policy's successor of the same name has in its place.
+func (m *Model) uninstall(p *policy) {
+	namespace, name, _ := strings.Cut(p.name, "/")
+	successor := m.policies[namespace][name]
+	if successor == nil || m.users[successor] == 0 {
+		successor = &policy{}
+	}
+	for d, c := range p.chains {
+		if !successor.applies[d] {
+			m.change.DeleteChain(c.Name)
+		}
+	}
+	for _, s := range p.sets {
+		if !slices.ContainsFunc(successor.sets, func(o filledSet) bool { return o.Name == s.Name }) {
+			m.change.DeleteSet(s.Name)
+		}
+	}
+	for _, s := range p.podSets {
+		m.releasePodSet(s)
+	}
+}
+
+func (m *Model) usePodSet(s podSet) {
+	set := m.podSets[s.name]
+	if set == nil {
+		set = &members{podSet: s, byPod: map[string][]nft.Element{}, count: map[nft.Element]int{}}
+		m.podSets[s.name] = set
+		m.change.PutSet(s.set(m.family))
+		for id, p := range m.pods {
+			m.updateMember(set, id, p)
+		}
+	}
+	set.users++
+}
+
+func (m *Model) releasePodSet(s podSet) {
+	set := m.podSets[s.name]
+	if set.users--; set.users == 0 {
+		m.unused[s.name] = true
+	}
+}
+
+// updateMember puts what a pod adds to a set in place of what it added before.
+func (m *Model) updateMember(s *members, id string, p *Pod) {
+	var now []nft.Element
+	if p != nil && s.selector.matches(p, m.namespaces[p.Namespace]) {
+		now = s.elements(p, m.family)
+	}
+	old := s.byPod[id]
+	if slices.Equal(old, now) {
+		return
+	}
+	for _, e := range now {
+		if s.count[e]++; s.count[e] == 1 {
+			m.change.PutElement(s.name, e)
+		}
+	}
+	for _, e := range old {
+		if s.count[e]--; s.count[e] == 0 {
+			delete(s.count, e)
+			m.change.DeleteElement(s.name, e)
+		}
+	}
+	if s.byPod[id] = now; len(now) == 0 {
+		delete(s.byPod, id)
+	}
+}
+
+// updateVerdicts sends the packets of a pod's addresses to its policies.
+func (m *Model) updateVerdicts(id string, p *Pod, policies map[direction][]*policy) {
+	now := map[string]bool{}
+	if p != nil && len(policies) > 0 {
+		for _, addr := range p.Addrs {
+			if m.family.Has(addr) {
+				now[nft.Key(addr)] = true
+			}
+		}
+	}
+	for key := range now {
+		m.owners[key] = id
+		m.change.PutElement(selfSet, nft.Element{Key: key + key})
+		for _, d := range directions {
+			e := nft.Element{Key: key, Verdict: nft.Goto(sharedChain(policies[d], d))}
+			if len(policies[d]) > 0 {
+				m.change.PutElement(string(d)+podMap, e)
+			} else {
+				m.change.DeleteElement(string(d)+podMap, e)
+			}
+		}
+	}
+	for key, owner := range m.owners {
+		if owner != id || now[key] {
+			continue
+		}
+		delete(m.owners, key)
+		m.change.DeleteElement(selfSet, nft.Element{Key: key + key})
+		for _, d := range directions {
+			m.change.DeleteElement(string(d)+podMap, nft.Element{Key: key})
+		}
+	}
+}

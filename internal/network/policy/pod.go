@@ -1,0 +1,96 @@
+package policy
+
+import (
+	"net/netip"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/kube/pods"
+)
+
+// Pod is what policies look at. Pods in their node's network have no Pod.
+type Pod struct {
+	ID        string // see idOf
+	Namespace string
+	Name      string
+	Labels    map[string]string
+	Addrs     []netip.Addr
+	Ports     []NamedPort
+	Local     bool // runs on this node
+}
+
+// NamedPort is a port that a container has given a name.
+type NamedPort struct {
+	Name string
+	Port
+}
+
+// Port is a port of a protocol.
+type Port struct {
+	Protocol uint8 // IPPROTO_*
+	Number   uint16
+}
+
+// idOf a pod: its UID, or that of the static pod that it mirrors, which is the one the
+// container runtime knows.
+func idOf(p *v1.Pod) string {
+	if mirrored := p.Annotations[v1.MirrorPodAnnotationKey]; mirrored != "" {
+		return mirrored
+	}
+	return string(p.UID)
+}
+
+// podOf returns nil for a pod that has no network of its own, or has ended: its address
+// may be another pod's by now.
+func podOf(p *v1.Pod, node string) *Pod {
+	if p.Spec.HostNetwork || p.Status.Phase == v1.PodSucceeded || p.Status.Phase == v1.PodFailed {
+		return nil
+	}
+	pod := &Pod{ID: idOf(p), Namespace: p.Namespace, Name: p.Name, Labels: p.Labels, Local: p.Spec.NodeName == node}
+	for _, ip := range p.Status.PodIPs {
+		if a, err := netip.ParseAddr(ip.IP); err == nil {
+			pod.Addrs = append(pod.Addrs, a)
+		}
+	}
+	containers := p.Spec.Containers
+	for i := range p.Spec.InitContainers {
+		if c := &p.Spec.InitContainers[i]; pods.IsSidecar(c) {
+			containers = append(containers[:len(containers):len(containers)], *c)
+		}
+	}
+	for i := range containers {
+		for _, port := range containers[i].Ports {
+			if port.Name != "" {
+				pod.Ports = append(pod.Ports, NamedPort{port.Name, Port{protocolNumber(&port.Protocol), uint16(port.ContainerPort)}})
+			}
+		}
+	}
+	return pod
+}
+
+// TrimPod drops all of a pod but what policies look at. It is a transform for an informer of
+// which this package is the only user.
+func TrimPod(o any) (any, error) {
+	p, ok := o.(*v1.Pod)
+	if !ok {
+		return o, nil
+	}
+	trimmed := &v1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, UID: p.UID, ResourceVersion: p.ResourceVersion, Labels: p.Labels},
+		Spec:       v1.PodSpec{NodeName: p.Spec.NodeName, HostNetwork: p.Spec.HostNetwork, Containers: trimContainers(p.Spec.Containers), InitContainers: trimContainers(p.Spec.InitContainers)},
+		Status:     v1.PodStatus{Phase: p.Status.Phase, PodIPs: p.Status.PodIPs},
+	}
+	if mirrored := p.Annotations[v1.MirrorPodAnnotationKey]; mirrored != "" {
+		trimmed.Annotations = map[string]string{v1.MirrorPodAnnotationKey: mirrored}
+	}
+	return trimmed, nil
+}
+
+func trimContainers(all []v1.Container) []v1.Container {
+	trimmed := make([]v1.Container, len(all))
+	for i := range all {
+		trimmed[i] = v1.Container{Name: all[i].Name, Ports: all[i].Ports, RestartPolicy: all[i].RestartPolicy}
+	}
+	return trimmed
+}

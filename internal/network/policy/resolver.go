@@ -1,0 +1,44 @@
+package policy
+
+import (
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// Resolver is the cluster's DNS server on this node. It is not a pod, but egress rules select it as
+// if it were one, with the labels of its Service: so do the policies that people write.
+type Resolver struct {
+	Namespace string
+	Labels    map[string]string
+	Addr      netip.Addr
+}
+
+const dnsPort = 53
+
+var dnsPorts = []NamedPort{{"dns", Port{unix.IPPROTO_UDP, dnsPort}}, {"dns-tcp", Port{unix.IPPROTO_TCP, dnsPort}}}
+
+// Peer returns the server as the end of a connection.
+func (r Resolver) Peer() Peer {
+	pod := &Pod{Namespace: r.Namespace, Labels: r.Labels, Ports: dnsPorts}
+	return Peer{Pod: pod, Namespace: labels.Set{v1.LabelMetadataName: r.Namespace}, Addr: r.Addr}
+}
+
+// resolverRules accept DNS queries if the policy's egress rules allow them.
+func (c compiler) resolverRules(r Resolver) (rules []nft.Rule) {
+	if !c.family.Has(r.Addr) {
+		return nil
+	}
+	to := r.Peer()
+	for _, p := range dnsPorts {
+		if allows(c.object, egress, to, Connection{To: to, Port: p.Port}) {
+			address := c.family.Daddr().In(netip.PrefixFrom(r.Addr, r.Addr.BitLen()))
+			rules = append(rules, nft.Rule{address, nft.Protocol.Is(p.Protocol), nft.Dport.Between(dnsPort, dnsPort), nft.Accept.Do()})
+		}
+	}
+	return rules
+}

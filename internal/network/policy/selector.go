@@ -1,0 +1,54 @@
+package policy
+
+import (
+	"fmt"
+
+	networking "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+// selector picks pods of one namespace, or of all namespaces with certain labels.
+type selector struct {
+	namespace  string          // "" = see namespaces
+	namespaces labels.Selector // nil = see namespace
+	pods       labels.Selector
+}
+
+// everyPod of the cluster.
+var everyPod = selector{namespaces: labels.Everything(), pods: labels.Everything()}
+
+func inNamespace(namespace string, pods *metav1.LabelSelector) (selector, error) {
+	s, err := metav1.LabelSelectorAsSelector(pods)
+	return selector{namespace: namespace, pods: s}, err
+}
+
+// selectorOf a peer that is not an ipBlock, in a policy of a namespace.
+func selectorOf(peer networking.NetworkPolicyPeer, namespace string) (selector, error) {
+	pods := peer.PodSelector
+	if pods == nil {
+		pods = &metav1.LabelSelector{}
+	}
+	s, err := inNamespace(namespace, pods)
+	if err != nil || peer.NamespaceSelector == nil {
+		return s, err
+	}
+	s.namespace = ""
+	s.namespaces, err = metav1.LabelSelectorAsSelector(peer.NamespaceSelector)
+	return s, err
+}
+
+func (s selector) matches(p *Pod, namespace labels.Set) bool {
+	if s.namespaces == nil {
+		return p.Namespace == s.namespace && s.pods.Matches(labels.Set(p.Labels))
+	}
+	return s.pods.Matches(labels.Set(p.Labels)) && s.namespaces.Matches(namespace)
+}
+
+// String returns a key that differs between selectors.
+func (s selector) String() string {
+	if s.namespaces == nil {
+		return fmt.Sprintf("namespace %s, pods %q", s.namespace, s.pods)
+	}
+	return fmt.Sprintf("namespaces %q, pods %q", s.namespaces, s.pods)
+}

@@ -1,0 +1,357 @@
+package proxy
+
+import (
+	"fmt"
+	"hash/fnv"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// FrontendKind says which destination addresses a frontend has.
+type FrontendKind string
+
+const (
+	// OneAddress is a cluster IP, an external IP or a load balancer's IP.
+	OneAddress FrontendKind = ""
+	// NodePort is every address of this node.
+	NodePort FrontendKind = "node"
+	// LoadBalancerPort is every address of this node except loopback, whose ports
+	// belong to the node's own programs.
+	LoadBalancerPort FrontendKind = "balancer"
+)
+
+// Frontend is the address, protocol and port that clients of a service send to. Addr is
+// the unspecified address of its family unless Kind is OneAddress.
+type Frontend struct {
+	Kind     FrontendKind
+	Addr     netip.Addr
+	Protocol v1.Protocol
+	Port     uint16
+}
+
+// Action says what happens to the packets of a frontend.
+type Action struct {
+	Pool string // name of the endpoints that packets go to; "" = none
+	// InternalPool is used instead of Pool for clients inside the cluster: pods and this
+	// node's own programs. "" = Pool is for everybody. The two differ for
+	// externalTrafficPolicy: Local, where Pool holds the endpoints of this node only.
+	InternalPool string
+	Masquerade   bool     // rewrite the source, so that an endpoint on another node answers by way of this one
+	Fallback     Fallback // for packets that no endpoint gets
+	SourceRanges string   // of clients that are let in, separated by commas; "" = everybody
+}
+
+// Fallback says what happens to packets that no endpoint gets.
+type Fallback string
+
+// Fallbacks of an Action. Pass means that every packet has an endpoint.
+const (
+	Pass   Fallback = ""
+	Refuse Fallback = "refuse"
+	Drop   Fallback = "drop"
+)
+
+// Pool is a set of endpoints to choose from.
+type Pool struct {
+	Name      string // a hash of the contents: a pool never changes under one name
+	Endpoints []netip.AddrPort
+	// Affinity is the service's port whose clients stay with their endpoints, for as long as
+	// AffinityTimeout after their last connection. "" = no session affinity.
+	Affinity        string
+	AffinityTimeout time.Duration
+}
+
+// Rules is what the nftables tables say about one service.
+type Rules struct {
+	Pools          map[string]Pool
+	Frontends      map[Frontend]Action
+	ClusterIPs     []netip.Addr
+	LocalEndpoints []netip.Addr // endpoints on this node, which may be their own clients
+	HealthCheck    *HealthCheck
+}
+
+// HealthCheck is the answer on a service's healthCheckNodePort.
+type HealthCheck struct {
+	Port           uint16
+	Namespace      string
+	Name           string
+	LocalEndpoints int // ready ones
+}
+
+// Node is what services depend on of the node that the proxy runs on.
+type Node struct {
+	Name      string
+	Zone      string
+	Addresses []netip.Addr // that load balancers of the cluster itself are reached by
+	// UsedPorts are listened on by programs of the node. A load balancer does not take
+	// them over.
+	UsedPorts map[ProtocolPort]bool
+}
+
+// nodeOf reads the Node object. UsedPorts stays empty.
+func nodeOf(n *v1.Node) Node {
+	d := Node{Name: n.Name, Zone: n.Labels[v1.LabelTopologyZone]}
+	for _, a := range n.Status.Addresses {
+		if a.Type != v1.NodeInternalIP && a.Type != v1.NodeExternalIP {
+			continue
+		}
+		if addr, err := netip.ParseAddr(a.Address); err == nil {
+			d.Addresses = append(d.Addresses, addr)
+		}
+	}
+	return d
+}
+
+func (n Node) equal(o Node) bool {
+	return n.Name == o.Name && n.Zone == o.Zone && slices.Equal(n.Addresses, o.Addresses)
+}
+
+// ProtocolPort is a port of a machine.
+type ProtocolPort struct {
+	Protocol v1.Protocol
+	Port     uint16
+}
+
+// Compile returns the rules of a service on a node, from all of its EndpointSlices.
+func Compile(s *v1.Service, all []*discovery.EndpointSlice, node Node) Rules {
+	r := Rules{Pools: map[string]Pool{}, Frontends: map[Frontend]Action{}}
+	if !isProxied(s) {
+		return r
+	}
+	all = slices.DeleteFunc(slices.Clone(all), isHeadless)
+	for _, text := range s.Spec.ClusterIPs {
+		addr, err := netip.ParseAddr(text)
+		if err != nil {
+			continue
+		}
+		r.ClusterIPs = append(r.ClusterIPs, addr)
+		c := compiler{&r, s, addr, node, addressType(addr)}
+		for i := range s.Spec.Ports {
+			c.port(&s.Spec.Ports[i], all)
+		}
+	}
+	slices.SortFunc(r.LocalEndpoints, netip.Addr.Compare)
+	r.LocalEndpoints = slices.Compact(r.LocalEndpoints)
+	r.HealthCheck = healthOf(s, all, node)
+	return r
+}
+
+// of returns the rules of one address family.
+func (r Rules) of(f *nft.Family) Rules {
+	some := Rules{Pools: map[string]Pool{}, Frontends: map[Frontend]Action{}}
+	for at, front := range r.Frontends {
+		if f.Has(at.Addr) {
+			some.Frontends[at] = front
+		}
+	}
+	for name, p := range r.Pools {
+		if f.Has(p.Endpoints[0].Addr()) {
+			some.Pools[name] = p
+		}
+	}
+	other := func(a netip.Addr) bool { return !f.Has(a) }
+	some.ClusterIPs = slices.DeleteFunc(slices.Clone(r.ClusterIPs), other)
+	some.LocalEndpoints = slices.DeleteFunc(slices.Clone(r.LocalEndpoints), other)
+	return some
+}
+
+// otherProxyLabel names the proxy of a service that this one leaves alone.
+const otherProxyLabel = "service.kubernetes.io/service-proxy-name"
+
+// isProxied reports whether a service has an address that is for this proxy to serve.
+func isProxied(s *v1.Service) bool {
+	_, other := s.Labels[otherProxyLabel]
+	return !other && s.Spec.Type != v1.ServiceTypeExternalName && s.Spec.ClusterIP != "" && s.Spec.ClusterIP != v1.ClusterIPNone
+}
+
+// isHeadless reports whether the endpoints are for DNS alone, whatever their service is.
+func isHeadless(s *discovery.EndpointSlice) bool {
+	_, is := s.Labels[v1.IsHeadlessService]
+	return is
+}
+
+func addressType(a netip.Addr) discovery.AddressType {
+	if a.Is4() {
+		return discovery.AddressTypeIPv4
+	}
+	return discovery.AddressTypeIPv6
+}
+
+// compiler of one service in one family.
+type compiler struct {
+	*Rules
+	service *v1.Service
+	addr    netip.Addr // the cluster address
+	node    Node
+	family  discovery.AddressType
+}
+
+func (c *compiler) port(p *v1.ServicePort, all []*discovery.EndpointSlice) {
+	found := endpointsOf(all, c.family, p)
+	c.LocalEndpoints = append(c.LocalEndpoints, found.addressesOn(c.node.Name)...)
+	cluster, local, exist := c.pool(p, found.forCluster(c.node)), c.pool(p, found.forNode(c.node.Name)), found.exist()
+
+	inside := Action{Pool: cluster.Name}
+	if p := c.service.Spec.InternalTrafficPolicy; p != nil && *p == v1.ServiceInternalTrafficPolicyLocal {
+		inside.Pool = local.Name
+	}
+	outside := Action{Pool: cluster.Name, Masquerade: true}
+	if c.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
+		outside = Action{Pool: local.Name, InternalPool: cluster.Name}
+	}
+	frontends := map[Frontend]Action{c.frontend(OneAddress, c.addr, p, p.Port): withFallback(inside, exist)}
+	c.addExternal(frontends, p, withFallback(outside, exist))
+	for at, f := range frontends {
+		c.Frontends[at] = f
+		for _, pool := range []Pool{cluster, local} {
+			if pool.Name != "" && (pool.Name == f.Pool || pool.Name == f.InternalPool) {
+				c.Pools[pool.Name] = pool
+			}
+		}
+	}
+}
+
+// withFallback completes an action. Packets are refused if the service has no endpoint at
+// all, and dropped if it has some, but none that this node may use.
+func withFallback(f Action, exist bool) Action {
+	switch {
+	case !exist:
+		return Action{Fallback: Refuse}
+	case f.Pool == "":
+		f.Fallback = Drop
+	}
+	return f
+}
+
+// addExternal adds the frontends for clients outside of the cluster: external IPs, the
+// node port and load balancers.
+func (c *compiler) addExternal(frontends map[Frontend]Action, p *v1.ServicePort, f Action) {
+	for _, ip := range c.addressesIn(c.service.Spec.ExternalIPs) {
+		frontends[c.frontend(OneAddress, ip, p, p.Port)] = f
+	}
+	if p.NodePort != 0 {
+		frontends[c.frontend(NodePort, c.unspecified(), p, p.NodePort)] = f
+	}
+	f.SourceRanges = c.sourceRanges()
+	balancers := c.addressesIn(loadBalancerIPs(c.service))
+	for _, ip := range balancers {
+		if !c.isNodeAddress(ip) {
+			frontends[c.frontend(OneAddress, ip, p, p.Port)] = f
+		}
+	}
+	if slices.ContainsFunc(balancers, c.isNodeAddress) && !c.node.UsedPorts[ProtocolPort{p.Protocol, uint16(p.Port)}] {
+		frontends[c.frontend(LoadBalancerPort, c.unspecified(), p, p.Port)] = f
+	}
+}
+
+func (c *compiler) isNodeAddress(a netip.Addr) bool { return slices.Contains(c.node.Addresses, a) }
+
+func loadBalancerIPs(s *v1.Service) (addrs []string) {
+	if s.Spec.Type != v1.ServiceTypeLoadBalancer {
+		return nil
+	}
+	for _, in := range s.Status.LoadBalancer.Ingress {
+		if in.IP != "" && (in.IPMode == nil || *in.IPMode == v1.LoadBalancerIPModeVIP) {
+			addrs = append(addrs, in.IP)
+		}
+	}
+	return addrs
+}
+
+// addressesIn parses the addresses that are of the compiler's family.
+func (c *compiler) addressesIn(texts []string) (addrs []netip.Addr) {
+	for _, text := range texts {
+		if a, err := netip.ParseAddr(text); err == nil && a.Is4() == c.addr.Is4() {
+			addrs = append(addrs, a)
+		}
+	}
+	return addrs
+}
+
+// sourceRanges returns loadBalancerSourceRanges of the compiler's family. If all of them are
+// of the other family, it returns a range that no client has. A node that may use the load
+// balancer may do so by each of its addresses, which are its own source where it has them.
+func (c *compiler) sourceRanges() string {
+	if len(c.service.Spec.LoadBalancerSourceRanges) == 0 {
+		return ""
+	}
+	var ranges []string
+	for _, text := range c.service.Spec.LoadBalancerSourceRanges {
+		p, err := netip.ParsePrefix(strings.TrimSpace(text))
+		if err != nil || p.Addr().Is4() != c.addr.Is4() {
+			continue
+		}
+		if p.Bits() == 0 {
+			return ""
+		}
+		ranges = append(ranges, p.Masked().String())
+		if slices.ContainsFunc(c.node.Addresses, p.Contains) {
+			for _, ip := range c.addressesIn(loadBalancerIPs(c.service)) {
+				ranges = append(ranges, netip.PrefixFrom(ip, ip.BitLen()).String())
+			}
+		}
+	}
+	if len(ranges) == 0 {
+		return netip.PrefixFrom(c.unspecified(), c.addr.BitLen()).String() // no client's address
+	}
+	slices.Sort(ranges)
+	return strings.Join(slices.Compact(ranges), ",")
+}
+
+func (c *compiler) unspecified() netip.Addr {
+	if c.addr.Is4() {
+		return netip.IPv4Unspecified()
+	}
+	return netip.IPv6Unspecified()
+}
+
+func (c *compiler) frontend(place FrontendKind, addr netip.Addr, p *v1.ServicePort, number int32) Frontend {
+	return Frontend{place, addr, p.Protocol, uint16(number)}
+}
+
+// pool returns the pool of these endpoints. It has no name if there are none.
+func (c *compiler) pool(p *v1.ServicePort, to []netip.AddrPort) Pool {
+	if len(to) == 0 {
+		return Pool{}
+	}
+	pool := Pool{Endpoints: to}
+	port := fmt.Sprintf("%s/%s %s %d %s", c.service.Namespace, c.service.Name, p.Protocol, p.Port, c.family)
+	if c.service.Spec.SessionAffinity == v1.ServiceAffinityClientIP {
+		// Not the pool: a client stays with its endpoint while others come and go.
+		pool.Affinity = hash(port, string(c.service.UID))
+		pool.AffinityTimeout = affinityOf(c.service)
+	}
+	pool.Name = "pool-" + hash(port, to, pool.Affinity, pool.AffinityTimeout)
+	return pool
+}
+
+func affinityOf(s *v1.Service) time.Duration {
+	seconds := v1.DefaultClientIPServiceAffinitySeconds
+	if a := s.Spec.SessionAffinityConfig; a != nil && a.ClientIP != nil && a.ClientIP.TimeoutSeconds != nil {
+		seconds = *a.ClientIP.TimeoutSeconds
+	}
+	return time.Duration(seconds) * time.Second
+}
+
+func hash(values ...any) string {
+	h := fnv.New64a()
+	fmt.Fprintln(h, values...)
+	return fmt.Sprintf("%016x", h.Sum64())
+}
+
+func healthOf(s *v1.Service, all []*discovery.EndpointSlice, node Node) *HealthCheck {
+	if s.Spec.HealthCheckNodePort == 0 || s.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal {
+		return nil
+	}
+	return &HealthCheck{
+		Port: uint16(s.Spec.HealthCheckNodePort), Namespace: s.Namespace, Name: s.Name,
+		LocalEndpoints: readyOn(all, node.Name),
+	}
+}

@@ -1,0 +1,207 @@
+package proxy
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// model says what the nftables table of one family holds for all services. It touches
+// nothing: what a call changes is added to change.
+type model struct {
+	family *nft.Family
+	pods   []netip.Prefix // of all nodes
+	change *nft.Change
+
+	services map[string]rankedRules
+	claims   map[Frontend][]claim
+	actions  map[Frontend]Action // of the first claim
+	pools    map[string]Pool
+	uses     map[string]int // references to chains, sets and elements, by name
+	// changedUDP are the UDP frontends whose flows may lead elsewhere by now.
+	changedUDP map[Frontend]bool
+}
+
+// rankedRules of a service. The order decides where services want the same frontend.
+type rankedRules struct {
+	Rules
+	order string
+}
+
+// claim of a service on a frontend. Several may want one, by their external addresses:
+// the first in order has it until it lets go.
+type claim struct {
+	order  string
+	action Action
+}
+
+func newModel(table nft.TableID, f *nft.Family, pods []netip.Prefix) *model {
+	m := &model{
+		family: f, pods: f.Only(pods), change: nft.NewChange(table), services: map[string]rankedRules{}, claims: map[Frontend][]claim{},
+		actions: map[Frontend]Action{}, pools: map[string]Pool{}, uses: map[string]int{}, changedUDP: map[Frontend]bool{},
+	}
+	m.addBase()
+	return m
+}
+
+// changes returns what has changed since the last call.
+func (m *model) changes() *nft.Change {
+	c := m.change
+	m.change = nft.NewChange(c.Table)
+	return c
+}
+
+// setService replaces the rules of a service. The new ones are added before the old are
+// released, so that what both use is never removed.
+func (m *model) setService(service, order string, r Rules) {
+	old := m.services[service]
+	now := rankedRules{r.of(m.family), order}
+	m.use(now.Rules)
+	for at, action := range now.Frontends {
+		m.claim(at, claim{order, action}, true)
+	}
+	for at, action := range old.Frontends {
+		m.claim(at, claim{old.order, action}, false)
+	}
+	m.release(old.Rules)
+	if m.services[service] = now; len(now.Frontends) == 0 {
+		delete(m.services, service)
+	}
+}
+
+// first counts one more user of an object, and reports whether it is the first.
+func (m *model) first(name string) bool {
+	m.uses[name]++
+	return m.uses[name] == 1
+}
+
+// last counts one user less, and reports whether it was the last.
+func (m *model) last(name string) bool {
+	m.uses[name]--
+	if m.uses[name] > 0 {
+		return false
+	}
+	delete(m.uses, name)
+	return true
+}
+
+func (m *model) use(r Rules) {
+	for name, p := range r.Pools {
+		for _, e := range p.stickyEndpoints() {
+			m.useStickyEndpoint(e)
+		}
+		if m.first(name) {
+			m.pools[name] = p
+			m.addPool(p)
+		}
+	}
+	for _, a := range r.ClusterIPs {
+		if m.first("cluster IP " + a.String()) {
+			m.change.PutElement(clusterIPs, nft.Element{Key: nft.Key(a)})
+		}
+	}
+	for _, a := range r.LocalEndpoints {
+		if m.first("local endpoint " + a.String()) {
+			m.change.PutElement(hairpin, nft.Element{Key: nft.Key(a, a)})
+		}
+	}
+}
+
+func (m *model) release(r Rules) {
+	for name, p := range r.Pools {
+		if m.last(name) {
+			delete(m.pools, name)
+			m.deletePool(p)
+		}
+		for _, e := range p.stickyEndpoints() {
+			m.releaseStickyEndpoint(e)
+		}
+	}
+	for _, a := range r.ClusterIPs {
+		if m.last("cluster IP " + a.String()) {
+			m.change.DeleteElement(clusterIPs, nft.Element{Key: nft.Key(a)})
+		}
+	}
+	for _, a := range r.LocalEndpoints {
+		if m.last("local endpoint " + a.String()) {
+			m.change.DeleteElement(hairpin, nft.Element{Key: nft.Key(a, a)})
+		}
+	}
+}
+
+// claim adds or removes one, and gives the frontend to whoever is first then.
+func (m *model) claim(at Frontend, c claim, add bool) {
+	all := slices.Clone(m.claims[at])
+	if add {
+		i, _ := slices.BinarySearchFunc(all, c, func(a, b claim) int { return cmp.Compare(a.order, b.order) })
+		all = slices.Insert(all, i, c)
+	} else if i := slices.Index(all, c); i >= 0 {
+		all = slices.Delete(all, i, i+1)
+	}
+	old, had := m.actions[at]
+	if len(all) == 0 {
+		delete(m.claims, at)
+		delete(m.actions, at)
+		m.setFrontend(at, Action{})
+	} else {
+		m.claims[at], m.actions[at] = all, all[0].action
+		m.useChains(all[0].action)
+		m.setFrontend(at, all[0].action)
+	}
+	if had {
+		m.releaseChains(old)
+	}
+	if at.Protocol == v1.ProtocolUDP && m.actions[at] != old {
+		m.changedUDP[at] = true
+	}
+}
+
+// useChains puts the chains that an action needs besides its pools.
+func (m *model) useChains(a Action) {
+	if e, ok := a.external(); ok && m.first(e.Name()) {
+		m.change.PutChain(m.externalChain(e))
+	}
+	if a.SourceRanges != "" && m.first(a.firewall()) {
+		m.change.PutChain(m.firewallChain(a.firewall(), a.SourceRanges))
+	}
+}
+
+func (m *model) releaseChains(a Action) {
+	if e, ok := a.external(); ok && m.last(e.Name()) {
+		m.change.DeleteChain(e.Name())
+	}
+	if a.SourceRanges != "" && m.last(a.firewall()) {
+		m.change.DeleteChain(a.firewall())
+	}
+}
+
+// external returns the chain between a frontend and its pools. It is false where packets go
+// straight to the pool.
+func (a Action) external() (External, bool) {
+	e := External{a.Pool, a.InternalPool, a.Masquerade}
+	return e, a.InternalPool != "" || a.Masquerade && a.Pool != ""
+}
+
+// chain returns the name of the chain that packets of the frontend are sent to; "" if no
+// endpoint gets them.
+func (a Action) chain() string {
+	if e, ok := a.external(); ok {
+		return e.Name()
+	}
+	return a.Pool
+}
+
+func (a Action) firewall() string { return "fw-" + hash(a.SourceRanges) }
+
+// External says how packets of external clients go on to pools, see Action.
+type External struct {
+	Pool, InternalPool string
+	Masquerade         bool
+}
+
+// Name of its chain, a hash of the contents.
+func (e External) Name() string { return "ext-" + hash(e.Pool, e.InternalPool, e.Masquerade) }

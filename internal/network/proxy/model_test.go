@@ -1,0 +1,49 @@
+package proxy
+
+import (
+	"fmt"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"pgregory.net/rapid"
+
+	"github.com/proa-project/proa/internal/network/netnstest"
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// However services came to be as they are, the tables are those of a node that has just
+// started, and refer to nothing that is not there.
+func TestChangesAddUpToTheWholeTable(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m, table := testModels()[0], nft.NewTable(tableID(nft.IPv4, "test"))
+		last, endpoints := map[string]*v1.Service{}, map[string][]string{}
+		for range rapid.IntRange(1, 30).Draw(t, "steps") {
+			name := rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "service")
+			s := service(name, fmt.Sprintf("10.43.0.%d", name[0]))
+			if rapid.IntRange(0, 4).Draw(t, "gone") == 0 {
+				s.Spec.ClusterIP, s.Spec.ClusterIPs = "", nil
+			}
+			for _, change := range rapid.SliceOf(rapid.SampledFrom([]func(*v1.Service){nodePort, localOnly, sticky, balancer(), balancer("192.0.2.0/24")})).Draw(t, "changes") {
+				change(s)
+			}
+			last[name] = s
+			endpoints[name] = rapid.SliceOfNDistinct(rapid.SampledFrom([]string{netnstest.PodAddr(0), netnstest.PodAddr(1), netnstest.PodAddr(2) + "@there"}), 0, 3, rapid.ID).Draw(t, "endpoints")
+			m.setService(name, name, Compile(s, slicesFor(endpoints[name]), here))
+			if rapid.Bool().Draw(t, "apply") {
+				table.Apply(m.changes())
+			}
+		}
+		table.Apply(m.changes())
+		if err := table.Check(); err != nil {
+			t.Fatalf("%v in\n%s", err, table)
+		}
+		fresh, want := testModels()[0], nft.NewTable(tableID(nft.IPv4, "test"))
+		for name, s := range last {
+			fresh.setService(name, name, Compile(s, slicesFor(endpoints[name]), here))
+		}
+		want.Apply(fresh.changes())
+		if table.String() != want.String() {
+			t.Fatalf("after the changes\n%s\nwant\n%s", table, want)
+		}
+	})
+}

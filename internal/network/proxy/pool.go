@@ -1,0 +1,94 @@
+package proxy
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/google/nftables"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// targetsSet names the map of a pool's endpoints by number.
+func targetsSet(p Pool) string { return "targets-" + p.Name }
+
+// addPool adds the chain that sends packets on to one of the endpoints, by chance or as
+// before.
+func (m *model) addPool(p Pool) {
+	if p.Affinity != "" {
+		m.addStickyPool(p)
+		return
+	}
+	count := uint32(len(p.Endpoints))
+	targets := make([]nft.Element, count)
+	for i, e := range p.Endpoints {
+		targets[i] = nft.Element{Key: nft.Key(uint32(i)), Value: nft.Key(e.Addr(), e.Port())}
+	}
+	value := []nftables.SetDatatype{m.family.Address, nftables.TypeInetService}
+	m.change.PutSet(nft.Set{Name: targetsSet(p), Key: []nftables.SetDatatype{nftables.TypeInteger}, Value: value, Size: count}, targets...)
+	m.change.PutChain(nft.Chain{Name: p.Name, Rules: []nft.Rule{{m.family.RandomDNAT(targetsSet(p), count)}}})
+}
+
+func (m *model) deletePool(p Pool) {
+	m.change.DeleteChain(p.Name)
+	m.change.DeleteSet(targetsSet(p))
+}
+
+// addStickyPool adds a chain that asks every endpoint whether it knows the client. One map of
+// clients and endpoints would do without the search, but nft(8) has no words for rules that look
+// up what they have just looked up: some versions abort when they list them, and with them all
+// programs that list the machine's rules.
+func (m *model) addStickyPool(p Pool) {
+	count, c := uint32(len(p.Endpoints)), nft.Chain{Name: p.Name}
+	targets := make([]nft.Element, count)
+	for i, e := range p.stickyEndpoints() {
+		c.Rules = append(c.Rules, nft.Rule{nft.InSet(e.clients(), m.family.Saddr()), nft.Goto(e.chain()).Do()})
+		targets[i] = nft.Element{Key: nft.Key(uint32(i)), Verdict: nft.Goto(e.chain())}
+	}
+	c.Rules = append(c.Rules, nft.Rule{nft.RandomVerdict(targetsSet(p), count)})
+	m.change.PutSet(nft.Set{Name: targetsSet(p), Key: []nftables.SetDatatype{nftables.TypeInteger}, Verdicts: true, Size: count}, targets...)
+	m.change.PutChain(c)
+}
+
+// stickyEndpoint is an endpoint that remembers its clients. All pools of a service's port
+// share it.
+type stickyEndpoint struct {
+	affinity string
+	timeout  time.Duration
+	addr     netip.AddrPort
+}
+
+// stickyEndpoints returns those of a pool with session affinity, and nothing for others.
+func (p Pool) stickyEndpoints() (all []stickyEndpoint) {
+	if p.Affinity == "" {
+		return nil
+	}
+	for _, addr := range p.Endpoints {
+		all = append(all, stickyEndpoint{p.Affinity, p.AffinityTimeout, addr})
+	}
+	return all
+}
+
+func (e stickyEndpoint) clients() string { return "clients-" + hash(e.affinity, e.addr) }
+func (e stickyEndpoint) chain() string   { return "endpoint-" + hash(e.affinity, e.addr, e.timeout) }
+
+func (m *model) useStickyEndpoint(e stickyEndpoint) {
+	if m.first(e.clients()) {
+		m.change.PutSet(nft.Set{Name: e.clients(), Key: []nftables.SetDatatype{m.family.Address}, Dynamic: affinityLimit})
+	}
+	if m.first(e.chain()) {
+		m.change.PutChain(nft.Chain{Name: e.chain(), Rules: []nft.Rule{
+			{nft.UpdateSet(e.clients(), m.family.Saddr(), e.timeout)},
+			{m.family.DNATTo(e.addr)},
+		}})
+	}
+}
+
+func (m *model) releaseStickyEndpoint(e stickyEndpoint) {
+	if m.last(e.chain()) {
+		m.change.DeleteChain(e.chain())
+	}
+	if m.last(e.clients()) {
+		m.change.DeleteSet(e.clients())
+	}
+}

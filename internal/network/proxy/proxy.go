@@ -1,0 +1,330 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+const (
+	// syncDelay is how long changes are collected before they are applied together.
+	syncDelay = 5 * time.Millisecond
+	// retryDelay is the pause after the kernel refused a transaction.
+	retryDelay = time.Second
+	// usedPortsPeriod is how often a load balancer's port is checked that a program of
+	// the node listens on.
+	usedPortsPeriod = 30 * time.Second
+)
+
+// byService is the name of our index of the shared EndpointSlice informer.
+const byService = "proxy.service"
+
+// PacketFilter keeps the wanted rules in the kernel.
+type PacketFilter interface {
+	Apply(...*nft.Change) error
+}
+
+// Config of a Proxy. All fields are required.
+type Config struct {
+	ClusterID string
+	Node      string
+	Pods      []netip.Prefix // of all nodes' pods, a range or more a family
+	Services  []netip.Prefix // says which families there are
+	Filter    PacketFilter
+	Informers informer.Factory
+	Recorder  record.EventRecorder
+	Log       *slog.Logger
+}
+
+// Validate names the field that is wrong.
+func (c Config) Validate() error {
+	switch {
+	case c.ClusterID == "" || c.Node == "":
+		return errors.New("proxy: ClusterID and Node are required")
+	case len(c.Pods) == 0 || len(c.Services) == 0:
+		return errors.New("proxy: the ranges of Pods and Services are required")
+	case c.Filter == nil || c.Informers == nil || c.Recorder == nil || c.Log == nil:
+		return errors.New("proxy: Filter, Informers, Recorder and Log are required")
+	}
+	return nil
+}
+
+// Proxy keeps the nftables tables in step with the services.
+type Proxy struct {
+	config   Config
+	models   []*model // one a family
+	health   *healthServers
+	services corelisters.ServiceLister
+	nodes    corelisters.NodeLister
+	slices   cache.Indexer
+	synced   []cache.DoneChecker
+	changed  chan struct{}
+	applied  applied
+
+	mu              sync.Mutex // guards dirty and all
+	changedServices map[string]bool
+	allChanged      bool
+
+	// Used by Run only.
+	node          Node
+	portConflicts map[string]bool // services whose load balancer's port a program listens on
+	healthChecks  map[string]HealthCheck
+	programmed    map[string]time.Time // by service, the newest change of its endpoints that was counted
+	started       time.Time
+}
+
+// New registers with the informers.
+func New(config Config) (*Proxy, error) {
+	if err := config.Validate(); err != nil {
+		return nil, err
+	}
+	endpoints := informer.EndpointSlices(config.Informers).Informer()
+	if err := endpoints.AddIndexers(cache.Indexers{byService: func(o any) ([]string, error) { return []string{serviceOf(o)}, nil }}); err != nil {
+		return nil, fmt.Errorf("proxy: %w", err)
+	}
+	p := &Proxy{
+		config: config, services: informer.Services(config.Informers).Lister(), nodes: informer.Nodes(config.Informers).Lister(), slices: endpoints.GetIndexer(),
+		health: newHealthServers(config.Log), changed: make(chan struct{}, 1), changedServices: map[string]bool{}, allChanged: true,
+		portConflicts: map[string]bool{}, healthChecks: map[string]HealthCheck{}, programmed: map[string]time.Time{}, started: time.Now(),
+	}
+	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {
+		if len(f.Only(config.Services)) > 0 {
+			p.models = append(p.models, newModel(tableID(f, config.ClusterID), f, config.Pods))
+		}
+	}
+	return p, errors.Join(
+		p.watch(informer.Services(config.Informers).Informer(), func(o any) { p.markChanged(keyOf(o.(*v1.Service))) }),
+		p.watch(endpoints, func(o any) { p.markChanged(serviceOf(o)) }),
+		p.watch(informer.Nodes(config.Informers).Informer(), func(o any) {
+			if o.(*v1.Node).Name == config.Node {
+				p.notify()
+			}
+		}),
+	)
+}
+
+func keyOf(s *v1.Service) string { return s.Namespace + "/" + s.Name }
+
+func serviceOf(o any) string {
+	s := o.(*discovery.EndpointSlice)
+	return s.Namespace + "/" + s.Labels[discovery.LabelServiceName]
+}
+
+func (p *Proxy) watch(i cache.SharedIndexInformer, touch func(any)) error {
+	r, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc: touch,
+		UpdateFunc: func(before, after any) {
+			touch(before) // its label may have named another service
+			touch(after)
+		},
+		DeleteFunc: func(o any) {
+			if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
+				o = gone.Obj
+			}
+			touch(o)
+		},
+	})
+	if err == nil {
+		p.synced = append(p.synced, r.HasSyncedChecker())
+	}
+	return err
+}
+
+func (p *Proxy) markChanged(service string) {
+	p.mu.Lock()
+	p.changedServices[service] = true
+	p.mu.Unlock()
+	p.notify()
+}
+
+func (p *Proxy) notify() {
+	select {
+	case p.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Run applies changes until ctx ends. The rules stay: connections go on while
+// the server is replaced.
+func (p *Proxy) Run(ctx context.Context) error {
+	defer p.health.close()
+	if !cache.WaitFor(ctx, "", p.synced...) {
+		return nil
+	}
+	again := time.NewTicker(usedPortsPeriod)
+	defer again.Stop()
+	p.notify()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-again.C:
+			p.recheckPorts()
+			continue
+		case <-p.changed:
+		}
+		wait := syncDelay
+		err := p.sync()
+		p.applied.set(err)
+		if err != nil {
+			p.config.Log.Warn("Applying the services failed", "err", err)
+			p.notify()
+			wait = retryDelay
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(wait):
+		}
+	}
+}
+
+func (p *Proxy) recheckPorts() {
+	for key := range p.portConflicts {
+		p.markChanged(key)
+	}
+}
+
+// sync compiles the services that changed and applies what comes of it.
+func (p *Proxy) sync() error {
+	began := time.Now()
+	keys, err := p.takeChanged()
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		p.compile(key)
+	}
+	p.syncHealth()
+	err = errors.Join(apply(p.config.Filter, p.models)...)
+	syncDuration.Observe(time.Since(began).Seconds())
+	if err == nil {
+		p.countProgrammed(keys)
+	}
+	return err
+}
+
+// apply hands over what changed in the models, in one transaction. UDP flows are looked at
+// once the new rules are in force: from then on no packet makes another one of the old kind.
+func apply(filter PacketFilter, models []*model) (failed []error) {
+	changes := make([]*nft.Change, len(models))
+	for i, m := range models {
+		changes[i] = m.changes()
+	}
+	if err := filter.Apply(changes...); err != nil {
+		return []error{err}
+	}
+	for _, m := range models {
+		failed = append(failed, m.deleteStaleFlows())
+	}
+	return failed
+}
+
+// takeChanged returns the keys of the services to compile: all, if the Node has changed.
+func (p *Proxy) takeChanged() (keys []string, err error) {
+	node := Node{Name: p.config.Node}
+	if n, err := p.nodes.Get(p.config.Node); err == nil {
+		node = nodeOf(n)
+	}
+	p.mu.Lock()
+	dirty, all := p.changedServices, p.allChanged || !p.node.equal(node)
+	p.changedServices, p.allChanged = map[string]bool{}, false
+	p.mu.Unlock()
+	p.node = node
+	if all {
+		services, err := p.services.List(labels.Everything())
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range services {
+			dirty[keyOf(s)] = true
+		}
+	}
+	return slices.Collect(maps.Keys(dirty)), nil
+}
+
+// compile updates the models with the current rules of a service.
+func (p *Proxy) compile(key string) {
+	namespace, name, _ := cache.SplitMetaNamespaceKey(key)
+	s, err := p.services.Services(namespace).Get(name)
+	if err != nil {
+		s = &v1.Service{} // deleted: it has no rules
+	}
+	node := p.node
+	node.UsedPorts = p.usedPorts(key, s)
+	rules := Compile(s, p.slicesOf(key), node)
+	order := s.CreationTimestamp.UTC().Format(time.RFC3339) + " " + key
+	for _, m := range p.models {
+		m.setService(key, order, rules)
+	}
+	delete(p.healthChecks, key)
+	if rules.HealthCheck != nil {
+		p.healthChecks[key] = *rules.HealthCheck
+	}
+}
+
+func (p *Proxy) slicesOf(key string) []*discovery.EndpointSlice {
+	objects, err := p.slices.ByIndex(byService, key)
+	if err != nil {
+		return nil // the index is there: we made it
+	}
+	all := make([]*discovery.EndpointSlice, len(objects))
+	for i, o := range objects {
+		all[i] = o.(*discovery.EndpointSlice)
+	}
+	return all
+}
+
+// usedPorts returns the ports that programs listen on, if the service has a load balancer on
+// this node; else nil. A conflict is reported by an event once, and checked again later.
+func (p *Proxy) usedPorts(key string, s *v1.Service) map[ProtocolPort]bool {
+	if !isProxied(s) || !slices.ContainsFunc(loadBalancerIPs(s), func(text string) bool {
+		a, err := netip.ParseAddr(text)
+		return err == nil && slices.Contains(p.node.Addresses, a)
+	}) {
+		delete(p.portConflicts, key)
+		return nil
+	}
+	taken, err := portsInUse()
+	if err != nil {
+		p.config.Log.Warn("Ports in use are not known", "err", err)
+	}
+	var inTheWay []string
+	for _, port := range s.Spec.Ports {
+		if taken[ProtocolPort{port.Protocol, uint16(port.Port)}] {
+			inTheWay = append(inTheWay, fmt.Sprintf("%d/%s", port.Port, port.Protocol))
+		}
+	}
+	if len(inTheWay) > 0 && !p.portConflicts[key] {
+		p.config.Recorder.Eventf(s, v1.EventTypeWarning, "PortInUse", "node %s does not serve %s: a program of the node listens there", p.node.Name, strings.Join(inTheWay, ", "))
+	}
+	if p.portConflicts[key] = len(inTheWay) > 0; !p.portConflicts[key] {
+		delete(p.portConflicts, key)
+	}
+	return taken
+}
+
+func (p *Proxy) syncHealth() {
+	want := map[uint16]HealthCheck{}
+	for _, h := range p.healthChecks {
+		want[h.Port] = h
+	}
+	p.health.sync(want)
+}

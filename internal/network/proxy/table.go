@@ -1,0 +1,183 @@
+package proxy
+
+import (
+	"net/netip"
+	"strings"
+
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+func tableID(f *nft.Family, clusterID string) nft.TableID {
+	return nft.TableID{Family: f.Table, Name: "proa-svc-" + clusterID}
+}
+
+// Names of sets and chains.
+const (
+	clusterIPs    = "cluster_ips"
+	hairpin       = "hairpin" // local endpoints: one may reach itself by its service
+	refuseChain   = "refuse"  // rejects connections to services without endpoints
+	affinityLimit = 65535     // clients that are remembered for one endpoint
+)
+
+// lookup is a point on a packet's way where its frontend is looked up, in one verdict map
+// for each kind of frontend.
+type lookup struct {
+	name    string
+	verdict func(Action) nft.VerdictTarget // the zero value: none
+}
+
+var lookups = []lookup{
+	{"services", Action.traffic},
+	{"no_endpoints", Action.fallback},
+	{"firewall", Action.filter},
+}
+
+var frontendKinds = map[FrontendKind]string{OneAddress: "", NodePort: "_node_ports", LoadBalancerPort: "_load_balancers"}
+
+func (a Action) traffic() nft.VerdictTarget {
+	if name := a.chain(); name != "" {
+		return nft.Goto(name)
+	}
+	return nft.VerdictTarget{}
+}
+
+func (a Action) fallback() nft.VerdictTarget {
+	switch a.Fallback {
+	case Refuse:
+		return nft.Goto(refuseChain)
+	case Drop:
+		return nft.Drop
+	}
+	return nft.VerdictTarget{}
+}
+
+func (a Action) filter() nft.VerdictTarget {
+	if a.SourceRanges == "" {
+		return nft.VerdictTarget{}
+	}
+	return nft.Goto(a.firewall())
+}
+
+// setFrontend writes what becomes of packets for a frontend into the verdict maps.
+func (m *model) setFrontend(at Frontend, a Action) {
+	key := nft.Key(protocolNumber(at.Protocol), at.Port)
+	if at.Kind == OneAddress {
+		key = nft.Key(at.Addr) + key
+	}
+	for _, l := range lookups {
+		set, e := l.name+frontendKinds[at.Kind], nft.Element{Key: key, Verdict: l.verdict(a)}
+		if e.Verdict == (nft.VerdictTarget{}) {
+			m.change.DeleteElement(set, e)
+		} else {
+			m.change.PutElement(set, e)
+		}
+	}
+}
+
+// addBase adds the base chains, where packets enter the table, and the sets they look up.
+func (m *model) addBase() {
+	f := m.family
+	m.change.PutSet(nft.Set{Name: clusterIPs, Key: []nftables.SetDatatype{f.Address}})
+	m.change.PutSet(nft.Set{Name: hairpin, Key: []nftables.SetDatatype{f.Address, f.Address}})
+	port := []nftables.SetDatatype{nftables.TypeInetProto, nftables.TypeInetService}
+	for _, l := range lookups {
+		for kind, suffix := range frontendKinds {
+			key := port
+			if kind == OneAddress {
+				key = append([]nftables.SetDatatype{f.Address}, port...)
+			}
+			m.change.PutSet(nft.Set{Name: l.name + suffix, Key: key, Verdicts: true})
+		}
+	}
+	m.change.PutChain(nft.Chain{Name: refuseChain, Rules: []nft.Rule{
+		{nft.Protocol.Is(unix.IPPROTO_TCP), nft.ResetTCP()},
+		{f.Reject(nft.PortUnreachable)},
+	}})
+	m.addNATChains()
+	for name, hook := range map[string]*nftables.ChainHook{"firewall": nftables.ChainHookPrerouting, "firewall_output": nftables.ChainHookOutput} {
+		m.base(name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityNATDest-10, m.rulesOf("firewall", nft.NewConnection()))
+	}
+	for name, hook := range map[string]*nftables.ChainHook{
+		"forward": nftables.ChainHookForward, "input": nftables.ChainHookInput, "output": nftables.ChainHookOutput,
+	} {
+		// Before the rule of the network for addresses that nobody has.
+		m.base("no_endpoints_"+name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityFilter-10, m.rulesOf("no_endpoints", nft.NewConnection()))
+	}
+}
+
+func (m *model) addNATChains() {
+	f := m.family
+	// A client outside that uses a cluster IP is answered by way of this node.
+	var fromOutside nft.Rule
+	for _, pods := range m.pods {
+		fromOutside = append(fromOutside, f.Saddr().NotIn(pods))
+	}
+	fromOutside = append(fromOutside, nft.InSet(clusterIPs, f.Daddr()), nft.SetMark(nft.MasqueradeMark))
+	for name, hook := range map[string]*nftables.ChainHook{"prerouting": nftables.ChainHookPrerouting, "output": nftables.ChainHookOutput} {
+		m.base(name, nftables.ChainTypeNAT, hook, *nftables.ChainPriorityNATDest, append([]nft.Rule{fromOutside}, m.rulesOf("services")...))
+	}
+	m.base("postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, *nftables.ChainPriorityNATSource, []nft.Rule{
+		{nft.Marked(nft.MasqueradeMark), nft.ClearMark(nft.MasqueradeMark), nft.Masquerade()},
+		// A pod that reaches itself by a service must not see its own address, or it
+		// would answer itself past the translation.
+		{nft.InSet(hairpin, f.Saddr(), f.Daddr()), nft.Masquerade()},
+	})
+}
+
+func (m *model) base(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority nftables.ChainPriority, rules []nft.Rule) {
+	m.change.PutChain(nft.Chain{Name: name, Hook: &nft.Hook{Type: kind, Number: *hook, Priority: priority}, Rules: rules})
+}
+
+// rulesOf a lookup, in packets that match first.
+func (m *model) rulesOf(lookup string, first ...nft.Statement) []nft.Rule {
+	daddr := m.family.Daddr()
+	rule := func(s ...nft.Statement) nft.Rule { return append(append(nft.Rule{}, first...), s...) }
+	return []nft.Rule{
+		rule(nft.VerdictMap(lookup, daddr, nft.Protocol, nft.Dport)),
+		rule(m.family.ToReachableNode(), nft.VerdictMap(lookup+frontendKinds[NodePort], nft.Protocol, nft.Dport)),
+		rule(daddr.NotIn(m.family.Loopback), nft.ToThisNode(), nft.VerdictMap(lookup+frontendKinds[LoadBalancerPort], nft.Protocol, nft.Dport)),
+	}
+}
+
+// externalChain sends on the packets of external clients, see Action.
+func (m *model) externalChain(e External) nft.Chain {
+	c := nft.Chain{Name: e.Name()}
+	if e.InternalPool != "" {
+		for _, pods := range m.pods {
+			c.Rules = append(c.Rules, nft.Rule{m.family.Saddr().In(pods), nft.Goto(e.InternalPool).Do()})
+		}
+		c.Rules = append(c.Rules, nft.Rule{nft.FromThisNode(), nft.SetMark(nft.MasqueradeMark), nft.Goto(e.InternalPool).Do()})
+	}
+	switch {
+	case e.Pool == "":
+	case e.Masquerade:
+		c.Rules = append(c.Rules, nft.Rule{nft.SetMark(nft.MasqueradeMark), nft.Goto(e.Pool).Do()})
+	default:
+		c.Rules = append(c.Rules, nft.Rule{nft.Goto(e.Pool).Do()})
+	}
+	return c
+}
+
+// firewallChain lets only some sources through.
+func (m *model) firewallChain(name, ranges string) nft.Chain {
+	c := nft.Chain{Name: name}
+	for text := range strings.SplitSeq(ranges, ",") {
+		c.Rules = append(c.Rules, nft.Rule{m.family.Saddr().In(netip.MustParsePrefix(text)), nft.Return.Do()})
+	}
+	c.Rules = append(c.Rules, nft.Rule{nft.Drop.Do()})
+	return c
+}
+
+func protocolNumber(p v1.Protocol) uint8 {
+	switch p {
+	case v1.ProtocolUDP:
+		return unix.IPPROTO_UDP
+	case v1.ProtocolSCTP:
+		return unix.IPPROTO_SCTP
+	}
+	return unix.IPPROTO_TCP
+}

@@ -1,0 +1,84 @@
+// Package mountns has a mount namespace that is nearly empty, of which those of sandboxes and containers are copies.
+//
+// A new mount namespace begins with all mounts of its creator, and each pod adds six to the host's. Copying those and
+// unmounting them again would make every pod start more slowly than the one before it.
+package mountns
+
+import (
+	"fmt"
+	"os"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/osthread"
+)
+
+// Spare is an empty folder of the bare namespace. Besides, it has only the host's /proc and /dev/null.
+const Spare = "/spare"
+
+// JoinBare moves the calling thread into the bare namespace, in which it must not mount anything: the thread or its
+// child makes a copy first. The thread must end afterwards, as those of osthread.Do do.
+func JoinBare() error {
+	namespace, err := bare()
+	if err == nil {
+		err = unix.Unshare(unix.CLONE_FS)
+	}
+	if err == nil {
+		err = unix.Setns(namespace, unix.CLONE_NEWNS)
+	}
+	if err != nil {
+		return fmt.Errorf("bare mount namespace: %w", err)
+	}
+	return nil
+}
+
+// bare returns a descriptor of the namespace, which lasts as long as the process.
+var bare = sync.OnceValues(func() (fd int, err error) {
+	err = osthread.Do(func() (err error) {
+		if err = makeBare(); err == nil {
+			fd, err = unix.Open("/proc/thread-self/ns/mnt", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+		}
+		return err
+	})
+	return fd, err
+})
+
+// makeBare gives the calling thread a new namespace, with a file system in memory as its root.
+func makeBare() error {
+	const root = "/sys" // any folder that exists and is not needed here
+	for _, step := range []struct {
+		name string
+		do   func() error
+	}{
+		{"unshare", func() error { return unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS) }},
+		{"stop propagation", func() error { return unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "") }},
+		{"mount the root", func() error { return unix.Mount("none", root, "tmpfs", 0, "mode=755") }},
+		{"fill the root", func() error { return fill(root) }},
+		{"enter the root", func() error { return unix.Chdir(root) }},
+		{"pivot_root", func() error { return unix.PivotRoot(".", ".") }},
+		{"unmount the host's root", func() error { return unix.Unmount(".", unix.MNT_DETACH) }},
+	} {
+		if err := step.do(); err != nil {
+			return fmt.Errorf("%s: %w", step.name, err)
+		}
+	}
+	return nil
+}
+
+func fill(root string) error {
+	for _, dir := range []string{"/proc", "/dev", Spare} {
+		if err := os.Mkdir(root+dir, 0o755); err != nil {
+			return err
+		}
+	}
+	if err := os.WriteFile(root+os.DevNull, nil, 0o644); err != nil {
+		return err
+	}
+	for _, path := range []string{"/proc", os.DevNull} {
+		if err := unix.Mount(path, root+path, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
+			return &os.PathError{Op: "mount", Path: path, Err: err}
+		}
+	}
+	return nil
+}
