@@ -2,9 +2,11 @@
 
 package main
 
-// The test program is built out of its package's tests, so no import leads there;
-// these keep what the test program and the API server need in go.mod. The other programs are its tools.
+// These imports keep the modules of upstream's suites and binaries in go.mod and
+// go.sum. The assets package builds them on demand; this file is never compiled.
 import (
-	_ "k8s.io/kubernetes/cmd/kube-apiserver/app"
+	_ "k8s.io/kubernetes/cmd/kube-apiserver"
+	_ "k8s.io/kubernetes/cmd/kubelet"
 	_ "k8s.io/kubernetes/test/e2e"
+	_ "k8s.io/kubernetes/test/e2e_node"
 )
