@@ -1,0 +1,94 @@
+// Package safeopen opens files that a container or an image can influence.
+//
+// Such a path may be a symbolic link to a file of the host, a device whose open has side effects, a
+// FIFO whose open never returns, or a sparse file of a terabyte, and it may change between two system
+// calls. The functions here resolve the path as if root were "/", hold the result with O_PATH, check
+// its type, and only then open that same inode.
+//
+// The root itself is trusted: symbolic links in it are followed.
+package safeopen
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/cyphar/filepath-securejoin/pathrs-lite"
+	"golang.org/x/sys/unix"
+)
+
+var (
+	// ErrNotRegular is returned for a directory, device, FIFO or socket, and for a kernel interface
+	// that poses as a regular file.
+	ErrNotRegular = errors.New("not a regular file")
+	// ErrTooLarge is returned by ReadFile for a file that exceeds the limit.
+	ErrTooLarge = errors.New("file too large")
+)
+
+// Regular opens the regular file at path inside root for reading. If it does not exist, the error
+// matches fs.ErrNotExist. The caller must bound what it reads.
+func Regular(root, path string) (*os.File, error) {
+	handle, err := pathrs.OpenInRoot(root, path)
+	if err != nil {
+		return nil, openError(path, err)
+	}
+	defer handle.Close()
+	if err := checkRegular(handle); err != nil {
+		return nil, openError(path, err)
+	}
+	// O_NONBLOCK makes the open fail instead of waiting for a container to give up a lease on the file.
+	f, err := pathrs.Reopen(handle, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_NOCTTY)
+	if err != nil {
+		return nil, openError(path, err)
+	}
+	return f, nil
+}
+
+// ReadFile returns the contents of the regular file at path inside root. It fails with ErrTooLarge
+// if there are more than limit bytes, and never reads much more than that.
+func ReadFile(root, path string, limit int64) ([]byte, error) {
+	f, err := Regular(root, path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, limit))
+	if err != nil {
+		return nil, err
+	}
+	if n, _ := f.Read(make([]byte, 1)); n > 0 {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, limit)}
+	}
+	return data, nil
+}
+
+func checkRegular(handle *os.File) error {
+	info, err := handle.Stat()
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return ErrNotRegular
+	}
+	var stat unix.Statfs_t
+	if err := unix.Fstatfs(int(handle.Fd()), &stat); err != nil {
+		return err
+	}
+	switch uint32(stat.Type) {
+	case unix.PROC_SUPER_MAGIC, unix.SYSFS_MAGIC, unix.DEBUGFS_MAGIC, unix.TRACEFS_MAGIC:
+		// A read of /proc/kmsg or trace_pipe blocks, and consumes what the host should have seen.
+		return ErrNotRegular
+	}
+	return nil
+}
+
+// openError names the path as the container sees it. The location of root on the host stays out of
+// messages, which end up in a pod's status.
+func openError(path string, err error) error {
+	if errno, ok := errors.AsType[unix.Errno](err); ok {
+		err = errno
+	}
+	return &fs.PathError{Op: "open", Path: path, Err: err}
+}
