@@ -14,12 +14,12 @@ VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo v0
 KUBECTL   := $(shell sed -n 's/^const Kubernetes = "\(.*\)"/\1/p' internal/config/version/version.go)
 LDFLAGS   := -s -w -X github.com/proa-project/proa/internal/config/version.linked=$(VERSION) -X k8s.io/component-base/version.gitVersion=$(KUBECTL)
 DATA_DIR  ?= /var/lib/proa
-BEGAN     := $(shell date +%s)
 LINTER    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 # pipefail: a test run piped into a file must fail when the tests do.
 SHELL     := /bin/bash -o pipefail
 
 .DEFAULT_GOAL := help
+.PHONY: verify machine-test-trixie
 .PHONY: help setup build up down test machine-test torture unit lint fix bench critest conformance compare kubectl-tests generate release clean
 
 help: ## list the targets
@@ -54,13 +54,19 @@ up: setup build ## start a cluster and run a first pod
 down: ## stop the cluster, keep its data
 	bin/proa down --data-dir $(DATA_DIR)
 
-# The linter has run vet, which would take minutes to check all dependencies again.
-# To end within an hour on a slow machine with cold caches, the last step begins no optional part after 48 minutes, and names those.
-test: setup build lint ## everything CI runs: lint, unit, property, simulation, integration, e2e, a stock machine
+# -vet=off: the linter has run vet, which would take minutes to check all dependencies again.
+test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e tests, and one Debian VM
 	@hack/setup.sh test
 	PROA_SIM_SEEDS=10000 go test -vet=off -timeout 30m ./...
-	go run ./test/machine -suite trixie -part '^(firewalls|start|pods|reboot)$$'
-	go run ./test/machine -until $$(($(BEGAN) + 48*60))
+	go run ./test/machine -part '^(firewalls|start|pods|kill|purge)$$'
+
+# Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
+SUITES ?= machine-test machine-test-trixie torture critest compare kubectl-tests conformance node-conformance compare-pods
+verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
+	$(MAKE) --keep-going --jobs=1 $(SUITES)
+
+machine-test-trixie:
+	$(MAKE) machine-test SUITE=trixie PART='^(firewalls|start|pods|reboot)$$$$'
 
 # PART is a regular expression of the parts to run; KEEP=1 leaves the machine running.
 machine-test: build ## try proa on a stock Debian in QEMU; SUITE=bookworm|trixie|bullseye PART=… KEEP=1 PROA=file

@@ -5,13 +5,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math"
 	"os"
 	"os/signal"
 	"regexp"
-	"strings"
 	"syscall"
-	"time"
 )
 
 type options struct {
@@ -20,7 +17,6 @@ type options struct {
 	part   string
 	memory int
 	keep   bool
-	until  int64
 }
 
 func main() {
@@ -30,7 +26,6 @@ func main() {
 	flag.StringVar(&o.part, "part", "", "only the parts whose names match this regular expression")
 	flag.IntVar(&o.memory, "memory", 4096, "the machine's memory in MiB")
 	flag.BoolVar(&o.keep, "keep", false, "leave the machine running after the checks, until interrupted")
-	flag.Int64Var(&o.until, "until", math.MaxInt64, "begin no optional part after this time, in seconds since 1970")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -59,13 +54,8 @@ func run(ctx context.Context, o options) (err error) {
 	if err := s.install(o.proa); err != nil {
 		return err
 	}
-	var skipped []string
 	for _, p := range parts {
 		if !chosen.MatchString(p.name) || ctx.Err() != nil {
-			continue
-		}
-		if p.optional && time.Now().Unix() > o.until {
-			skipped = append(skipped, p.name)
 			continue
 		}
 		if err := p.run(s); err != nil {
@@ -75,9 +65,6 @@ func run(ctx context.Context, o options) (err error) {
 		}
 	}
 	fmt.Printf("%d passed, %d failed\n", s.passed, s.failed)
-	if len(skipped) > 0 {
-		fmt.Printf("NOT RUN for lack of time: %s; `make machine-test SUITE=%s` runs all parts\n", strings.Join(skipped, ", "), o.suite)
-	}
 	if o.keep {
 		fmt.Printf("the machine runs until interrupted: ssh -F %s vm\n", m.file("ssh"))
 		<-ctx.Done()

@@ -8,9 +8,8 @@ import (
 
 // part is a group of checks. Later parts build on the cluster that earlier ones left.
 type part struct {
-	name     string
-	run      func(*session) error
-	optional bool // skipped after the time of -until
+	name string
+	run  func(*session) error
 }
 
 // parts are in the order in which a user would meet them.
@@ -20,13 +19,13 @@ var parts = []part{
 	{name: "pods", run: runPods},
 	{name: "kill", run: kill},
 	{name: "upgrade", run: upgrade},
-	{name: "rules", run: changedRules, optional: true},
-	{name: "filesystems", run: fileSystems, optional: true},
-	{name: "container", run: inContainer, optional: true},
-	{name: "resolver", run: resolver, optional: true},
-	{name: "reboot", run: reboot, optional: true},
-	{name: "logout", run: logout, optional: true},
-	{name: "rootless", run: rootless, optional: true},
+	{name: "rules", run: changedRules},
+	{name: "filesystems", run: fileSystems},
+	{name: "container", run: inContainer},
+	{name: "resolver", run: resolver},
+	{name: "reboot", run: reboot},
+	{name: "logout", run: logout},
+	{name: "rootless", run: rootless},
 	{name: "purge", run: purge},
 }
 

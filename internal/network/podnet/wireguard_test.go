@@ -25,7 +25,7 @@ func (m *machine) giveWireGuard(t *testing.T) {
 	}
 	program, err := exec.LookPath("wireguard-go")
 	if err != nil {
-		t.Skip("SKIPPED: packets between nodes are not encrypted here: the kernel has no WireGuard, and the program wireguard-go is not installed")
+		t.Fatal("the kernel has no WireGuard and wireguard-go is missing; hack/setup.sh test installs it")
 	}
 	cmd := exec.Command("nsenter", "--net="+m.path, program, "-f", name)
 	if err := cmd.Start(); err != nil {
