@@ -10,6 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/client-go/tools/metrics"
 	buildversion "k8s.io/component-base/version"
+
+	"github.com/proa-project/proa/internal/kube/contain"
 )
 
 var (
@@ -41,7 +43,7 @@ func (requestLatency) Observe(_ context.Context, verb string, u url.URL, took ti
 
 // Collectors returns the figures, for any number of registries.
 func Collectors() []prometheus.Collector {
-	return []prometheus.Collector{requests, latency, buildInfo()}
+	return []prometheus.Collector{requests, latency, buildInfo(), contain.Metric()}
 }
 
 func buildInfo() prometheus.Collector {

@@ -1,0 +1,52 @@
+// Package contain confines a panic to the object that caused it. All components share one process, so an uncontained
+// panic stops the API server too, and a stored object would cause it again after every restart.
+//
+// Recovery does not undo anything. A contained function must release its locks with defer, and must compute before it
+// modifies shared state. Goroutines that it starts are not covered, and need their own call of Run or Do.
+package contain
+
+import (
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// PanicError reports a recovered panic.
+type PanicError struct {
+	Component string
+	Object    string
+	Value     any // the argument of panic
+}
+
+func (e *PanicError) Error() string {
+	return fmt.Sprintf("%s panicked while handling %s: %v", e.Component, e.Object, e.Value)
+}
+
+var panics = prometheus.NewCounterVec(prometheus.CounterOpts{
+	Name: "proa_contained_panics_total", Help: "Number of panics that were recovered while handling one object, by component.",
+}, []string{"component"})
+
+// Metric returns the process-wide counter of recovered panics.
+func Metric() prometheus.Collector { return panics }
+
+// Run calls fn and returns its error. If fn panics, Run logs the stack, counts the panic and returns a *PanicError; the
+// caller should retry with backoff. The component is a metric label, so it must come from a small fixed set. The object
+// is usually namespace/name. Active lists the call while it runs.
+func Run(component, object string, fn func() error) (err error) {
+	defer end(begin(component, object))
+	defer func() {
+		if value := recover(); value != nil {
+			panics.WithLabelValues(component).Inc()
+			slog.Error("Recovered from a panic", "component", component, "object", object, "panic", value, "stack", string(debug.Stack()))
+			err = &PanicError{Component: component, Object: object, Value: value}
+		}
+	}()
+	return fn()
+}
+
+// Do is like Run for a function that cannot fail. It reports whether fn returned without a panic.
+func Do(component, object string, fn func()) bool {
+	return Run(component, object, func() error { fn(); return nil }) == nil
+}

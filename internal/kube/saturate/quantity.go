@@ -1,0 +1,68 @@
+package saturate
+
+import (
+	"maps"
+	"math"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+)
+
+// Value is like q.Value, which wraps around for a quantity such as 10E.
+func Value(q resource.Quantity) int64 { return scaled(q, 0) }
+
+// Milli is like q.MilliValue, which wraps around for a quantity such as 10P.
+func Milli(q resource.Quantity) int64 { return scaled(q, resource.Milli) }
+
+func scaled(q resource.Quantity, scale resource.Scale) int64 {
+	switch {
+	case q.IsZero():
+		return 0
+	case exceeds(q, scale):
+		return limit[int64](q.Sign() < 0)
+	}
+	return q.ScaledValue(scale)
+}
+
+// exceeds reports whether the magnitude of q, which is not zero, is more than math.MaxInt64 units of the scale. Only a
+// quantity near that limit is compared exactly, since Cmp expands the exponent into digits.
+func exceeds(q resource.Quantity, scale resource.Scale) bool {
+	switch units := math.Abs(q.AsApproximateFloat64()) / math.Pow10(int(scale)); {
+	case units < 9e18:
+		return false
+	case units > 1e19:
+		return true
+	}
+	return q.Cmp(*resource.NewScaledQuantity(math.MaxInt64, scale)) > 0 || q.Cmp(*resource.NewScaledQuantity(-math.MaxInt64, scale)) < 0
+}
+
+// Quantity limits q to ±math.MaxInt64. Cmp, Add and Sub take constant time on the result, whereas they compute a
+// billion digits for 1e999999999 or 0e999999999.
+func Quantity(q resource.Quantity) resource.Quantity {
+	bounded, _ := bound(q)
+	return bounded
+}
+
+func bound(q resource.Quantity) (bounded resource.Quantity, changed bool) {
+	switch {
+	case q.IsZero() && q.Format == resource.DecimalExponent:
+		return resource.Quantity{Format: resource.DecimalSI}, true
+	case !q.IsZero() && exceeds(q, 0):
+		return *resource.NewQuantity(int64(q.Sign())*math.MaxInt64, resource.DecimalSI), true
+	}
+	return q, false
+}
+
+// Resources applies Quantity to each entry. It never modifies list, and returns list itself if no entry changes.
+func Resources(list v1.ResourceList) v1.ResourceList {
+	result, cloned := list, false
+	for name, q := range list {
+		if bounded, changed := bound(q); changed {
+			if !cloned {
+				result, cloned = maps.Clone(list), true
+			}
+			result[name] = bounded
+		}
+	}
+	return result
+}
