@@ -137,26 +137,3 @@ func (r *Runtime) saveState(id string, pid int, config *configs.Config, cgroups 
 func (r *Runtime) stateFile(id string) string { return filepath.Join(r.root, id, "state.json") }
 
 func (io Stdio) streams() [3]*os.File { return [3]*os.File{io.Stdin, io.Stdout, io.Stderr} }
-
-// enter starts a process in a running container without libcontainer's init process. After an error libcontainer can start
-// it.
-func (r *Runtime) enter(id string, process *libcontainer.Process, io Stdio) (pid int, err error) {
-	if io.TTY || r.launcher == nil {
-		return 0, launch.ErrUnsupported
-	}
-	text, err := os.ReadFile(r.stateFile(id))
-	if err != nil {
-		return 0, err
-	}
-	var state libcontainer.State
-	if err := json.Unmarshal(text, &state); err != nil {
-		return 0, err
-	}
-	cgroups, err := manager.NewWithPaths(state.Config.Cgroups, state.CgroupPaths)
-	if err != nil {
-		return 0, err
-	}
-	return r.launcher.Enter(&launch.Container{
-		ID: id, Config: &state.Config, Process: process, Streams: io.streams(), Filter: r.seccomp.get(state.Config.Seccomp).filter, Cgroups: cgroups,
-	}, state.InitProcessPid)
-}

@@ -136,26 +136,20 @@ func (r *Runtime) Start(id string) error {
 	return run()
 }
 
-// Exec starts another process in a running container.
+// Exec starts another process in a running container. It never uses the launcher: the container controls everything that
+// the new process finds there (ADR 9).
 func (r *Runtime) Exec(id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error) {
 	process, err := newProcess(r.ClampProcess(p))
 	if err != nil {
 		return 0, nil, err
 	}
-	if pid, err = r.enter(id, process, io); err == nil {
-		return pid, nil, nil
-	}
-	reason := err
 	c, err := libcontainer.Load(r.root, id)
 	if err != nil {
 		return 0, nil, fmt.Errorf("load container: %w", err)
 	}
 	config := c.Config()
 	process.ExtraFiles = r.seccomp.get(config.Seccomp).record
-	if pid, terminal, err = start(c, process, io); err == nil {
-		r.logFallback(id, reason)
-	}
-	return pid, terminal, err
+	return start(c, process, io)
 }
 
 // logFallback logs why libcontainer has started a process in a container. If it could not either, the caller gets its error.

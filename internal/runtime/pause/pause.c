@@ -64,10 +64,6 @@ __attribute__((noreturn, used)) void run(long *stack)
 	try('r', sys(SYS_pivot_root, (long)".", (long)".", 0, 0, 0));
 	try('u', sys(SYS_umount2, (long)".", MNT_DETACH, 0, 0, 0));
 	try('d', sys(SYS_chdir, (long)"/", 0, 0, 0, 0));
-	/* All mounts of sysfs in a network namespace are read-only while the first one of them is. This one is writable, so that
-	   privileged containers can write to /sys whatever ran before them. It lies over the root, where no path leads to it. It may
-	   fail in a user namespace, in which nobody can write to /sys. */
-	sys(SYS_mount, (long)"none", (long)"/", (long)"sysfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, 0);
 
 	try('n', sys(SYS_prctl, PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0));
 	for (long cap = 0; sys(SYS_prctl, PR_CAPBSET_DROP, cap, 0, 0, 0) == 0; cap++)

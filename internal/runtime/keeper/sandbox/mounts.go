@@ -19,6 +19,18 @@ type Paths struct {
 // defaultShm is the size of /dev/shm in bytes unless a sandbox asks for another.
 const defaultShm = 64 << 20
 
+// shmDir is the directory below the run directory in which every sandbox's /dev/shm is mounted.
+const shmDir = "shm"
+
+// ProtectShm keeps other users of the host out of the sandboxes' /dev/shm mounts, which are world-writable.
+func ProtectShm(run string) error {
+	dir := filepath.Join(run, shmDir)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return os.Chmod(dir, 0o700) // earlier versions created it world-readable
+}
+
 // PathsOf returns the paths of a sandbox below the run folder.
 func PathsOf(run, id string, ns Namespaces) Paths {
 	at := func(own bool, dir string) string {
@@ -29,7 +41,7 @@ func PathsOf(run, id string, ns Namespaces) Paths {
 	}
 	return Paths{
 		Net: at(ns.Net, "netns"), IPC: at(ns.IPC, "ipcns"), UTS: at(ns.UTS, "utsns"), PID: at(ns.PID, "pidns"),
-		User: at(len(ns.UIDMappings) > 0, "userns"), Shm: at(ns.IPC, "shm"),
+		User: at(len(ns.UIDMappings) > 0, "userns"), Shm: at(ns.IPC, shmDir),
 	}
 }
 
@@ -59,7 +71,7 @@ func (p Paths) Mount(pid int, ns Namespaces, shmSize int64, shmLabel string) (er
 	if shmSize == 0 {
 		shmSize = defaultShm
 	}
-	if err := os.MkdirAll(p.Shm, 0o755); err != nil {
+	if err := os.MkdirAll(p.Shm, 0o700); err != nil {
 		return err
 	}
 	options := "mode=1777,size=" + strconv.FormatInt(shmSize, 10)

@@ -72,6 +72,9 @@ func (s *Server) adoptSandbox(id string, record sandboxRecord) map[string]*os.Fi
 		return nil
 	}
 	e.proc = proc
+	if err := sandbox.RemoveSysfs(proc.PID); err != nil {
+		s.cfg.Log.Error("Failed to remove sysfs from the pause process; recreate the pod", "sandbox", id, "err", err)
+	}
 	var files map[string]*os.File
 	err = proc.Descriptor(func(fd int) {
 		var openErr error

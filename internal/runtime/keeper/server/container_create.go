@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
+	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
 )
 
 // createContainer records a container and begins to prepare its init process in the background.
@@ -104,6 +106,13 @@ func (s *Server) prepare(c *containerEntry, spec *specs.Spec, sb *sandboxEntry) 
 		return
 	}
 	c.streams = streams
+	if netns := s.sandboxRecordOf(sb).Status.NetNS; netns != "" && slices.ContainsFunc(spec.Mounts, isWritableSysfs) {
+		if sysfs, err := sandbox.HoldWritableSysfs(netns); err != nil {
+			s.cfg.Log.Warn("The container's /sys may be read-only", "container", c.id, "err", err)
+		} else {
+			defer sysfs.Close()
+		}
+	}
 	pid, terminal, err := s.runtimeOf(c.record).Prepare(c.id, spec, child)
 	child.close()
 	if err != nil {
@@ -118,6 +127,10 @@ func (s *Server) prepare(c *containerEntry, spec *specs.Spec, sb *sandboxEntry) 
 		c.prepareErr = errors.Join(c.prepareErr, s.runtimeOf(c.record).Delete(c.id))
 		c.proc = nil
 	}
+}
+
+func isWritableSysfs(m specs.Mount) bool {
+	return m.Type == "sysfs" && !slices.Contains(m.Options, "ro")
 }
 
 // watchInit records the container's init process, begins to log its output and to wait for its exit.

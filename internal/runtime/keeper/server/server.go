@@ -114,7 +114,10 @@ func New(cfg Config) (*Server, error) {
 			return nil, fmt.Errorf("run folder: %w", err)
 		}
 	}
-	var err error
+	err := sandbox.ProtectShm(cfg.Run)
+	if err != nil {
+		return nil, fmt.Errorf("run directory: %w", err)
+	}
 	if s.cgroups, err = cgroup.Detect(); err != nil {
 		return nil, err
 	}

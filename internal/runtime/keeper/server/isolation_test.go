@@ -1,0 +1,139 @@
+package server_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/moby/sys/mountinfo"
+	"github.com/opencontainers/runtime-spec/specs-go"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
+	"github.com/proa-project/proa/internal/sys/osthread"
+)
+
+// bothWays runs a test with a keeper that uses the launcher and with one that uses only libcontainer.
+func bothWays(t *testing.T, test func(*testing.T, *keepertest.Real)) {
+	for name, libcontainer := range map[string]bool{"launcher": false, "libcontainer": true} {
+		t.Run(name, func(t *testing.T) {
+			test(t, keepertest.Start(t, func(c *keeper.LaunchConfig) { c.Libcontainer = libcontainer }))
+		})
+	}
+}
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func sharePID(s *keeper.Sandbox) { s.SharePID = true }
+
+func mountsOf(t *testing.T, pid int, filter mountinfo.FilterFunc) []*mountinfo.Info {
+	t.Helper()
+	f, err := os.Open(fmt.Sprintf("/proc/%d/mountinfo", pid))
+	noError(t, err)
+	defer f.Close()
+	mounts, err := mountinfo.GetMountsFromReader(f, filter)
+	noError(t, err)
+	return mounts
+}
+
+func pidOf(t *testing.T, k *keepertest.Real, id string) int {
+	t.Helper()
+	st, err := k.Client.Container(bounded(t), id)
+	noError(t, err)
+	return st.PID
+}
+
+func TestExecDoesNotOpenTheContainersDevNull(t *testing.T) {
+	bothWays(t, func(t *testing.T, k *keepertest.Real) {
+		c := run(t, k, k.Sandbox(t), "c", "sleep 1000")
+		const replace = "echo secret >/tmp/secret && busybox chmod 0 /tmp/secret && busybox ln -sf /tmp/secret /dev/null"
+		if got := execOutput(t, k, c.ID, replace); got != "" {
+			t.Fatal(got)
+		}
+		if got := execOutput(t, k, c.ID, "stat -L -c '%F %t:%T' /proc/self/fd/0; cat"); got != "character special file 1:3\n" {
+			t.Errorf("stdin of an exec: %q", got)
+		}
+	})
+}
+
+func TestPauseHasOnlyAReadOnlyRoot(t *testing.T) {
+	k := keepertest.Start(t)
+	for _, m := range mountsOf(t, k.Sandbox(t, sharePID).PID, nil) {
+		if m.FSType != "tmpfs" || !strings.HasPrefix(m.Options, "ro") {
+			t.Errorf("pause has the mount %+v", m)
+		}
+	}
+}
+
+func TestUpgradeRemovesTheSysfsOfAnOldPause(t *testing.T) {
+	k := keepertest.Start(t)
+	sb := k.Sandbox(t, sharePID)
+	noError(t, osthread.Do(func() error {
+		pidfd, err := unix.PidfdOpen(sb.PID, 0)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(pidfd)
+		if err := unix.Unshare(unix.CLONE_FS); err != nil {
+			return err
+		}
+		if err := unix.Setns(pidfd, unix.CLONE_NEWNET|unix.CLONE_NEWNS); err != nil {
+			return err
+		}
+		return unix.Mount("none", "/", "sysfs", 0, "")
+	}))
+	held, err := os.Open(fmt.Sprintf("/proc/%d/root/..", sb.PID))
+	noError(t, err)
+	defer held.Close()
+	noError(t, k.Client.Upgrade(bounded(t), k.Programs.Keeper))
+	if mounts := mountsOf(t, sb.PID, nil); len(mounts) != 1 || mounts[0].FSType != "tmpfs" {
+		t.Errorf("pause has %d mounts, want only its root", len(mounts))
+	}
+	var fs unix.Statfs_t
+	noError(t, unix.Fstatfs(int(held.Fd()), &fs))
+	if fs.Type != unix.SYSFS_MAGIC || fs.Flags&unix.ST_RDONLY == 0 {
+		t.Errorf("a descriptor from before the upgrade has type %#x and flags %#x, want a read-only sysfs", fs.Type, fs.Flags)
+	}
+}
+
+func TestSysfsIsWritableOnlyWhereTheSpecSaysSo(t *testing.T) {
+	bothWays(t, func(t *testing.T, k *keepertest.Real) {
+		sb := k.Sandbox(t)
+		ordinary := run(t, k, sb, "ordinary", "sleep 1000")
+		privileged := run(t, k, sb, "privileged", "sleep 1000", func(c *keeper.Container) {
+			c.Spec.Mounts[slices.IndexFunc(c.Spec.Mounts, func(m specs.Mount) bool { return m.Type == "sysfs" })].Options = []string{"rw"}
+		})
+		for id, readOnly := range map[string]bool{ordinary.ID: true, privileged.ID: false} {
+			var fs unix.Statfs_t
+			noError(t, unix.Statfs(fmt.Sprintf("/proc/%d/root/sys", pidOf(t, k, id)), &fs))
+			if got := fs.Flags&unix.ST_RDONLY != 0; got != readOnly {
+				t.Errorf("%s: /sys is read-only: %v, want %v", id, got, readOnly)
+			}
+		}
+	})
+}
+
+func TestSharedMemoryIsOutOfReachOfOtherUsers(t *testing.T) {
+	k := keepertest.Start(t)
+	parent := filepath.Dir(k.Sandbox(t).Shm)
+	wantPrivate := func(when string) {
+		info, err := os.Stat(parent)
+		noError(t, err)
+		if info.Mode().Perm() != 0o700 {
+			t.Errorf("%s: %s has mode %v", when, parent, info.Mode())
+		}
+	}
+	wantPrivate("new keeper")
+	noError(t, os.Chmod(parent, 0o755))
+	noError(t, k.Client.Upgrade(bounded(t), k.Programs.Keeper))
+	wantPrivate("after an upgrade")
+}
