@@ -239,14 +239,15 @@ func (a *Agent) serve(ctx context.Context, seen map[types.UID]observe.Snapshot, 
 	}
 	static := make(chan struct{})
 	if a.cfg.StaticPods != nil {
-		part("static pods", func() error { return a.runStaticPods(ctx, static) })
+		part("static pods", func() error { return a.runStaticPods(ctx, kept, static) })
 	} else {
+		a.terminateStaticOrphans(nil, kept)
+		a.loop.SetStatic(nil)
 		close(static)
 	}
 	wg.Go(func() {
 		if cache.WaitFor(ctx, "", registration.HasSyncedChecker()) && waitFor(ctx, static) {
 			a.terminateOrphans(ctx, seen, kept)
-			a.deleteOrphanedMirrors(ctx)
 			a.loop.CloseHistories()
 			a.loop.SourcesRead()
 			a.sourcesSynced.Store(true)

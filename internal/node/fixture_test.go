@@ -43,6 +43,8 @@ type fixture struct {
 	source  StaticPodSource // of static pods; nil: none
 	mirrors MirrorPods      // nil: none
 	alone   bool            // the API server can't be reached
+	// configure may change the agent's config before it starts.
+	configure func(*Config)
 
 	agent   *Agent
 	kill    func()
@@ -72,13 +74,17 @@ func newFixture(t testing.TB) *fixture {
 func (f *fixture) start() {
 	f.t.Helper()
 	factory := informer.New(f.client)
-	agent, err := New(Config{
+	cfg := Config{
 		NodeName: "node", Client: f.client, Informers: factory, Runtime: cri.InProcess(f.runtime), Images: f.runtime,
 		Volumes: f.volumes, Probes: f.probes, Cgroups: f.cgroups, StaticPods: f.source, MirrorPods: f.mirrors,
 		Node: f.node, LocalNode: func() *v1.Node { return testNode }, HostIPs: func() []string { return []string{"192.168.1.2"} },
 		DataDir: f.dir, ClusterDNS: []string{"10.96.0.10"}, Policy: f.policy, Clock: f.clock,
 		Log: slog.New(slog.NewTextHandler(testWriter{f.t}, &slog.HandlerOptions{Level: slog.LevelWarn})),
-	})
+	}
+	if f.configure != nil {
+		f.configure(&cfg)
+	}
+	agent, err := New(cfg)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"os"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -70,17 +71,26 @@ func podOf(obj any) *v1.Pod {
 }
 
 // runStaticPods passes the static pods to the loop. It closes synced after the first set.
-func (a *Agent) runStaticPods(ctx context.Context, synced chan<- struct{}) error {
-	var before []*v1.Pod
+func (a *Agent) runStaticPods(ctx context.Context, kept map[types.UID]journal.Entry, synced chan<- struct{}) error {
 	first := true
 	return a.cfg.StaticPods.Run(ctx, func(pods []*v1.Pod) {
-		a.loop.SetStatic(before, pods)
-		before = pods
 		if first {
-			close(synced)
 			first = false
+			defer close(synced)
+			a.terminateStaticOrphans(pods, kept)
 		}
+		a.loop.SetStatic(pods)
 	})
+}
+
+// terminateStaticOrphans stops the static pods whose manifests were changed or removed while the
+// agent was down. It must be called before their successors are passed to the loop.
+func (a *Agent) terminateStaticOrphans(manifests []*v1.Pod, kept map[types.UID]journal.Entry) {
+	for uid, e := range kept {
+		if e.Source != "" && !slices.ContainsFunc(manifests, func(p *v1.Pod) bool { return p.UID == uid }) {
+			a.loop.TerminateOrphan(e.Skeleton())
+		}
+	}
 }
 
 // terminateOrphans ends pods that exist on the node but in no source of pods: they were deleted
@@ -95,43 +105,14 @@ func (a *Agent) terminateOrphans(ctx context.Context, seen map[types.UID]observe
 	}
 	for uid, e := range kept {
 		left[uid] = e.Skeleton() // the most complete one
+		if e.Source != "" {
+			delete(left, uid) // see terminateStaticOrphans
+		}
 	}
-	mirrors := a.mirrorsInAPI()
 	for uid, pod := range left {
 		if ctx.Err() == nil && !a.loop.Known(uid) {
-			if mirror := mirrors[uid]; mirror != nil {
-				// Marked as a static pod, it has its mirror pod deleted when it has ended.
-				pod.Namespace, pod.Name = mirror.Namespace, mirror.Name
-				pod.Annotations = map[string]string{podlife.AnnotationSource: mirror.Annotations[podlife.AnnotationSource]}
-			}
 			a.cfg.Log.Info("Ending a pod that was deleted while the agent was down", pods.LogAttr(pod))
 			a.loop.TerminateOrphan(pod)
-		}
-	}
-}
-
-// mirrorsInAPI returns the mirror pods of this node by the UID of their static pod.
-func (a *Agent) mirrorsInAPI() map[types.UID]*v1.Pod {
-	mirrors := map[types.UID]*v1.Pod{}
-	for _, pod := range a.podsInAPI() {
-		if isMirror(pod) {
-			mirrors[types.UID(pod.Annotations[podlife.AnnotationMirror])] = pod
-		}
-	}
-	return mirrors
-}
-
-// deleteOrphanedMirrors deletes mirror pods whose static pod no longer exists.
-func (a *Agent) deleteOrphanedMirrors(ctx context.Context) {
-	if a.cfg.MirrorPods == nil {
-		return
-	}
-	for uid, pod := range a.mirrorsInAPI() {
-		if a.loop.Known(uid) {
-			continue
-		}
-		if err := a.cfg.MirrorPods.Remove(ctx, uid, pod.Namespace, pod.Name); err != nil {
-			a.cfg.Log.Warn("Mirror pod without a static pod not deleted", pods.LogAttr(pod), "err", err)
 		}
 	}
 }

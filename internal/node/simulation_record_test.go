@@ -25,6 +25,7 @@ type truth struct {
 	made    map[string]run    // by container ID
 	ended   map[string]string // UIDs of pods that are being deleted, with the time
 	changes map[string]int    // number of changes that restart a container
+	failed  bool              // calls of the runtime were made to fail
 	broken  []string
 	log     []string
 	began   time.Time
@@ -37,6 +38,7 @@ type run struct {
 	started                 time.Time
 	spec                    *v1.Pod
 	lost                    bool
+	hookReturned            bool // an exec hook has run to its end
 }
 
 func newTruth(codes func() map[string]int32) *truth {
@@ -120,13 +122,27 @@ func (w watched) StartContainer(ctx context.Context, r *runtimeapi.StartContaine
 	t.say("start %s/%s #%d", me.pod, me.name, me.attempt)
 	t.checkStart(me, live, ended)
 	t.mu.Unlock()
+	time.Sleep(time.Microsecond) // lets the agent observe the container between create and start
 	resp, err := w.Runtime.StartContainer(ctx, r)
 	_, over := t.codes()[r.ContainerId]
 	begun := err == nil || over || slices.Contains(w.s.runtime.Running(), r.ContainerId) // even if the response was lost
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if begun {
+		me = t.made[r.ContainerId]
 		me.started = time.Now()
+		t.made[r.ContainerId] = me
+	}
+	return resp, err
+}
+
+func (w watched) ExecSync(ctx context.Context, r *runtimeapi.ExecSyncRequest) (*runtimeapi.ExecSyncResponse, error) {
+	resp, err := w.Runtime.ExecSync(ctx, r)
+	t := w.s.truth
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if me, known := t.made[r.ContainerId]; known && ctx.Err() == nil {
+		me.hookReturned = true
 		t.made[r.ContainerId] = me
 	}
 	return resp, err
@@ -166,6 +182,31 @@ func (t *truth) checkStart(me run, live []string, ended map[string]int32) {
 	}
 	t.checkNever(me, who)
 	t.checkOrder(me, who, live, ended)
+	t.checkPostStart(me, who, ended)
+}
+
+// checkPostStart checks that the first start of a main container follows the postStart hooks of
+// the containers before it. A start that fails lets later containers overtake.
+func (t *truth) checkPostStart(me run, who string, ended map[string]int32) {
+	at := slices.IndexFunc(me.spec.Spec.Containers, func(c v1.Container) bool { return c.Name == me.name })
+	if at < 0 || me.attempt > 0 || t.failed {
+		return
+	}
+	for _, earlier := range me.spec.Spec.Containers[:at] {
+		for id, o := range t.made {
+			_, over := ended[id]
+			waitedFor := earlier.Lifecycle != nil && earlier.Lifecycle.PostStart != nil && o.name == earlier.Name && o.sandbox == me.sandbox && o.attempt == 0
+			if waitedFor && !over && !o.lost && !o.hookReturned {
+				t.breaks("%s started before the postStart hook of %s returned", who, earlier.Name)
+			}
+		}
+	}
+}
+
+func (t *truth) injectFailure() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.failed = true
 }
 
 // checkNever checks that a container with restart policy Never runs once, and once more for each

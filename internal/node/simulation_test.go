@@ -391,6 +391,7 @@ func (s *simulation) breakRuntime() {
 	switch s.rnd.IntN(4) {
 	case 0:
 		s.tell("%d answers of %s get lost", n, method)
+		s.truth.injectFailure()
 		s.runtime.FailAfter(method, fmt.Errorf("the answer got lost"), n)
 	case 1:
 		s.tell("%s takes its time", method)
@@ -402,6 +403,7 @@ func (s *simulation) breakRuntime() {
 		s.runtime.CutEvents()
 	default:
 		s.tell("%s fails %d times", method, n)
+		s.truth.injectFailure()
 		s.runtime.Fail(method, fmt.Errorf("made to fail"), n)
 	}
 }

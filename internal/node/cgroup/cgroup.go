@@ -282,7 +282,11 @@ func cpuShares(v2 bool, shares int64) setting {
 	return setting{"cpu.shares", strconv.FormatInt(shares, 10)}
 }
 
+// maxCPUQuota is the largest quota that the kernel accepts, in microseconds (MAX_BW in kernel/sched/sched.h).
+const maxCPUQuota = 1<<44 - 1
+
 func cpuQuota(v2 bool, quota, period int64) setting {
+	quota = min(quota, maxCPUQuota)
 	if period == 0 {
 		period = 100_000
 	}

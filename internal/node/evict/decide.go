@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // hardEvictionGrace is the grace period of a pod that is evicted at a hard threshold.
@@ -111,7 +112,7 @@ func evictFor(in *Input, t *Threshold) []Eviction {
 		if t.Grace > 0 {
 			grace = in.MaxSoftGrace
 			if p.Spec.TerminationGracePeriodSeconds != nil {
-				grace = min(grace, time.Duration(*p.Spec.TerminationGracePeriodSeconds)*time.Second)
+				grace = min(grace, saturate.Seconds(*p.Spec.TerminationGracePeriodSeconds))
 			}
 		}
 		return []Eviction{{Signal: t.Signal, UID: p.UID, Grace: grace, Message: message(&p, t, in.Signals[t.Signal])}}
@@ -128,7 +129,7 @@ func message(p *Pod, t *Threshold, o Observation) string {
 	for _, c := range pods.LongRunning(&p.Spec) {
 		used, known := containerUse(p.Usage.Containers[c.Name], name)
 		requested := c.Resources.Requests[name]
-		if known && used > requested.Value() {
+		if known && used > saturate.Value(requested) {
 			fmt.Fprintf(&b, "Container %s was using %s, request is %s, has larger consumption of %s. ", c.Name, quantity(name, used), requested.String(), name)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // overLimit returns a message that says which of its own local-storage limits the pod exceeds, or "".
@@ -16,17 +17,17 @@ func overLimit(p *Pod) string {
 		if vol.EmptyDir == nil || vol.EmptyDir.SizeLimit == nil || vol.EmptyDir.SizeLimit.Sign() <= 0 {
 			continue
 		}
-		if used, known := p.Usage.Volumes[vol.Name]; known && used > vol.EmptyDir.SizeLimit.Value() {
+		if used, known := p.Usage.Volumes[vol.Name]; known && used > saturate.Value(*vol.EmptyDir.SizeLimit) {
 			return fmt.Sprintf("Usage of EmptyDir volume %q exceeds the limit %q. ", vol.Name, vol.EmptyDir.SizeLimit.String())
 		}
 	}
 	limits := resourcehelper.PodLimits(p.Pod, resourcehelper.PodResourcesOptions{})
-	if limit, set := limits[v1.ResourceEphemeralStorage]; set && everyContainerLimited(p.Pod) && p.Usage.Disk > limit.Value() {
+	if limit, set := limits[v1.ResourceEphemeralStorage]; set && everyContainerLimited(p.Pod) && p.Usage.Disk > saturate.Value(limit) {
 		return fmt.Sprintf("Pod ephemeral local storage usage exceeds the total limit of containers %s. ", limit.String())
 	}
 	for _, c := range pods.LongRunning(&p.Spec) {
 		limit, set := c.Resources.Limits[v1.ResourceEphemeralStorage]
-		if set && limit.Sign() > 0 && p.Usage.Containers[c.Name].Disk > limit.Value() {
+		if set && limit.Sign() > 0 && p.Usage.Containers[c.Name].Disk > saturate.Value(limit) {
 			return fmt.Sprintf("Container %s exceeded its local ephemeral storage limit %q. ", c.Name, limit.String())
 		}
 	}

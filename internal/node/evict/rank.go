@@ -6,6 +6,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	resourcehelper "k8s.io/component-helpers/resource"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
+	"github.com/proa-project/proa/internal/node/podlife"
 )
 
 // systemCritical is the least priority that the system's own classes have.
@@ -33,13 +36,7 @@ type ContainerUsage struct {
 // critical reports whether the pod is never evicted: static pods, which no controller starts elsewhere, and those of the system's
 // priority classes.
 func critical(pod *v1.Pod) bool {
-	if pod.Annotations["kubernetes.io/config.mirror"] != "" {
-		return true
-	}
-	if source := pod.Annotations["kubernetes.io/config.source"]; source != "" && source != "api" {
-		return true
-	}
-	return pod.Spec.Priority != nil && *pod.Spec.Priority >= systemCritical
+	return podlife.IsStatic(pod) || pod.Spec.Priority != nil && *pod.Spec.Priority >= systemCritical
 }
 
 // rank sorts pods in the order of their eviction for a signal: those above their requests first, then by priority, then by how far they
@@ -84,7 +81,7 @@ func hasRequests(signal Signal) bool {
 
 func request(pod *v1.Pod, name v1.ResourceName) int64 {
 	q := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{ExcludeOverhead: true})[name]
-	return q.Value()
+	return saturate.Value(q)
 }
 
 func priority(pod *v1.Pod) int32 {

@@ -6,6 +6,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Signal is a resource that a node can run short of.
@@ -38,7 +40,7 @@ func (a *Amount) Of(capacity int64) int64 {
 	if a.Fraction > 0 {
 		return int64(float64(capacity) * a.Fraction)
 	}
-	return a.Quantity.Value()
+	return saturate.Value(a.Quantity)
 }
 
 // Threshold says when too little of a resource is left.

@@ -10,6 +10,7 @@ import (
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
@@ -83,7 +84,7 @@ func shrinkingFirst(r Request) []containerResize {
 		}
 	}
 	growth := func(c containerResize) int64 {
-		return c.spec.Resources.Limits.Memory().Value() - c.From.Limits.Memory().Value()
+		return memoryLimit(c.spec.Resources) - memoryLimit(c.From)
 	}
 	slices.SortStableFunc(out, func(a, b containerResize) int { return cmp.Compare(growth(a), growth(b)) })
 	return out
@@ -113,8 +114,8 @@ func (e *Executor) checkMemoryUsage(ctx context.Context, r Request) error {
 }
 
 func (e *Executor) checkContainerMemoryUsage(ctx context.Context, c containerResize) error {
-	to := c.spec.Resources.Limits.Memory().Value()
-	if !decreases(c.From.Limits.Memory().Value(), to) {
+	to := memoryLimit(c.spec.Resources)
+	if !decreases(memoryLimit(c.From), to) {
 		return nil
 	}
 	resp, err := e.Runtime.ListContainerStats(ctx, &runtimeapi.ListContainerStatsRequest{
@@ -133,3 +134,5 @@ func (e *Executor) checkContainerMemoryUsage(ctx context.Context, c containerRes
 
 // decreases reports whether a limit is lowered or newly set.
 func decreases(from, to int64) bool { return to != 0 && (from == 0 || to < from) }
+
+func memoryLimit(r v1.ResourceRequirements) int64 { return saturate.Value(*r.Limits.Memory()) }

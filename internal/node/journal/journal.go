@@ -32,6 +32,8 @@ type Entry struct {
 	Namespace string         `json:"namespace"`
 	Name      string         `json:"name"`
 	Memory    podlife.Memory `json:"memory"`
+	// Source is the origin of a static pod, "file" or "http". It is empty for a pod from the API.
+	Source string `json:"source,omitempty"`
 	// Pod has the part of the spec that is needed to end the pod (grace period,
 	// containers, hooks) if it is deleted from the API while the agent is down.
 	Pod *v1.PodSpec `json:"spec,omitempty"`
@@ -40,6 +42,9 @@ type Entry struct {
 // Skeleton returns a pod with everything that the entry knows about it.
 func (e Entry) Skeleton() *v1.Pod {
 	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{UID: e.UID, Namespace: e.Namespace, Name: e.Name}}
+	if e.Source != "" {
+		pod.Annotations = map[string]string{podlife.AnnotationSource: e.Source}
+	}
 	if e.Pod != nil {
 		pod.Spec = *e.Pod.DeepCopy()
 	}

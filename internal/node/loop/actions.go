@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/observe"
@@ -57,7 +58,7 @@ func (w *worker) startAction(ctx context.Context, r execute.Request) {
 	w.running[r.Action.ID] = &runningAction{action: r.Action, since: w.loop.cfg.Clock.Now(), cancel: cancel}
 	w.loop.wg.Go(func() {
 		stack.Grow()
-		e := finishedAction{outcome: w.loop.cfg.Executor.Do(ctx, r)}
+		e := finishedAction{outcome: w.do(ctx, r)}
 		cancel()
 		if changesRuntime(r.Action.Kind) {
 			if e.snapshot = w.observeAfterAction(r.Pod); e.snapshot == nil {
@@ -68,10 +69,21 @@ func (w *worker) startAction(ctx context.Context, r execute.Request) {
 	})
 }
 
+// do runs an action. A panic becomes a failure, which Decide retries with backoff like any other.
+func (w *worker) do(ctx context.Context, r execute.Request) (o podlife.Outcome) {
+	if err := contain.Run(component, w.name.String(), func() error {
+		o = w.loop.cfg.Executor.Do(ctx, r)
+		return nil
+	}); err != nil {
+		return podlife.Outcome{Action: r.Action, At: w.loop.cfg.Clock.Now(), Failed: true, Reason: "InternalError", Message: err.Error()}
+	}
+	return o
+}
+
 // observeAfterAction queries the runtime until it answers; nil if the agent stops.
 func (w *worker) observeAfterAction(pod *v1.Pod) *observe.Snapshot {
 	for w.loop.ctx.Err() == nil {
-		s, err := w.loop.cfg.Observer.Pod(w.loop.ctx, w.uid)
+		s, err := w.queryRuntime(w.loop.ctx)
 		if err == nil {
 			return &s
 		}

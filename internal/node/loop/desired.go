@@ -5,6 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
@@ -31,5 +32,5 @@ func gracePeriod(pod *v1.Pod) time.Duration {
 	case pod.Spec.TerminationGracePeriodSeconds != nil:
 		seconds = *pod.Spec.TerminationGracePeriodSeconds
 	}
-	return time.Duration(max(seconds, 0)) * time.Second
+	return saturate.Seconds(max(seconds, 0))
 }

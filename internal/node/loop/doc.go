@@ -11,8 +11,11 @@
 // A pod's goroutine owns the state of the pod; no other goroutine writes it. It ends
 // when nothing of the pod is left. Queuing an update never blocks: updates are merged
 // until the goroutine takes them, so that a burst of them costs one call of Decide.
+// A panic in the goroutine, an action or a query affects only that pod, and is retried
+// with backoff.
 //
-//	loop.go           the pods of the node: admission, and which pod gets which update
+//	loop.go           the pods of the node, and which pod gets which update
+//	admit.go          admission, and the resources that admitted pods reserve
 //	queue.go          the updates of one pod
 //	worker.go         the goroutine of a pod
 //	worker_status.go  the status of its pod
@@ -24,6 +27,7 @@
 //	status.go         sends statuses to the API server
 //	urgent.go         PURE  whether a status may wait for the next one
 //	patch.go          PURE  two statuses → strategic merge patch
+//	static.go         static pods: one version of a manifest at a time
 //	mirror.go         mirror pods of static pods
 //	watch.go          tells others in this process about changes of pods
 //	ports.go          interfaces of what the loop needs

@@ -10,14 +10,19 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/clock"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/history"
 	"github.com/proa-project/proa/internal/node/journal"
 	"github.com/proa-project/proa/internal/node/observe"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
+
+// component is the name under which panics of the loop are counted.
+const component = "node"
 
 // Executor carries out an action; *execute.Executor implements it.
 type Executor interface {
@@ -72,9 +77,8 @@ type Config struct {
 	// LocalNode returns the node as the agent would register it, so that static pods are
 	// admitted without an API server. nil: they wait for Node.
 	LocalNode func() *v1.Node
-	// LatestNode reads the node object from the API server; nil if that fails. It is
-	// called when the cached node does not match a pod's node selector, since the label
-	// may be newer than the cache. nil: the cache decides.
+	// LatestNode reads the node object from the API server, for admission decisions that must not
+	// rest on a stale cache. It returns nil if that fails. If LatestNode is nil, the cache decides.
 	LatestNode func() *v1.Node
 	HostIPs    func() []string
 	// ExtraAdmission may reject a pod that fits (node pressure, shutdown, sysctls). nil:
@@ -116,16 +120,16 @@ type Loop struct {
 	stop         context.CancelFunc
 	wg           sync.WaitGroup
 	watchers     watchers
+	mirrors      workqueue.TypedRateLimitingInterface[types.NamespacedName] // nil without Config.MirrorPods
 
-	mu              sync.Mutex
-	workers         map[types.UID]*worker
-	started         int                          // number of workers so far
-	startedAtFirst  int                          // number of workers when every source of pods had delivered its pods
-	memories        map[types.UID]podlife.Memory // from the journal, until the pod's goroutine starts
-	admitted        map[types.UID]podlife.Reservation
-	static          map[types.UID]bool           // static pods that have a manifest
-	restartedStatic map[types.UID]bool           // static pods that run again after an eviction, until their mirror pods are replaced
-	resizes         map[types.UID]*resizeRequest // resizes that are not completed yet
+	mu             sync.Mutex
+	workers        map[types.UID]*worker
+	started        int                          // number of workers so far
+	startedAtFirst int                          // number of workers when every source of pods had delivered its pods
+	memories       map[types.UID]podlife.Memory // from the journal, until the pod's goroutine starts
+	admitted       map[types.UID]podlife.Reservation
+	manifests      map[types.NamespacedName]*v1.Pod // the desired static pods; nil until their source was read
+	resizes        map[types.UID]*resizeRequest     // resizes that are not completed yet
 }
 
 // New returns a loop for pods with the given memories from the journal.
@@ -134,12 +138,16 @@ func New(cfg Config, memories map[types.UID]podlife.Memory) (*Loop, error) {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	return &Loop{
+	l := &Loop{
 		cfg: cfg, began: cfg.Clock.Now(), explanations: newExplanations(cfg.Clock, cfg.Histories, cfg.StoredHistories), ctx: ctx, stop: stop,
 		watchers: watchers{current: map[*watcher]bool{}},
-		workers:  map[types.UID]*worker{}, memories: memories, admitted: map[types.UID]podlife.Reservation{}, static: map[types.UID]bool{}, restartedStatic: map[types.UID]bool{},
+		workers:  map[types.UID]*worker{}, memories: memories, admitted: map[types.UID]podlife.Reservation{},
 		resizes: map[types.UID]*resizeRequest{},
-	}, nil
+	}
+	if cfg.MirrorPods != nil {
+		l.startMirrors()
+	}
+	return l, nil
 }
 
 // Stop ends all goroutines and returns when they have ended. The containers go on.
@@ -150,181 +158,127 @@ func (l *Loop) Stop() {
 	l.wg.Wait()
 }
 
-// SetPod passes the newest version of a pod's object.
-func (l *Loop) SetPod(pod *v1.Pod) {
-	l.enqueue(pod.UID, pod, func(u *updates) { u.pod, u.orphaned = pod, false })
+// SetPod passes the newest version of a pod's API object.
+func (l *Loop) SetPod(object *v1.Pod) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if w := l.ensureWorker(object, false); w != nil {
+		w.queue.put(func(u *updates) { u.pod, u.orphaned = object, false })
+	}
 }
 
 // PodDeleted says that the object no longer exists; last is its last version. After a forced
 // deletion the containers may still run, but the scheduler considers their resources free, so they
 // are free here too.
 func (l *Loop) PodDeleted(last *v1.Pod) {
-	if l.enqueue(last.UID, nil, func(u *updates) { u.pod, u.orphaned = last, true }) {
+	if l.enqueue(last.UID, func(u *updates) { u.pod, u.orphaned = last, true }) {
 		l.releaseResources(last)
 	}
 }
 
-// TerminateOrphan ends a pod that exists in the runtime or on disk, but in no source of pods.
+// TerminateOrphan stops a pod that exists in the runtime or on disk, but in no source of pods. The
+// skeleton must not carry annotations from the API.
 func (l *Loop) TerminateOrphan(skeleton *v1.Pod) {
-	if l.enqueue(skeleton.UID, skeleton, func(u *updates) { u.orphaned = true }) {
-		l.releaseResources(skeleton)
-	}
+	l.locked(func() {
+		if w := l.ensureWorker(skeleton, podlife.IsStatic(skeleton)); w != nil {
+			w.queue.put(func(u *updates) { u.orphaned = true })
+		}
+	})
+	l.releaseResources(skeleton)
 }
 
 // RuntimeChanged says that something about the pod changed in the runtime. It reports whether the
 // pod is known.
 func (l *Loop) RuntimeChanged(uid types.UID) bool {
-	return l.enqueue(uid, nil, func(u *updates) { u.observe = true })
+	return l.enqueue(uid, func(u *updates) { u.observe = true })
 }
 
 // RetryNow makes the pod repeat its failed actions at once: what they failed for may have changed.
 func (l *Loop) RetryNow(uid types.UID) {
-	l.enqueue(uid, nil, func(u *updates) { u.retryNow = true })
+	l.enqueue(uid, func(u *updates) { u.retryNow = true })
 }
 
 // DevicesChanged says that the health of the pod's devices may have changed.
 func (l *Loop) DevicesChanged(uid types.UID) {
-	l.enqueue(uid, nil, func(u *updates) { u.devices = true })
+	l.enqueue(uid, func(u *updates) { u.devices = true })
 }
 
 // AddProbeResult passes a probe result to its pod.
 func (l *Loop) AddProbeResult(r podlife.ProbeResult) {
-	l.enqueue(r.UID, nil, func(u *updates) { u.probes = append(u.probes, r) })
+	l.enqueue(r.UID, func(u *updates) { u.probes = append(u.probes, r) })
 }
 
 // Evict ends a pod with phase Failed and the reason and message of d.
 func (l *Loop) Evict(uid types.UID, d podlife.Desired) {
 	d.Stop = podlife.StopEvicted
-	l.enqueue(uid, nil, func(u *updates) { u.eviction = &d })
+	l.enqueue(uid, func(u *updates) { u.eviction = &d })
 }
 
-// enqueue lets f add to the pod's queued updates. It reports whether the pod is known. An unknown
-// pod gets a worker if create is not nil, which is its object; otherwise the update is dropped.
-func (l *Loop) enqueue(uid types.UID, create *v1.Pod, f func(*updates)) bool {
+// locked calls f with l.mu held, and releases it even if f panics.
+func (l *Loop) locked(f func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f()
+}
+
+// enqueue lets f add to the pod's queued updates. It reports whether the pod is known; otherwise the
+// update is dropped.
+func (l *Loop) enqueue(uid types.UID, f func(*updates)) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w := l.workers[uid]
-	if w == nil {
-		if create == nil || l.ctx.Err() != nil {
-			return false
-		}
-		memory := l.memories[uid]
-		if podlife.IsStatic(create) {
-			ended := memory.Terminal != nil
-			memory = memory.ResetAfterEviction()
-			if ended && memory.Terminal == nil {
-				l.restartedStatic[uid] = true
-			}
-		}
-		w = newWorker(l, create, memory)
-		l.started++
-		w.number = l.started
-		delete(l.memories, uid)
-		l.workers[uid] = w
-		if w.memory.Admitted && w.memory.Terminal == nil {
-			l.admitted[uid] = podlife.Reserve(podlife.AllocatedPod(create, w.memory))
-		}
-		l.wg.Go(func() { w.run(l.ctx) })
+	if w != nil {
+		w.queue.put(f)
 	}
-	w.queue.put(f)
-	return true
+	return w != nil
 }
 
-// removeWorker removes the worker of a pod whose containers, volumes and status are all done with. If the
-// pod, a static one, was added again in the meantime, readded is its new object.
-func (l *Loop) removeWorker(w *worker) (readded *v1.Pod) {
+// ensureWorker returns the pod's worker, and starts it if there is none. It returns nil if the loop
+// is stopped. The caller holds l.mu.
+func (l *Loop) ensureWorker(pod *v1.Pod, static bool) *worker {
+	if w := l.workers[pod.UID]; w != nil || l.ctx.Err() != nil {
+		return w
+	}
+	memory := l.memories[pod.UID]
+	delete(l.memories, pod.UID)
+	if static {
+		memory = memory.ResetAfterEviction()
+	}
+	w := newWorker(l, pod, static, memory)
+	l.started++
+	w.number = l.started
+	l.workers[pod.UID] = w
+	if memory.Admitted && memory.Terminal == nil {
+		contain.Do(component, w.name.String(), func() { l.admitted[pod.UID] = podlife.Reserve(w.allocatedPod()) })
+	}
+	l.wg.Go(func() { w.run(l.ctx) })
+	return w
+}
+
+// removeWorker removes the worker of a pod of which nothing is left, and starts the pod that has
+// waited for it: the next version of a static pod, or an API object that has reappeared.
+func (l *Loop) removeWorker(w *worker) {
 	l.watchers.mu.Lock()
 	defer l.watchers.mu.Unlock()
 	l.sendEnded(w)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.workers, w.uid)
-	if m := w.queue.take(); m.pod != nil && !m.orphaned {
-		return m.pod
+	if u := w.queue.take(); u.pod != nil || u.orphaned {
+		w.setObject(u)
 	}
-	return w.successor
-}
-
-// admit decides whether the node admits the pod; nil if the node is not known yet.
-func (l *Loop) admit(pod *v1.Pod) *podlife.Admission {
-	node := l.cfg.Node()
-	if node == nil && podlife.IsStatic(pod) && l.cfg.LocalNode != nil {
-		node = l.cfg.LocalNode()
-	}
-	if node == nil {
-		return nil
-	}
-	if l.cfg.ExtraAdmission != nil {
-		if no := l.cfg.ExtraAdmission(pod); no != nil {
-			return no
+	if again := w.successor; again != nil {
+		if next := l.ensureWorker(again, false); next != nil {
+			next.queue.put(func(u *updates) { u.pod = again })
 		}
 	}
-	a := l.reserveResources(node, pod)
-	if a.Reason == podlife.ReasonNodeAffinity && l.cfg.LatestNode != nil {
-		if latest := l.cfg.LatestNode(); latest != nil {
-			a = l.reserveResources(latest, pod)
-		}
+	if next := l.manifests[w.name]; next != nil && next.UID == w.uid {
+		l.memories[w.uid] = w.memory.RestartCounts()
 	}
-	l.notifyAdmitted()
-	return &a
-}
-
-// reserveResources reserves the pod's requests on the node if it fits. Check and reservation happen
-// under one lock, so that two pods can't get the same resources.
-func (l *Loop) reserveResources(node *v1.Node, pod *v1.Pod) podlife.Admission {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	a := podlife.Fits(node, l.otherAdmitted(pod.UID), pod)
-	if a.Admitted {
-		l.admitted[pod.UID] = podlife.Reserve(pod)
+	l.startStaticPods()
+	if w.static {
+		l.queueMirror(w.name, 0)
 	}
-	return a
-}
-
-// releaseResources frees the pod's requests for good, even if its containers still run.
-func (l *Loop) releaseResources(pod *v1.Pod) {
-	l.mu.Lock()
-	if w := l.workers[pod.UID]; w != nil {
-		w.released = true
-	}
-	l.mu.Unlock()
-	l.updateReservation(pod, podlife.Memory{})
-}
-
-// updateReservation makes the reservation match the pod's memory: a pod that has ended reserves
-// nothing.
-func (l *Loop) updateReservation(pod *v1.Pod, m podlife.Memory) {
-	l.mu.Lock()
-	_, had := l.admitted[pod.UID]
-	w := l.workers[pod.UID]
-	has := m.Admitted && m.Terminal == nil && !m.ObjectDeleted && (w == nil || !w.released)
-	if has {
-		l.admitted[pod.UID] = podlife.Reserve(l.reservedPod(pod, m))
-	} else {
-		delete(l.admitted, pod.UID)
-		delete(l.resizes, pod.UID)
-	}
-	if node := l.cfg.Node(); len(l.resizes) > 0 && node != nil {
-		l.settleResizes(node)
-	}
-	l.mu.Unlock()
-	if had != has {
-		l.notifyAdmitted()
-	}
-}
-
-// notifyAdmitted calls Config.AdmittedChanged.
-func (l *Loop) notifyAdmitted() {
-	if l.cfg.AdmittedChanged == nil {
-		return
-	}
-	l.mu.Lock()
-	pods := make([]*v1.Pod, 0, len(l.admitted))
-	for _, r := range l.admitted {
-		pods = append(pods, r.Pod)
-	}
-	l.mu.Unlock()
-	l.cfg.AdmittedChanged(pods)
 }
 
 // Known reports whether the pod has a worker.

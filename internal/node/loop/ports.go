@@ -5,7 +5,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/proa-project/proa/internal/node/podlife"
 )
@@ -43,11 +42,11 @@ type StaticPodSource interface {
 
 // MirrorPods manages the mirror pods of static pods in the API server.
 type MirrorPods interface {
-	// Ensure makes the mirror pod exist and match the static pod, and returns it. It returns nil
-	// without an error while there is no API server.
-	Ensure(ctx context.Context, static *v1.Pod) (*v1.Pod, error)
-	// Remove deletes the mirror of a static pod that has ended.
-	Remove(ctx context.Context, uid types.UID, namespace, name string) error
+	// Ensure makes a mirror pod exist that satisfies podlife.Mirrors, and returns it. It returns nil
+	// without an error if the call must be repeated later, such as while there is no API server.
+	Ensure(ctx context.Context, static *v1.Pod, terminal bool) (*v1.Pod, error)
+	// Remove deletes this node's mirror pod with the given name, if there is one.
+	Remove(ctx context.Context, namespace, name string) error
 }
 
 // DeviceHealth knows the health of the devices of ResourceClaims; *dra.Manager implements it.

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/clock"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
@@ -64,6 +65,8 @@ type pendingStatus struct {
 	unsent      bool          // status is newer than what was sent
 	unsentSince time.Time     // when unsent became true
 	lastSent    time.Time     // time of the last successful patch
+	sent        v1.PodStatus  // the last status that was sent
+	sentVersion string        // the resource version that it resulted in
 	final       bool          // the object is about to be deleted: send urgent changes at once and drop the others
 	sending     bool          // a goroutine is sending
 	changed     chan struct{} // holds a token after a change of status or unsent
@@ -109,6 +112,12 @@ func (p *pendingStatus) signal() {
 	case p.changed <- struct{}{}:
 	default:
 	}
+}
+
+// alreadySent reports whether the object is the result of sending this very status. If the two
+// still differ, the API server has altered the status, and resending it would loop forever.
+func (p *pendingStatus) alreadySent() bool {
+	return p.sentVersion != "" && p.sentVersion == p.object.ResourceVersion && sameStatus(&p.sent, &p.status)
 }
 
 // delay returns how long the status may wait for a newer one, while so many other pods have one to send.
@@ -161,6 +170,7 @@ func (s *StatusManager) send(p *pendingStatus) {
 	wait := retryInitial
 	for {
 		s.mu.Lock()
+		p.unsent = p.unsent && !p.alreadySent()
 		var linger time.Duration
 		if p.unsent {
 			linger = p.delay(s.clock.Now(), s.senders-1)
@@ -180,10 +190,15 @@ func (s *StatusManager) send(p *pendingStatus) {
 		object, status := p.object, p.status
 		p.unsent = false
 		s.mu.Unlock()
-		answer, err := s.write(object, status)
+		var answer *v1.Pod
+		err := contain.Run(component, nameOf(object).String(), func() (err error) {
+			answer, err = s.write(object, status)
+			return err
+		})
 		s.mu.Lock()
 		if err == nil && answer != nil {
 			p.lastSent, wait = s.clock.Now(), retryInitial
+			p.sent, p.sentVersion = status, answer.ResourceVersion
 			if newer(answer, p.object) {
 				p.object = answer
 			}

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/journal"
 	"github.com/proa-project/proa/internal/node/observe"
@@ -21,13 +22,19 @@ import (
 type worker struct {
 	loop   *Loop
 	uid    types.UID
+	name   types.NamespacedName
+	static bool
 	number int // in the order in which workers were started
 	queue  *updateQueue
 	latest atomic.Pointer[v1.Pod] // the pod with its newest status, for readers
+	// terminal is set before a terminal phase is reported. It is safe for concurrent use.
+	terminal atomic.Bool
 
-	pod       *v1.Pod
+	object    *v1.Pod // as its source delivered it
+	pod       *v1.Pod // object with the annotations that the node owns
+	seen      string  // the value of podlife.AnnotationSeen
 	orphaned  bool
-	successor *v1.Pod // the pod's object if it was added again: it is run once this one is gone
+	successor *v1.Pod // the API object if it has reappeared: it runs once this pod is gone
 	// released: the pod reserves no resources any more. Guarded by Loop.mu.
 	released bool
 	endedFor int // watchers up to this number know that the pod has ended. Guarded by watchers.mu.
@@ -40,8 +47,10 @@ type worker struct {
 	observing        bool   // a query of the runtime is in progress
 	observeAgain     bool   // another query is needed after it
 	running          map[string]*runningAction
-	firstSeen        time.Time // while the pod has not run yet; zero if it was admitted before this process started
-	deviceReports    int       // number of calls of Loop.DevicesChanged
+	outcomes         []podlife.Outcome     // not yet passed to Decide
+	probes           []podlife.ProbeResult // likewise
+	firstSeen        time.Time             // while the pod has not run yet; zero if it was admitted before this process started
+	deviceReports    int                   // number of calls of Loop.DevicesChanged
 	status           v1.PodStatus
 	reported         bool
 	ended            bool         // the watchers were told that the pod has ended
@@ -52,8 +61,13 @@ type worker struct {
 	timer clock.Timer
 }
 
-func newWorker(l *Loop, pod *v1.Pod, m podlife.Memory) *worker {
-	w := &worker{loop: l, uid: pod.UID, queue: newUpdateQueue(), pod: pod, memory: m, running: map[string]*runningAction{}}
+func newWorker(l *Loop, pod *v1.Pod, static bool, m podlife.Memory) *worker {
+	w := &worker{
+		loop: l, uid: pod.UID, name: nameOf(pod), static: static, queue: newUpdateQueue(), memory: m,
+		seen: l.cfg.Clock.Now().Format(time.RFC3339Nano), running: map[string]*runningAction{},
+	}
+	w.setObject(updates{pod: pod})
+	w.terminal.Store(m.Terminal != nil)
 	if !m.Admitted {
 		w.firstSeen = l.cfg.Clock.Now()
 	}
@@ -65,22 +79,28 @@ func newWorker(l *Loop, pod *v1.Pod, m podlife.Memory) *worker {
 
 // run is the goroutine: it waits for updates or the timer and calls sync.
 func (w *worker) run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // for actions that outlive the pod, such as a hook
 	w.timer = w.loop.cfg.Clock.NewTimer(time.Hour)
 	defer w.timer.Stop()
 	w.observe(ctx)
-	for {
+	policy := w.loop.cfg.Policy
+	updated, backoff := w.queue.ready, policy.RetryInitial
+	for gone := false; !gone; {
 		select {
 		case <-ctx.Done():
-			return
-		case <-w.queue.ready:
+		case <-updated:
 		case <-w.timer.C():
 		}
 		if ctx.Err() != nil {
 			return // actions end early then: their outcomes must not be acted upon
 		}
-		if w.sync(ctx) {
-			return
+		if contain.Do(component, w.name.String(), func() { gone = w.sync(ctx) }) {
+			updated, backoff = w.queue.ready, policy.RetryInitial
+			continue
 		}
+		w.setTimer(w.loop.cfg.Clock.Now().Add(backoff))
+		updated, backoff = nil, min(2*backoff, policy.RetryMax) // updates wait for the backoff too
 	}
 }
 
@@ -103,13 +123,15 @@ func (w *worker) sync(ctx context.Context) bool {
 	}
 	out := podlife.Decide(podlife.Input{
 		Pod: w.apiObject(), Desired: want, Observed: w.observed, InFlight: w.inFlight(),
-		Outcomes: outcomes(u), Probes: u.probes, Memory: w.memory,
+		Outcomes: w.outcomes, Probes: w.probes, Memory: w.memory,
 		Policy: w.loop.cfg.Policy, Now: w.loop.cfg.Clock.Now(),
 	})
-	w.memory = out.Memory
+	w.memory, w.outcomes, w.probes = out.Memory, nil, nil
+	w.terminal.Store(w.memory.Terminal != nil)
 	if out.Forget {
 		w.recordDecision(out)
-		return w.finish()
+		w.finish()
+		return true
 	}
 	changed := w.saveMemory()
 	if changed || u.pod != nil { // the object's status has resources too, which count for the reservation
@@ -129,18 +151,28 @@ func (w *worker) sync(ctx context.Context) bool {
 	return false
 }
 
-// applyUpdates takes the updates into the worker's state.
-func (w *worker) applyUpdates(ctx context.Context, u updates) {
+// setObject takes a new version of the pod, or its deletion, into the worker's state.
+func (w *worker) setObject(u updates) {
 	switch {
 	case u.orphaned:
 		w.orphaned, w.successor = true, nil
 	case u.pod != nil && w.orphaned:
-		w.successor = u.pod // a static pod whose manifest came back: it starts over when this one has ended
-		u.pod = nil
+		w.successor = u.pod
+		return
 	}
-	if u.pod != nil {
-		w.pod = u.pod
+	if u.pod == nil || u.pod == w.object {
+		return
 	}
+	w.object, w.pod = u.pod, u.pod
+	if !w.static {
+		w.pod = podlife.FromAPI(u.pod, w.seen)
+	}
+}
+
+// applyUpdates takes the updates into the worker's state.
+func (w *worker) applyUpdates(ctx context.Context, u updates) {
+	w.outcomes, w.probes = append(w.outcomes, outcomes(u)...), append(w.probes, u.probes...)
+	w.setObject(u)
 	if u.mirror != nil || u.mirrorDeleted {
 		w.mirror = u.mirror
 	}
@@ -186,7 +218,7 @@ func (w *worker) observe(ctx context.Context) {
 	}
 	w.observing, w.observeAgain = true, false
 	w.loop.wg.Go(func() {
-		s, err := w.loop.cfg.Observer.Pod(ctx, w.uid)
+		s, err := w.queryRuntime(ctx)
 		w.queue.put(func(u *updates) {
 			if err != nil {
 				u.observeErr = err
@@ -197,6 +229,15 @@ func (w *worker) observe(ctx context.Context) {
 			}
 		})
 	})
+}
+
+// queryRuntime returns the pod's state in the runtime. It is safe for concurrent use.
+func (w *worker) queryRuntime(ctx context.Context) (s observe.Snapshot, err error) {
+	err = contain.Run(component, w.name.String(), func() (err error) {
+		s, err = w.loop.cfg.Observer.Pod(ctx, w.uid)
+		return err
+	})
+	return s, err
 }
 
 // observeLater repeats a failed query after a second.
@@ -226,9 +267,11 @@ func (w *worker) apiObject() *v1.Pod {
 
 // saveMemory persists the memory and reports whether it has changed.
 func (w *worker) saveMemory() bool {
-	changed, err := w.loop.cfg.Journal.Save(journal.Entry{
-		UID: w.uid, Namespace: w.pod.Namespace, Name: w.pod.Name, Memory: w.memory, Pod: terminationSpec(&w.pod.Spec),
-	})
+	entry := journal.Entry{UID: w.uid, Namespace: w.pod.Namespace, Name: w.pod.Name, Memory: w.memory, Pod: terminationSpec(&w.pod.Spec)}
+	if w.static {
+		entry.Source = w.pod.Annotations[podlife.AnnotationSource]
+	}
+	changed, err := w.loop.cfg.Journal.Save(entry)
 	if err != nil {
 		// The pod goes on: the memory is only needed after a restart of the agent.
 		w.loop.cfg.Log.Error("Pod memory not saved", pods.LogAttr(w.pod), "err", err)
@@ -319,7 +362,7 @@ func (w *worker) setTimer(until time.Time) {
 }
 
 // finish removes what is kept about a pod of which nothing is left.
-func (w *worker) finish() bool {
+func (w *worker) finish() {
 	if err := w.loop.cfg.Journal.Remove(w.uid); err != nil {
 		w.loop.cfg.Log.Error("Pod memory not removed", pods.LogAttr(w.pod), "err", err)
 	}
@@ -331,12 +374,7 @@ func (w *worker) finish() bool {
 	if err := w.loop.explanations.podDeleted(w.uid); err != nil {
 		w.loop.cfg.Log.Warn("Pod history not saved", pods.LogAttr(w.pod), "err", err)
 	}
-	if again := w.loop.removeWorker(w); again != nil {
-		w.loop.SetPod(again)
-		return true
-	}
-	w.loop.deleteMirrorOfEnded(w.pod)
-	return true
+	w.loop.removeWorker(w)
 }
 
 // outcomes returns the outcomes in the updates in the form that Decide takes.

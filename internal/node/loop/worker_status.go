@@ -54,13 +54,13 @@ func (w *worker) updateStatus(changed bool) {
 	if w.orphaned || same && sameStatus(&status, &object.Status) {
 		return
 	}
-	if podlife.IsStatic(w.pod) {
-		if w.mirror == nil {
-			return // the status is sent once the mirror pod exists
-		}
-		object = w.mirror
+	target := w.object
+	if w.static {
+		target = w.mirror
 	}
-	w.loop.cfg.Status.Set(object, status, w.memory.Replacing())
+	if target != nil { // the status of a static pod is sent once its mirror pod exists
+		w.loop.cfg.Status.Set(target, status, w.memory.Replacing())
+	}
 }
 
 // deviceHealth returns the health of the devices of the pod's claims, by container.

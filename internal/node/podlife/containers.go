@@ -3,49 +3,33 @@ package podlife
 import (
 	"fmt"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// runMainContainers starts and supervises the main containers. They start in parallel, except that
-// containers listed after one with a postStart hook wait until that hook is done: users rely on
-// this order, for example for a proxy that must be up first.
+// runMainContainers starts and supervises the main containers. As under the kubelet, they start one
+// at a time in the order of the spec, each after the postStart hook of the previous one has
+// returned. Service meshes rely on this order to bring up their proxy first.
 func (d *decision) runMainContainers() {
-	for _, v := range d.withRole(Main) {
-		d.reconcileContainer(v)
-		if d.blocksLaterContainers(v) {
-			d.waitFor(v.spec.Name, "its postStart hook, before the containers after it start", time.Time{})
-			// Later containers that run already are supervised all the same.
-			for _, later := range d.after(v) {
-				if later.alive() {
-					d.reconcileContainer(later)
-				}
-			}
-			return
+	var starting *containerState
+	for _, v := range d.withRole(Sidecar, Main) {
+		switch {
+		case v.role == Sidecar: // see runInitContainers
+		case starting == nil || v.alive():
+			d.reconcileContainer(v)
+		case v.inst == nil:
+			d.waitFor(v.spec.Name, "container "+starting.spec.Name+" to finish starting", time.Time{})
+		}
+		if starting == nil && d.isStarting(v) {
+			starting = v
 		}
 	}
 }
 
-// after returns the main containers that the spec lists after v.
-func (d *decision) after(v *containerState) []*containerState {
-	mains := d.withRole(Main)
-	for i, m := range mains {
-		if m == v {
-			return mains[i+1:]
-		}
-	}
-	return nil
-}
-
-// blocksLaterContainers reports whether later containers must wait for v: its first start in this
-// sandbox is in progress and its postStart hook is not done. A container that fails to start does
-// not block the others.
-func (d *decision) blocksLaterContainers(v *containerState) bool {
-	if postStart(v.spec) == nil || v.mem.StartFailure != nil || v.mem.Image.Error != nil {
-		return false
-	}
-	if d.inCurrentSandbox(v) {
-		return v.running() && v.hookPending()
-	}
-	return v.inst == nil
+// isStarting reports whether v is anywhere between the pull of its image and the return of its
+// postStart hook. A container that waits for a retry is not starting, so it does not block others.
+func (d *decision) isStarting(v *containerState) bool {
+	return d.inProgress(PullImage, v.spec.Name) || d.inProgress(StartContainer, v.spec.Name) || v.alive() && v.hookPending()
 }
 
 // reconcileContainer starts a container that should run, or supervises it if it runs.
@@ -121,7 +105,7 @@ func (d *decision) killUnhealthy(v *containerState, kind ProbeKind, p ProbeState
 		probe, word = v.spec.StartupProbe, "startup"
 	}
 	if probe != nil && probe.TerminationGracePeriodSeconds != nil {
-		grace = time.Duration(*probe.TerminationGracePeriodSeconds) * time.Second
+		grace = saturate.Seconds(*probe.TerminationGracePeriodSeconds)
 	}
 	again := d.mayRestart(v)
 	d.requestKill(v, killRequest{

@@ -3,6 +3,8 @@ package podlife
 import (
 	"fmt"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // enforceDeadline stops a pod that has been active for longer than activeDeadlineSeconds.
@@ -11,7 +13,7 @@ func (d *decision) enforceDeadline() {
 	if s == nil || d.mem.Stop != nil {
 		return
 	}
-	at := d.mem.StartTime.Add(time.Duration(*s) * time.Second)
+	at := d.mem.StartTime.Add(saturate.Seconds(*s))
 	if d.in.Now.Before(at) {
 		d.wakeAt(at)
 		return

@@ -1,6 +1,7 @@
 package podlife
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -34,6 +35,7 @@ type world struct {
 	timers   map[string]time.Time // in flight, done then
 	stubborn map[string]bool      // containers that ignore TERM
 	slow     map[string]time.Duration
+	created  map[string]string // by action ID: the instance that a start in flight has created
 	ids      int
 
 	log strings.Builder
@@ -50,7 +52,7 @@ func newWorld(pod *v1.Pod) *world {
 		seen:     Observed{Known: true, Claims: claims},
 		want:     Desired{Admission: &Admission{Admitted: true}},
 		inFlight: map[string]Action{}, held: map[Kind]bool{}, fails: map[string]string{},
-		timers: map[string]time.Time{}, stubborn: map[string]bool{}, slow: map[string]time.Duration{},
+		timers: map[string]time.Time{}, stubborn: map[string]bool{}, slow: map[string]time.Duration{}, created: map[string]string{},
 	}
 }
 
@@ -131,9 +133,16 @@ func (w *world) finish(id string) bool {
 		w.timers[id] = w.now.Add(d)
 		return false
 	}
+	if _, fails := w.failure(a); a.Kind == StartContainer && a.ContainerID == "" && w.created[id] == "" && !fails {
+		// A start takes two calls of the runtime, and Decide can observe the state between them.
+		w.created[id] = w.addInstance(a, InstanceCreated).ID
+		return true
+	}
 	delete(w.timers, id)
 	delete(w.inFlight, id)
 	o := Outcome{Action: a, At: w.now}
+	a.ContainerID = cmp.Or(w.created[id], a.ContainerID)
+	delete(w.created, id)
 	if msg, ok := w.failure(a); ok {
 		o.Failed = true
 		o.Reason, o.Message, _ = strings.Cut(msg, ": ")
@@ -142,7 +151,9 @@ func (w *world) finish(id string) bool {
 		}
 		if a.Kind == StartContainer && strings.HasPrefix(o.Reason, "Run") {
 			o.Created = true
-			w.addInstance(a, InstanceCreated)
+			if a.ContainerID == "" {
+				w.addInstance(a, InstanceCreated)
+			}
 		}
 	} else {
 		w.effect(a, &o)
@@ -184,8 +195,11 @@ func (w *world) abort(id string) {
 	delete(w.timers, id)
 	o := Outcome{Action: a, At: w.now, Failed: true, Reason: Cancelled, Message: "cancelled"}
 	if a.Kind == StartContainer && a.ContainerID == "" {
-		o.Created, o.ContainerID = true, w.addInstance(a, InstanceCreated).ID
+		if o.Created, o.ContainerID = true, w.created[id]; o.ContainerID == "" {
+			o.ContainerID = w.addInstance(a, InstanceCreated).ID
+		}
 	}
+	delete(w.created, id)
 	w.outcomes = append(w.outcomes, o)
 }
 
@@ -211,14 +225,9 @@ func (w *world) effect(a Action, o *Outcome) {
 			ID: fmt.Sprintf("sb%d", w.ids), Attempt: a.Attempt, Ready: true, IPs: []string{"10.0.0.7"}, CreatedAt: w.now,
 		})
 	case StartContainer:
-		o.Created, o.Started = true, true
-		if a.ContainerID != "" {
-			inst := w.byID(a.ContainerID)
-			inst.State, inst.StartedAt = InstanceRunning, w.now
-			o.ContainerID = inst.ID
-			return
-		}
-		o.ContainerID = w.addInstance(a, InstanceRunning).ID
+		o.Created, o.Started, o.ContainerID = true, true, a.ContainerID
+		inst := w.byID(a.ContainerID)
+		inst.State, inst.StartedAt = InstanceRunning, w.now
 	case StopContainer:
 		code := int32(143)
 		if w.stubborn[a.Container] || a.Grace == 0 {
@@ -342,7 +351,7 @@ func (w *world) tick(d time.Duration) {
 
 // crash loses all that is in flight, and the memory if the journal was lost.
 func (w *world) crash(loseMemory bool) {
-	w.inFlight, w.timers = map[string]Action{}, map[string]time.Time{}
+	w.inFlight, w.timers, w.created = map[string]Action{}, map[string]time.Time{}, map[string]string{}
 	w.outcomes, w.probes = nil, nil
 	if loseMemory {
 		w.memory = Memory{}
@@ -397,7 +406,7 @@ func actionLine(a Action) string {
 	case a.SandboxID != "":
 		fmt.Fprintf(&b, " %s", a.SandboxID)
 	}
-	if a.Kind == StopContainer || a.Hook == PreStop {
+	if a.Kind == StopContainer {
 		fmt.Fprintf(&b, " grace=%s", a.Grace)
 	}
 	for _, r := range a.Resizes {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Reservation is an admitted pod, whose requests are reserved on the node.
@@ -43,6 +44,9 @@ func reject(reason, format string, args ...any) *Admission {
 }
 
 func fitsOS(_ *v1.Node, _ []Reservation, pod *v1.Pod) *Admission {
+	if os, set := pod.Labels[v1.LabelOSStable]; set && os != string(v1.Linux) {
+		return reject("PodOSSelectorNodeLabelDoesNotMatch", "Failed to admit pod as the `kubernetes.io/os` label doesn't match node label")
+	}
 	if os := pod.Spec.OS; os != nil && os.Name != v1.Linux {
 		return reject("PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS")
 	}
@@ -50,14 +54,14 @@ func fitsOS(_ *v1.Node, _ []Reservation, pod *v1.Pod) *Admission {
 }
 
 func fitsResources(node *v1.Node, others []Reservation, pod *v1.Pod) *Admission {
-	if most := node.Status.Allocatable.Pods().Value(); int64(len(others))+1 > most {
+	if most := saturate.Value(*node.Status.Allocatable.Pods()); int64(len(others))+1 > most {
 		return reject("OutOfpods", "Node didn't have enough resource: pods, requested: 1, used: %d, capacity: %d", len(others), most)
 	}
 	wants := resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{})
 	used := map[v1.ResourceName]int64{}
 	for _, o := range others {
 		for name, q := range o.requests {
-			used[name] += amount(name, q)
+			used[name] = saturate.Add(used[name], amount(name, q))
 		}
 	}
 	for _, name := range resourceOrder(wants) {
@@ -66,20 +70,16 @@ func fitsResources(node *v1.Node, others []Reservation, pod *v1.Pod) *Admission 
 			continue // extended resources that this node does not manage
 		}
 		want, have := amount(name, wants[name]), amount(name, capacity)
-		if want > 0 && want > have-used[name] {
+		if want > 0 && want > saturate.Sub(have, used[name]) {
 			return reject("OutOf"+string(name), "Node didn't have enough resource: %s, requested: %d, used: %d, capacity: %d", name, want, used[name], have)
 		}
 	}
 	return nil
 }
 
-// ReasonNodeAffinity is the reason for rejecting a pod whose node selector or affinity does not
-// match the node.
-const ReasonNodeAffinity = "NodeAffinity"
-
 func fitsAffinity(node *v1.Node, _ []Reservation, pod *v1.Pod) *Admission {
 	if ok, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node); err != nil || !ok {
-		return reject(ReasonNodeAffinity, "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector")
+		return reject("NodeAffinity", "Predicate NodeAffinity failed: node(s) didn't match Pod's node affinity/selector")
 	}
 	return nil
 }
@@ -116,9 +116,9 @@ func fitsTaints(node *v1.Node, _ []Reservation, pod *v1.Pod) *Admission {
 // the plain value.
 func amount(name v1.ResourceName, q resource.Quantity) int64 {
 	if name == v1.ResourceCPU {
-		return q.MilliValue()
+		return saturate.Milli(q)
 	}
-	return q.Value()
+	return saturate.Value(q)
 }
 
 // resourceOrder returns the names with cpu and memory first, so that a pod that lacks several
@@ -173,17 +173,4 @@ func hostPorts(pod *v1.Pod) []v1.ContainerPort {
 func sameIP(a, b string) bool {
 	unspecified := func(ip string) bool { return ip == "" || ip == "0.0.0.0" || ip == "::" }
 	return a == b || unspecified(a) || unspecified(b)
-}
-
-// Annotations of static pods and their mirror pods.
-const (
-	AnnotationSource = "kubernetes.io/config.source" // where the pod came from: "api", "file" or "http"
-	AnnotationMirror = "kubernetes.io/config.mirror" // on a mirror pod: the static pod's UID
-)
-
-// IsStatic reports whether the pod is a static pod: it came from a file or URL, not from the API
-// server.
-func IsStatic(pod *v1.Pod) bool {
-	source := pod.Annotations[AnnotationSource]
-	return source != "" && source != "api"
 }

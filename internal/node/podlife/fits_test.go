@@ -29,6 +29,14 @@ func TestFits(t *testing.T) {
 			p.Spec.Containers[0].Resources.Requests = v1.ResourceList{v1.ResourceCPU: resource.MustParse(s)}
 		}
 	}
+	memory := func(requests ...string) func(*v1.Pod) {
+		return func(p *v1.Pod) {
+			p.Spec.Containers = nil
+			for _, r := range requests {
+				p.Spec.Containers = append(p.Spec.Containers, v1.Container{Resources: v1.ResourceRequirements{Requests: v1.ResourceList{v1.ResourceMemory: resource.MustParse(r)}}})
+			}
+		}
+	}
 	gpu := func(p *v1.Pod) {
 		p.Spec.Containers[0].Ports = nil
 		p.Spec.Containers[0].Resources.Requests = v1.ResourceList{"example.com/gpu": resource.MustParse("1")}
@@ -49,16 +57,21 @@ func TestFits(t *testing.T) {
 		"fits": {pod: pod(same)},
 		"cpu": {others: []*v1.Pod{pod(cpu("500m"))}, pod: pod(cpu("1600m")), reason: "OutOfcpu",
 			message: "Node didn't have enough resource: cpu, requested: 1600, used: 500, capacity: 2000"},
-		"exactly":       {others: []*v1.Pod{pod(cpu("500m"))}, pod: pod(cpu("1500m"))},
-		"device":        {pod: pod(gpu), reason: "OutOfexample.com/gpu"},
-		"claimed":       {pod: pod(claimed)}, // a DRA driver has the device
-		"pods":          {others: []*v1.Pod{pod(cpu("1m")), pod(cpu("1m"))}, pod: pod(same), reason: "OutOfpods"},
-		"port":          {others: []*v1.Pod{pod(same)}, pod: pod(same), reason: "NodePorts"},
-		"port, udp":     {others: []*v1.Pod{pod(same)}, pod: pod(func(p *v1.Pod) { p.Spec.Containers[0].Ports[0].Protocol = v1.ProtocolUDP })},
-		"selector":      {pod: pod(func(p *v1.Pod) { p.Spec.NodeSelector = map[string]string{"disk": "hdd"} }), reason: "NodeAffinity"},
-		"taint":         {pod: pod(func(p *v1.Pod) { p.Spec.Tolerations = nil }), reason: "TaintToleration"},
-		"static, taint": {pod: pod(func(p *v1.Pod) { p.Spec.Tolerations, p.Annotations = nil, map[string]string{AnnotationSource: "file"} })},
-		"windows":       {pod: pod(func(p *v1.Pod) { p.Spec.OS = &v1.PodOS{Name: v1.Windows} }), reason: "PodOSNotSupported"},
+		"exactly":                 {others: []*v1.Pod{pod(cpu("500m"))}, pod: pod(cpu("1500m"))},
+		"sum beyond int64":        {pod: pod(memory("5Ei", "5Ei")), reason: "OutOfmemory"},
+		"request beyond int64":    {pod: pod(memory("1e30")), reason: "OutOfmemory"},
+		"millicores beyond int64": {pod: pod(cpu("10P")), reason: "OutOfcpu"},
+		"usage beyond int64":      {others: []*v1.Pod{pod(memory("5Ei", "5Ei"))}, pod: pod(memory("1Pi")), reason: "OutOfmemory"},
+		"windows label":           {pod: pod(func(p *v1.Pod) { p.Labels = map[string]string{v1.LabelOSStable: "windows"} }), reason: "PodOSSelectorNodeLabelDoesNotMatch"},
+		"device":                  {pod: pod(gpu), reason: "OutOfexample.com/gpu"},
+		"claimed":                 {pod: pod(claimed)}, // a DRA driver has the device
+		"pods":                    {others: []*v1.Pod{pod(cpu("1m")), pod(cpu("1m"))}, pod: pod(same), reason: "OutOfpods"},
+		"port":                    {others: []*v1.Pod{pod(same)}, pod: pod(same), reason: "NodePorts"},
+		"port, udp":               {others: []*v1.Pod{pod(same)}, pod: pod(func(p *v1.Pod) { p.Spec.Containers[0].Ports[0].Protocol = v1.ProtocolUDP })},
+		"selector":                {pod: pod(func(p *v1.Pod) { p.Spec.NodeSelector = map[string]string{"disk": "hdd"} }), reason: "NodeAffinity"},
+		"taint":                   {pod: pod(func(p *v1.Pod) { p.Spec.Tolerations = nil }), reason: "TaintToleration"},
+		"static, taint":           {pod: pod(func(p *v1.Pod) { p.Spec.Tolerations, p.Annotations = nil, map[string]string{AnnotationSource: "file"} })},
+		"windows":                 {pod: pod(func(p *v1.Pod) { p.Spec.OS = &v1.PodOS{Name: v1.Windows} }), reason: "PodOSNotSupported"},
 	} {
 		var reserved []Reservation
 		for _, other := range c.others {

@@ -130,8 +130,8 @@ type Policy struct {
 	ImageErrorShown time.Duration
 	// RetryInitial and RetryMax are the same for all other actions that fail.
 	RetryInitial, RetryMax time.Duration
-	// MinimumGrace is the least time between TERM and KILL, also if the preStop hook used up the
-	// grace period.
+	// MinimumGrace is the least time between TERM and KILL, however little is left of the grace
+	// period.
 	MinimumGrace time.Duration
 	// MaxDeadContainers is the number of ended instances kept of each container.
 	MaxDeadContainers int

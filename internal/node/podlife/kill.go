@@ -32,8 +32,19 @@ func (d *decision) requestKill(v *containerState, e killRequest) {
 	}
 }
 
+// beingKilled returns a container that is being killed and has not exited yet, or nil.
+func (d *decision) beingKilled() *containerState {
+	for _, v := range d.containers {
+		if v.mem.Kill != nil && v.alive() {
+			return v
+		}
+	}
+	return nil
+}
+
 // continueKill takes the next step of a kill: the preStop hook, then, once mayStop is true, TERM,
-// and KILL when the grace period is over. The grace period includes the hook.
+// and KILL when the grace period is over. The grace period includes the hook. A hook that outlasts
+// it keeps running until the container exits.
 func (d *decision) continueKill(v *containerState, mayStop bool) {
 	k := v.mem.Kill
 	if k == nil || !v.alive() {
@@ -45,30 +56,33 @@ func (d *decision) continueKill(v *containerState, mayStop bool) {
 			d.waitFor(v.spec.Name, "its preStop hook", k.Deadline)
 			d.hint("when the grace period is over, the container is stopped even if the hook still runs")
 			d.request(Action{
-				ID: "prestop:" + k.ID, Kind: RunHook, Hook: PreStop, Container: v.spec.Name, ContainerID: k.ID,
-				Grace: left, Why: k.Why,
+				ID: "prestop:" + k.ID, Kind: RunHook, Hook: PreStop, Container: v.spec.Name, ContainerID: k.ID, Why: k.Why,
 			})
 			return
 		}
-		d.cancelPreStop(v)
+		k.HookDone = true
+		d.log(v.spec.Name, "preStop hook given up", "the grace period is used up")
 	}
 	if !mayStop && left > 0 {
 		d.waitFor(v.spec.Name, "the containers that end before the sidecar", k.Deadline)
 		return
 	}
-	if left <= 0 || (k.HookDone && left < d.in.Policy.MinimumGrace) {
-		left = d.in.Policy.MinimumGrace
-	}
-	d.stopContainer(v, d.in.Now.Add(left))
+	d.stopContainer(v, d.in.Now.Add(max(left, d.in.Policy.MinimumGrace)))
 }
 
-// cancelPreStop cancels the preStop hook when the grace period is over.
-func (d *decision) cancelPreStop(v *containerState) {
-	v.mem.Kill.HookDone = true
-	id := "prestop:" + v.mem.Kill.ID
-	if _, running := d.in.InFlight[id]; running {
-		d.out.Cancel = append(d.out.Cancel, id)
-		d.log(v.spec.Name, "preStop hook given up", "the grace period is used up")
+// forgetFinishedKills drops the kills whose instance has exited, and cancels their preStop hooks.
+// An exec hook dies with the container and reports that as its failure.
+func (d *decision) forgetFinishedKills() {
+	for _, v := range d.containers {
+		k := v.mem.Kill
+		if k == nil || v.alive() && v.inst.ID == k.ID {
+			continue
+		}
+		v.mem.Kill = nil
+		id := "prestop:" + k.ID
+		if _, running := d.in.InFlight[id]; running && (preStop(v.spec) == nil || preStop(v.spec).Exec == nil) {
+			d.out.Cancel = append(d.out.Cancel, id)
+		}
 	}
 }
 

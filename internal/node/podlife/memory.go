@@ -64,6 +64,16 @@ func (m Memory) ResetAfterEviction() Memory {
 	return fresh
 }
 
+// RestartCounts returns the memory of a pod that starts from scratch, except that its containers
+// continue m's restart counts.
+func (m Memory) RestartCounts() Memory {
+	fresh := Memory{Containers: map[string]ContainerMemory{}}
+	for name, c := range m.Containers {
+		fresh.Containers[name] = ContainerMemory{NextAttempt: c.NextAttempt}
+	}
+	return fresh
+}
+
 // Stop is an accepted request to stop the pod. It is never taken back.
 type Stop struct {
 	Kind            StopKind  `json:"kind"`

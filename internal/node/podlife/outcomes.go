@@ -237,15 +237,6 @@ func verdictWord(v Verdict) string {
 	return string(v)
 }
 
-// forgetFinishedKills drops kills whose instance has ended.
-func (d *decision) forgetFinishedKills() {
-	for _, v := range d.containers {
-		if k := v.mem.Kill; k != nil && (v.inst == nil || v.inst.ID != k.ID || !v.alive()) {
-			v.mem.Kill = nil
-		}
-	}
-}
-
 // container returns the container of that name, or nil.
 func (d *decision) container(name string) *containerState {
 	for _, v := range d.containers {

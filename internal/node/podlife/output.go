@@ -97,7 +97,7 @@ type Action struct {
 	ImageRef    string        // to start, as returned by the pull
 	Volume      string        // image volume that the image is pulled for
 	Hook        HookName      // to run
-	Grace       time.Duration // until KILL, or the hook's timeout
+	Grace       time.Duration // until KILL, or the hook's timeout (0: none)
 	KeepLogs    bool          // RemoveContainer: keep the log until the pod is deleted
 	// CgroupAllocation is what the pod's cgroup is set to: EnsureCgroup applies it (nil:
 	// the spec's resources), ResizePod changes it to Target.

@@ -2,7 +2,9 @@ package podlife
 
 import (
 	"fmt"
+	"math"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -32,7 +34,12 @@ type harness struct {
 	end     *TerminalStatus
 	stopBy  time.Time
 	stopped bool
+	// killedBefore has the containers whose kill began before the current decision.
+	killedBefore map[string]bool
 }
+
+// boundarySeconds are valid numbers of seconds. From the third on they mean "never".
+var boundarySeconds = []int64{0, 1, math.MaxInt32, 9999999999, math.MaxInt64/int64(time.Second) + 1, math.MaxInt64}
 
 func drawPod(t *rapid.T) *v1.Pod {
 	pod := &v1.Pod{}
@@ -63,6 +70,10 @@ func drawPod(t *rapid.T) *v1.Pod {
 	}
 	for i := range rapid.IntRange(1, 3).Draw(t, "mains") {
 		pod.Spec.Containers = append(pod.Spec.Containers, container(fmt.Sprintf("main%d", i)))
+	}
+	if rapid.Bool().Draw(t, "boundary values") {
+		pod.Spec.TerminationGracePeriodSeconds = new(rapid.SampledFrom(boundarySeconds).Draw(t, "grace period"))
+		pod.Spec.ActiveDeadlineSeconds = new(rapid.SampledFrom(boundarySeconds[2:]).Draw(t, "deadline"))
 	}
 	if rapid.Bool().Draw(t, "claims") {
 		pod.Spec.ResourceClaims = []v1.PodResourceClaim{{Name: "gpu"}}
@@ -138,6 +149,10 @@ func (h *harness) check() {
 			h.done[inst.Name] = true
 		}
 	}
+	h.killedBefore = map[string]bool{}
+	for name, c := range h.memory.Containers {
+		h.killedBefore[name] = c.Kill != nil && h.live(name) != nil && h.live(name).ID == c.Kill.ID
+	}
 	before := h.snapshot()
 	out := h.decide()
 	h.print(out)
@@ -155,17 +170,51 @@ func (h *harness) check() {
 			}
 		case StartContainer:
 			h.checkStart(a, before, live)
+		case StopContainer:
+			h.checkGrace(a)
 		case CreateSandbox:
 			if out.Memory.Stop != nil {
 				h.fatalf("sandbox created after Stop was accepted")
 			}
 		}
 	}
+	if s := out.Memory.Stop; s != nil && s.Kind == StopDeadline && h.now.Sub(h.start) < year {
+		h.fatalf("a deadline of %d s is over after %s", *h.pod.Spec.ActiveDeadlineSeconds, h.now.Sub(h.start))
+	}
 	h.checkSticky(out.Memory)
 	h.checkFixedPoint()
 }
 
+const year = 365 * 24 * time.Hour
+
+// checkGrace checks that a huge grace period does not overflow into a short one.
+func (h *harness) checkGrace(a Action) {
+	own := h.pod.Spec.TerminationGracePeriodSeconds
+	if a.Grace < 0 || own != nil && *own >= math.MaxInt32 && h.want.Stop == "" && h.now.Sub(h.start) < year && a.Grace < year {
+		h.fatalf("%s is stopped with a grace period of %s", a.Container, a.Grace)
+	}
+}
+
+// checkStartOrder checks that no earlier container is still starting, and that no container is being killed.
+func (h *harness) checkStartOrder(a Action, seen Observed) {
+	for _, f := range h.inFlight {
+		if f.Kind == StopContainer && h.killedBefore[f.Container] && h.live(f.Container) != nil {
+			h.fatalf("%s started while %s is being killed", a.Container, f.Container)
+		}
+	}
+	at := slices.IndexFunc(h.pod.Spec.Containers, func(c v1.Container) bool { return c.Name == a.Container })
+	for _, earlier := range h.pod.Spec.Containers[:max(at, 0)] {
+		alive := slices.ContainsFunc(seen.Instances, func(i Instance) bool { return i.Name == earlier.Name && i.Alive() })
+		for _, f := range h.inFlight {
+			if f.Container == earlier.Name && (f.Kind == StartContainer || alive && f.Hook == PostStart && f.ContainerID == h.live(earlier.Name).ID) {
+				h.fatalf("%s started during %s", a.Container, f.ID)
+			}
+		}
+	}
+}
+
 func (h *harness) checkStart(a Action, seen Observed, live map[string]int) {
+	h.checkStartOrder(a, seen)
 	if HasClaims(h.pod) && seen.Claims != Present {
 		h.fatalf("%s started without the devices of the pod's claims", a.Container)
 	}

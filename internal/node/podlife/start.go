@@ -6,9 +6,13 @@ import (
 )
 
 // startContainer starts the container's next instance once its image, the sandbox and the volumes
-// are ready.
+// are ready. As under the kubelet, nothing starts while another container of the pod is being killed.
 func (d *decision) startContainer(v *containerState, why string) {
 	if d.inProgress(StartContainer, v.spec.Name) || v.alive() {
+		return
+	}
+	if dying := d.beingKilled(); dying != nil {
+		d.waitFor(v.spec.Name, "container "+dying.spec.Name+" to stop", time.Time{})
 		return
 	}
 	if v.inRuntime && v.inst.State == InstanceCreated && v.mem.StartFailure == nil && d.inCurrentSandbox(v) {

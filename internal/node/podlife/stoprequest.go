@@ -4,7 +4,13 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
+
+// minPodGrace is the shortest grace period of a stopping pod. As under the kubelet, preStop hooks
+// start even if the grace period is 0.
+const minPodGrace = time.Second
 
 // applyStopRequest records a request to stop the pod. A stop is never taken back: later requests
 // can only shorten the deadline and add the deletion of the API object.
@@ -16,7 +22,7 @@ func (d *decision) applyStopRequest() {
 	}
 	if d.mem.Stop == nil {
 		d.beginStop(w.Stop, w.Reason, w.Message, w.Grace, "asked for: "+string(w.Stop))
-	} else if at := d.in.Now.Add(w.Grace); at.Before(d.mem.Stop.Deadline) {
+	} else if at := d.stopDeadline(w.Grace); at.Before(d.mem.Stop.Deadline) {
 		d.log("", "Grace shortened", "to "+w.Grace.String())
 		d.mem.Stop.Deadline = at
 	}
@@ -39,16 +45,20 @@ func (d *decision) applyTerminalPhase() {
 func (d *decision) beginStop(kind StopKind, reason, message string, grace time.Duration, why string) {
 	d.mem.Stop = &Stop{
 		Kind: kind, Reason: reason, Message: message,
-		Since: d.in.Now, Deadline: d.in.Now.Add(grace),
+		Since: d.in.Now, Deadline: d.stopDeadline(grace),
 	}
 	d.mem.RestartAll = nil
 	d.log("", "Stop", why)
 }
 
+func (d *decision) stopDeadline(grace time.Duration) time.Time {
+	return saturate.After(d.in.Now, max(grace, minPodGrace))
+}
+
 // gracePeriod returns the pod's terminationGracePeriodSeconds.
 func (d *decision) gracePeriod() time.Duration {
 	if s := d.in.Pod.Spec.TerminationGracePeriodSeconds; s != nil {
-		return time.Duration(max(*s, 0)) * time.Second
+		return saturate.Seconds(max(*s, 0))
 	}
 	return 30 * time.Second
 }

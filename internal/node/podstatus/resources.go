@@ -6,26 +6,37 @@ import (
 	v1 "k8s.io/api/core/v1"
 	resourcehelper "k8s.io/component-helpers/resource"
 
+	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
 // setResources sets the pod-level resources: allocated ones, and those in effect.
 func setResources(in Input, s *v1.PodStatus) {
-	s.AllocatedResources = resourcehelper.PodRequests(in.Pod, resourcehelper.PodResourcesOptions{})
+	s.AllocatedResources = podRequests(in.Pod)
 	s.Resources = in.Pod.Spec.Resources.DeepCopy()
 	if s.Resources == nil {
 		s.Resources = &v1.ResourceRequirements{}
 	}
 	if s.Phase != v1.PodRunning {
 		s.Resources.Requests = maps.Clone(s.AllocatedResources)
-		s.Resources.Limits = resourcehelper.PodLimits(in.Pod, resourcehelper.PodResourcesOptions{})
+		s.Resources.Limits = podLimits(in.Pod)
 		return
 	}
 	setFromCgroup(in, s.Resources)
 	if _, set := s.Resources.Requests[v1.ResourceMemory]; !set {
 		setQuantity(&s.Resources.Requests, v1.ResourceMemory, s.AllocatedResources)
 	}
+}
+
+// podRequests and podLimits saturate their sums. The API server would store a different value for a
+// sum beyond int64, and the status would never match the object.
+func podRequests(pod *v1.Pod) v1.ResourceList {
+	return saturate.Resources(resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{}))
+}
+
+func podLimits(pod *v1.Pod) v1.ResourceList {
+	return saturate.Resources(resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{}))
 }
 
 // setFromCgroup sets the values that the pod's cgroup has. Memory requests are not among them.
@@ -36,9 +47,9 @@ func setFromCgroup(in Input, r *v1.ResourceRequirements) {
 	}
 	cgroup := container.PodResources(sized)
 	if cgroup.CpuShares > container.MinShares {
-		setQuantity(&r.Requests, v1.ResourceCPU, resourcehelper.PodRequests(sized, resourcehelper.PodResourcesOptions{}))
+		setQuantity(&r.Requests, v1.ResourceCPU, podRequests(sized))
 	}
-	limits := resourcehelper.PodLimits(sized, resourcehelper.PodResourcesOptions{})
+	limits := podLimits(sized)
 	if cgroup.CpuQuota != 0 {
 		setQuantity(&r.Limits, v1.ResourceCPU, limits)
 	}

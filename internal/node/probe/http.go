@@ -26,6 +26,7 @@ func newHTTPProber() *httpProber {
 			TLSClientConfig:    httpget.TLS(),
 			DisableKeepAlives:  true,
 			DisableCompression: true,
+			ForceAttemptHTTP2:  true, // offer h2 by ALPN, which a custom dialer or TLS config turns off
 			DialContext:        dialer(0).DialContext,
 		}
 	}

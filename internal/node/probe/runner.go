@@ -9,6 +9,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/proa-project/proa/internal/kube/contain"
 )
 
 // defaultInFlight limits concurrent attempts. It exceeds the number of probes on a full node, so
@@ -146,7 +148,13 @@ func (r *Runner) attempt(ctx context.Context, e *probeState, report func(Result)
 	podIP := e.podIP
 	r.mu.Unlock()
 	began := time.Now()
-	a := r.probe(ctx, e, podIP)
+	var a attemptResult
+	if err := contain.Run("probe", e.pod.Namespace+"/"+e.pod.Name, func() error {
+		a = r.probe(ctx, e, podIP)
+		return nil
+	}); err != nil {
+		a.output = err.Error() // the verdict is Unknown, and the next period tries again
+	}
 	if ctx.Err() != nil {
 		return
 	}

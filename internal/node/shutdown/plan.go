@@ -7,6 +7,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // critical is the lowest priority of the system's priority classes.
@@ -42,7 +44,7 @@ func Steps(total, forCritical time.Duration) ([]Step, field.ErrorList) {
 func Total(steps []Step) time.Duration {
 	var sum time.Duration
 	for _, s := range steps {
-		sum += s.Grace
+		sum = saturate.Add(sum, s.Grace)
 	}
 	return sum
 }
@@ -82,7 +84,7 @@ func (g *Group) GraceOf(pod *v1.Pod) time.Duration {
 	if own == nil {
 		return g.Grace
 	}
-	return min(g.Grace, time.Duration(max(*own, 0))*time.Second)
+	return min(g.Grace, saturate.Seconds(max(*own, 0)))
 }
 
 func priority(pod *v1.Pod) int32 {

@@ -62,8 +62,8 @@ func (f *directory) run(ctx context.Context, set func([]*v1.Pod)) {
 			return
 		case <-tick.C:
 		case <-watcher.Errors:
-		case <-watcher.Events:
-			if !settled(ctx, watcher) {
+		case event := <-watcher.Events:
+			if !f.settle(ctx, watcher, event, set) {
 				return
 			}
 		}
@@ -82,17 +82,20 @@ func (f *directory) watch(watcher *fsnotify.Watcher) {
 	}
 }
 
-// settled waits until there were no events for settleTime. It returns false if ctx ends.
-func settled(ctx context.Context, watcher *fsnotify.Watcher) bool {
-	timer := time.NewTimer(settleTime)
-	defer timer.Stop()
+// settle handles events until there was none for settleTime. It returns false if ctx is cancelled.
+// As under the kubelet, removing a manifest stops its pods even if the file comes back immediately.
+func (f *directory) settle(ctx context.Context, watcher *fsnotify.Watcher, event fsnotify.Event, set func([]*v1.Pod)) bool {
 	for {
+		// A single manifest that is watched directly also gets a Remove event when it is replaced atomically.
+		if event.Has(fsnotify.Remove|fsnotify.Rename) && event.Name != f.path {
+			delete(f.lastValid, event.Name)
+			set(sortedPods(f.lastValid))
+		}
 		select {
 		case <-ctx.Done():
 			return false
-		case <-watcher.Events:
-			timer.Reset(settleTime)
-		case <-timer.C:
+		case event = <-watcher.Events:
+		case <-time.After(settleTime):
 			return true
 		}
 	}

@@ -2,7 +2,6 @@
 // shows them in the API as mirror pods.
 //
 //	manifest.go    PURE  bytes → complete pods: UID, annotations, defaults, validation
-//	reference.go   PURE  static pods must not refer to API objects
 //	directory.go   a directory, followed with inotify and read every 20 s
 //	url.go         a URL, requested every 20 s
 //	source.go      both sources as one list

@@ -18,14 +18,15 @@ import (
 
 	manifestkit "github.com/proa-project/proa/internal/kube/manifest"
 	podkit "github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/node/podlife"
 )
 
 // Annotations of static pods. Clients know them: kubectl drain recognizes mirror pods by AnnotationMirror.
 const (
-	AnnotationSource = "kubernetes.io/config.source"
+	AnnotationSource = podlife.AnnotationSource
 	AnnotationHash   = "kubernetes.io/config.hash"
-	AnnotationSeen   = "kubernetes.io/config.seen"
-	AnnotationMirror = "kubernetes.io/config.mirror"
+	AnnotationSeen   = podlife.AnnotationSeen
+	AnnotationMirror = podlife.AnnotationMirror
 )
 
 // Rules are the API's rules for pods, which apply to static pods too.

@@ -11,8 +11,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/node/podlife"
 )
 
 // MirrorPods creates and deletes the mirror pods of static pods in the API server. It has no state
@@ -23,15 +24,16 @@ type MirrorPods struct {
 	Node func() *v1.Node
 }
 
-// Ensure creates the mirror pod or replaces an outdated one, and returns it. It returns nil without
+// Ensure creates the mirror pod or replaces an outdated one, and returns it. terminal specifies
+// whether the static pod has a terminal phase. Ensure returns nil without
 // an error if that is not possible now: there is no API server or node object, or the old mirror
 // pod is being deleted.
-func (m *MirrorPods) Ensure(ctx context.Context, static *v1.Pod) (*v1.Pod, error) {
+func (m *MirrorPods) Ensure(ctx context.Context, static *v1.Pod, terminal bool) (*v1.Pod, error) {
 	node := m.Node()
 	if node == nil {
 		return nil, nil
 	}
-	pod, err := m.ensure(ctx, static, node)
+	pod, err := m.ensure(ctx, static, terminal, node)
 	if err != nil && isUnavailable(err) {
 		return nil, nil
 	}
@@ -41,16 +43,17 @@ func (m *MirrorPods) Ensure(ctx context.Context, static *v1.Pod) (*v1.Pod, error
 	return pod, nil
 }
 
-func (m *MirrorPods) ensure(ctx context.Context, static *v1.Pod, node *v1.Node) (*v1.Pod, error) {
+func (m *MirrorPods) ensure(ctx context.Context, static *v1.Pod, terminal bool, node *v1.Node) (*v1.Pod, error) {
 	pods := m.Client.CoreV1().Pods(static.Namespace)
 	existing, err := pods.Get(ctx, static.Name, metav1.GetOptions{})
 	switch {
+	case err == nil && !isMirrorOn(existing, node):
+		return nil, errors.New("another pod has this name")
 	case err == nil && existing.DeletionTimestamp != nil:
 		return nil, m.delete(ctx, existing) // the new one is created after the deletion was observed
-	case err == nil && isMirrorOf(existing, static):
+	case err == nil && podlife.Mirrors(existing, static.UID, terminal):
 		return existing, nil
 	case err == nil:
-		// The mirror pod of an older manifest, or another pod of the same name, is replaced.
 		if err := m.delete(ctx, existing); err != nil {
 			return nil, err
 		}
@@ -64,9 +67,10 @@ func (m *MirrorPods) ensure(ctx context.Context, static *v1.Pod, node *v1.Node) 
 // API server with the node authorizer answers Forbidden.
 func isAbsent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) }
 
-// isMirrorOf reports whether the pod is the mirror pod of exactly this manifest.
-func isMirrorOf(pod, static *v1.Pod) bool {
-	return pod.Annotations[AnnotationMirror] == static.Annotations[AnnotationHash] && pod.Annotations[AnnotationMirror] != ""
+// isMirrorOn reports whether the pod is a mirror pod of the node. The node deletes no other pod.
+func isMirrorOn(pod *v1.Pod, node *v1.Node) bool {
+	_, mirror := pod.Annotations[AnnotationMirror]
+	return mirror && pod.Spec.NodeName == node.Name
 }
 
 func newMirror(static *v1.Pod, node *v1.Node) *v1.Pod {
@@ -79,16 +83,19 @@ func newMirror(static *v1.Pod, node *v1.Node) *v1.Pod {
 	return pod
 }
 
-// Remove deletes the mirror pod of a static pod that has ended. The mirror pod of a newer manifest,
-// which has another UID, stays.
-func (m *MirrorPods) Remove(ctx context.Context, uid types.UID, namespace, name string) error {
+// Remove deletes this node's mirror pod with the given name, if there is one.
+func (m *MirrorPods) Remove(ctx context.Context, namespace, name string) error {
+	node := m.Node()
+	if node == nil {
+		return errors.New("the node is not registered yet")
+	}
 	pod, err := m.Client.CoreV1().Pods(namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case err != nil && isAbsent(err):
 		return nil
 	case err != nil:
 		return fmt.Errorf("mirror pod %s/%s: %w", namespace, name, err)
-	case pod.Annotations[AnnotationMirror] == "" || pod.Annotations[AnnotationHash] != string(uid):
+	case !isMirrorOn(pod, node):
 		return nil
 	}
 	return m.delete(ctx, pod)

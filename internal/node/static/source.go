@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -87,8 +88,8 @@ type mergedSources struct {
 	mu    sync.Mutex
 	parts map[string][]*v1.Pod
 	seen  map[types.UID]string
-	// lastUIDs has the UIDs of the last list, nil before the first.
-	lastUIDs []types.UID
+	// last is the last list, nil before the first. The UIDs alone would hide edits to a manifest that sets its UID.
+	last []*v1.Pod
 }
 
 func (m *mergedSources) update(part string, pods []*v1.Pod) {
@@ -99,15 +100,13 @@ func (m *mergedSources) update(part string, pods []*v1.Pod) {
 		return
 	}
 	list := uniqueNames(sortedPods(m.parts))
-	uids := make([]types.UID, 0, len(list))
-	for i, pod := range list {
-		list[i] = pod.DeepCopy()
-		uids = append(uids, pod.UID)
-	}
-	if m.lastUIDs != nil && slices.Equal(uids, m.lastUIDs) {
+	if m.last != nil && equality.Semantic.DeepEqual(list, m.last) {
 		return
 	}
-	m.lastUIDs = uids
+	m.last = slices.Clone(list)
+	for i, pod := range list {
+		list[i] = pod.DeepCopy()
+	}
 	m.seen = stampSeen(list, m.seen, time.Now())
 	m.set(list)
 }

@@ -201,7 +201,7 @@ func TestMirrors(t *testing.T) {
 		return pod
 	}
 	for range 2 {
-		if pod, err := m.Ensure(ctx, old); err != nil || pod == nil {
+		if pod, err := m.Ensure(ctx, old, false); err != nil || pod == nil {
 			t.Fatal(pod, err)
 		}
 	}
@@ -210,26 +210,23 @@ func TestMirrors(t *testing.T) {
 	if mirror.Annotations[AnnotationMirror] != string(old.UID) || owner.Kind != "Node" || owner.UID != "node-uid" || !*owner.Controller {
 		t.Errorf("mirror: %+v", mirror.ObjectMeta)
 	}
-	if _, err := m.Ensure(ctx, changed); err != nil {
+	if _, err := m.Ensure(ctx, changed, false); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff("x2", get().Spec.Containers[0].Image); diff != "" {
 		t.Error(diff)
 	}
-	if err := m.Remove(ctx, old.UID, "default", "a-n"); err != nil || get() == nil {
-		t.Errorf("the mirror of the newer manifest is gone: %v", err)
-	}
 	for range 2 {
-		if err := m.Remove(ctx, changed.UID, "default", "a-n"); err != nil || get() != nil {
+		if err := m.Remove(ctx, "default", "a-n"); err != nil || get() != nil {
 			t.Errorf("the mirror is still there: %v", err)
 		}
 	}
 	client.PrependReactor("*", "pods", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, context.DeadlineExceeded })
-	if pod, err := m.Ensure(ctx, old); pod != nil || err != nil {
+	if pod, err := m.Ensure(ctx, old, false); pod != nil || err != nil {
 		t.Errorf("no API server: %v %v", pod, err)
 	}
 	client.PrependReactor("*", "pods", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("no") })
-	if _, err := m.Ensure(ctx, old); err == nil {
+	if _, err := m.Ensure(ctx, old, false); err == nil {
 		t.Error("a refusal is no error")
 	}
 }
@@ -246,10 +243,10 @@ func TestMirrorsOfAnAgentThatIsHeldToItsPods(t *testing.T) {
 		return true, nil, apierrors.NewForbidden(v1.Resource("pods"), "a-n", errors.New("no relationship found"))
 	})
 	m := &MirrorPods{Client: client, Node: func() *v1.Node { return &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", UID: "node-uid"}} }}
-	if pod, err := m.Ensure(t.Context(), pods[0]); err != nil || pod == nil {
+	if pod, err := m.Ensure(t.Context(), pods[0], false); err != nil || pod == nil {
 		t.Errorf("not made: %v, %v", pod, err)
 	}
-	if err := m.Remove(t.Context(), pods[0].UID, "default", "another"); err != nil {
+	if err := m.Remove(t.Context(), "default", "another"); err != nil {
 		t.Errorf("one that is gone: %v", err)
 	}
 }

@@ -1,0 +1,104 @@
+package loop
+
+import (
+	"cmp"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/node/podlife"
+)
+
+// admit decides whether the node admits the pod; nil if the node is not known yet.
+func (l *Loop) admit(pod *v1.Pod) *podlife.Admission {
+	node := l.cfg.Node()
+	if node == nil && podlife.IsStatic(pod) && l.cfg.LocalNode != nil {
+		node = l.cfg.LocalNode()
+	}
+	if node == nil {
+		return nil
+	}
+	if l.cfg.ExtraAdmission != nil {
+		if no := l.cfg.ExtraAdmission(pod); no != nil {
+			return no
+		}
+	}
+	defer l.notifyAdmitted()
+	// The cached node may be seconds old, and a rejection is final. The cache is only trusted to
+	// admit a pod that the scheduler has checked too, or one that must start without an API server.
+	if isScheduled(pod) || podlife.IsStatic(pod) {
+		if a := l.reserveResources(node, pod); a.Admitted {
+			return &a
+		}
+	}
+	if l.cfg.LatestNode != nil {
+		node = cmp.Or(l.cfg.LatestNode(), node)
+	}
+	return new(l.reserveResources(node, pod))
+}
+
+// isScheduled reports whether the pod was bound to the node, rather than created with a node name.
+func isScheduled(pod *v1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool {
+		return c.Type == v1.PodScheduled && c.Status == v1.ConditionTrue
+	})
+}
+
+// reserveResources reserves the pod's requests on the node if it fits. Check and reservation happen
+// under one lock, so that two pods can't get the same resources.
+func (l *Loop) reserveResources(node *v1.Node, pod *v1.Pod) podlife.Admission {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	a := podlife.Fits(node, l.otherAdmitted(pod.UID), pod)
+	if a.Admitted {
+		l.admitted[pod.UID] = podlife.Reserve(pod)
+	}
+	return a
+}
+
+// releaseResources frees the pod's requests for good, even if its containers still run.
+func (l *Loop) releaseResources(pod *v1.Pod) {
+	l.mu.Lock()
+	if w := l.workers[pod.UID]; w != nil {
+		w.released = true
+	}
+	l.mu.Unlock()
+	l.updateReservation(pod, podlife.Memory{})
+}
+
+// updateReservation makes the reservation match the pod's memory: a pod that has ended reserves
+// nothing.
+func (l *Loop) updateReservation(pod *v1.Pod, m podlife.Memory) {
+	var had, has bool
+	l.locked(func() {
+		_, had = l.admitted[pod.UID]
+		w := l.workers[pod.UID]
+		has = m.Admitted && m.Terminal == nil && !m.ObjectDeleted && (w == nil || !w.released)
+		if has {
+			l.admitted[pod.UID] = podlife.Reserve(l.reservedPod(pod, m))
+		} else {
+			delete(l.admitted, pod.UID)
+			delete(l.resizes, pod.UID)
+		}
+		if node := l.cfg.Node(); len(l.resizes) > 0 && node != nil {
+			l.settleResizes(node)
+		}
+	})
+	if had != has {
+		l.notifyAdmitted()
+	}
+}
+
+// notifyAdmitted calls Config.AdmittedChanged.
+func (l *Loop) notifyAdmitted() {
+	if l.cfg.AdmittedChanged == nil {
+		return
+	}
+	l.mu.Lock()
+	pods := make([]*v1.Pod, 0, len(l.admitted))
+	for _, r := range l.admitted {
+		pods = append(pods, r.Pod)
+	}
+	l.mu.Unlock()
+	l.cfg.AdmittedChanged(pods)
+}

@@ -1,0 +1,43 @@
+package podlife
+
+import (
+	"maps"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// Annotations that the node owns.
+const (
+	AnnotationSource = "kubernetes.io/config.source" // where the pod came from: "api", "file" or "http"
+	AnnotationSeen   = "kubernetes.io/config.seen"   // when the node first saw the pod
+	AnnotationMirror = "kubernetes.io/config.mirror" // on a mirror pod: the static pod's UID
+)
+
+const sourceAPI = "api"
+
+// FromAPI returns a shallow copy of an API object with the node's annotations set. Any user can
+// write these annotations, so a pod from the API must pass through FromAPI before anything reads them.
+func FromAPI(object *v1.Pod, seen string) *v1.Pod {
+	pod := *object
+	pod.Annotations = make(map[string]string, len(object.Annotations)+2)
+	maps.Copy(pod.Annotations, object.Annotations)
+	pod.Annotations[AnnotationSource], pod.Annotations[AnnotationSeen] = sourceAPI, seen
+	return &pod
+}
+
+// IsStatic reports whether the pod came from a file or URL rather than from the API server. It must
+// not be called with an API object, see FromAPI.
+func IsStatic(pod *v1.Pod) bool {
+	source := pod.Annotations[AnnotationSource]
+	return source != "" && source != sourceAPI
+}
+
+// Mirrors reports whether mirror can show the status of a static pod with the same namespace and
+// name. It must mirror this version of the manifest, and it must not have a terminal phase unless
+// the static pod has one, because a terminal phase cannot be changed.
+func Mirrors(mirror *v1.Pod, static types.UID, terminal bool) bool {
+	phase := mirror.Status.Phase
+	return mirror.Annotations[AnnotationMirror] == string(static) && mirror.DeletionTimestamp == nil &&
+		(terminal || phase != v1.PodSucceeded && phase != v1.PodFailed)
+}
