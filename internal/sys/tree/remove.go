@@ -1,0 +1,51 @@
+package tree
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"golang.org/x/sys/unix"
+)
+
+// Remove removes dir and everything in it. It never enters another mount: what is mounted at or
+// below dir stays untouched, and the error is EXDEV or EBUSY. A missing dir is no error.
+func Remove(dir string) error {
+	return removeWith(walker{visit: unlink, reportMounts: true}, dir)
+}
+
+// Purge is like Remove, but also empties the file systems that are mounted at or below dir. Their
+// mount points and the directories that lead to them stay, which is no error.
+func Purge(dir string) error {
+	mountStays := false
+	return removeWith(walker{enterMounts: true, visit: func(e Entry) error {
+		err := unlink(e)
+		if errors.Is(err, unix.EBUSY) || mountStays && errors.Is(err, unix.ENOTEMPTY) {
+			mountStays = true
+			return nil
+		}
+		return err
+	}}, dir)
+}
+
+func removeWith(w walker, dir string) error {
+	if dir == "" { // would mean the working directory
+		return nil
+	}
+	if err := w.run(context.Background(), dir); err != nil {
+		return fmt.Errorf("remove %s: %w", dir, err)
+	}
+	return nil
+}
+
+func unlink(e Entry) error {
+	flags := 0
+	if e.isDir {
+		flags = unix.AT_REMOVEDIR
+	}
+	if err := unix.Unlinkat(e.parent, e.Name, flags); err != nil {
+		return &fs.PathError{Op: "unlink", Path: e.Name, Err: err}
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package tree
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/tree/treetest"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+func TestDepthIsNotLimitedByDescriptorsOrPathLength(t *testing.T) {
+	var limit unix.Rlimit
+	must(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &limit))
+	must(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 64, Max: limit.Max}))
+	defer func() { must(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &limit)) }()
+
+	for name, remove := range map[string]func(string) error{"Remove": Remove, "Purge": Purge} {
+		root := t.TempDir()
+		treetest.Nest(t, root, 600, 1<<20)
+		must(t, os.MkdirAll(filepath.Join(root, strings.Repeat("directory/", 2*heldLevels), "sibling"), 0o700))
+		if used, err := Measure(t.Context(), root); err != nil || used.Inodes != 603 || used.Bytes < 1<<20 {
+			t.Errorf("Measure: %+v, %v", used, err)
+		}
+		if err := remove(root); err != nil || exists(root) {
+			t.Errorf("%s: the tree remains: %v", name, err)
+		}
+	}
+}
+
+func TestLinksAndFIFOsAreNotOpened(t *testing.T) {
+	root, outside := t.TempDir(), t.TempDir()
+	must(t, os.WriteFile(filepath.Join(outside, "file"), nil, 0o600))
+	must(t, os.Symlink(outside, filepath.Join(root, "link")))
+	must(t, unix.Mkfifo(filepath.Join(root, "fifo"), 0o600))
+	if used, err := Measure(t.Context(), root); err != nil || used.Inodes != 3 {
+		t.Errorf("Measure: %+v, %v", used, err)
+	}
+	must(t, Remove(root))
+	must(t, Remove(root))
+	if exists(root) || !exists(filepath.Join(outside, "file")) {
+		t.Error("Remove followed the link or left the tree")
+	}
+}
+
+func TestHardLinksCountOnce(t *testing.T) {
+	root := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(root, "file"), make([]byte, 100_000), 0o600))
+	before, err := Measure(t.Context(), root)
+	must(t, err)
+	must(t, os.Link(filepath.Join(root, "file"), filepath.Join(root, "link")))
+	after, err := Measure(t.Context(), root)
+	if err != nil || after != before || before.Bytes < 100_000 || before.Inodes != 2 {
+		t.Errorf("before the link %+v, after %+v, %v", before, after, err)
+	}
+}
+
+func TestWalkDoesNotClimbOutOfAMovedDirectory(t *testing.T) {
+	root, outside := t.TempDir(), t.TempDir()
+	deep := filepath.Join(root, strings.Repeat("d/", 2*heldLevels), "moved")
+	must(t, os.MkdirAll(deep, 0o700))
+	must(t, os.WriteFile(filepath.Join(deep, "file"), nil, 0o600))
+	err := Walk(t.Context(), root, func(e Entry) error {
+		if e.Name == "file" {
+			return os.Rename(deep, filepath.Join(outside, "moved"))
+		}
+		if e.Name == "moved" {
+			t.Error("an entry outside the tree was visited")
+		}
+		return nil
+	})
+	if !errors.Is(err, errMoved) {
+		t.Errorf("got %v, want errMoved", err)
+	}
+}
+
+// Needs root.
+func TestOnlyPurgeEntersMounts(t *testing.T) {
+	root := t.TempDir()
+	point := filepath.Join(root, "mount")
+	file := filepath.Join(point, "file")
+	must(t, os.Mkdir(point, 0o700))
+	must(t, unix.Mount("tmpfs", point, "tmpfs", 0, ""))
+	defer func() { must(t, unix.Unmount(point, unix.MNT_DETACH)) }()
+	must(t, os.WriteFile(file, nil, 0o600))
+
+	for dir, inodes := range map[string]uint64{root: 1, point: 2} {
+		if used, err := Measure(t.Context(), dir); err != nil || used.Inodes != inodes {
+			t.Errorf("Measure %s: %+v, %v", dir, used, err)
+		}
+		if err := Remove(dir); !errors.Is(err, unix.EXDEV) || !exists(file) {
+			t.Errorf("Remove %s: got %v, want EXDEV and the file untouched", dir, err)
+		}
+	}
+	if err := Purge(root); err != nil || exists(file) {
+		t.Errorf("Purge: the file remains: %v", err)
+	}
+}
+
+func TestMakePrivateClosesAnExistingDirectory(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.Chmod(dir, 0o755))
+	must(t, MakePrivate(dir))
+	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
+		t.Errorf("got %v, %v", info, err)
+	}
+}

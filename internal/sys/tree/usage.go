@@ -1,0 +1,45 @@
+package tree
+
+import (
+	"context"
+	"io/fs"
+
+	"golang.org/x/sys/unix"
+)
+
+// Usage is the disk space and the inodes that a tree occupies.
+type Usage struct {
+	Bytes, Inodes uint64
+}
+
+// Add adds other to u.
+func (u *Usage) Add(other Usage) {
+	u.Bytes += other.Bytes
+	u.Inodes += other.Inodes
+}
+
+// Measure returns the allocated blocks and the inodes of root and everything below it, without other
+// mounts. A file with several hard links counts once.
+//
+// With an error the result covers everything that could be measured. A caller that enforces a limit
+// must use it, or a container could lift its limit by provoking an error.
+func Measure(ctx context.Context, root string) (Usage, error) {
+	var total Usage
+	linked := map[fileID]bool{}
+	err := Walk(ctx, root, func(e Entry) error {
+		var stat unix.Stat_t
+		if err := unix.Fstatat(e.parent, e.Name, &stat, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+			return &fs.PathError{Op: "stat", Path: e.Name, Err: err}
+		}
+		if id := (fileID{stat.Dev, stat.Ino}); stat.Nlink > 1 && !e.isDir {
+			if linked[id] {
+				return nil
+			}
+			linked[id] = true
+		}
+		// st_blocks counts units of 512 bytes, whatever the block size is (stat(2)).
+		total.Add(Usage{Bytes: uint64(stat.Blocks) * 512, Inodes: 1})
+		return nil
+	})
+	return total, err
+}

@@ -1,0 +1,214 @@
+// Package tree walks, measures and removes directory trees that containers write to.
+//
+// Such a tree may be deeper than PATH_MAX and than the number of descriptors that a process may
+// have, and it may change at any moment. Every operation is therefore relative to a descriptor of
+// the parent directory, never follows a symbolic link, and keeps few descriptors open.
+package tree
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// heldLevels is how many of the topmost directories stay open. A deeper one is closed while its
+	// children are walked, and reopened through "..".
+	heldLevels = 16
+	// readBatch is how many names of a directory are read at a time.
+	readBatch = 100_000
+)
+
+// Entry is a file or directory of a tree. It is valid only during the call that receives it.
+type Entry struct {
+	Name   string // in its directory
+	parent int
+	isDir  bool
+}
+
+// Handle returns an O_PATH descriptor of the entry; of a symbolic link, the link itself. The entry
+// may have been replaced since it was listed, so only the handle tells its type.
+func (e Entry) Handle() (*os.File, error) {
+	fd, err := unix.Openat(e.parent, e.Name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: e.Name, Err: err}
+	}
+	return os.NewFile(uintptr(fd), e.Name), nil
+}
+
+// Walk calls visit for everything below root and then for root, each directory after its contents.
+// It skips mounts below root and whatever vanishes meanwhile, root included. An error does not stop
+// the walk; the first one is returned.
+func Walk(ctx context.Context, root string, visit func(Entry) error) error {
+	w := walker{visit: visit, enterRootMount: true}
+	return w.run(ctx, root)
+}
+
+// walker is the state of one depth-first traversal.
+type walker struct {
+	visit func(Entry) error
+	// enterRootMount allows root to be a mount point, enterMounts everything below it.
+	enterRootMount, enterMounts bool
+	// reportMounts makes a mount that is not entered an error, EXDEV.
+	reportMounts bool
+
+	stack []level // stack[0] is the parent of root
+	err   error   // the first one
+}
+
+// level is a directory on the path from root to the current position.
+type level struct {
+	name    string
+	dir     *os.File // nil while it is closed
+	id      fileID   // set when it is closed
+	subdirs []string // still to be walked
+}
+
+type fileID struct{ device, inode uint64 }
+
+func (w *walker) run(ctx context.Context, root string) error {
+	root = filepath.Clean(root)
+	parent, err := os.OpenFile(filepath.Dir(root), unix.O_PATH|unix.O_DIRECTORY, 0)
+	if err != nil {
+		w.fail(err)
+		return w.err
+	}
+	w.stack = []level{{dir: parent}}
+	defer w.closeAll()
+	w.add(filepath.Base(root))
+	for ctx.Err() == nil {
+		switch top := w.top(); {
+		case len(top.subdirs) > 0:
+			name := top.subdirs[0]
+			top.subdirs = top.subdirs[1:]
+			w.descend(ctx, name)
+		case len(w.stack) > 1:
+			w.ascend()
+		default:
+			return w.err
+		}
+	}
+	return ctx.Err()
+}
+
+func (w *walker) top() *level { return &w.stack[len(w.stack)-1] }
+
+func (w *walker) fail(err error) {
+	if !errors.Is(err, fs.ErrNotExist) {
+		w.err = cmp.Or(w.err, err)
+	}
+}
+
+func (w *walker) closeAll() {
+	for _, l := range w.stack {
+		if l.dir != nil {
+			l.dir.Close()
+		}
+	}
+}
+
+// add visits an entry of the current directory, or queues it if it is a directory.
+func (w *walker) add(name string) {
+	if dir := w.openOrVisit(name); dir != nil {
+		dir.Close()
+		w.top().subdirs = append(w.top().subdirs, name)
+	}
+}
+
+// openOrVisit opens an entry of the current directory if it is a directory to walk. Otherwise it
+// deals with the entry and returns nil. O_DIRECTORY keeps devices and FIFOs from being opened, and
+// RESOLVE_NO_XDEV detects a mount without touching its file system, which may hang.
+func (w *walker) openOrVisit(name string) *os.File {
+	parent := int(w.top().dir.Fd())
+	how := unix.OpenHow{Flags: unix.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_XDEV}
+	if w.enterMounts || w.enterRootMount && len(w.stack) == 1 {
+		how.Resolve = 0
+	}
+	fd, err := unix.Openat2(parent, name, &how)
+	for errors.Is(err, unix.EINTR) {
+		fd, err = unix.Openat2(parent, name, &how)
+	}
+	switch {
+	case err == nil:
+		return os.NewFile(uintptr(fd), name)
+	case errors.Is(err, unix.ENOTDIR), errors.Is(err, unix.ELOOP):
+		w.fail(w.visit(Entry{Name: name, parent: parent}))
+	case !errors.Is(err, unix.EXDEV) || w.reportMounts:
+		w.fail(&fs.PathError{Op: "open", Path: name, Err: err})
+	}
+	return nil
+}
+
+// descend enters a subdirectory of the current directory and reads it.
+func (w *walker) descend(ctx context.Context, name string) {
+	dir := w.openOrVisit(name)
+	if dir == nil {
+		return
+	}
+	if parent := w.top(); len(w.stack) > heldLevels {
+		parent.id = idOf(parent.dir)
+		parent.dir.Close()
+		parent.dir = nil
+	}
+	w.stack = append(w.stack, level{name: name, dir: dir})
+	for ctx.Err() == nil {
+		names, err := dir.Readdirnames(readBatch)
+		for _, name := range names {
+			w.add(name)
+		}
+		if err != nil {
+			if !errors.Is(err, io.EOF) {
+				w.fail(err)
+			}
+			return
+		}
+	}
+}
+
+// errMoved reports that a part of the tree was left out.
+var errMoved = errors.New("directory was moved during the walk")
+
+// ascend leaves the current directory and visits it.
+func (w *walker) ascend() {
+	child := *w.top()
+	defer child.dir.Close()
+	w.stack = w.stack[:len(w.stack)-1]
+	if parent := w.top(); parent.dir == nil {
+		if parent.dir = openParent(child.dir, parent.id); parent.dir == nil {
+			// The new parent may be outside the tree. Resume at the deepest directory that is still open.
+			w.stack = w.stack[:heldLevels]
+			w.fail(&fs.PathError{Op: "walk", Path: child.name, Err: errMoved})
+			return
+		}
+	}
+	w.fail(w.visit(Entry{Name: child.name, parent: int(w.top().dir.Fd()), isDir: true}))
+}
+
+// openParent returns the parent of dir, or nil if that is no longer the expected directory.
+func openParent(dir *os.File, want fileID) *os.File {
+	fd, err := unix.Openat(int(dir.Fd()), "..", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil
+	}
+	parent := os.NewFile(uintptr(fd), "..")
+	if id := idOf(parent); id != want || id == (fileID{}) {
+		parent.Close()
+		return nil
+	}
+	return parent
+}
+
+// idOf returns the identity of a file, or the zero value if it is unknown.
+func idOf(f *os.File) fileID {
+	var stat unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &stat); err != nil {
+		return fileID{}
+	}
+	return fileID{stat.Dev, stat.Ino}
+}
