@@ -14,6 +14,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/cyphar/filepath-securejoin/pathrs-lite"
 	"golang.org/x/sys/unix"
@@ -29,17 +30,40 @@ var (
 
 // Regular opens the regular file at path inside root for reading. If it does not exist, the error
 // matches fs.ErrNotExist. The caller must bound what it reads.
-func Regular(root, path string) (*os.File, error) {
+func Regular(root, path string) (*os.File, error) { return openRegular(root, path, unix.O_RDONLY) }
+
+// Append opens the regular file called name in dir for appending, and creates it if it is missing.
+func Append(dir, name string, perm fs.FileMode) (*os.File, error) {
+	const flags = unix.O_WRONLY | unix.O_APPEND
+	// O_EXCL follows no symbolic link and opens nothing that exists.
+	f, err := os.OpenFile(filepath.Join(dir, filepath.Base(name)), flags|unix.O_CREAT|unix.O_EXCL, perm)
+	if errors.Is(err, fs.ErrExist) {
+		return openRegular(dir, filepath.Base(name), flags)
+	}
+	return f, err
+}
+
+// Dir opens the directory at path inside root for listing.
+func Dir(root, path string) (*os.File, error) {
+	// O_DIRECTORY rejects every other type before it is opened.
+	return open(root, path, unix.O_RDONLY|unix.O_DIRECTORY, func(*os.File) error { return nil })
+}
+
+func openRegular(root, path string, flags int) (*os.File, error) {
+	// O_NONBLOCK makes the open fail instead of waiting for a container to give up a lease on the file.
+	return open(root, path, flags|unix.O_NONBLOCK, checkRegular)
+}
+
+func open(root, path string, flags int, check func(handle *os.File) error) (*os.File, error) {
 	handle, err := pathrs.OpenInRoot(root, path)
 	if err != nil {
 		return nil, openError(path, err)
 	}
 	defer handle.Close()
-	if err := checkRegular(handle); err != nil {
+	if err := check(handle); err != nil {
 		return nil, openError(path, err)
 	}
-	// O_NONBLOCK makes the open fail instead of waiting for a container to give up a lease on the file.
-	f, err := pathrs.Reopen(handle, unix.O_RDONLY|unix.O_NONBLOCK|unix.O_NOCTTY)
+	f, err := pathrs.Reopen(handle, flags)
 	if err != nil {
 		return nil, openError(path, err)
 	}

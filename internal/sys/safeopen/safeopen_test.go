@@ -63,3 +63,24 @@ func TestReadFileStopsAtTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestAppendWritesOnlyToRegularFilesInTheDirectory(t *testing.T) {
+	dir, outside := t.TempDir(), filepath.Join(t.TempDir(), "file")
+	for range 2 {
+		f, err := Append(dir, "log", 0o600)
+		must(t, err)
+		_, err = f.WriteString("x")
+		must(t, errors.Join(err, f.Close()))
+	}
+	if data, err := ReadFile(dir, "log", 10); err != nil || string(data) != "xx" {
+		t.Errorf("got %q, %v", data, err)
+	}
+	must(t, os.WriteFile(outside, nil, 0o600))
+	must(t, os.Symlink(outside, filepath.Join(dir, "link")))
+	must(t, unix.Mkfifo(filepath.Join(dir, "fifo"), 0o600))
+	for _, name := range []string{"link", "fifo"} {
+		if _, err := Append(dir, name, 0o600); err == nil {
+			t.Errorf("%s was opened", name)
+		}
+	}
+}

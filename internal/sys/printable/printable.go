@@ -1,0 +1,50 @@
+// Package printable makes text from pods, images and registries safe to store and to print.
+package printable
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Line returns text as one line that cannot control a terminal. Control characters, line breaks,
+// bidirectional overrides and invalid UTF-8 are written as Go escapes, such as \x1b. It is idempotent.
+func Line(text string) string { return escape(text, "") }
+
+// Block is like Line, but keeps newlines and tabs.
+func Block(text string) string { return escape(strings.ReplaceAll(text, "\r\n", "\n"), "\n\t") }
+
+func escape(text, keep string) string {
+	var out strings.Builder
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		switch {
+		case r == utf8.RuneError && size == 1:
+			fmt.Fprintf(&out, `\x%02x`, text[0])
+		case unicode.IsGraphic(r) || strings.ContainsRune(keep, r):
+			out.WriteRune(r)
+		default:
+			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+		text = text[size:]
+	}
+	return out.String()
+}
+
+// ellipsis ends a text that was truncated.
+const ellipsis = "..."
+
+// Truncate returns at most limit bytes of text, cut between characters and marked with an ellipsis.
+// A truncated result does not keep the memory of text alive.
+func Truncate(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	end := max(limit-len(ellipsis), 0)
+	for back := 1; back < utf8.UTFMax && end > 0 && !utf8.RuneStart(text[end]); back++ {
+		end--
+	}
+	return text[:end] + ellipsis
+}
