@@ -1,10 +1,14 @@
 package container
 
 import (
+	"fmt"
+	"slices"
 	"strconv"
 
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/proa-project/proa/internal/kube/expand"
 )
 
 // Input has what a container's config needs besides the pod.
@@ -28,11 +32,15 @@ func Config(pod *v1.Pod, c *v1.Container, node Node, in Input) (*runtimeapi.Cont
 	if err != nil {
 		return nil, err
 	}
+	words, err := expand.Command(slices.Concat(c.Command, c.Args), expand.From(in.Env.values))
+	if err != nil {
+		return nil, fmt.Errorf("command and args: %w", err)
+	}
 	return &runtimeapi.ContainerConfig{
 		Metadata:    &runtimeapi.ContainerMetadata{Name: c.Name, Attempt: uint32(in.Attempt)},
 		Image:       &runtimeapi.ImageSpec{Image: in.ImageRef, UserSpecifiedImage: c.Image},
-		Command:     expandAll(c.Command, in.Env),
-		Args:        expandAll(c.Args, in.Env),
+		Command:     slices.Clip(words[:len(c.Command)]),
+		Args:        words[len(c.Command):],
 		WorkingDir:  c.WorkingDir,
 		Envs:        keyValues(in.Env),
 		Mounts:      withIDMappings(in.Mounts, in.Userns),

@@ -14,6 +14,7 @@ const (
 	maxNameservers  = 3
 	maxSearches     = 32
 	maxSearchLength = 2048
+	maxDomainLength = 253 // a longer search domain makes some versions of glibc abort
 )
 
 // Resolver is the content of a resolv.conf.
@@ -67,7 +68,9 @@ func untruncatedResolver(pod *v1.Pod, node Node) Resolver {
 func (r Resolver) truncate() (truncated Resolver, omitted []string) {
 	servers, searches := len(r.Servers), len(r.Searches)
 	r.Servers = r.Servers[:min(servers, maxNameservers)]
-	r.Searches = r.Searches[:min(searches, maxSearches)]
+	r.Searches = slices.DeleteFunc(slices.Clone(r.Searches[:min(searches, maxSearches)]), func(domain string) bool {
+		return len(domain) > maxDomainLength
+	})
 	for len(strings.Join(r.Searches, " ")) > maxSearchLength {
 		r.Searches = r.Searches[:len(r.Searches)-1]
 	}
@@ -136,20 +139,28 @@ func union(a, b []string) []string {
 	return out
 }
 
-// mergeOptions replaces options by those of the pod that have the same name, and adds the others.
+// oneLine keeps an option, which the API does not validate, from adding lines to resolv.conf.
+var oneLine = strings.NewReplacer("\n", " ", "\r", " ", "\x00", " ").Replace
+
+// mergeOptions returns the options of have that the pod does not set, followed by the pod's. Of several
+// options with one name the last one counts.
 func mergeOptions(have []string, own []v1.PodDNSConfigOption) []string {
-	var out []string
-	for _, o := range have {
-		name, _, _ := strings.Cut(o, ":")
-		if !slices.ContainsFunc(own, func(p v1.PodDNSConfigOption) bool { return p.Name == name }) {
-			out = append(out, o)
-		}
+	last := map[string]int{}
+	for i, o := range own {
+		last[o.Name] = i
 	}
-	for _, o := range own {
-		if o.Value != nil {
-			out = append(out, o.Name+":"+*o.Value)
-		} else {
-			out = append(out, o.Name)
+	out := slices.DeleteFunc(slices.Clone(have), func(option string) bool {
+		name, _, _ := strings.Cut(option, ":")
+		_, replaced := last[name]
+		return replaced
+	})
+	for i, o := range own {
+		switch {
+		case last[o.Name] != i:
+		case o.Value == nil || *o.Value == "":
+			out = append(out, oneLine(o.Name))
+		default:
+			out = append(out, oneLine(o.Name+":"+*o.Value))
 		}
 	}
 	return out

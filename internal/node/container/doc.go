@@ -1,8 +1,10 @@
 // Package container translates a pod into CRI messages: the config of the sandbox and
 // of each container, the environment, and the content of the files that the node agent
-// writes for the pod (/etc/hosts, resolv.conf). Everything here is pure.
+// writes for the pod (/etc/hosts, resolv.conf). Everything here is pure, except that
+// fileKeyRef reads a file.
 //
-//	env.go                     environment from all sources, expansion of $(VAR)
+//	env.go                     environment from all sources
+//	envfile.go                 fileKeyRef and the syntax of its files
 //	downward.go                fieldRef and resourceFieldRef
 //	services.go                service environment variables
 //	dns.go                     resolver configuration by dnsPolicy and dnsConfig

@@ -87,9 +87,9 @@ func resourceValue(pod *v1.Pod, own *v1.Container, ref *v1.ResourceFieldSelector
 			return "", fmt.Errorf("container %s not found", ref.ContainerName)
 		}
 	}
-	c = c.DeepCopy()
-	c.Resources.Limits = pods.EffectiveLimits(pod, c, allocatable)
-	return resourcehelper.ExtractContainerResourceValue(ref, c)
+	// Not a copy of the container: one for each of its variables would take quadratic time.
+	resources := v1.ResourceRequirements{Requests: c.Resources.Requests, Limits: pods.EffectiveLimits(pod, c, allocatable)}
+	return resourcehelper.ExtractContainerResourceValue(ref, &v1.Container{Resources: resources})
 }
 
 func findContainer(pod *v1.Pod, name string) *v1.Container {

@@ -1,15 +1,14 @@
 package container
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"sort"
-	"strings"
+	"maps"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/proa-project/proa/internal/kube/expand"
 )
 
 // Sources reads the values of an environment that are outside the pod. For an absent ConfigMap or
@@ -27,16 +26,23 @@ type Sources struct {
 type Env struct {
 	values map[string]string
 	order  []string
+	size   int // of all assignments, overridden ones included
 }
+
+var errEnvTooLarge = fmt.Errorf("the environment exceeds %d bytes, more than a process can be given", expand.MaxExecSize)
 
 // Map returns the variables by name; the caller must not change it.
 func (e *Env) Map() map[string]string { return e.values }
 
-func (e *Env) set(name, value string) {
+func (e *Env) set(name, value string) error {
+	if e.size += len(name) + len(value) + len("=\x00"); e.size > expand.MaxExecSize {
+		return fmt.Errorf("variable %s: %w", name, errEnvTooLarge)
+	}
 	if _, ok := e.values[name]; !ok {
 		e.order = append(e.order, name)
 	}
 	e.values[name] = value
+	return nil
 }
 
 // Environment returns the environment of c: service variables, envFrom and env, each overriding the
@@ -49,30 +55,17 @@ func Environment(pod *v1.Pod, c *v1.Container, node Node, sources Sources) (*Env
 		}
 	}
 	links := serviceEnv(pod, sources.Services)
-	lookup := func(name string) (string, bool) {
-		if v, ok := r.env.values[name]; ok {
-			return v, true
-		}
-		v, ok := links[name]
-		return v, ok
-	}
 	for i := range c.Env {
-		v := &c.Env[i]
-		if v.ValueFrom == nil || v.Value != "" {
-			r.env.set(v.Name, Expand(v.Value, lookup))
-			continue
-		}
-		value, found, err := r.value(v.ValueFrom)
-		if err != nil {
+		if err := r.add(&c.Env[i], links); err != nil {
 			return nil, err
-		}
-		if found {
-			r.env.set(v.Name, value)
 		}
 	}
 	for _, name := range sortedKeys(links) {
-		if _, ok := r.env.values[name]; !ok {
-			r.env.set(name, links[name])
+		if _, ok := r.env.values[name]; ok {
+			continue
+		}
+		if err := r.env.set(name, links[name]); err != nil {
+			return nil, err
 		}
 	}
 	return r.env, nil
@@ -86,6 +79,22 @@ type envResolver struct {
 	env       *Env
 }
 
+// add defines one variable. Its value may refer to earlier variables and to the service variables, links.
+func (r *envResolver) add(v *v1.EnvVar, links map[string]string) error {
+	if v.ValueFrom != nil && v.Value == "" {
+		value, found, err := r.value(v.ValueFrom)
+		if err != nil || !found {
+			return err
+		}
+		return r.env.set(v.Name, value)
+	}
+	value, err := expand.String(v.Value, expand.From(r.env.values, links), expand.MaxExecSize-r.env.size)
+	if err != nil {
+		return fmt.Errorf("variable %s: %w", v.Name, errEnvTooLarge)
+	}
+	return r.env.set(v.Name, value)
+}
+
 func (r *envResolver) addFrom(addFrom v1.EnvFromSource) error {
 	switch {
 	case addFrom.ConfigMapRef != nil:
@@ -93,16 +102,21 @@ func (r *envResolver) addFrom(addFrom v1.EnvFromSource) error {
 		if err != nil {
 			return ignoreMissing(err, addFrom.ConfigMapRef.Optional)
 		}
-		for _, k := range sortedKeys(m.Data) {
-			r.env.set(addFrom.Prefix+k, m.Data[k])
-		}
+		return setAll(r.env, addFrom.Prefix, m.Data)
 	case addFrom.SecretRef != nil:
 		s, err := r.sources.Secret(r.pod.Namespace, addFrom.SecretRef.Name)
 		if err != nil {
 			return ignoreMissing(err, addFrom.SecretRef.Optional)
 		}
-		for _, k := range sortedKeys(s.Data) {
-			r.env.set(addFrom.Prefix+k, string(s.Data[k]))
+		return setAll(r.env, addFrom.Prefix, s.Data)
+	}
+	return nil
+}
+
+func setAll[V string | []byte](env *Env, prefix string, data map[string]V) error {
+	for _, key := range sortedKeys(data) {
+		if err := env.set(prefix+key, string(data[key])); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -151,102 +165,6 @@ func (r *envResolver) secretKey(ref *v1.SecretKeySelector) (string, bool, error)
 	return string(value), ok, nil
 }
 
-// maxEnvFile limits the size of a file for fileKeyRef, which a container has written.
-const maxEnvFile = 64 << 10
-
-func (r *envResolver) fileKey(ref *v1.FileKeySelector) (string, bool, error) {
-	dir, err := r.sources.Volume(ref.VolumeName)
-	if err != nil {
-		return "", false, fmt.Errorf("cannot find the volume %q referenced by FileKeyRef", ref.VolumeName)
-	}
-	data, err := readWithin(dir, ref.Path)
-	if errors.Is(err, os.ErrNotExist) && isTrue(ref.Optional) {
-		return "", false, nil
-	}
-	if err != nil {
-		return "", false, fmt.Errorf("couldn't read environment file %q of volume %q: %w", ref.Path, ref.VolumeName, err)
-	}
-	for line := range strings.Lines(data) {
-		key, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), "=")
-		if ok && strings.TrimSpace(key) == ref.Key {
-			return unquote(value), true, nil
-		}
-	}
-	if isTrue(ref.Optional) {
-		return "", false, nil
-	}
-	return "", false, fmt.Errorf("environment variable key %q not found in file %q", ref.Key, filepath.Join(ref.VolumeName, ref.Path))
-}
-
-// readWithin reads a file below dir. Symbolic links that leave dir are not followed.
-func readWithin(dir, path string) (string, error) {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return "", err
-	}
-	defer root.Close()
-	data, err := root.ReadFile(path)
-	if len(data) > maxEnvFile {
-		return "", fmt.Errorf("larger than %d bytes", maxEnvFile)
-	}
-	return string(data), err
-}
-
-func unquote(s string) string {
-	s = strings.TrimSpace(s)
-	if len(s) >= 2 && (s[0] == '\'' || s[0] == '"') && s[len(s)-1] == s[0] {
-		return s[1 : len(s)-1]
-	}
-	return s
-}
-
-// Expand replaces $(NAME) by the value of the variable. $$ stands for $, and a reference to an
-// unknown variable is left unchanged.
-func Expand(text string, lookup func(name string) (string, bool)) string {
-	var out strings.Builder
-	for {
-		before, after, ok := strings.Cut(text, "$")
-		out.WriteString(before)
-		if !ok {
-			return out.String()
-		}
-		switch {
-		case strings.HasPrefix(after, "$"):
-			out.WriteByte('$')
-			text = after[1:]
-		case strings.HasPrefix(after, "("):
-			name, rest, closed := strings.Cut(after[1:], ")")
-			value, known := lookup(name)
-			switch {
-			case !closed:
-				out.WriteString("$(")
-				text = after[1:]
-			case known:
-				out.WriteString(value)
-				text = rest
-			default:
-				out.WriteString("$(" + name + ")")
-				text = rest
-			}
-		default:
-			out.WriteByte('$')
-			text = after
-		}
-	}
-}
-
-func expandAll(list []string, env *Env) []string {
-	lookup := func(name string) (string, bool) {
-		v, ok := env.values[name]
-		return v, ok
-	}
-	out := make([]string, len(list))
-	for i, s := range list {
-		out[i] = Expand(s, lookup)
-	}
-	return out
-}
-
 func ignoreMissing(err error, optional *bool) error {
 	if apierrors.IsNotFound(err) && isTrue(optional) {
 		return nil
@@ -256,11 +174,4 @@ func ignoreMissing(err error, optional *bool) error {
 
 func isTrue(b *bool) bool { return b != nil && *b }
 
-func sortedKeys[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	sort.Strings(keys)
-	return keys
-}
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

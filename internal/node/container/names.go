@@ -61,9 +61,36 @@ func hostAndDomain(pod *v1.Pod, node Node) (host, domain string) {
 	return host, domain
 }
 
-// PodLogDir returns the directory of the pod's container logs.
+// maxFileName is NAME_MAX, in bytes.
+const maxFileName = 255
+
+// PodLogDir returns the directory of the pod's container logs, NAMESPACE_NAME_UID. A pod name that
+// does not fit is shortened; the UID keeps the directory unique.
 func PodLogDir(root string, pod *v1.Pod) string {
-	return filepath.Join(root, fmt.Sprintf("%s_%s_%s", pod.Namespace, pod.Name, pod.UID))
+	return filepath.Join(root, fitFileName(pod.Namespace+"_", pod.Name, "_"+string(pod.UID)))
+}
+
+// LogLinkName returns the name of the link to a container's log, NAME_NAMESPACE_CONTAINER-ID.log.
+// A pod name that does not fit is shortened.
+func LogLinkName(pod *v1.Pod, containerName, id string) string {
+	return fitFileName("", pod.Name, "_"+pod.Namespace+"_"+containerName+"-"+id+".log")
+}
+
+// LogLinkPattern returns a glob that matches all of the pod's LogLinkNames. For a long name it may
+// also match those of pods whose names begin alike.
+func LogLinkPattern(pod *v1.Pod) string {
+	const neverShortened = 50 // namespace, container name and ID leave room for at least this much
+	name := pod.Name
+	if len(name) > neverShortened {
+		name = name[:neverShortened] + "*"
+	}
+	return name + "_" + pod.Namespace + "_*"
+}
+
+// fitFileName joins the three parts, with as much of middle as a file name has room for.
+func fitFileName(prefix, middle, suffix string) string {
+	room := max(maxFileName-len(prefix)-len(suffix), 0)
+	return prefix + middle[:min(len(middle), room)] + suffix
 }
 
 // LogPath returns the path of the log of one run of a container, relative to PodLogDir.

@@ -13,12 +13,14 @@ import (
 	"k8s.io/kubectl/pkg/util/qos"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Values of the kernel's CPU controller.
 const (
 	cpuPeriod = 100_000 // microseconds
 	minQuota  = 1_000
+	maxQuota  = 1<<44 - 1
 	MinShares = 2 // cpu.shares of a container without a CPU request
 	maxShares = 262_144
 )
@@ -42,7 +44,7 @@ func Resources(pod *v1.Pod, c *v1.Container, node Node) *runtimeapi.LinuxContain
 		CpuPeriod:          cpuPeriod,
 		CpuShares:          shares(v1.ResourceRequirements{Requests: c.Resources.Requests, Limits: limits}),
 		CpuQuota:           quota(limits.Cpu()),
-		MemoryLimitInBytes: limits.Memory().Value(),
+		MemoryLimitInBytes: saturate.Value(*limits.Memory()),
 		OomScoreAdj:        OOMScore(pod, c, node.MemoryBytes),
 		HugepageLimits:     hugepages(node.Allocatable, limits),
 	}
@@ -113,7 +115,7 @@ func PodResources(pod *v1.Pod) *runtimeapi.LinuxContainerResources {
 		r.CpuQuota = quota(limits.Cpu())
 	}
 	if allContainersLimited(pod, v1.ResourceMemory) {
-		r.MemoryLimitInBytes = limits.Memory().Value()
+		r.MemoryLimitInBytes = saturate.Value(*limits.Memory())
 	}
 	return r
 }
@@ -141,14 +143,14 @@ func shares(r v1.ResourceRequirements) int64 {
 	if !ok {
 		cpu = *r.Limits.Cpu()
 	}
-	return min(max(cpu.MilliValue()*1024/1000, MinShares), maxShares)
+	return min(max(saturate.Mul(saturate.Milli(cpu), 1024)/1000, MinShares), maxShares)
 }
 
 func quota(limit *resource.Quantity) int64 {
 	if limit.IsZero() {
 		return 0
 	}
-	return max(limit.MilliValue()*cpuPeriod/1000, minQuota)
+	return min(max(saturate.Mul(saturate.Milli(*limit), cpuPeriod/1000), minQuota), maxQuota)
 }
 
 // hugepages returns a limit for every huge page size of the node, so that containers can't use huge
@@ -165,7 +167,7 @@ func hugepages(node, limits v1.ResourceList) []*runtimeapi.HugepageLimit {
 			continue
 		}
 		amount := limits[name]
-		out = append(out, &runtimeapi.HugepageLimit{PageSize: pageSize(page.Value()), Limit: uint64(amount.Value())})
+		out = append(out, &runtimeapi.HugepageLimit{PageSize: pageSize(page.Value()), Limit: uint64(saturate.Value(amount))})
 	}
 	return out
 }

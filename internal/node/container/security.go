@@ -3,6 +3,7 @@ package container
 import (
 	"fmt"
 	"maps"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -71,6 +72,8 @@ func checkNonRoot(pod *v1.Pod, c *v1.Container, sc *v1.SecurityContext, image Im
 		return nil
 	case image.UID != nil && *image.UID == 0:
 		return fmt.Errorf("container has runAsNonRoot and image will run as root %s", where)
+	case image.UID != nil && (*image.UID < 0 || *image.UID > math.MaxInt32): // a runtime might truncate it to 0
+		return fmt.Errorf("container has runAsNonRoot and image has an invalid user id (%d) %s", *image.UID, where)
 	case image.UID == nil && image.Name != "":
 		return fmt.Errorf("container has runAsNonRoot and image has non-numeric user (%s), cannot verify user is non-root %s", image.Name, where)
 	}

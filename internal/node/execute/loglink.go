@@ -27,7 +27,7 @@ func (e *Executor) linkLog(r Request, id string) error {
 	if err := os.MkdirAll(e.LogLinks, 0o755); err != nil {
 		return err
 	}
-	name := fmt.Sprintf("%s_%s_%s-%s.log", r.Pod.Name, r.Pod.Namespace, r.Action.Container, id)
+	name := container.LogLinkName(r.Pod, r.Action.Container, id)
 	if err := os.Symlink(target, filepath.Join(e.LogLinks, name)); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -39,7 +39,7 @@ func (e *Executor) removeLogLinks(pod *v1.Pod) error {
 	if e.LogLinks == "" {
 		return nil
 	}
-	links, err := filepath.Glob(filepath.Join(e.LogLinks, pod.Name+"_"+pod.Namespace+"_*"))
+	links, err := filepath.Glob(filepath.Join(e.LogLinks, container.LogLinkPattern(pod)))
 	if err != nil {
 		return err
 	}

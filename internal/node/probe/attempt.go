@@ -3,14 +3,17 @@ package probe
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
-	"strings"
 	"syscall"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/proa-project/proa/internal/kube/execoutput"
+	"github.com/proa-project/proa/internal/kube/expand"
 	"github.com/proa-project/proa/internal/node/httpget"
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 const (
@@ -39,20 +42,25 @@ func (r *Runner) probe(ctx context.Context, e *probeState, podIP string) attempt
 	for range maxAttempts {
 		var a attemptResult
 		if a, err = r.runHandler(ctx, e, podIP); err == nil {
+			a.output = printable.Truncate(a.output, maxOutput) // it may quote a command, a header or a gRPC status
 			return a
 		}
 		if ctx.Err() != nil {
 			break
 		}
 	}
-	return attemptResult{output: err.Error()}
+	return attemptResult{output: printable.Truncate(err.Error(), maxOutput)}
 }
 
 func (r *Runner) runHandler(ctx context.Context, e *probeState, podIP string) (attemptResult, error) {
 	limit := timeout(e.probe)
 	switch handler := e.probe.ProbeHandler; {
 	case handler.Exec != nil:
-		return execProbe(ctx, r.cfg.Executor, e.id, expand(handler.Exec.Command, e.container.Env), limit)
+		command, err := expandCommand(handler.Exec.Command, e.container.Env)
+		if err != nil {
+			return attemptResult{}, fmt.Errorf("probe command: %w", err)
+		}
+		return execProbe(execoutput.WithLimit(ctx, maxOutput), r.cfg.Executor, e.id, command, limit)
 	case handler.HTTPGet != nil:
 		return r.http.probe(ctx, handler.HTTPGet, e.container, podIP, limit)
 	case handler.TCPSocket != nil:
@@ -74,43 +82,14 @@ func hostOr(host, podIP string) string {
 	return podIP
 }
 
-// expand replaces $(NAME) by environment variables that have a literal value in the spec. $$ stands
-// for $, and other references are left unchanged.
-func expand(command []string, env []v1.EnvVar) []string {
-	values := map[string]string{}
+// expandCommand expands references to the variables in the container's spec. As in the kubelet, their
+// values are taken as written: references in them stay, and a variable with valueFrom is empty.
+func expandCommand(command []string, env []v1.EnvVar) ([]string, error) {
+	values := make(map[string]string, len(env))
 	for _, v := range env {
-		if v.ValueFrom == nil {
-			values[v.Name] = expandWord(v.Value, values)
-		}
+		values[v.Name] = v.Value
 	}
-	out := make([]string, 0, len(command))
-	for _, word := range command {
-		out = append(out, expandWord(word, values))
-	}
-	return out
-}
-
-func expandWord(text string, values map[string]string) string {
-	var b strings.Builder
-	for {
-		before, after, found := strings.Cut(text, "$")
-		b.WriteString(before)
-		if !found {
-			return b.String()
-		}
-		text = after
-		name, rest, closed := strings.Cut(strings.TrimPrefix(after, "("), ")")
-		switch value, known := values[name]; {
-		case strings.HasPrefix(after, "$"):
-			b.WriteByte('$')
-			text = after[1:]
-		case strings.HasPrefix(after, "(") && closed && known:
-			b.WriteString(value)
-			text = rest
-		default:
-			b.WriteByte('$')
-		}
-	}
+	return expand.Command(command, expand.From(values))
 }
 
 // dialer returns a dialer whose connections do not stay in TIME_WAIT for a minute, since probes

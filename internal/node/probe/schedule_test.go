@@ -226,8 +226,11 @@ func checkScheduled(t *rapid.T, s *schedule) {
 
 func TestExpand(t *testing.T) {
 	env := []v1.EnvVar{{Name: "A", Value: "1"}, {Name: "B", Value: "$(A)2"}, {Name: "REF", ValueFrom: &v1.EnvVarSource{}}}
-	got := expand([]string{"$(A)", "x$(B)y", "$$(A)", "$(REF)", "$(NO)", "$", "$(A"}, env)
-	if diff := cmp.Diff([]string{"1", "x12y", "$(A)", "$(REF)", "$(NO)", "$", "$(A"}, got); diff != "" {
+	got, err := expandCommand([]string{"$(A)", "x$(B)y", "$$(A)", "$(REF)", "$(echo $$)", "$", "$(A"}, env)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]string{"1", "x$(A)2y", "$(A)", "", "$(echo $$)", "$", "$(A"}, got); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -1,0 +1,130 @@
+package container
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/sys/safeopen"
+)
+
+// maxEnvFile is how far the file of a fileKeyRef is searched, in bytes. A container has written it.
+const maxEnvFile = 8 << 20
+
+// fileKey resolves a fileKeyRef. As in the kubelet, an empty value counts as a missing key, and
+// optional excuses a missing key but not a missing file.
+func (r *envResolver) fileKey(ref *v1.FileKeySelector) (string, bool, error) {
+	dir, err := r.sources.Volume(ref.VolumeName)
+	if err != nil {
+		return "", false, fmt.Errorf("cannot find the volume %q referenced by FileKeyRef", ref.VolumeName)
+	}
+	value, err := readEnvFile(dir, ref.Path, ref.Key)
+	if err != nil {
+		return "", false, fmt.Errorf("couldn't parse env file %q of volume %q: %w", ref.Path, ref.VolumeName, err)
+	}
+	if value == "" && !isTrue(ref.Optional) {
+		return "", false, fmt.Errorf("environment variable key %q not found in file %q", ref.Key, filepath.Join(ref.VolumeName, ref.Path))
+	}
+	return value, value != "", nil
+}
+
+func readEnvFile(volume, path, key string) (string, error) {
+	file, err := safeopen.Regular(volume, path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	bounded := &io.LimitedReader{R: file, N: maxEnvFile + 1}
+	value, err := findEnvValue(bounded, key)
+	if bounded.N == 0 {
+		return "", fmt.Errorf("the key is not within the first %d bytes", maxEnvFile)
+	}
+	return value, err
+}
+
+// findEnvValue returns the value of the first assignment to key, or "" if there is none. The syntax is
+// the subset of the shell's that KEP-3721 defines:
+//
+//	# comment
+//	NAME='literal text, which may
+//	span lines' # comment
+//
+// Whatever follows the assignment is not checked. A line has at most 64 KiB. Errors never quote the
+// file, which may hold secrets.
+func findEnvValue(file io.Reader, key string) (string, error) {
+	p := envParser{lines: bufio.NewScanner(file)}
+	for p.nextLine() {
+		line := trimBlanks(p.lines.Text())
+		if isBlankOrComment(line) {
+			continue
+		}
+		start := p.number
+		name, value, err := p.assignment(line)
+		if err != nil {
+			return "", fmt.Errorf("line %d: %w", start, err)
+		}
+		if name == key {
+			return value, nil
+		}
+	}
+	return "", p.lines.Err()
+}
+
+type envParser struct {
+	lines  *bufio.Scanner
+	number int // of the current line
+}
+
+func (p *envParser) nextLine() bool {
+	p.number++
+	return p.lines.Scan()
+}
+
+// assignment parses the assignment that begins with line.
+func (p *envParser) assignment(line string) (name, value string, err error) {
+	name, right, found := strings.Cut(line, "=")
+	switch {
+	case !found:
+		return "", "", errors.New("expected NAME='value'")
+	case name == "":
+		return "", "", errors.New("the name is missing")
+	case strings.TrimRight(name, blanks) != name:
+		return "", "", errors.New("whitespace between the name and '='")
+	case trimBlanks(right) != right: // for a shell, the assignment ends at the blank
+		return name, "", nil
+	case !strings.HasPrefix(right, "'"):
+		return "", "", errors.New("the value must be in single quotes")
+	}
+	value, err = p.quoted(right[1:])
+	return name, value, err
+}
+
+// quoted reads a value up to its closing quote. text is the rest of the line after the opening one.
+func (p *envParser) quoted(text string) (string, error) {
+	var value strings.Builder
+	for {
+		inside, after, closed := strings.Cut(text, "'")
+		value.WriteString(inside)
+		switch {
+		case closed && isBlankOrComment(trimBlanks(after)):
+			return value.String(), nil
+		case closed:
+			return "", errors.New("text after the closing quote")
+		case !p.nextLine():
+			return "", errors.New("the closing quote is missing")
+		}
+		value.WriteByte('\n')
+		text = p.lines.Text()
+	}
+}
+
+const blanks = " \t"
+
+func trimBlanks(text string) string { return strings.TrimLeft(text, blanks) }
+
+func isBlankOrComment(trimmed string) bool { return trimmed == "" || trimmed[0] == '#' }
