@@ -35,10 +35,7 @@ const (
 
 // Permissions: any user of a pod may write to the folder of its volume, but nobody else reaches it, since the root is
 // closed.
-const (
-	rootMode   = 0o700
-	folderMode = 0o777
-)
+const folderMode = 0o777
 
 // volumePrefix marks the keys of volumes in the queue. Those of claims are namespace/name.
 const volumePrefix = "volume|"
@@ -204,7 +201,7 @@ func (p *Provisioner) reportFailure(ctx context.Context, claim *v1.PersistentVol
 }
 
 func makeFolder(root, folder string) error {
-	if err := os.MkdirAll(root, rootMode); err != nil {
+	if err := tree.MakePrivate(root); err != nil {
 		return err
 	}
 	err := os.Mkdir(folder, folderMode)

@@ -1,89 +1,48 @@
 package stats
 
 import (
-	"errors"
-	"io/fs"
+	"context"
 	"os"
 	"path/filepath"
-	"syscall"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/node/container"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// Usage is what lies below a folder.
-type Usage struct {
-	Bytes, Inodes uint64
-}
+// Usage is the disk space and the inodes of a directory tree.
+type Usage = tree.Usage
 
-// Add sums.
-func (u *Usage) Add(other Usage) {
-	u.Bytes += other.Bytes
-	u.Inodes += other.Inodes
-}
+// mountedFiles are the names in a pod's directory that containers can write to besides volumes:
+// /etc/hosts and the termination messages.
+var mountedFiles = []string{"etc-hosts", "containers"}
 
-// DiskUsage measures a folder by the blocks that are really used, each hard-linked file once, without entering other file
-// systems. What vanishes meanwhile is not there.
-func DiskUsage(root string) (Usage, error) {
-	type inode struct{ device, number uint64 }
-	seen := map[inode]bool{}
-	var out Usage
-	device := uint64(0)
-	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		info, err := entry.Info()
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		stat, ok := info.Sys().(*syscall.Stat_t)
-		if !ok {
-			return nil
-		}
-		if name == root {
-			device = uint64(stat.Dev)
-		} else if uint64(stat.Dev) != device {
-			if entry.IsDir() {
-				return filepath.SkipDir
-			}
-			return nil
-		}
-		if stat.Nlink > 1 && !entry.IsDir() {
-			id := inode{uint64(stat.Dev), stat.Ino}
-			if seen[id] {
-				return nil
-			}
-			seen[id] = true
-		}
-		// st_blocks counts 512 bytes whatever the file system's blocks are (stat(2)).
-		out.Add(Usage{Bytes: uint64(stat.Blocks) * 512, Inodes: 1})
-		return nil
-	})
-	return out, err
-}
-
-// volumeUsages measures each volume of a pod by its name.
-func volumeUsages(podDir string) map[string]Usage {
-	out := map[string]Usage{}
-	plugins, err := os.ReadDir(filepath.Join(podDir, "volumes"))
-	if err != nil {
-		return out
-	}
+// MeasurePod walks a pod's volumes, logs and mounted files.
+func MeasurePod(podsDir, logsDir string, pod *v1.Pod) PodDisk {
+	podDir := filepath.Join(podsDir, string(pod.UID))
+	out := PodDisk{Volumes: map[string]Usage{}, Logs: map[string]Usage{}}
+	plugins, _ := os.ReadDir(filepath.Join(podDir, "volumes")) // a pod may have none
 	for _, plugin := range plugins {
-		dir := filepath.Join(podDir, "volumes", plugin.Name())
-		volumes, err := os.ReadDir(dir)
-		if err != nil {
-			continue
-		}
-		for _, volume := range volumes {
-			if usage, err := DiskUsage(filepath.Join(dir, volume.Name())); err == nil {
-				out[volume.Name()] = usage
-			}
-		}
+		measureEach(filepath.Join(podDir, "volumes", plugin.Name()), out.Volumes)
+	}
+	measureEach(container.PodLogDir(logsDir, pod), out.Logs)
+	for _, name := range mountedFiles {
+		out.Files.Add(measure(filepath.Join(podDir, name)))
 	}
 	return out
+}
+
+// measureEach stores the usage of each entry of dir under the entry's name.
+func measureEach(dir string, into map[string]Usage) {
+	entries, _ := os.ReadDir(dir) // the pod may not have started yet, or be gone
+	for _, entry := range entries {
+		into[entry.Name()] = measure(filepath.Join(dir, entry.Name()))
+	}
+}
+
+// measure returns what could be measured. Dropping that after an error would lift the pod's limits.
+func measure(path string) Usage {
+	used, _ := tree.Measure(context.Background(), path)
+	return used
 }

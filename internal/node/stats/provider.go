@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -194,19 +193,3 @@ func (p *Provider) podDisks(pods []*v1.Pod) map[string]PodDisk {
 
 // validFor returns how long a measurement is used that took this long.
 func validFor(took time.Duration) time.Duration { return min(max(took*diskShare, diskLeast), diskMost) }
-
-// MeasurePod walks a pod's volumes and logs.
-func MeasurePod(podsDir, logsDir string, pod *v1.Pod) PodDisk {
-	out := PodDisk{Volumes: volumeUsages(filepath.Join(podsDir, string(pod.UID))), Logs: map[string]Usage{}}
-	dir := filepath.Join(logsDir, pod.Namespace+"_"+pod.Name+"_"+string(pod.UID))
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return out
-	}
-	for _, entry := range entries {
-		if used, err := DiskUsage(filepath.Join(dir, entry.Name())); err == nil {
-			out.Logs[entry.Name()] = used
-		}
-	}
-	return out
-}

@@ -43,25 +43,6 @@ func TestReadHost(t *testing.T) {
 	}
 }
 
-func TestDiskUsage(t *testing.T) {
-	dir := t.TempDir()
-	big := filepath.Join(dir, "big")
-	if err := os.WriteFile(big, make([]byte, 100_000), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	before, err := DiskUsage(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Link(big, filepath.Join(dir, "same")); err != nil {
-		t.Fatal(err)
-	}
-	after, err := DiskUsage(dir)
-	if err != nil || after != before || before.Bytes < 100_000 || before.Inodes != 2 {
-		t.Errorf("before the hard link %+v, after %+v, %v", before, after, err)
-	}
-}
-
 type fakeRuntime struct{ err error }
 
 func number64(n uint64) *runtimeapi.UInt64Value { return &runtimeapi.UInt64Value{Value: n} }

@@ -40,6 +40,8 @@ type PodDisk struct {
 	Volumes map[string]Usage
 	// Logs are by container.
 	Logs map[string]Usage
+	// Files are /etc/hosts and the termination messages.
+	Files Usage
 }
 
 // Summarize makes the summary.
@@ -128,7 +130,7 @@ func podStats(in Input, sandbox *runtimeapi.PodSandboxStats, pod *v1.Pod) statsa
 		out.ProcessStats = &statsapi.ProcessStats{ProcessCount: &processes.Value}
 	}
 	disk := in.PodDisks[meta.GetUid()]
-	at, total := metav1.NewTime(in.Host.At), Usage{}
+	at, total := metav1.NewTime(in.Host.At), disk.Files
 	for _, c := range linux.GetContainers() {
 		container, used := containerStats(in, c, pod, disk)
 		out.Containers = append(out.Containers, container)

@@ -76,7 +76,7 @@ func holds(folder string, payload Payload) bool {
 		if !ok {
 			return fs.ErrNotExist
 		}
-		have, err := os.ReadFile(name)
+		have, err := os.ReadFile(name) // no container can write to these volumes
 		if err != nil {
 			return err
 		}

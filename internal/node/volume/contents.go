@@ -3,6 +3,7 @@ package volume
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -78,11 +79,12 @@ func (c contentVolume) write(v *podVolume, payload Payload) error {
 	if !fresh || group == nil {
 		return nil
 	}
-	info, err := os.Stat(v.dir)
+	dir, err := os.Open(v.dir)
 	if err != nil {
 		return err
 	}
-	return giveToGroup(v.dir, info, int(*group), groupRead)
+	defer dir.Close()
+	return giveToGroup(dir, int(*group), groupRead)
 }
 
 type configMapContents struct{ *v1.ConfigMapVolumeSource }
@@ -145,15 +147,17 @@ func (p projectedContents) objects(namespace string) (refs []Ref) {
 func (p projectedContents) payload(pod *v1.Pod, in *inputs, allocatable v1.ResourceList) (Payload, error) {
 	out := Payload{}
 	var errs []error
+	size := 0
 	for i := range p.Sources {
 		part, err := p.source(i, pod, in, allocatable)
 		if err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		for name, file := range part {
-			out[name] = file
+		if size += part.size(); size > maxPayloadSize {
+			return nil, errPayloadTooLarge
 		}
+		maps.Copy(out, part)
 	}
 	return out, errors.Join(errs...)
 }

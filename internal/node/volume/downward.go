@@ -16,12 +16,16 @@ import (
 func downwardPayload(pod *v1.Pod, items []v1.DownwardAPIVolumeFile, mode *int32, user *int64, allocatable v1.ResourceList) (Payload, error) {
 	out := Payload{}
 	var errs []error
+	size := 0
 	for i := range items {
 		item := &items[i]
 		value, err := downwardValue(pod, item, allocatable)
 		if err != nil {
 			errs = append(errs, err)
 			continue
+		}
+		if size += len(value); size > maxPayloadSize {
+			return nil, errPayloadTooLarge
 		}
 		out[path.Clean(item.Path)] = File{Data: []byte(value), Mode: modeOr(item.Mode, mode), User: userOr(item.User, user)}
 	}
@@ -43,9 +47,8 @@ func resourceValue(pod *v1.Pod, ref *v1.ResourceFieldSelector, allocatable v1.Re
 		if c.Name != ref.ContainerName {
 			continue
 		}
-		withLimits := c.DeepCopy()
-		withLimits.Resources.Limits = pods.EffectiveLimits(pod, c, allocatable)
-		return resourcehelper.ExtractContainerResourceValue(ref, withLimits)
+		resources := v1.ResourceRequirements{Requests: c.Resources.Requests, Limits: pods.EffectiveLimits(pod, c, allocatable)}
+		return resourcehelper.ExtractContainerResourceValue(ref, &v1.Container{Resources: resources})
 	}
 	return "", fmt.Errorf("container %s not found", ref.ContainerName)
 }

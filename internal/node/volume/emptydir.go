@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // tmpfsMode is the mode that the kernel gives a tmpfs, and so that of upstream's volumes in memory.
@@ -115,14 +116,14 @@ func quantityOrZero(q *resource.Quantity) int64 {
 	if q == nil {
 		return 0
 	}
-	return q.Value()
+	return saturate.Value(*q)
 }
 
 // podMemoryLimit is the pod's own memory limit, or the sum of its containers'; 0 when one of them has none.
 func podMemoryLimit(pod *v1.Pod) int64 {
 	if pod.Spec.Resources != nil {
 		if q, ok := pod.Spec.Resources.Limits[v1.ResourceMemory]; ok {
-			return q.Value()
+			return saturate.Value(q)
 		}
 	}
 	var sum int64
@@ -131,7 +132,7 @@ func podMemoryLimit(pod *v1.Pod) int64 {
 		if !ok {
 			return 0
 		}
-		sum += q.Value()
+		sum = saturate.Add(sum, saturate.Value(q))
 	}
 	return sum
 }

@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/proa-project/proa/internal/node/expansion"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // volumesFolder holds the volumes of a pod, as <plugin>/<volume>.
@@ -95,10 +96,10 @@ func New(cfg Config) (*Manager, error) {
 	if cfg.Root == "" || cfg.Client == nil {
 		return nil, errors.New("volume manager: Root and Client are needed")
 	}
-	// Resolved, since the mount table, which teardown goes by, knows no links.
-	if err := os.MkdirAll(cfg.Root, 0o750); err != nil {
+	if err := tree.MakePrivate(cfg.Root); err != nil {
 		return nil, fmt.Errorf("volume manager: %w", err)
 	}
+	// Resolved, since the mount table, which teardown goes by, knows no links.
 	root, err := filepath.EvalSymlinks(cfg.Root)
 	if err != nil {
 		return nil, fmt.Errorf("volume manager: %w", err)

@@ -10,7 +10,10 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/proa-project/proa/internal/kube/expand"
 )
 
 // subPathsFolder holds the bind mounts of a pod's subPaths, as <volume>/<container>/<index of the volumeMount>.
@@ -153,39 +156,18 @@ func expandSubPath(want *v1.VolumeMount, container string, env map[string]string
 	if want.SubPathExpr == "" {
 		return want.SubPath, nil
 	}
-	expanded, missing := expand(want.SubPathExpr, env)
+	missing := sets.New[string]()
+	expanded, err := expand.String(want.SubPathExpr, func(name string) (string, bool) {
+		if env[name] == "" {
+			missing.Insert(name)
+		}
+		return env[name], true
+	}, maxPathLength)
 	if len(missing) > 0 {
-		slices.Sort(missing)
-		return "", fmt.Errorf("failed to expand subPathExpr for volumeMount %q of container %q: %w", want.Name, container,
-			errors.New("missing value for "+strings.Join(slices.Compact(missing), ", ")))
+		err = errors.New("missing value for " + strings.Join(sets.List(missing), ", "))
+	}
+	if err != nil {
+		return "", fmt.Errorf("failed to expand subPathExpr for volumeMount %q of container %q: %w", want.Name, container, err)
 	}
 	return expanded, nil
-}
-
-// expand replaces each $(NAME) by its value and lists the variables without one. $$ is a dollar sign, so $$(NAME) becomes $(NAME).
-// Everything else stays as it is.
-func expand(text string, env map[string]string) (out string, missing []string) {
-	var b strings.Builder
-	for {
-		before, after, found := strings.Cut(text, "$")
-		b.WriteString(before)
-		if !found {
-			return b.String(), missing
-		}
-		switch {
-		case strings.HasPrefix(after, "$"):
-			b.WriteByte('$')
-			text = after[1:]
-		case strings.HasPrefix(after, "(") && strings.Contains(after, ")"):
-			name, rest, _ := strings.Cut(after[1:], ")")
-			if env[name] == "" {
-				missing = append(missing, name)
-			}
-			b.WriteString(env[name])
-			text = rest
-		default:
-			b.WriteByte('$')
-			text = after
-		}
-	}
 }

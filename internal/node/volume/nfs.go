@@ -3,6 +3,7 @@ package volume
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os/exec"
 	"slices"
 	"strings"
@@ -37,9 +38,17 @@ func (n nfs) setUp(ctx context.Context, _ *Manager, v *podVolume, _ *inputs) err
 	if options = slices.Compact(options); len(options) > 0 {
 		args = append(args, "-o", strings.Join(options, ","))
 	}
-	source := n.Server + ":" + n.Path
+	source := n.source()
 	if out, err := exec.CommandContext(ctx, "mount", append(args, "--", source, v.dir)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("mount failed: %w\nMounting command: mount\nMounting arguments: %s %s %s\nOutput: %s", err, strings.Join(args, " "), source, v.dir, out)
 	}
 	return nil
+}
+
+// source returns the export as mount(8) names it, with an IPv6 address in brackets.
+func (n nfs) source() string {
+	if addr, err := netip.ParseAddr(n.Server); err == nil && addr.Is6() {
+		return "[" + n.Server + "]:" + n.Path
+	}
+	return n.Server + ":" + n.Path
 }

@@ -1,13 +1,17 @@
 package volume
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
 
+	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // Permissions that the group gets: of files, and besides of folders.
@@ -38,24 +42,26 @@ func setGroup(root string, group *int64, readOnly bool, policy *v1.PodFSGroupCha
 	if readOnly {
 		bits = groupRead
 	}
-	var errs []error
-	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
+	// The root comes last, so that OnRootMismatch repeats a walk that a crash interrupted.
+	return tree.Walk(context.Background(), root, func(e tree.Entry) error {
+		handle, err := e.Handle()
 		if err != nil {
 			return err
 		}
-		info, err := entry.Info()
-		if err != nil {
-			return err
-		}
-		errs = append(errs, giveToGroup(name, info, int(*group), bits))
-		return nil
+		defer handle.Close()
+		return giveToGroup(handle, int(*group), bits)
 	})
-	return errors.Join(append(errs, err)...)
 }
 
-func giveToGroup(name string, info fs.FileInfo, group int, bits fs.FileMode) error {
-	if err := os.Lchown(name, -1, group); err != nil {
+// giveToGroup changes the file that handle refers to. It takes no path: a container that shares the
+// volume could replace the file by a link to one of the host between two system calls.
+func giveToGroup(handle *os.File, group int, bits fs.FileMode) error {
+	info, err := handle.Stat()
+	if err != nil {
 		return err
+	}
+	if err := unix.Fchownat(int(handle.Fd()), "", -1, group, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return &fs.PathError{Op: "chown", Path: handle.Name(), Err: err}
 	}
 	if info.Mode()&fs.ModeSymlink != 0 {
 		return nil
@@ -64,7 +70,10 @@ func giveToGroup(name string, info fs.FileInfo, group int, bits fs.FileMode) err
 	if info.IsDir() {
 		mode |= groupSearch | fs.ModeSetgid
 	}
-	return os.Chmod(name, mode)
+	if err := unix.Chmod(fdPath(handle), posixBits(mode)); err != nil {
+		return &fs.PathError{Op: "chmod", Path: handle.Name(), Err: err}
+	}
+	return nil
 }
 
 // A volume that outlives its pods is given to a pod's group once, when the pod first mounts it: from then on its files' owners

@@ -26,6 +26,19 @@ const (
 	maxPathLength = 4096
 )
 
+// maxPayloadSize limits the files of one volume, in bytes. An object has at most 1 MiB, but a volume may
+// repeat a key under thousands of paths, and the node agent's memory would pay for it.
+const maxPayloadSize = 64 << 20
+
+var errPayloadTooLarge = fmt.Errorf("the volume's files exceed %d MiB", maxPayloadSize>>20)
+
+func (p Payload) size() (bytes int) {
+	for _, file := range p {
+		bytes += len(file.Data)
+	}
+	return bytes
+}
+
 // defaultFileMode is the API's default. It is needed for static pods, whose defaults nobody has filled in.
 const defaultFileMode = 0o644
 
@@ -138,6 +151,9 @@ func allContainers(pod *v1.Pod) []*v1.Container {
 
 // validate refuses paths that lead out of the volume and names that writeAtomic uses itself ("..data", "..2026_…").
 func (p Payload) validate() error {
+	if p.size() > maxPayloadSize {
+		return errPayloadTooLarge
+	}
 	for name := range p {
 		if err := validatePath(name); err != nil {
 			return err

@@ -107,8 +107,8 @@ func TestCommonUser(t *testing.T) {
 func TestExpand(t *testing.T) {
 	env := map[string]string{"A": "1", "EMPTY": ""}
 	for in, want := range map[string]string{"x-$(A)": "x-1", "$$(A)": "$(A)", "$A": "$A", "$(A": "$(A", "$": "$", "$$$(A)": "$1"} {
-		if got, missing := expand(in, env); got != want || missing != nil {
-			t.Errorf("%s: %q, missing %v", in, got, missing)
+		if got, err := expandSubPath(&v1.VolumeMount{SubPathExpr: in}, "c", env); got != want || err != nil {
+			t.Errorf("%s: %q, %v", in, got, err)
 		}
 	}
 	_, err := expandSubPath(&v1.VolumeMount{Name: "v", SubPathExpr: "$(NO)/$(EMPTY)"}, "c", env)

@@ -21,6 +21,9 @@ func openSubPath(volume, subPath string) (*os.File, error) {
 	if filepath.IsAbs(subPath) {
 		return nil, fmt.Errorf("error SubPath `%s` must not be an absolute path", subPath)
 	}
+	if len(subPath) > maxPathLength { // resolveWithin takes quadratic time
+		return nil, fmt.Errorf("SubPath must not be longer than %d bytes", maxPathLength)
+	}
 	for part := range strings.SplitSeq(subPath, "/") {
 		if part == ".." {
 			return nil, fmt.Errorf("unable to provision SubPath `%s`: must not contain '..'", subPath)
