@@ -5,19 +5,37 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"strings"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/proa-project/proa/internal/kube/execoutput"
+	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/node/httpget"
 	"github.com/proa-project/proa/internal/node/podlife"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+// A hook's error ends up in the pod's status, its history and the log. These limits are in bytes.
+const (
+	maxHookOutput  = 2 << 10 // of each stream of a command
+	maxHookCommand = 1 << 10
+	maxHookError   = 16 << 10
 )
 
 // runHook runs a lifecycle hook until it has ended.
 func (e *Executor) runHook(ctx context.Context, r Request) error {
+	err := e.runHandler(ctx, r)
+	if err != nil && len(err.Error()) > maxHookError {
+		return errors.New(printable.Truncate(err.Error(), maxHookError))
+	}
+	return err
+}
+
+func (e *Executor) runHandler(ctx context.Context, r Request) error {
 	c, err := findContainer(r.Pod, r.Action.Container)
 	if err != nil {
 		return err
@@ -52,21 +70,27 @@ func handlerOf(c *v1.Container, name podlife.HookName) (*v1.LifecycleHandler, er
 }
 
 func (e *Executor) execHook(ctx context.Context, r Request, c *v1.Container, a *v1.ExecAction) error {
+	command := printable.Truncate(strings.Join(a.Command, " "), maxHookCommand)
 	fail := func(err error, output string) error {
-		return fmt.Errorf("Exec lifecycle hook (%v) for Container %q in Pod %q failed - error: %v, message: %q",
-			a.Command, c.Name, podName(r.Pod), err, output)
+		return fmt.Errorf("Exec lifecycle hook ([%s]) for Container %q in Pod %q failed - error: %v, message: %q",
+			command, c.Name, podName(r.Pod), err, output)
 	}
-	resp, err := e.Runtime.ExecSync(ctx, &runtimeapi.ExecSyncRequest{
-		ContainerId: r.Action.ContainerID, Cmd: a.Command, Timeout: int64((r.Action.Grace + time.Second - 1) / time.Second),
+	// One byte more than is kept shows that the output was longer.
+	resp, err := e.Runtime.ExecSync(execoutput.WithLimit(ctx, maxHookOutput+1), &runtimeapi.ExecSyncRequest{
+		ContainerId: r.Action.ContainerID, Cmd: a.Command, Timeout: int64(math.Ceil(r.Action.Grace.Seconds())),
 	})
 	if err != nil {
 		return fail(errors.New(message(err)), "")
 	}
 	if resp.ExitCode != 0 {
-		return fail(fmt.Errorf("command '%s' exited with %d: %s", strings.Join(a.Command, " "), resp.ExitCode, resp.Stderr),
-			string(append(resp.Stdout, resp.Stderr...)))
+		stdout, stderr := hookOutput(resp.Stdout), hookOutput(resp.Stderr)
+		return fail(fmt.Errorf("command '%s' exited with %d: %s", command, resp.ExitCode, stderr), stdout+stderr)
 	}
 	return nil
+}
+
+func hookOutput(stream []byte) string {
+	return printable.Truncate(string(stream[:min(len(stream), maxHookOutput+1)]), maxHookOutput)
 }
 
 // httpHook sends the request of an httpGet hook. As upstream, every response counts as success.
@@ -123,7 +147,7 @@ func (e *Executor) sleepHook(ctx context.Context, r Request, c *v1.Container, se
 	case <-ctx.Done():
 		return fmt.Errorf("Sleep lifecycle hook (%d) for Container %q in Pod %q failed - error: container terminated before sleep hook finished",
 			seconds, c.Name, podName(r.Pod))
-	case <-e.Clock.After(time.Duration(seconds) * time.Second):
+	case <-e.Clock.After(saturate.Seconds(seconds)):
 		return nil
 	}
 }

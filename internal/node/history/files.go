@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -22,6 +23,9 @@ const suffix = ".history"
 
 // maxLines is the length of a file at which it is rewritten with only what the history still has.
 const maxLines = 4000
+
+// maxLineSize is the longest line that is read, in bytes. Earlier versions wrote lines of any length.
+const maxLineSize = 64 << 10
 
 // Stored is a history read from disk.
 type Stored struct {
@@ -90,14 +94,23 @@ func (f *Files) Load(before time.Time) ([]Stored, error) {
 
 // Read returns the history of one pod.
 func (f *Files) Read(uid types.UID) (Stored, error) {
-	data, err := os.ReadFile(f.path(uid))
+	file, err := os.Open(f.path(uid))
 	if err != nil {
 		return Stored{}, fmt.Errorf("load history: %w", err)
 	}
+	defer file.Close()
 	s, n := Stored{UID: uid}, 0
-	for lines := bufio.NewScanner(bytes.NewReader(data)); lines.Scan(); n++ {
+	for lines := bufio.NewReaderSize(file, maxLineSize); ; n++ {
+		// An overlong line comes in pieces, none of which parses.
+		text, _, err := lines.ReadLine()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return Stored{}, fmt.Errorf("load history: %w", err)
+		}
 		var l line
-		if json.Unmarshal(lines.Bytes(), &l) != nil {
+		if json.Unmarshal(text, &l) != nil {
 			continue
 		}
 		switch {
@@ -134,7 +147,7 @@ func (f *Files) Append(uid types.UID, namespace, name string, entries []podlife.
 		n += write(&b, line{Pod: &podLine{namespace, name}})
 	}
 	for i := range entries {
-		n += write(&b, line{Entry: &entries[i]})
+		n += write(&b, line{Entry: new(boundedEntry(entries[i]))})
 	}
 	for i := range spans {
 		n += write(&b, line{Span: &spans[i]})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/node/podlife"
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 // Limits of one pod's history.
@@ -19,6 +20,8 @@ const (
 	maxSpans   = 500
 	// keptFromStart is how many of them are the pod's first ones.
 	keptFromStart = 60
+	// maxText limits each text, in bytes. Texts quote hooks, probes, registries and the pod's spec.
+	maxText = 2 << 10
 )
 
 // Span is a period of time that a pod or container spent in a state.
@@ -63,7 +66,20 @@ type History struct {
 
 // Add appends entries to the decision log.
 func (h *History) Add(entries []podlife.LogEntry) {
-	h.Log = limitLength(append(h.Log, entries...), maxEntries)
+	for _, e := range entries {
+		h.Log = append(h.Log, boundedEntry(e))
+	}
+	h.Log = limitLength(h.Log, maxEntries)
+}
+
+func boundedEntry(e podlife.LogEntry) podlife.LogEntry {
+	e.What, e.Why = printable.Truncate(e.What, maxText), printable.Truncate(e.Why, maxText)
+	return e
+}
+
+func (s Span) bounded() Span {
+	s.Note = printable.Truncate(s.Note, maxText)
+	return s
 }
 
 // Observe takes the states that the pod is in now: it opens a span for each new one and ends the
@@ -85,7 +101,7 @@ func (h *History) Observe(now time.Time, states []Span) []Span {
 			if s.From.IsZero() {
 				s.From = now
 			}
-			open, changed = append(open, s), append(changed, s)
+			open, changed = append(open, s.bounded()), append(changed, s.bounded())
 		}
 	}
 	h.Open = open
@@ -100,13 +116,14 @@ func (h *History) AddEnded(s Span) []Span {
 	} else if slices.ContainsFunc(h.Spans, func(o Span) bool { return o.ID == s.ID && o.From.Equal(s.From) }) {
 		return nil
 	}
-	ended := []Span{s}
+	ended := []Span{s.bounded()}
 	h.addEnded(ended)
 	return ended
 }
 
 // restore adds a span that was read from disk.
 func (h *History) restore(s Span) {
+	s = s.bounded()
 	h.Open = slices.DeleteFunc(h.Open, func(o Span) bool { return o.ID == s.ID })
 	if s.To.IsZero() {
 		h.Open = append(h.Open, s)

@@ -15,6 +15,8 @@ import (
 	"google.golang.org/grpc/codes"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/proa-project/proa/internal/kube/execoutput"
+	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
@@ -62,11 +64,12 @@ func (s *Service) ExecSync(ctx context.Context, req *runtimeapi.ExecSyncRequest)
 	run := ctx
 	if req.Timeout > 0 {
 		var cancel context.CancelFunc
-		run, cancel = context.WithTimeout(ctx, time.Duration(req.Timeout)*time.Second)
+		run, cancel = context.WithTimeout(ctx, saturate.Seconds(req.Timeout))
 		defer cancel()
 	}
 	var stdout, stderr bytes.Buffer
-	code, err := s.exec(run, c, req.Cmd, pipes{out: &limitedWriter{w: &stdout, left: execOutputLimit}, err: &limitedWriter{w: &stderr, left: execOutputLimit}})
+	limit := execoutput.Limit(ctx, execOutputLimit)
+	code, err := s.exec(run, c, req.Cmd, pipes{out: &limitedWriter{w: &stdout, left: limit}, err: &limitedWriter{w: &stderr, left: limit}})
 	if run.Err() != nil && ctx.Err() == nil {
 		return nil, newError(codes.DeadlineExceeded, "command %q timed out after %ds", req.Cmd, req.Timeout)
 	}
