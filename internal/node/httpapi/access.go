@@ -2,8 +2,10 @@ package httpapi
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -60,8 +62,11 @@ func (s *Server) authorizeRequest(w http.ResponseWriter, r *http.Request) bool {
 // user returns the user of the verified client certificate, else the one that Authenticate finds.
 func (s *Server) user(r *http.Request) (*User, error) {
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
-		subject := r.TLS.VerifiedChains[0][0].Subject
-		return &User{Name: subject.CommonName, Groups: append(subject.Organization, "system:authenticated")}, nil
+		cert := r.TLS.VerifiedChains[0][0]
+		// The handshake checked the dates, but a connection can outlive its certificate.
+		if cert.Subject.CommonName != "" && time.Now().Before(cert.NotAfter) {
+			return &User{Name: cert.Subject.CommonName, Groups: append(slices.Clone(cert.Subject.Organization), "system:authenticated")}, nil
+		}
 	}
 	if s.cfg.Authenticate == nil {
 		return nil, nil
@@ -160,10 +165,11 @@ func SubjectAccessReviews(client kubernetes.Interface) Authorize {
 	}
 }
 
-// reviewCache holds answers of the API server until they expire. When it is full it is emptied.
+// reviewCache holds answers of the API server until they expire. When it is full it is emptied. It keeps
+// hashes of the keys: anyone can send a token of a megabyte, and valid ones should not stay in memory.
 type reviewCache[V any] struct {
 	mu    sync.Mutex
-	items map[string]timed[V]
+	items map[[sha256.Size]byte]timed[V]
 }
 
 type timed[V any] struct {
@@ -171,12 +177,14 @@ type timed[V any] struct {
 	until time.Time
 }
 
-func newReviewCache[V any]() *reviewCache[V] { return &reviewCache[V]{items: map[string]timed[V]{}} }
+func newReviewCache[V any]() *reviewCache[V] {
+	return &reviewCache[V]{items: map[[sha256.Size]byte]timed[V]{}}
+}
 
 func (a *reviewCache[V]) get(key string) (V, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	item, ok := a.items[key]
+	item, ok := a.items[sha256.Sum256([]byte(key))]
 	return item.value, ok && time.Now().Before(item.until)
 }
 
@@ -186,5 +194,5 @@ func (a *reviewCache[V]) put(key string, value V, ttl time.Duration) {
 	if len(a.items) >= maxReviews {
 		clear(a.items)
 	}
-	a.items[key] = timed[V]{value, time.Now().Add(ttl)}
+	a.items[sha256.Sum256([]byte(key))] = timed[V]{value, time.Now().Add(ttl)}
 }

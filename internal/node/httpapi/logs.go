@@ -15,6 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/node/httpapi/podlog"
 )
 
@@ -129,7 +130,7 @@ func logOptions(q url.Values, now time.Time) (opts podlog.Options, previous bool
 	opts = podlog.Options{Tail: number("tailLines"), Limit: number("limitBytes"), Timestamps: flag("timestamps"), Follow: flag("follow")}
 	previous = flag("previous")
 	if seconds := number("sinceSeconds"); seconds != nil {
-		opts.Since = now.Add(-time.Duration(*seconds) * time.Second)
+		opts.Since = now.Add(-saturate.Seconds(*seconds))
 	}
 	if text := q.Get("sinceTime"); text != "" {
 		since, parseErr := time.Parse(time.RFC3339Nano, text)

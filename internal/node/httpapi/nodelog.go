@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
@@ -15,7 +16,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
+
+	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
 const (
@@ -110,11 +114,31 @@ func (s *Server) nodeLogs() http.Handler {
 			http.Error(w, "logs endpoint is disabled.", http.StatusMethodNotAllowed) // as upstream
 		})
 	}
-	files := http.FileServer(http.Dir(s.cfg.NodeLogs))
+	files := http.FileServer(logDirectory(s.cfg.NodeLogs))
 	if !s.cfg.LogQueries {
 		return files
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.logQueries(files, w, r) })
+}
+
+// logDirectory serves the regular files and directories below it. Unlike http.Dir it follows no symbolic
+// link to the rest of the host, which a pod that mounts a log directory could create.
+type logDirectory string
+
+var _ http.FileSystem = logDirectory("")
+
+func (d logDirectory) Open(name string) (http.File, error) {
+	file, err := safeopen.Regular(string(d), name)
+	if errors.Is(err, safeopen.ErrNotRegular) {
+		file, err = safeopen.Dir(string(d), name)
+	}
+	if errors.Is(err, syscall.ENOTDIR) {
+		err = fs.ErrNotExist
+	}
+	if err != nil {
+		return nil, err
+	}
+	return file, nil
 }
 
 // logQueries serves the logs of services to requests with a query, and passes all others to files.

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
 // Runtime is the part of the container runtime that the rotator uses.
@@ -158,13 +160,15 @@ func (r *Rotator) removeOldLogs(path string) error {
 
 // compress replaces name by name.gz. A crash may leave name.tmp, or both files: planFor deals with that.
 func compress(name string) (err error) {
-	in, err := os.Open(name)
+	// Log collectors mount the directory, so neither name is trusted.
+	in, err := safeopen.Regular(filepath.Dir(name), filepath.Base(name))
 	if err != nil {
 		return err
 	}
 	defer in.Close()
 	temporary := name + ".tmp"
-	out, err := os.OpenFile(temporary, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o640)
+	_ = os.Remove(temporary) // if it stays, O_EXCL reports it
+	out, err := os.OpenFile(temporary, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err
 	}

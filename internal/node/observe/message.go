@@ -2,9 +2,11 @@ package observe
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/podlife"
+	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
 // Limits of a termination message, as documented in the API.
@@ -87,18 +90,18 @@ func logTail(path string) string {
 // readTail reads at most the last n bytes of a regular file. The container controls the path, so it
 // may be something else, such as a FIFO.
 func readTail(path string, n int64) ([]byte, error) {
-	info, err := os.Lstat(path)
-	if err != nil {
-		return nil, err
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // not even a link to a neighbouring file
+		return nil, errors.New("is no regular file")
 	}
-	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("is no regular file")
-	}
-	f, err := os.Open(path)
+	f, err := safeopen.Regular(filepath.Dir(path), filepath.Base(path))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
 	if info.Size() > n {
 		if _, err := f.Seek(-n, io.SeekEnd); err != nil {
 			return nil, err

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
 // maxLine is the longest line of a file that is read. Runtimes write entries of at most 16 KiB.
@@ -68,12 +70,18 @@ type logFile struct {
 	compressed bool
 }
 
+// openFile opens a regular file in the directory of a log. Log collectors mount that directory, and must
+// not be able to point a log at a file of the host.
+func openFile(name string) (*os.File, error) {
+	return safeopen.Regular(filepath.Dir(name), filepath.Base(name))
+}
+
 // openLog opens a file of a log, or its compressed copy if it was compressed since it was listed.
 func openLog(name string) (*logFile, error) {
-	file, err := os.Open(name)
+	file, err := openFile(name)
 	if errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, ".gz") {
 		name += ".gz"
-		file, err = os.Open(name)
+		file, err = openFile(name)
 	}
 	if err != nil {
 		return nil, err

@@ -74,7 +74,7 @@ func (r *reader) history(ctx context.Context) error {
 	var start startPoint
 	switch {
 	case r.opts.Tail != nil:
-		start, err = findTail(&p, r.opts, max(*r.opts.Tail, 0))
+		start, err = findTail(&p, r.opts, min(max(*r.opts.Tail, 0), maxTail))
 	case !r.opts.Since.IsZero():
 		start, err = findSince(&p, r.opts.Since)
 	}

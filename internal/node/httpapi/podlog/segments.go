@@ -46,7 +46,7 @@ func (p *fileList) segmentStarts(i int) ([]int64, error) {
 			return starts, nil
 		}
 		var err error
-		if file, err = os.Open(p.rotated[i]); errors.Is(err, fs.ErrNotExist) {
+		if file, err = openFile(p.rotated[i]); errors.Is(err, fs.ErrNotExist) {
 			return starts, nil // removed or compressed meanwhile
 		} else if err != nil {
 			return nil, err

@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// maxTail is more lines than any log has, and small enough to calculate with.
+const maxTail = 1 << 40
+
 // lineStart is where a line of output begins.
 type lineStart struct {
 	segment int   // index in fileList.segments

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
 // File is the log file of a container, for both of its streams. It can be rotated: moved away and opened again.
@@ -35,7 +37,7 @@ func (f *File) Reopen() error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	opened, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+	opened, err := safeopen.Append(filepath.Dir(f.path), filepath.Base(f.path), 0o640) // log collectors mount the directory
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
