@@ -180,7 +180,7 @@ func (m *containerCreation) input(ctx context.Context, img Image, rootfs string)
 			ResolvConf: filepath.Join(etc, "resolv.conf"), Hostname: filepath.Join(etc, "hostname"), Hosts: filepath.Join(etc, "hosts"),
 		},
 	}
-	steps := []func(context.Context, *spec.Input) error{m.users, m.mounts, m.imageVolumes, m.devices, m.seccomp, m.appArmor, m.target}
+	steps := []func(context.Context, *spec.Input) error{m.users, m.mounts, m.imageVolumes, m.devices, m.cgroupOptions, m.seccomp, m.appArmor, m.target}
 	for _, step := range steps {
 		if err := step(ctx, &in); err != nil {
 			return in, err
@@ -233,13 +233,13 @@ func (m *containerCreation) source(ctx context.Context, n int, mount *runtimeapi
 	if mount.Propagation == runtimeapi.MountPropagation_PROPAGATION_PRIVATE {
 		return source, nil
 	}
-	table, err := readMounts()
+	on, err := findMount(source)
 	if err != nil {
 		return "", err
 	}
 	slave := mount.Propagation == runtimeapi.MountPropagation_PROPAGATION_HOST_TO_CONTAINER
-	if point, ok := table.propagates(source, slave); !ok {
-		return "", newError(codes.InvalidArgument, "mount %s: path %q is mounted on %q but it is not a shared mount", mount.ContainerPath, mount.HostPath, point)
+	if !propagates(on, slave) {
+		return "", newError(codes.InvalidArgument, "mount %s: path %q is mounted on %q but it is not a shared mount", mount.ContainerPath, mount.HostPath, on.Mountpoint)
 	}
 	return source, nil
 }
@@ -306,6 +306,18 @@ func (m *containerCreation) devices(_ context.Context, in *spec.Input) (err erro
 		}
 		in.Devices = append(in.Devices, found)
 	}
+	return nil
+}
+
+func (m *containerCreation) cgroupOptions(_ context.Context, in *spec.Input) error {
+	if !in.Host.CgroupV2 || !m.config.GetLinux().GetSecurityContext().GetPrivileged() {
+		return nil
+	}
+	cgroups, err := findMount("/sys/fs/cgroup")
+	if err != nil {
+		return err
+	}
+	in.Host.CgroupOptions = superblockOptions(cgroups)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
@@ -22,7 +23,7 @@ func (s *Service) StopContainer(ctx context.Context, req *runtimeapi.StopContain
 		return &runtimeapi.StopContainerResponse{}, nil
 	}
 	if req.Timeout > 0 {
-		stopped, err := s.signalAndWait(ctx, c, stopSignal(c.record.Config, c.record.StopSignal), false, time.Duration(req.Timeout)*time.Second)
+		stopped, err := s.signalAndWait(ctx, c, stopSignal(c.record.Config, c.record.StopSignal), false, saturate.Seconds(req.Timeout))
 		if err != nil {
 			return nil, wrap(err, "stop container %s", c.id)
 		}

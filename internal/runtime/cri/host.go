@@ -1,7 +1,6 @@
 package cri
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -113,42 +112,4 @@ func devicesAt(path string) ([]specs.LinuxDevice, error) {
 		return nil, fmt.Errorf("no device at %s", path)
 	}
 	return out, err
-}
-
-// mountTable is the list of mounts, for checks of their propagation.
-type mountTable struct{ points map[string]string } // mount point → optional fields
-
-// readMounts parses /proc/self/mountinfo, proc_pid_mountinfo(5).
-func readMounts() (mountTable, error) {
-	data, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return mountTable{}, err
-	}
-	t := mountTable{points: map[string]string{}}
-	for line := range bytes.Lines(data) {
-		fields := strings.Fields(string(line))
-		if len(fields) < 7 {
-			continue
-		}
-		optional, _, _ := strings.Cut(strings.Join(fields[6:], " "), "-")
-		t.points[unescape(fields[4])] = optional
-	}
-	return t, nil
-}
-
-// unescape replaces the octal escapes of white space and backslashes.
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
-
-// propagates returns the mount point of the mount that path is on, and whether that mount is shared. With slaveIsEnough it
-// may also be a slave.
-func (t mountTable) propagates(path string, slaveIsEnough bool) (point string, ok bool) {
-	for point = filepath.Clean(path); ; point = filepath.Dir(point) {
-		if optional, is := t.points[point]; is {
-			ok = strings.Contains(optional, "shared:") || slaveIsEnough && strings.Contains(optional, "master:")
-			return point, ok
-		}
-		if point == "/" {
-			return point, false
-		}
-	}
 }

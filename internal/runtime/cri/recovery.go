@@ -143,6 +143,10 @@ func (s *Service) restore(ctx context.Context) error {
 		c := newContainer(sb, *r, p.keeperContainers[id])
 		s.addContainer(c)
 		s.names[containerName(sb.id, r.Config.Metadata)] = id
+		// Earlier versions let every user pass.
+		if err := s.restrictContainerDir(id, sb); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.cfg.Log.Error("Failed to restrict access to a container's root file system", "container", id, "err", err)
+		}
 	}
 	s.clean(ctx, todo)
 	return nil

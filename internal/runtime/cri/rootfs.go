@@ -14,17 +14,42 @@ import (
 	securejoin "github.com/cyphar/filepath-securejoin"
 	"golang.org/x/sys/unix"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/proa-project/proa/internal/runtime/cri/spec"
+	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
 // containerDir returns the folder with a container's mount points: rootfs, and volume-<n> for each image volume.
 func (s *Service) containerDir(id string) string { return filepath.Join(s.cfg.ContainersDir, id) }
 func (s *Service) rootfs(id string) string       { return filepath.Join(s.containerDir(id), "rootfs") }
 
+// restrictContainerDir keeps the host's users out of a container's directory. They can read its path in
+// the mount table, and the set-user-ID files and devices of a container work on the host. In a pod with
+// a user namespace, the runtime reaches the mount points as that namespace's root, which may pass by
+// its group.
+func (s *Service) restrictContainerDir(id string, sb *sandbox) error {
+	dir := s.containerDir(id)
+	gid := hostRoot(spec.IDMappings(namespaceOptions(sb.config()).GetUsernsOptions().GetGids()))
+	if gid == 0 {
+		return os.Chmod(dir, 0o700)
+	}
+	if err := os.Chown(dir, -1, gid); err != nil {
+		return err
+	}
+	return os.Chmod(dir, 0o710)
+}
+
 // mountRootfs makes the container's writable layer and mounts it on top of the image.
 func (m *containerCreation) mountRootfs(ctx context.Context, imageID string) (string, error) {
 	mounts, err := m.s.cfg.Images.Prepare(ctx, m.id, imageID, m.snapshotOptions())
 	if err != nil {
 		return "", fmt.Errorf("prepare root file system: %w", err)
+	}
+	if err := os.Mkdir(m.s.containerDir(m.id), 0o700); err != nil {
+		return "", err
+	}
+	if err := m.s.restrictContainerDir(m.id, m.sandbox); err != nil {
+		return "", err
 	}
 	at := m.s.rootfs(m.id)
 	return at, mountAt(mounts, at, m.labels.Mount)
@@ -67,8 +92,6 @@ func mountAt(mounts []mount.Mount, at, seLinuxLabel string) error {
 			mounts[i].Options = append(slices.Clone(mounts[i].Options), fmt.Sprintf("context=%q", seLinuxLabel))
 		}
 	}
-	// Mode 0711, because the root user of a user namespace, which has no rights on the host, must be able to reach the
-	// mount point. IDs can't be guessed.
 	if err := os.MkdirAll(at, 0o711); err != nil {
 		return err
 	}
@@ -130,28 +153,14 @@ func (s *Service) dropRootfs(ctx context.Context, id string, volumes []string) e
 // readRootfsFile reads a small file of a root file system. Symbolic links are resolved within root, as in the container. The
 // result is nil if the file does not exist.
 func readRootfsFile(root, path string) ([]byte, error) {
-	full, err := securejoin.SecureJoin(root, path)
-	if err != nil {
-		return nil, err
-	}
-	f, err := os.Open(full)
+	data, err := safeopen.ReadFile(root, path, maxRootfsFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read the image's users and groups: %w", err)
 	}
-	defer f.Close()
-	info, err := f.Stat()
-	switch {
-	case err != nil:
-		return nil, err
-	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s of the image is not a regular file", path)
-	case info.Size() > maxRootfsFile:
-		return nil, fmt.Errorf("%s of the image is too large", path)
-	}
-	return os.ReadFile(full)
+	return data, nil
 }
 
 // maxRootfsFile is the largest file of an image that is read into memory, in bytes.

@@ -3,10 +3,12 @@ package cri
 import (
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/opencontainers/selinux/go-selinux"
 	"github.com/opencontainers/selinux/go-selinux/label"
 	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/codes"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/proa-project/proa/internal/runtime/cri/spec"
@@ -20,6 +22,9 @@ func seLinuxLabels(sandbox string, o *runtimeapi.SELinuxOption) (spec.SELinuxLab
 	if !selinux.GetEnabled() {
 		return spec.SELinuxLabels{}, nil
 	}
+	if err := checkLabelOptions(o); err != nil {
+		return spec.SELinuxLabels{}, err
+	}
 	var options []string
 	if sandbox != "" {
 		var err error
@@ -32,6 +37,20 @@ func seLinuxLabels(sandbox string, o *runtimeapi.SELinuxOption) (spec.SELinuxLab
 		return spec.SELinuxLabels{}, fmt.Errorf("SELinux options %v: %w", o, err)
 	}
 	return spec.SELinuxLabels{Process: process, Mount: mount}, nil
+}
+
+var (
+	labelName  = regexp.MustCompile(`^[\w.-]*$`)
+	labelLevel = regexp.MustCompile(`^(s\d+(:c\d+([.,]c\d+)*)?(-s\d+(:c\d+([.,]c\d+)*)?)?)?$`)
+)
+
+// checkLabelOptions rejects what is not a part of an SELinux context. The API does not validate these
+// fields, and the label becomes a quoted mount option, which a quote in it would end.
+func checkLabelOptions(o *runtimeapi.SELinuxOption) error {
+	if !labelName.MatchString(o.GetUser()+o.GetRole()+o.GetType()) || !labelLevel.MatchString(o.GetLevel()) {
+		return newError(codes.InvalidArgument, "invalid SELinux options: user %q, role %q, type %q, level %q", o.GetUser(), o.GetRole(), o.GetType(), o.GetLevel())
+	}
+	return nil
 }
 
 // labelOptions turns the CRI's options into those of label.InitLabels, which lets later ones win.

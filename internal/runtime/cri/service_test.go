@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -448,7 +449,10 @@ func TestUsageRate(t *testing.T) {
 }
 
 func TestMountTable(t *testing.T) {
-	table := mountTable{points: map[string]string{"/": "shared:1 ", "/slave": "master:2 ", "/private": ""}}
+	table := []*mountinfo.Info{
+		{Mountpoint: "/", Optional: "shared:1"}, {Mountpoint: "/slave", Optional: "master:2"}, {Mountpoint: "/dat"},
+		{Mountpoint: "/private", Optional: "shared:3"}, {Mountpoint: "/private"},
+	}
 	for _, c := range []struct {
 		path  string
 		slave bool
@@ -457,8 +461,8 @@ func TestMountTable(t *testing.T) {
 	}{
 		{"/data/x", false, "/", true}, {"/slave/x", false, "/slave", false}, {"/slave", true, "/slave", true}, {"/private/a/b", true, "/private", false},
 	} {
-		if point, ok := table.propagates(c.path, c.slave); point != c.point || ok != c.ok {
-			t.Errorf("%s: %s, %t", c.path, point, ok)
+		if m := topMount(table, c.path); m.Mountpoint != c.point || propagates(m, c.slave) != c.ok {
+			t.Errorf("%s: %+v", c.path, m)
 		}
 	}
 }

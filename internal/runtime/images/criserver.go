@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/containerd/containerd/v2/core/snapshots"
-	cfs "github.com/containerd/continuity/fs"
 	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -247,9 +246,5 @@ func (s *Store) LayersUsage(ctx context.Context) (Usage, error) {
 
 // ContainersUsage returns the disk use of the writable layers of all containers.
 func (s *Store) ContainersUsage(ctx context.Context) (Usage, error) {
-	du, err := cfs.DiskUsage(ctx, s.ContainersDir())
-	if err != nil {
-		return Usage{}, fmt.Errorf("disk use of containers: %w", err)
-	}
-	return Usage{Bytes: du.Size, Inodes: du.Inodes}, nil
+	return s.measure(ctx, s.ContainersDir())
 }

@@ -11,6 +11,8 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
+
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 func (s *Store) metadataPath() string { return filepath.Join(s.config.Root, "meta.db") }
@@ -116,5 +118,5 @@ func (s *Store) removeOldDamage() error {
 			return nil
 		}
 	}
-	return os.RemoveAll(s.setAsidePath())
+	return tree.Remove(s.setAsidePath())
 }

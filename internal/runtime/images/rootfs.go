@@ -12,8 +12,9 @@ import (
 	"syscall"
 
 	"github.com/containerd/containerd/v2/core/mount"
-	cfs "github.com/containerd/continuity/fs"
 	"github.com/containerd/errdefs"
+
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // A container's folder below containers/:
@@ -185,7 +186,7 @@ func (s *Store) Release(ctx context.Context, key string) error {
 	old := s.containerDir(oldPrefix + key)
 	err := os.Rename(s.containerDir(key), old)
 	if errors.Is(err, fs.ErrExist) { // an earlier one with this key is still being deleted
-		if err = os.RemoveAll(old); err == nil {
+		if err = tree.Remove(old); err == nil {
 			err = os.Rename(s.containerDir(key), old)
 		}
 	}
@@ -200,7 +201,7 @@ func (s *Store) Release(ctx context.Context, key string) error {
 }
 
 func (s *Store) removeDir(dir string) {
-	if err := os.RemoveAll(dir); err != nil {
+	if err := tree.Remove(dir); err != nil {
 		s.config.Log.Error("Failed to remove a container's files", "dir", dir, "err", err)
 	}
 }
@@ -213,14 +214,20 @@ func (s *Store) RootFSUsage(ctx context.Context, key string) (Usage, error) {
 	if _, err := os.Stat(s.containerDir(key)); err != nil {
 		return Usage{}, fmt.Errorf("usage of %s: %w", key, errdefs.ErrNotFound)
 	}
-	du, err := cfs.DiskUsage(ctx, filepath.Join(s.containerDir(key), "fs"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return Usage{}, nil
+	return s.measure(ctx, filepath.Join(s.containerDir(key), "fs"))
+}
+
+// measure returns the usage of a tree that containers write to. It fails only if ctx is cancelled: a
+// container must not be able to hide its usage by making a part of the tree unreadable.
+func (s *Store) measure(ctx context.Context, dir string) (Usage, error) {
+	used, err := tree.Measure(ctx, dir)
+	if ctx.Err() != nil {
+		return Usage{}, ctx.Err()
 	}
 	if err != nil {
-		return Usage{}, fmt.Errorf("usage of %s: %w", key, err)
+		s.config.Log.Debug("Disk usage is incomplete", "dir", dir, "err", err)
 	}
-	return Usage{Bytes: du.Size, Inodes: du.Inodes}, nil
+	return Usage{Bytes: int64(used.Bytes), Inodes: int64(used.Inodes)}, nil
 }
 
 // RootFSKeys returns the keys of all root file systems that were prepared and not released.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +24,8 @@ import (
 	bolt "go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 const (
@@ -133,7 +134,7 @@ func Open(ctx context.Context, config Config) (*Store, error) {
 func (s *Store) open() error {
 	silenceGlobalLog()
 	for _, dir := range []string{s.config.Root, s.ContainersDir()} {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := tree.MakePrivate(dir); err != nil {
 			return err
 		}
 	}

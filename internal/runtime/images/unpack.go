@@ -73,9 +73,28 @@ func (s *Store) children(target ocispec.Descriptor, platform platforms.MatchComp
 		return children, err
 	})
 	if fetch == nil {
-		return counted
+		return cimages.Handlers(cimages.HandlerFunc(s.checkSize), counted)
 	}
-	return cimages.Handlers(fetch, counted)
+	return cimages.Handlers(cimages.HandlerFunc(s.checkSize), fetch, cimages.HandlerFunc(s.checkSize), counted)
+}
+
+// maxMetadataSize limits an index, a manifest and a config, in bytes, since they are read into memory.
+// Registries commonly accept manifests of up to 4 MiB.
+const maxMetadataSize = 8 << 20
+
+// checkSize rejects metadata that is too large according to its descriptor or, once it is stored, in fact.
+func (s *Store) checkSize(ctx context.Context, desc ocispec.Descriptor) ([]ocispec.Descriptor, error) {
+	if !cimages.IsIndexType(desc.MediaType) && !cimages.IsManifestType(desc.MediaType) && !cimages.IsConfigType(desc.MediaType) {
+		return nil, nil
+	}
+	size := desc.Size
+	if stored, err := s.content.Info(ctx, desc.Digest); err == nil {
+		size = max(size, stored.Size)
+	}
+	if size > maxMetadataSize {
+		return nil, fmt.Errorf("%w: %s %s has %d bytes, and the limit is %d", ErrUnsupported, desc.MediaType, desc.Digest, size, maxMetadataSize)
+	}
+	return nil, nil
 }
 
 func layerCount(children []ocispec.Descriptor) (n int) {

@@ -3,6 +3,8 @@ package spec
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/opencontainers/runtime-spec/specs-go"
@@ -73,6 +75,9 @@ type Host struct {
 	Capabilities           []string // that this process may give away, as CAP_…
 	// Devices of the host, for privileged containers.
 	Devices []specs.LinuxDevice
+	// CgroupOptions are the options of the host's cgroup2 file system, for privileged containers. They have no
+	// cgroup namespace, so their mount replaces these options, such as nsdelegate, for the whole host.
+	CgroupOptions []string
 	// MinOOMScoreAdj is the lowest score that may be set without CAP_SYS_RESOURCE.
 	MinOOMScoreAdj int
 }
@@ -93,11 +98,35 @@ func Build(in Input) (*specs.Spec, error) {
 	}
 	// The order matters: the default seccomp profile depends on the capabilities.
 	for _, step := range []func(*Input, *specs.Spec) error{
-		setProcess, setUser, setCapabilities, setNamespaces, setMounts, setDevices, setResources, setSecurity,
+		setProcess, setUser, setCapabilities, setNamespaces, setMounts, setDevices, setResources, setSecurity, checkStrings,
 	} {
 		if err := step(&in, s); err != nil {
 			return nil, err
 		}
 	}
 	return s, nil
+}
+
+// checkStrings rejects NUL in what is passed to system calls, where it would end the string early. The
+// API allows it. Errors do not quote values, which may be secrets.
+func checkStrings(_ *Input, s *specs.Spec) error {
+	hasNUL := func(text string) bool { return strings.ContainsRune(text, 0) }
+	if i := slices.IndexFunc(s.Process.Args, hasNUL); i >= 0 {
+		return invalid("argument %d of the command contains a NUL byte", i)
+	}
+	if i := slices.IndexFunc(s.Process.Env, hasNUL); i >= 0 {
+		name, _, _ := strings.Cut(s.Process.Env[i], "=")
+		return invalid("environment variable %q contains a NUL byte", name)
+	}
+	names := []string{s.Process.Cwd, s.Process.ApparmorProfile}
+	for _, m := range s.Mounts {
+		names = append(append(names, m.Destination), m.Options...)
+	}
+	for _, d := range s.Linux.Devices {
+		names = append(names, d.Path)
+	}
+	if i := slices.IndexFunc(names, hasNUL); i >= 0 {
+		return invalid("%q contains a NUL byte", names[i])
+	}
+	return nil
 }

@@ -26,12 +26,23 @@ func setMounts(in *Input, s *specs.Spec) error {
 	free := func(ms []specs.Mount) []specs.Mount {
 		return slices.DeleteFunc(ms, func(m specs.Mount) bool { return taken[m.Destination] })
 	}
-	s.Mounts = append(append(append(free(kernelMounts(in)), free(podMounts(in))...), free(volumeMounts(in))...), own...)
+	kernel, pod := free(kernelMounts(in)), free(podMounts(in))
+	if dev := slices.IndexFunc(own, func(m specs.Mount) bool { return m.Destination == "/dev" }); dev >= 0 {
+		// A volume at /dev brings its own pts and mqueue. Whatever is mounted inside a Bidirectional one
+		// covers the host's for good, so that one keeps its shm too.
+		kernel = slices.DeleteFunc(kernel, belowDev)
+		if slices.Contains(own[dev].Options, "rshared") {
+			pod = slices.DeleteFunc(pod, belowDev)
+		}
+	}
+	s.Mounts = slices.Concat(kernel, pod, free(volumeMounts(in)), own)
 	sort.SliceStable(s.Mounts, func(i, j int) bool {
 		return depth(s.Mounts[i].Destination) < depth(s.Mounts[j].Destination)
 	})
 	return nil
 }
+
+func belowDev(m specs.Mount) bool { return strings.HasPrefix(m.Destination, "/dev/") }
 
 func depth(path string) int { return strings.Count(filepath.Clean(path), "/") }
 
@@ -50,12 +61,12 @@ func kernelMounts(in *Input) []specs.Mount {
 		{Destination: "/dev/pts", Type: "devpts", Source: "devpts", Options: pts},
 		{Destination: "/dev/mqueue", Type: "mqueue", Source: "mqueue", Options: []string{"nosuid", "noexec", "nodev"}},
 		{Destination: "/sys", Type: "sysfs", Source: "sysfs", Options: []string{"nosuid", "noexec", "nodev", write}},
-		{Destination: "/sys/fs/cgroup", Type: "cgroup", Source: "cgroup", Options: []string{"nosuid", "noexec", "nodev", "relatime", write}},
+		{Destination: "/sys/fs/cgroup", Type: "cgroup", Source: "cgroup", Options: append([]string{"nosuid", "noexec", "nodev", "relatime", write}, in.Host.CgroupOptions...)},
 	}
 	// In a user namespace sysfs can be mounted only if the network namespace belongs to it, and mqueue only if the IPC
 	// namespace does. The host's are bind-mounted otherwise.
 	if in.Sandbox.UserNS != "" && in.Sandbox.NetNS == "" {
-		mounts[4] = specs.Mount{Destination: "/sys", Type: "bind", Source: "/sys", Options: []string{"rbind", "rslave", "nosuid", "noexec", "nodev", "ro"}}
+		mounts[4] = specs.Mount{Destination: "/sys", Type: "bind", Source: "/sys", Options: []string{"rbind", "rprivate", "nosuid", "noexec", "nodev", "rro"}}
 	}
 	if in.Sandbox.UserNS != "" && in.Sandbox.IPCNS == "" {
 		mounts[3] = specs.Mount{Destination: "/dev/mqueue", Type: "bind", Source: "/dev/mqueue", Options: []string{"rbind", "nosuid", "noexec", "nodev"}}

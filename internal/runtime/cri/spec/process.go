@@ -1,10 +1,11 @@
 package spec
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
-	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
 // defaultPath is the PATH of images that set none, the same as in other runtimes.
@@ -54,41 +55,35 @@ func workingDir(in *Input) string {
 
 // environment returns the variables of the image, of the runtime and of the container. Later ones replace earlier ones.
 func environment(in *Input) []string {
-	env := append([]string{}, in.Image.Env...)
-	if !hasKey(env, "PATH") {
-		env = append([]string{defaultPath}, env...)
+	env := variables{index: map[string]int{}}
+	if !slices.ContainsFunc(in.Image.Env, func(v string) bool { return strings.HasPrefix(v, "PATH=") }) {
+		env.set(defaultPath)
+	}
+	for _, v := range in.Image.Env {
+		env.set(v)
 	}
 	if in.Config.Tty {
-		env = setEnv(env, "TERM", "xterm")
+		env.set("TERM=xterm")
 	}
-	hostname := in.Pod.GetHostname()
-	if hostname == "" {
-		hostname = in.Host.Hostname
-	}
-	env = setEnv(env, "HOSTNAME", hostname)
+	env.set("HOSTNAME=" + cmp.Or(in.Pod.GetHostname(), in.Host.Hostname))
 	for _, kv := range in.Config.Envs {
-		env = setEnv(env, kv.Key, envValue(kv))
+		env.set(kv.Key + "=" + string(kv.Value))
 	}
-	return env
+	return env.list
 }
 
-func envValue(kv *runtimeapi.KeyValue) string { return string(kv.Value) }
-
-func hasKey(env []string, key string) bool {
-	for _, e := range env {
-		if strings.HasPrefix(e, key+"=") {
-			return true
-		}
-	}
-	return false
+// variables is an environment in the order in which its names were first set.
+type variables struct {
+	list  []string // NAME=value
+	index map[string]int
 }
 
-func setEnv(env []string, key, value string) []string {
-	for i, e := range env {
-		if k, _, _ := strings.Cut(e, "="); k == key {
-			env[i] = key + "=" + value
-			return env
-		}
+func (v *variables) set(assignment string) {
+	name, _, _ := strings.Cut(assignment, "=")
+	if i, ok := v.index[name]; ok {
+		v.list[i] = assignment
+		return
 	}
-	return append(env, key+"="+value)
+	v.index[name] = len(v.list)
+	v.list = append(v.list, assignment)
 }
