@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 
 	"k8s.io/cri-streaming/pkg/streaming"
@@ -22,8 +23,13 @@ type forwarding struct {
 	runtime streaming.Runtime
 	sandbox string
 	ctx     context.Context // ends with the client
-	halves  map[string]half // the first stream of a connection whose other one is to come
+
+	mu     sync.Mutex
+	halves map[string]half // the first stream of a connection whose other one is to come
 }
+
+// maxHalves is how many streams may wait for their other one. Clients open the two back to back.
+const maxHalves = 1024
 
 type half struct {
 	stream *spdy.Stream
@@ -41,6 +47,8 @@ func (s *Server) forwardPorts(w http.ResponseWriter, sandbox string) {
 	f := &forwarding{runtime: s.runtime, sandbox: sandbox, ctx: ctx, halves: map[string]half{}}
 	client := spdy.New(conn, reader, spdy.Config{Idle: streaming.DefaultConfig.StreamIdleTimeout, Check: checkForward, Opened: f.opened})
 	_ = client.Serve() // that a client vanishes is nothing to report
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for _, h := range f.halves {
 		h.late.Stop()
 	}
@@ -57,18 +65,43 @@ func checkForward(h http.Header) error {
 	return nil
 }
 
-func (f *forwarding) opened(stream *spdy.Stream) {
+// pair returns the other stream of the same connection. If there is none yet, the stream waits for it,
+// unless too many wait already.
+func (f *forwarding) pair(stream *spdy.Stream) (other *spdy.Stream, waits bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	request := requestID(stream)
-	first, ok := f.halves[request]
-	if !ok {
-		f.halves[request] = half{stream, time.AfterFunc(remotecommand.DefaultStreamCreationTimeout, func() { _ = stream.Reset() })}
+	if first, ok := f.halves[request]; ok {
+		delete(f.halves, request)
+		first.late.Stop()
+		return first.stream, false
+	}
+	if len(f.halves) >= maxHalves {
+		return nil, false
+	}
+	f.halves[request] = half{stream, time.AfterFunc(remotecommand.DefaultStreamCreationTimeout, func() {
+		f.mu.Lock()
+		if f.halves[request].stream == stream {
+			delete(f.halves, request)
+		}
+		f.mu.Unlock()
+		_ = stream.Reset()
+	})}
+	return nil, true
+}
+
+func (f *forwarding) opened(stream *spdy.Stream) {
+	other, waits := f.pair(stream)
+	if waits {
 		return
 	}
-	delete(f.halves, request)
-	first.late.Stop()
-	data, failure := stream, first.stream
-	if isData(first.stream) {
-		data, failure = first.stream, stream
+	if other == nil {
+		_ = stream.Reset()
+		return
+	}
+	data, failure := stream, other
+	if isData(other) {
+		data, failure = other, stream
 	}
 	if isData(failure) || !isData(data) {
 		_, _ = data.Reset(), failure.Reset() // two of one type

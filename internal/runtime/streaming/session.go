@@ -70,7 +70,10 @@ func (s session) connect(ctx context.Context, c streams) {
 // readSizes reads the sizes of the client's terminal until its stream or ctx ends.
 func readSizes(ctx context.Context, from io.Reader, to chan<- remotecommand.TerminalSize) {
 	defer close(to)
-	for decoder := json.NewDecoder(from); ; {
+	const maxMessage = 4 << 10 // the decoder buffers a whole value
+	bounded := &io.LimitedReader{R: from}
+	for decoder := json.NewDecoder(bounded); ; {
+		bounded.N = maxMessage
 		var size remotecommand.TerminalSize
 		if decoder.Decode(&size) != nil {
 			return

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,6 +30,14 @@ const (
 	cancelled  = 5
 )
 
+// Limits of what one client can make this process hold.
+const (
+	maxStreams     = 4096     // open at a time; more are reset
+	maxUnreadTotal = 64 << 20 // bytes that wait in all streams; more end the connection
+)
+
+var errTooMuchUnread = errors.New("too much data that nobody reads")
+
 // Config of a Conn.
 type Config struct {
 	// Idle is how long no frame may come or go before the connection is closed.
@@ -47,6 +56,7 @@ type Conn struct {
 	idle   *time.Timer
 
 	headers headerReader // used by Serve alone
+	unread  atomic.Int64 // sum of Stream.waiting
 
 	mu      sync.Mutex
 	streams map[uint32]*Stream
@@ -143,6 +153,9 @@ func (c *Conn) readData(id uint32, length int, last bool) error {
 		if s != nil {
 			s.receive(data)
 		}
+		if c.unread.Load() > maxUnreadTotal {
+			return errTooMuchUnread
+		}
 	}
 	if s != nil && last {
 		s.receiveEnd()
@@ -185,7 +198,7 @@ func (c *Conn) open(id uint32, block []byte, last bool) error {
 	if id%2 == 0 || c.stream(id) != nil {
 		return fmt.Errorf("stream %d can't be opened", id)
 	}
-	if c.cfg.Check != nil && c.cfg.Check(headers) != nil {
+	if c.full() || c.cfg.Check != nil && c.cfg.Check(headers) != nil {
 		return c.control(frameReset, id, cancelled)
 	}
 	s := newStream(c, id, headers)
@@ -206,6 +219,12 @@ func (c *Conn) stream(id uint32) *Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.streams[id]
+}
+
+func (c *Conn) full() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.streams) >= maxStreams
 }
 
 func (c *Conn) forget(s *Stream) {

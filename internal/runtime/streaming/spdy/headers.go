@@ -15,6 +15,8 @@ import (
 const (
 	// maxHeaderText is the length of a stream's headers at most, in bytes. Clients send about a hundred.
 	maxHeaderText = 16 << 10
+	// maxHeaderValues is how many values a stream's headers may have. Clients send three.
+	maxHeaderValues = 64
 	// maxWindow is how far back compressed data may refer.
 	maxWindow = 32 << 10
 )
@@ -79,7 +81,7 @@ func parseHeaders(text []byte) (http.Header, error) {
 		return w, true
 	}
 	pairs, ok := number()
-	out := http.Header{}
+	out, count := http.Header{}, 0
 	for ; ok && pairs > 0; pairs-- {
 		var name, values string
 		if name, ok = word(); !ok {
@@ -87,6 +89,9 @@ func parseHeaders(text []byte) (http.Header, error) {
 		}
 		if values, ok = word(); ok {
 			for value := range strings.SplitSeq(values, "\x00") {
+				if count++; count > maxHeaderValues {
+					return nil, fmt.Errorf("headers: more than %d values", maxHeaderValues)
+				}
 				out.Add(name, value)
 			}
 		}

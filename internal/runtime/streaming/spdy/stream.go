@@ -9,6 +9,10 @@ import (
 // maxUnread is how much of a stream may wait for its reader, in bytes. Then nothing more is read from the connection.
 const maxUnread = 1 << 20
 
+// chunkOverhead is about what it costs to queue a frame, in bytes. It counts as unread data, or frames of one byte would
+// take many times the limit.
+const chunkOverhead = 32
+
 // Stream is a stream that the client has opened. Its Close ends the direction to the client alone.
 type Stream struct {
 	id      uint32
@@ -18,7 +22,7 @@ type Stream struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	unread  [][]byte
-	waiting int  // bytes in unread
+	waiting int  // bytes in unread, with their overhead
 	noMore  bool // the client sends no more, or nobody reads it
 	closed  bool // this side sends no more
 }
@@ -51,13 +55,20 @@ func (s *Stream) Read(p []byte) (int, error) {
 	if s.unread[0] = s.unread[0][n:]; len(s.unread[0]) == 0 {
 		s.unread[0] = nil
 		s.unread = s.unread[1:]
+		s.account(-chunkOverhead)
 	}
 	if len(s.unread) == 0 {
 		s.unread = nil
 	}
-	s.waiting -= n
+	s.account(-n)
 	s.changed.Broadcast()
 	return n, nil
+}
+
+// account records a change in the amount of unread data. s.mu is held.
+func (s *Stream) account(bytes int) {
+	s.waiting += bytes
+	s.conn.unread.Add(int64(bytes))
 }
 
 func (s *Stream) Write(p []byte) (n int, err error) {
@@ -95,9 +106,10 @@ func (s *Stream) Close() error {
 	return s.conn.data(s.id, nil, true)
 }
 
-// Reset ends both directions at once.
+// Reset ends both directions immediately and drops unread data.
 func (s *Stream) Reset() error {
 	s.abort()
+	s.Discard()
 	s.conn.forget(s)
 	return s.conn.control(frameReset, s.id, cancelled)
 }
@@ -106,7 +118,8 @@ func (s *Stream) Reset() error {
 func (s *Stream) Discard() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unread, s.waiting, s.noMore = nil, 0, true
+	s.unread, s.noMore = nil, true
+	s.account(-s.waiting)
 	s.changed.Broadcast()
 }
 
@@ -129,7 +142,7 @@ func (s *Stream) receive(data []byte) {
 		return
 	}
 	s.unread = append(s.unread, data)
-	s.waiting += len(data)
+	s.account(len(data) + chunkOverhead)
 	s.changed.Broadcast()
 }
 
