@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 // symbol is how a kind of span is drawn in the chart. Of several in one column, the one that
@@ -57,7 +58,7 @@ const SpansShown = 24
 
 // Timeline writes the pod's history as a chart and a list of at most limit spans.
 func (a *Answer) Timeline(w io.Writer, s Style, now time.Time, limit int) {
-	head := a.headline(now)
+	head := printable.Line(a.headline(now))
 	fmt.Fprintln(w, s.paint(bold, head))
 	spans := sorted(a.Explanation.Spans)
 	if len(spans) == 0 {
@@ -171,7 +172,7 @@ func (c *chart) use(l symbol) {
 
 func (c *chart) write(w io.Writer) {
 	for _, lane := range c.lanes {
-		name := lane
+		name := printable.Line(lane)
 		if name == "" {
 			name = "pod"
 		}
@@ -254,14 +255,14 @@ func writeSpans(w io.Writer, s Style, spans []control.Span, end time.Time, limit
 }
 
 func spanLine(s Style, x control.Span, began, end time.Time, lanes int) string {
-	lane, took := x.Lane, Duration(x.To.Sub(x.From))
+	lane, took := printable.Line(x.Lane), Duration(x.To.Sub(x.From))
 	if lane == "" {
 		lane = "pod"
 	}
 	if x.To.IsZero() {
 		took = Duration(end.Sub(x.From)) + "+"
 	}
-	text := strings.TrimSpace(spanWord(x) + " " + x.Note)
+	text := printable.Line(strings.TrimSpace(spanWord(x) + " " + x.Note))
 	if x.Failed {
 		text = s.paint(red, text+", failed")
 	}

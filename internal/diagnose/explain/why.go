@@ -9,11 +9,13 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/kube/saturate"
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 // Why writes the answer as text, with at most limit of the last decisions.
 func (a *Answer) Why(w io.Writer, s Style, now time.Time, limit int) {
-	fmt.Fprintln(w, s.paint(bold, a.headline(now)))
+	fmt.Fprintln(w, s.paint(bold, printable.Line(a.headline(now))))
 	for _, f := range a.Findings {
 		f.write(w, s, now)
 	}
@@ -58,7 +60,7 @@ func (a *Answer) headline(now time.Time) string {
 
 func grace(pod *v1.Pod) time.Duration {
 	if g := pod.DeletionGracePeriodSeconds; g != nil {
-		return time.Duration(*g) * time.Second
+		return saturate.Seconds(*g)
 	}
 	return 0
 }
@@ -83,7 +85,7 @@ func (f Finding) write(w io.Writer, s Style, now time.Time) {
 	if subject == "" {
 		subject = "pod"
 	}
-	line := fmt.Sprintf("  %s %s", s.paint(cyan, subject), f.What)
+	line := fmt.Sprintf("  %s %s", s.paint(cyan, printable.Line(subject)), printable.Line(f.What))
 	var times []string
 	if !f.Until.IsZero() {
 		times = append(times, "in "+Duration(f.Until.Sub(now)))
@@ -96,16 +98,23 @@ func (f Finding) write(w io.Writer, s Style, now time.Time) {
 	}
 	fmt.Fprintln(w, line)
 	if f.Because != "" {
-		fmt.Fprintln(w, "    "+s.paint(red, f.Because))
+		fmt.Fprintln(w, "    "+s.paint(red, indented(f.Because)))
 	}
 	if f.Remedy != "" {
-		fmt.Fprintln(w, "    "+s.paint(green, s.arrow()+" "+f.Remedy))
+		fmt.Fprintln(w, "    "+s.paint(green, s.arrow()+" "+indented(f.Remedy)))
 	}
+}
+
+// indented prepares a message for printing below a finding. Its later lines are indented too, so that
+// they cannot pose as other findings.
+func indented(message string) string {
+	return strings.ReplaceAll(printable.Block(strings.TrimRight(message, "\r\n")), "\n", "\n    ")
 }
 
 func (a *Answer) writeDoing(w io.Writer, s Style, now time.Time) {
 	for _, i := range a.Explanation.InFlight {
-		fmt.Fprintf(w, "  %s %s: %s\n", s.paint(blue, "now"), strings.TrimSpace(i.Kind+" "+i.Container)+s.paint(dim, " (for "+Duration(now.Sub(i.Since))+")"), i.Why)
+		action := printable.Line(strings.TrimSpace(i.Kind + " " + i.Container))
+		fmt.Fprintf(w, "  %s %s: %s\n", s.paint(blue, "now"), action+s.paint(dim, " (for "+Duration(now.Sub(i.Since))+")"), printable.Line(i.Why))
 	}
 }
 
@@ -129,6 +138,6 @@ func writeLog(w io.Writer, s Style, log []control.Entry, limit int) {
 			subject = "pod"
 		}
 		fmt.Fprintf(w, "  %s  %s  %s  %s\n", s.paint(dim, e.At.In(s.Zone).Format("15:04:05.000")),
-			s.paint(cyan, pad(subject, subjects)), pad(e.What, whats), e.Why)
+			s.paint(cyan, pad(printable.Line(subject), subjects)), pad(printable.Line(e.What), whats), printable.Line(e.Why))
 	}
 }
