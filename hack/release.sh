@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 version=${VERSION:-$(git describe --tags --always --dirty)}
 nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
-internal/runtime/pause/keeper.sh internal/app/payload "$version"
+internal/runtime/pause/keeper.sh internal/cluster/binaries/payload "$version"
 go run ./cmd/quickstart/generate -o internal/cluster/quickstart/quickstart.tar
 mkdir -p dist/share
 echo "building dist/proa: without cgo, which takes some minutes the first time" >&2

@@ -11,8 +11,5 @@ import (
 
 func main() {
 	gcpause.End()
-	os.Exit(cli.Main(os.Args, cli.Servers{
-		All: app.Run, Runtime: app.RunRuntime, Clean: app.Clean, Restore: app.Restore,
-		Etcd: app.RunEtcd, API: app.RunAPIServer, CheckPrograms: app.CheckPrograms,
-	}))
+	os.Exit(cli.Main(os.Args, cli.Servers{All: app.Run, Runtime: app.RunRuntime, Etcd: app.RunEtcd, API: app.RunAPIServer}))
 }

@@ -4,32 +4,35 @@ import (
 	"context"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers"
+	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 )
 
 // startAPIOnly starts etcd, the API server and the controllers that --controllers names, and
-// returns when the API is served. It touches nothing of the machine outside the data folder,
+// returns when the API is served. It touches nothing of the host outside the data directory,
 // so it needs no root.
-func (s *server) startAPIOnly(ctx context.Context, components *errgroup.Group) error {
+func (s *system) startAPIOnly(ctx context.Context, components *errgroup.Group) error {
 	s.config.Progress("Starting etcd")
 	var g errgroup.Group
-	g.Go(func() error { return s.openState(ctx) })
-	g.Go(s.issueCredentials)
+	g.Go(func() error { return s.openEtcd(ctx) })
+	g.Go(s.issueCerts)
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	if err := s.identify(ctx); err != nil {
+	if err := etcdmember.Identify(ctx, s.controlPlane.etcd.get(), s.layout, &s.cluster); err != nil {
 		return err
 	}
 	if err := s.startAPI(ctx, components); err != nil {
 		return err
 	}
 	if len(s.config.Controllers) > 0 {
-		if err := s.elect(ctx, components, controllerProgram, s.startControllers); err != nil {
+		if err := s.elect(ctx, components, controllerManagerName, s.startControllers); err != nil {
 			return err
 		}
 	}
 	select {
-	case <-s.api.Bootstrapped():
+	case <-s.controlPlane.api.get().Bootstrapped():
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -38,8 +41,8 @@ func (s *server) startAPIOnly(ctx context.Context, components *errgroup.Group) e
 }
 
 // disabledAdmission names the admission plugins that need a controller which does not run.
-func (s *server) disabledAdmission() []string {
-	if s.config.APIOnly && !selected(s.config.Controllers, "serviceaccount-controller") {
+func (s *system) disabledAdmission() []string {
+	if s.role == RoleAPIOnly && !controllers.Selected(s.config.Controllers, "serviceaccount-controller") {
 		return []string{"ServiceAccount"}
 	}
 	return nil

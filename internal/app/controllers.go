@@ -1,75 +1,95 @@
 package app
 
 import (
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
+	"context"
 
-	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers"
+	"github.com/proa-project/proa/internal/controlplane/membership/election"
+	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/controlplane/scheduler"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/devices"
+	"github.com/proa-project/proa/internal/controlplane/scheduler/volumes"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/podrange"
 )
 
-// controllerNames are the names of the controllers for --controllers, by those of their
-// loops: kube-controller-manager's names, as far as it has the controller.
-var controllerNames = map[string]string{
-	"accounttoken":                        "serviceaccount-token-controller",
-	"attachdetach":                        "persistentvolume-attach-detach-controller",
-	"attributesclassprotection":           "volumeattributesclass-protection-controller",
-	"bootstraptoken":                      "bootstrap-signer-controller",
-	"certificate":                         "certificatesigningrequest-signing-controller",
-	"clusterdns":                          "cluster-dns-controller",
-	"ClusterRoleAggregator":               "clusterrole-aggregation-controller",
-	"cronjob":                             "cronjob-controller",
-	"daemonset":                           "daemonset-controller",
-	"deployment":                          "deployment-controller",
-	"devicetainteviction":                 "device-taint-eviction-controller",
-	"disruption":                          "disruption-controller",
-	"endpoint":                            "endpoints-controller",
-	"endpoint_slice":                      "endpointslice-controller",
-	"endpoint_slice_mirroring":            "endpointslice-mirroring-controller",
-	"ephemeralvolume":                     "ephemeral-volume-controller",
-	"garbage_collector_attempt_to_delete": "garbage-collector-controller",
-	"horizontalpodautoscaler":             "horizontal-pod-autoscaler-controller",
-	"job":                                 "job-controller",
-	"namespace":                           "namespace-controller",
-	"nodelifecycle":                       "node-lifecycle-controller",
-	"noderange":                           "node-ipam-controller",
-	"noexec_taint_pod":                    "taint-eviction-controller",
-	"persistentvolume":                    "persistentvolume-binder-controller",
-	"podgc":                               "pod-garbage-collector-controller",
-	"pvcprotection":                       "persistentvolumeclaim-protection-controller",
-	"pvprotection":                        "persistentvolume-protection-controller",
-	"replicaset":                          "replicaset-controller",
-	"replicationcontroller":               "replicationcontroller-controller",
-	"resourceclaim":                       "resourceclaim-controller",
-	"resourceclaimrelease":                "resourceclaim-controller",
-	"resourcequota_primary":               "resourcequota-controller",
-	"root_ca_cert_publisher":              "root-ca-certificate-publisher-controller",
-	"service":                             "service-lb-controller",
-	"serviceaccount":                      "serviceaccount-controller",
-	"statefulset":                         "statefulset-controller",
-	"storage_version_migrator":            "storage-version-migrator-controller",
-	"ttl_jobs_to_delete":                  "ttl-after-finished-controller",
+// elect runs a component while this server holds the Lease of that name. start creates the
+// component on informers of its own and starts it in the group.
+func (s *system) elect(ctx context.Context, components *errgroup.Group, lease string, start election.StartFunc) error {
+	client, err := kubernetes.NewForConfig(s.controlPlane.api.get().LoopbackConfig())
+	if err != nil {
+		return err
+	}
+	components.Go(func() error {
+		return s.controlPlane.elections.get().Run(ctx, client, s.controlPlane.api.get().Informers(), lease, start)
+	})
+	return nil
 }
 
-// selectControllers returns the loops that --controllers selects, by the rules of
-// kube-controller-manager: "*" is all, NAME is one, -NAME is all but one.
-func selectControllers(selection []string, loops []*reconcile.Loop) ([]*reconcile.Loop, error) {
-	known := slices.Sorted(maps.Values(controllerNames))
-	for _, s := range selection {
-		if s != "*" && !slices.Contains(known, strings.TrimPrefix(s, "-")) {
-			return nil, fmt.Errorf("--controllers: there is no %q; known are %s", s, strings.Join(known, ", "))
+func (s *system) startScheduler(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
+	clients, err := newKubeClients(ctx, schedulerName, s.controlPlane.api.get().LoopbackConfig(), shared, s.controlPlane.api.get().EventCreator())
+	if err != nil {
+		return err
+	}
+	binder, err := volumes.New(clients.client, clients.informers)
+	if err != nil {
+		return err
+	}
+	allocator, err := devices.New(ctx, clients.client, clients.informers)
+	if err != nil {
+		return err
+	}
+	sched, err := scheduler.New(scheduler.Config{
+		Client: clients.client, Informers: clients.informers, Recorder: clients.recorder(scheduler.Name, ""), Clock: clients.clock, Volumes: binder, Devices: allocator,
+		Bind: s.controlPlane.api.get().Binder(),
+	})
+	if err != nil {
+		return err
+	}
+	components.Go(func() error {
+		s.controlPlane.pending.Set(sched, informer.Pods(clients.informers).Lister())
+		defer s.controlPlane.pending.Set(nil, nil)
+		return sched.Run(ctx)
+	})
+	return nil
+}
+
+func (s *system) startControllers(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
+	clients, err := newKubeClients(ctx, controllerManagerName, s.controlPlane.api.get().LoopbackConfig(), shared, s.controlPlane.api.get().EventCreator())
+	if err != nil {
+		return err
+	}
+	objects, err := metadata.NewForConfig(clients.config)
+	if err != nil {
+		return err
+	}
+	loops, err := controllers.All(controllers.Deps{
+		Client: clients.client, Metadata: objects, Informers: clients.informers, Clock: clients.clock, CA: s.controlPlane.credentials.get().Authority.CertPEM(),
+		Recorder: func(component string) record.EventRecorder { return clients.recorder(component, "") },
+		Signer:   s.controlPlane.credentials.get().Authority,
+		Nodes:    podrange.Node{Cluster: s.cluster}.Allocation(),
+		DNS:      s.cluster.DNSAddrs(),
+	})
+	if err != nil {
+		return err
+	}
+	if s.config.Controllers != nil {
+		if loops, err = controllers.Select(s.config.Controllers, loops); err != nil {
+			return err
 		}
 	}
-	return slices.DeleteFunc(loops, func(l *reconcile.Loop) bool { return !selected(selection, controllerNames[l.Name]) }), nil
-}
-
-func selected(selection []string, name string) bool {
-	switch {
-	case slices.Contains(selection, name):
-		return true
-	case slices.Contains(selection, "-"+name):
-		return false
+	if s.cluster.Etcd == nil && s.role != RoleAPIOnly {
+		components.Go(func() error {
+			return etcdmember.RemoveDeleted(ctx, s.controlPlane.etcd.get(), s.controlPlane.servers.get(), shared, s.log)
+		})
 	}
-	return slices.Contains(selection, "*")
+	for _, loop := range loops {
+		components.Go(func() error { return loop.Run(ctx) })
+	}
+	return nil
 }

@@ -14,14 +14,15 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/util/keyutil"
 
-	"github.com/proa-project/proa/internal/cli"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/sys/logging"
 )
 
-// RunEtcd runs the built-in etcd for clients at a URL, until ctx ends.
-func RunEtcd(ctx context.Context, c cli.EtcdServerConfig) error {
-	if err := setUpLogs(""); err != nil {
+// RunEtcd runs the built-in etcd for clients at a URL, until ctx is cancelled.
+func RunEtcd(ctx context.Context, c config.EtcdServer) error {
+	if err := logging.SetUp(""); err != nil {
 		return err
 	}
 	at, err := url.Parse(c.ListenURL)
@@ -41,9 +42,9 @@ func RunEtcd(ctx context.Context, c cli.EtcdServerConfig) error {
 }
 
 // RunAPIServer runs the API server alone, with the files and addresses that the flags of
-// kube-apiserver name, until ctx ends.
-func RunAPIServer(ctx context.Context, c cli.APIServerConfig) error {
-	if err := setUpLogs(""); err != nil {
+// kube-apiserver name, until ctx is cancelled.
+func RunAPIServer(ctx context.Context, c config.APIServer) error {
+	if err := logging.SetUp(""); err != nil {
 		return err
 	}
 	config, err := apiServerConfig(c)
@@ -74,7 +75,7 @@ func RunAPIServer(ctx context.Context, c cli.APIServerConfig) error {
 }
 
 // apiServerConfig reads the files that the flags name.
-func apiServerConfig(c cli.APIServerConfig) (config apiserver.Config, err error) {
+func apiServerConfig(c config.APIServer) (config apiserver.Config, err error) {
 	config = apiserver.Config{
 		ServiceAccountIssuer: c.ServiceAccountIssuer, ServiceCIDRs: c.ServiceCIDRs, DisabledAdmission: c.DisabledAdmission, Logger: slog.Default(),
 	}

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 
-	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/deviceplugin"
 	"github.com/proa-project/proa/internal/node/dra"
@@ -20,21 +20,12 @@ import (
 	"github.com/proa-project/proa/internal/node/podsapi"
 )
 
-// hostDirs returns the cluster's directories that other programs expect at fixed paths.
-func hostDirs(l layout.Layout) hostdirs.Dirs {
-	return hostdirs.Dirs{
-		Pods: l.Pods(), Plugins: l.Plugins(), Registry: l.PluginsRegistry(),
-		DevicePlugins: filepath.Join(l.Node(), "device-plugins"), PodResources: filepath.Join(l.Node(), "pod-resources"),
-		PodsAPI: filepath.Join(l.Node(), "pods-api"), PodLogs: l.PodLogs(), ContainerLogs: l.ContainerLogs(), Lock: filepath.Dir(l.Run),
-	}
-}
-
-// makeHostDirs provides these directories if this is the machine's primary cluster, and creates the
+// makeHostDirs provides these directories if this is the host's primary cluster, and creates the
 // managers of device plugins and DRA drivers, whose sockets are in them.
 func (p *nodeAgent) makeHostDirs() (err error) {
-	dirs := hostDirs(p.layout)
+	dirs := host.Dirs(p.layout)
 	provide := dirs.Share
-	if p.primary {
+	if p.node.primary {
 		provide = dirs.Provide
 	}
 	switch err := provide(); {
@@ -58,7 +49,7 @@ func (p *nodeAgent) makeHostDirs() (err error) {
 	return err
 }
 
-// registerPlugins registers CSI and DRA drivers until ctx ends.
+// registerPlugins registers CSI and DRA drivers until ctx is cancelled.
 func (p *nodeAgent) registerPlugins(ctx context.Context) error {
 	if err := p.csi.EnsureCSINode(ctx); err != nil {
 		return err
@@ -73,7 +64,7 @@ func (p *nodeAgent) registerPlugins(ctx context.Context) error {
 // newPodResources returns the server of the pod resources API.
 func (p *nodeAgent) newPodResources() (*podresources.Server, error) {
 	return podresources.New(podresources.Config{
-		Socket: filepath.Join(p.socketDir(hostDirs(p.layout).PodResources), "kubelet.sock"),
+		Socket: filepath.Join(p.socketDir(host.Dirs(p.layout).PodResources), "kubelet.sock"),
 		Pods:   p.agent.Pods, Devices: p.devices, Claims: p.claims, Log: p.log,
 	})
 }
@@ -81,7 +72,7 @@ func (p *nodeAgent) newPodResources() (*podresources.Server, error) {
 // newPodsAPI returns the server of the pods API.
 func (p *nodeAgent) newPodsAPI() (*podsapi.Server, error) {
 	return podsapi.New(podsapi.Config{
-		Socket: filepath.Join(p.socketDir(hostDirs(p.layout).PodsAPI), "pods-api.sock"),
+		Socket: filepath.Join(p.socketDir(host.Dirs(p.layout).PodsAPI), "pods-api.sock"),
 		Pods:   p.agent, Metrics: p.metrics, Log: p.log,
 	})
 }
@@ -97,7 +88,7 @@ func (p *nodeAgent) socketDir(dir string) string {
 
 // kubeletDir returns /var/lib/kubelet if it belongs to this cluster, else "".
 func (p *nodeAgent) kubeletDir() string {
-	if p.primary && hostDirs(p.layout).Provided() {
+	if p.node.primary && host.Dirs(p.layout).Provided() {
 		return hostdirs.Kubelet
 	}
 	return ""

@@ -2,7 +2,6 @@ package app
 
 import (
 	"crypto/x509"
-	"math"
 	"net/http"
 	"slices"
 	"sync"
@@ -19,32 +18,22 @@ import (
 	"github.com/proa-project/proa/internal/node/probe"
 )
 
-// registerProcessMetrics adds the figures of this process to those that the API server serves. The registry belongs to
+// registerProcessMetrics adds the metrics of this process to those that the API server serves. The registry belongs to
 // the process, not to a cluster.
 var registerProcessMetrics = sync.OnceFunc(func() {
 	processmetrics.CountRequests()
 	legacyregistry.RawMustRegister(append(processmetrics.Collectors(), etcd.Metrics())...)
 })
 
-// newNodeMetrics returns the figures that the node's HTTPS server serves at /metrics.
-func (s *server) newNodeMetrics() *metrics.Metrics {
+// newNodeMetrics returns the metrics that the node's HTTPS server serves at /metrics.
+func (s *system) newNodeMetrics() *metrics.Metrics {
 	return metrics.New(slices.Concat(processmetrics.Collectors(), proxy.Metrics(), []prometheus.Collector{
-		validityMetric("kubelet_certificate_manager_server_ttl_seconds", "Gauge of the shortest TTL (time-to-live) of the Kubelet's serving certificate.", s.servingExpires),
-		validityMetric("kubelet_certificate_manager_client_ttl_seconds", "Gauge of the TTL (time-to-live) of the Kubelet's client certificate.", s.clientExpires),
+		metrics.CertificateTTL("kubelet_certificate_manager_server_ttl_seconds", "Gauge of the shortest TTL (time-to-live) of the Kubelet's serving certificate.", s.servingExpires),
+		metrics.CertificateTTL("kubelet_certificate_manager_client_ttl_seconds", "Gauge of the TTL (time-to-live) of the Kubelet's client certificate.", s.clientExpires),
 	})...)
 }
 
-// validityMetric is the time until expires; infinite, as upstream says, if that is zero: there is no certificate.
-func validityMetric(name, help string, expires func() time.Time) prometheus.Collector {
-	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help + " The value is in seconds until certificate expiry (negative if already expired)."}, func() float64 {
-		if at := expires(); !at.IsZero() {
-			return time.Until(at).Seconds()
-		}
-		return math.Inf(1)
-	})
-}
-
-func (s *server) servingExpires() time.Time {
+func (s *system) servingExpires() time.Time {
 	cert, err := s.servingCert()
 	if err != nil {
 		return time.Time{}
@@ -57,29 +46,19 @@ func (s *server) servingExpires() time.Time {
 }
 
 // clientExpires returns when the node can no longer log in to the API server. On a server's node that never happens.
-func (s *server) clientExpires() time.Time {
-	if s.member == nil {
+func (s *system) clientExpires() time.Time {
+	if s.role != RoleAgent {
 		return time.Time{}
 	}
-	return s.member.Expires()
+	return s.node.member.get().Expires()
 }
 
 // metricsPages returns what the node's HTTPS server serves below /metrics.
 func (p *nodeAgent) metricsPages() map[string]http.Handler {
 	return map[string]http.Handler{
 		"": p.stats.Agent(), "/resource": p.stats.Resource(), "/cadvisor": p.stats.CAdvisor(),
-		"/probes": promhttp.HandlerFor(p.metrics.Probes, promhttp.HandlerOpts{}), "/slis": healthMetrics(),
+		"/probes": promhttp.HandlerFor(p.metrics.Probes, promhttp.HandlerOpts{}), "/slis": metrics.Health(),
 	}
-}
-
-// healthMetrics serves the result of the node's one health check, which is that it answers.
-func healthMetrics() http.Handler {
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "kubernetes_healthcheck", Help: "This metric records the result of a single healthcheck.",
-		ConstLabels: prometheus.Labels{"name": "ping", "type": "healthz"},
-	}, func() float64 { return 1 }))
-	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
 
 // probeResults are the names that a kubelet's metrics give to verdicts.

@@ -4,17 +4,23 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"net/netip"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/proa-project/proa/internal/app/adapter"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/network/cni"
 	"github.com/proa-project/proa/internal/network/packetfilter"
 	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/network/podrange"
+	"github.com/proa-project/proa/internal/node/register"
 )
 
 // openNetwork sets up the node's side of the network, with its packet filter.
-func (s *server) openNetwork() (err error) {
+func (s *system) openNetwork() (err error) {
 	check := s.cluster.Ranges.Check
 	if s.config.CNI.ConfDir != "" || s.config.CRISocket != "" {
 		check = s.cluster.Ranges.CheckWithCNI
@@ -26,53 +32,42 @@ func (s *server) openNetwork() (err error) {
 	if err != nil {
 		return err
 	}
-	s.mu.Lock()
-	s.filter = filter
-	s.mu.Unlock()
+	s.network.filter.set(filter)
 	var ports []uint16
-	if s.kubelet != nil {
+	if s.role.hasNode() {
 		ports = append(ports, uint16(s.kubeletPort()))
 	}
 	if s.cluster.Server == "" {
 		ports = append(ports, uint16(s.cluster.APIPort))
 	}
-	s.network, err = podnet.New(podnet.Config{
+	err = s.network.pods.fill(podnet.New(podnet.Config{
 		ClusterID: s.layout.ID,
-		Subnets:   s.cluster.subnets(),
+		Subnets:   s.cluster.Subnets(),
 		StateDir:  s.layout.Network(),
-		Filter:    s.filter,
+		Filter:    s.network.filter.get(),
 		NodePorts: ports,
-	})
+	}))
 	if err != nil {
 		return err
 	}
-	s.plugins, err = cni.New(cni.Config{
-		ConfDir: s.config.CNI.ConfDir, PluginDirs: s.config.CNI.PluginDirs, StateDir: s.layout.CNI(), PodCIDRs: s.cluster.podRanges(), Log: s.log,
-	})
+	err = s.network.plugins.fill(cni.New(cni.Config{
+		ConfDir: s.config.CNI.ConfDir, PluginDirs: s.config.CNI.PluginDirs, StateDir: s.layout.CNI(), PodCIDRs: s.cluster.PodRanges(), Log: s.log,
+	}))
 	return err
-}
-
-func (c cluster) subnets() (all []podnet.Subnet) {
-	pods := c.podRanges()
-	for i, r := range c.Ranges.Clusters() {
-		all = append(all, podnet.Subnet{Pods: pods[i], Cluster: r, Service: podnet.InFamily(c.Ranges.Services(), r.Addr())})
-	}
-	return all
 }
 
 // startPeers keeps the pods of all other nodes reachable.
 func (p *nodeAgent) startPeers(ctx context.Context, components *errgroup.Group) error {
-	// All nodes of a cluster know its authority, and no other cluster has it.
+	// All nodes of a cluster know its CA, and no other cluster has it.
 	id := sha256.Sum256(p.authority().Raw)
 	nodes := informer.Nodes(p.kube.informers)
-	p.mu.Lock()
-	p.nodes = nodes.Lister()
-	p.mu.Unlock()
+	lister := nodes.Lister()
+	p.node.nodes.set(&lister)
 	peers, err := podnet.NewPeers(podnet.PeersConfig{
-		Node: p.cluster.Node, PodCIDRs: p.cluster.podRanges(), Nodes: nodes,
-		Tunnel: podnet.NewTunnel(p.layout.ID, binary.BigEndian.Uint32(id[:]), p.cluster.podRanges(), p.filter),
+		Node: p.cluster.Node, PodCIDRs: p.cluster.PodRanges(), Nodes: nodes,
+		Tunnel: podnet.NewTunnel(p.layout.ID, binary.BigEndian.Uint32(id[:]), p.cluster.PodRanges(), p.network.filter.get()),
 		Grow:   p.growPodRanges,
-		Remote: p.member != nil, Addrs: p.machineAddrs,
+		Remote: p.role == RoleAgent, Addrs: p.hostAddrs,
 		Announce: p.registrar.Annotate,
 		Log:      p.log,
 	})
@@ -83,21 +78,55 @@ func (p *nodeAgent) startPeers(ctx context.Context, components *errgroup.Group) 
 	return nil
 }
 
-// machineAddrs returns the current addresses of this machine and the control plane's. The
-// control plane's own machine is reached at the address that joined nodes know, unless the
+// hostAddrs returns the current addresses of this host and the control plane's. The
+// control plane's own host is reached at the address that joined nodes know, unless the
 // user names another.
-func (s *server) machineAddrs(ctx context.Context) (m podnet.MachineAddrs) {
-	if s.member != nil {
+func (s *system) hostAddrs(ctx context.Context) (m podnet.MachineAddrs) {
+	if s.role == RoleAgent {
 		var err error
-		if m.Server, m.Own, err = s.member.Addresses(ctx); err != nil {
+		if m.Server, m.Own, err = s.node.member.get().Addresses(ctx); err != nil {
 			s.log.Warn("The server's address is not known", "err", err)
 		}
 	}
-	if s.api != nil {
-		m.Own = s.addressToOthers(ctx)
+	if s.role.hasControlPlane() {
+		m.Own = discovery.LocalAddress(ctx, s.cluster.Node, s.controlPlane.servers.get(), s.controlPlane.api.get().Informers())
 	}
 	if s.config.NodeIP.IsValid() {
 		m.Own = s.config.NodeIP
 	}
 	return m
+}
+
+// growPodRanges takes over larger ranges of pod addresses. The plugins of a CNI network, some of which have put
+// the old one into the kernel, keep it.
+func (p *nodeAgent) growPodRanges(ranges []netip.Prefix) error {
+	if !p.podRange().BuiltInIPAM {
+		return nil
+	}
+	err := p.clusterFile.Update(func(c *config.Cluster) error {
+		c.SetPodRanges(ranges)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := p.network.pods.get().Grow(ranges); err != nil {
+		return err
+	}
+	p.registrar.SetPods(p.podsWithin(ranges))
+	return nil
+}
+
+// runtimeNetwork returns the network to which the built-in runtime attaches pods.
+func (s *system) runtimeNetwork() adapter.PodNetwork {
+	return adapter.PodNetwork{BuiltIn: s.network.pods.get(), Plugins: s.network.plugins.get(), ByPlugins: s.config.CNI.ConfDir != "", Policies: s.network.policies.get()}
+}
+
+func (s *system) podRange() podrange.Node {
+	return podrange.Node{Cluster: s.cluster, MaxPods: s.node.settings.Register.Pods.Max, BuiltInIPAM: s.builtInRuntime() && s.config.CNI.ConfDir == ""}
+}
+
+// podsWithin returns the pod capacity that the node reports for its pod CIDRs.
+func (s *system) podsWithin(ranges []netip.Prefix) register.Pods {
+	return register.Pods{Max: s.podRange().Capacity(ranges), CIDRs: toStrings(ranges)}
 }

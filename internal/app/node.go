@@ -2,8 +2,6 @@ package app
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"maps"
 	"net/http"
@@ -13,13 +11,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/proa-project/proa/internal/app/adapter"
+	"github.com/proa-project/proa/internal/cluster/host"
+	"github.com/proa-project/proa/internal/cluster/quickstart/deploy"
 	"github.com/proa-project/proa/internal/config/version"
-	"github.com/proa-project/proa/internal/controlplane/apiserver/core"
 	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
-	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
 	provisioner "github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/node"
@@ -30,22 +29,21 @@ import (
 	"github.com/proa-project/proa/internal/node/dra"
 	"github.com/proa-project/proa/internal/node/events"
 	"github.com/proa-project/proa/internal/node/expansion"
-	"github.com/proa-project/proa/internal/node/httpapi"
 	"github.com/proa-project/proa/internal/node/localpath"
-	"github.com/proa-project/proa/internal/node/loop"
 	"github.com/proa-project/proa/internal/node/metrics"
-	"github.com/proa-project/proa/internal/node/podlife"
+	"github.com/proa-project/proa/internal/node/nodeconfig"
 	"github.com/proa-project/proa/internal/node/probe"
 	"github.com/proa-project/proa/internal/node/register"
+	"github.com/proa-project/proa/internal/node/shutdown"
 	"github.com/proa-project/proa/internal/node/static"
 	"github.com/proa-project/proa/internal/node/stats"
 	"github.com/proa-project/proa/internal/node/volume"
 	"github.com/proa-project/proa/internal/sys/sysctl"
 )
 
-// nodeAgent has the parts of the node agent and of what runs beside it.
+// nodeAgent has the parts of the node agent and of what runs alongside it.
 type nodeAgent struct {
-	*server
+	*system
 	kube      *kubeClients
 	runtime   node.Runtime
 	images    node.Images
@@ -54,6 +52,7 @@ type nodeAgent struct {
 	volumes   *volume.Manager
 	storage   *localpath.Provisioner
 	registrar *register.Registrar
+	shutdown  *shutdown.Manager
 	agent     *node.Agent
 	stats     *stats.Provider
 	devices   *deviceplugin.Manager
@@ -65,12 +64,12 @@ type nodeAgent struct {
 
 // startNode starts the node agent and everything that belongs to it. The channel is closed when the
 // node is Ready.
-func (s *server) startNode(ctx context.Context, clients *kubeClients, components *errgroup.Group) (<-chan struct{}, error) {
-	p := &nodeAgent{server: s, kube: clients, recorder: clients.recorder("kubelet", s.cluster.Node), metrics: s.newNodeMetrics()}
+func (s *system) startNode(ctx context.Context, clients *kubeClients, components *errgroup.Group) (<-chan struct{}, error) {
+	p := &nodeAgent{system: s, kube: clients, recorder: clients.recorder("kubelet", s.cluster.Node), metrics: s.newNodeMetrics()}
 	if err := p.startRuntime(ctx, components); err != nil {
 		return nil, err
 	}
-	for _, make := range []func() error{
+	for _, create := range []func() error{
 		func() error { return sysctl.RaiseInotifyLimits(sysctl.Inotify) },
 		p.makeHostDirs,
 		p.makeRegistrar,
@@ -79,7 +78,7 @@ func (s *server) startNode(ctx context.Context, clients *kubeClients, components
 		p.makeStorage,
 		p.makeStats,
 	} {
-		if err := make(); err != nil {
+		if err := create(); err != nil {
 			return nil, err
 		}
 	}
@@ -87,7 +86,7 @@ func (s *server) startNode(ctx context.Context, clients *kubeClients, components
 	if err != nil {
 		return nil, err
 	}
-	p.nodeAPI.Store(web)
+	p.node.api.set(web)
 	resources, err := p.newPodResources()
 	if err != nil {
 		return nil, err
@@ -96,7 +95,7 @@ func (s *server) startNode(ctx context.Context, clients *kubeClients, components
 	if err != nil {
 		return nil, err
 	}
-	components.Go(func() error { return web.Serve(ctx, p.kubelet) })
+	components.Go(func() error { return web.Serve(ctx, p.node.listener) })
 	components.Go(func() error { return p.registrar.Run(ctx) })
 	components.Go(func() error { return p.agent.Run(ctx) })
 	components.Go(func() error { return p.storage.Run(ctx) })
@@ -132,41 +131,31 @@ func (p *nodeAgent) startRuntime(ctx context.Context, components *errgroup.Group
 }
 
 func (p *nodeAgent) makeRegistrar() (err error) {
-	c := p.settings.Register
+	c := p.node.settings.Register
 	c.Name = p.cluster.Node
-	for _, a := range p.cluster.nodeAddrs() {
+	for _, a := range p.cluster.NodeAddrs() {
 		c.Addresses = append(c.Addresses, v1.NodeAddress{Type: v1.NodeInternalIP, Address: a.String()})
 	}
 	c.Port = int32(p.kubeletPort())
 	c.Version = version.Kubernetes + "+proa"
-	c.Pods = p.podsWithin(p.cluster.podRanges())
-	c.Annotations = map[string]string{clusterdns.Annotation: strings.Join(toStrings(p.server.dns.Addrs()), ",")}
-	if p.ownsPodAddresses() {
-		maps.Copy(c.Annotations, p.podsAnnotation())
+	c.Pods = p.podsWithin(p.cluster.PodRanges())
+	c.Annotations = map[string]string{clusterdns.Annotation: strings.Join(toStrings(p.network.dns.get().Addrs()), ",")}
+	if p.podRange().BuiltInIPAM {
+		maps.Copy(c.Annotations, p.podRange().Annotation())
 	}
-	if machine := p.machineAddrs(context.Background()).Own; machine.IsValid() {
-		c.Annotations[podnet.MachineAnnotation] = machine.String()
+	if hostAddr := p.hostAddrs(context.Background()).Own; hostAddr.IsValid() {
+		c.Annotations[podnet.MachineAnnotation] = hostAddr.String()
 	}
-	if p.api != nil {
-		c.Labels = withControlPlaneRole(c.Labels)
+	if p.role.hasControlPlane() {
+		c.Labels = discovery.WithControlPlaneRole(c.Labels)
 	}
 	c.DataDir = p.layout.Data
 	c.Client, c.Runtime, c.Images = p.kube.client, p.runtime, p.images
 	c.Events = func(_ *v1.Node, reason, message string) { p.nodeEvent(v1.EventTypeNormal, reason, message) }
 	c.Log = p.log
 	p.registrar, err = register.New(c)
-	p.reporter.Store(p.registrar)
+	p.node.registrar.set(p.registrar)
 	return err
-}
-
-// controlPlaneRole is the label by which kubeadm marks the nodes of servers; kubectl shows it under ROLES.
-const controlPlaneRole = "node-role.kubernetes.io/control-plane"
-
-// withControlPlaneRole returns labels with the role of a server's node. A value that the user has set stays.
-func withControlPlaneRole(labels map[string]string) map[string]string {
-	out := map[string]string{controlPlaneRole: ""}
-	maps.Copy(out, labels)
-	return out
 }
 
 // nodeEvent records an event about the node.
@@ -198,11 +187,11 @@ func (p *nodeAgent) makeAgent() (err error) {
 	if err != nil {
 		return err
 	}
-	cgroups.LimitPIDs(p.settings.PodPIDs)
-	if p.settings.Limits.NoCPUQuota {
+	cgroups.LimitPIDs(p.node.settings.PodPIDs)
+	if p.node.settings.Limits.NoCPUQuota {
 		cgroups.IgnoreCPULimits()
 	}
-	addrs := toStrings(p.cluster.nodeAddrs())
+	addrs := toStrings(p.cluster.NodeAddrs())
 	p.agent, err = node.New(node.Config{
 		NodeName:       p.cluster.Node,
 		Client:         p.kube.client,
@@ -212,7 +201,7 @@ func (p *nodeAgent) makeAgent() (err error) {
 		Runtime:        p.runtime,
 		Images:         p.images,
 		Volumes:        p.volumes,
-		Probes:         probeAdapter{probes, p.metrics},
+		Probes:         adapter.Probes{Runner: probes, Metrics: p.metrics},
 		Cgroups:        cgroups,
 		StaticPods:     static.NewSource(p.staticPodConfig()),
 		MirrorPods:     &static.MirrorPods{Client: p.kube.client, Node: p.registrar.Node},
@@ -220,12 +209,12 @@ func (p *nodeAgent) makeAgent() (err error) {
 		LocalNode:      p.registrar.LocalNode,
 		HostIPs:        func() []string { return addrs },
 		DataDir:        p.layout.Data,
-		ResolvConf:     p.settings.ResolvConf,
-		ClusterDomain:  p.settings.ClusterDomain,
+		ResolvConf:     p.node.settings.ResolvConf,
+		ClusterDomain:  p.node.settings.ClusterDomain,
 		ClusterDNS:     p.clusterDNS(),
-		Policy:         p.settings.Policy,
-		Limits:         p.settings.Limits,
-		IDsPerPod:      p.settings.IDsPerPod,
+		Policy:         p.node.settings.Policy,
+		Limits:         p.node.settings.Limits,
+		IDsPerPod:      p.node.settings.IDsPerPod,
 		ExtraAdmission: p.admitWithDevices,
 		DevicePlugins:  p.devices,
 		Claims:         p.claims,
@@ -233,30 +222,28 @@ func (p *nodeAgent) makeAgent() (err error) {
 		Clock:          p.kube.clock,
 		Log:            p.log,
 
-		CredentialProviders: p.credentialProviders,
-		ShareImages:         p.settings.ShareImages,
+		CredentialProviders: p.node.credentialProviders,
+		ShareImages:         p.node.settings.ShareImages,
 	})
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.server.agent = p.agent
+	p.node.agent.set(p.agent)
 	return err
 }
 
 // clusterDNS returns the DNS servers for pods: those in the settings, or the cluster's.
 func (p *nodeAgent) clusterDNS() []string {
-	if len(p.settings.ClusterDNS) > 0 {
-		return p.settings.ClusterDNS
+	if len(p.node.settings.ClusterDNS) > 0 {
+		return p.node.settings.ClusterDNS
 	}
-	return toStrings(p.cluster.dnsAddrs()[:1]) // it knows the addresses of both IP families
+	return toStrings(p.cluster.DNSAddrs()[:1]) // it knows the addresses of both IP families
 }
 
 // staticPodConfig says where static pods come from.
 func (p *nodeAgent) staticPodConfig() static.Config {
-	c := p.settings.Static
-	c.NodeName, c.Rules, c.Log = p.cluster.Node, staticPodRules(), p.log
+	c := p.node.settings.Static
+	c.NodeName, c.Rules, c.Log = p.cluster.Node, adapter.StaticPodRules(), p.log
 	c.Cache = filepath.Join(p.layout.Node(), "manifests.json")
 	c.Event = func(reason, message string) { p.nodeEvent(v1.EventTypeWarning, reason, message) }
-	if !p.primary && p.settings.Configuration.StaticPodPath == "" {
+	if !p.node.primary && p.node.settings.Configuration.StaticPodPath == "" {
 		c.Path = ""
 	}
 	return c
@@ -279,96 +266,43 @@ func (p *nodeAgent) makeStats() (err error) {
 	return err
 }
 
-func (p *nodeAgent) newHTTPServer() (*httpapi.Server, error) {
-	logs := ""
-	if p.settings.LogFiles {
-		logs = p.layout.Logs()
-	}
-	return httpapi.New(httpapi.Config{
-		NodeName:     p.cluster.Node,
-		ServingCert:  p.servingCert,
-		ClientCA:     pki.Pool(p.authority()),
-		Authenticate: httpapi.TokenReviews(p.kube.client),
-		Authorize:    httpapi.SubjectAccessReviews(p.kube.client),
-		Pods:         p.agent,
-		Runtime:      p.runtime,
-		Streams:      p.streams,
-		Stats:        p.stats.Summary,
-		Metrics:      p.metricsPages(),
-		Configz:      p.settings.Configuration,
-		Flags:        p.config.Flags,
-		AddRoutes:    p.addRemoteCommands,
-		PodLogs:      p.layout.PodLogs(),
-		NodeLogs:     logs,
-		LogQueries:   p.settings.LogQueries,
-		Log:          p.log,
-	})
-}
-
-// inProcessNode returns the HTTP API of this machine's node for the API server beside it.
-func (s *server) inProcessNode(name string) http.Handler {
-	if api := s.nodeAPI.Load(); api != nil && name == s.cluster.Node {
-		return api.Trusted()
-	}
-	return nil
-}
-
-// servingCert returns the certificate of the node's HTTPS server.
-func (s *server) servingCert() (*tls.Certificate, error) {
-	if s.member != nil {
-		return s.member.ServingCert()
-	}
-	return s.credentials.nodeServing(), nil
-}
-
-// authority returns the cluster's certificate authority.
-func (s *server) authority() *x509.Certificate {
-	if s.member != nil {
-		return s.member.CA()
-	}
-	return s.credentials.authority.Certificate()
-}
-
-// probeAdapter adapts the probe runner to the interface of the node agent.
-type probeAdapter struct {
-	*probe.Runner
-	metrics *metrics.Metrics
-}
-
-func (p probeAdapter) Run(ctx context.Context, sink func(podlife.ProbeResult)) error {
-	return p.Runner.Run(ctx, func(r probe.Result) {
-		sink(podlife.ProbeResult{
-			UID: r.UID, Container: r.Container, ContainerID: r.ContainerID, Kind: podlife.ProbeKind(r.Kind),
-			Verdict: podlife.Verdict(r.Verdict), Attempt: podlife.Verdict(r.Attempt),
-			Warning: r.Warning, Output: r.Output, Run: r.Run, Threshold: r.Threshold, At: r.At,
-		})
-	})
-}
-
-func (p probeAdapter) Sync(pod *v1.Pod, containers []loop.ProbedContainer) {
-	if len(containers) == 0 {
-		p.metrics.PodGone(string(pod.UID), pod.Namespace, pod.Name)
-	}
-	probed := make([]probe.Container, len(containers))
-	for i, c := range containers {
-		probed[i] = probe.Container(c)
-	}
-	p.Runner.Sync(pod, probed)
-}
-
-// staticPodRules returns the API server's defaults and validation for pods, which apply to static
-// pods too.
-func staticPodRules() static.Rules {
-	pods := core.Pods()
-	return static.Rules{
-		Default:  func(pod *v1.Pod) { pods.Default(pod) },
-		Validate: func(pod *v1.Pod) field.ErrorList { return pods.Check(context.Background(), pod) },
-	}
-}
-
 func toStrings[T fmt.Stringer](values []T) (out []string) {
 	for _, v := range values {
 		out = append(out, v.String())
 	}
 	return out
+}
+
+func (s *system) readSettings() (err error) {
+	if s.node.settings, err = nodeconfig.Load(s.config.Node, s.layout, s.log); err != nil {
+		return err
+	}
+	if s.node.credentialProviders, err = nodeconfig.CredentialProviders(s.config.Node, s.layout, s.log); err != nil {
+		return err
+	}
+	return host.SelectRuntime(&s.config, &s.cluster, s.node.settings.RuntimeSocket)
+}
+
+// startNodeComponents starts what runs on every node, and returns when the node is Ready.
+func (s *system) startNodeComponents(ctx context.Context, clients *kubeClients, components *errgroup.Group) error {
+	components.Go(func() error { return s.network.filter.get().Run(ctx) })
+	components.Go(func() error { return s.network.pods.get().Run(ctx, s.log) })
+	if err := s.startServices(ctx, clients, components); err != nil {
+		return err
+	}
+	ready, err := s.startNode(ctx, clients, components)
+	if err != nil {
+		return err
+	}
+	clients.informers.Start(ctx.Done())
+	if s.builtInRuntime() {
+		components.Go(func() error {
+			if err := deploy.ImportImage(ctx, s.containers.images.get()); err != nil && ctx.Err() == nil {
+				s.log.Warn("The quickstart image is missing", "err", err)
+			}
+			return nil
+		})
+	}
+	s.config.Progress(s.waitingFor())
+	return s.await(ctx, ready)
 }

@@ -20,13 +20,13 @@ import (
 // collection, log rotation and eviction.
 func (p *nodeAgent) startReclaim(ctx context.Context, components *errgroup.Group) error {
 	collector, err := imagegc.New(imagegc.Config{
-		Images: p.images, Runtime: p.runtime, Dir: p.layout.Images(), Policy: p.settings.Images, Log: p.log,
+		Images: p.images, Runtime: p.runtime, Dir: p.layout.Images(), Policy: p.node.settings.Images, Log: p.log,
 		Report: func(reason, message string) { p.nodeEvent(v1.EventTypeWarning, reason, message) },
 	})
 	if err != nil {
 		return err
 	}
-	logs := p.settings.Logs
+	logs := p.node.settings.Logs
 	logs.Runtime, logs.Log = p.runtime, p.log
 	rotator, err := logrotate.New(logs)
 	if err != nil {
@@ -43,7 +43,7 @@ func (p *nodeAgent) startReclaim(ctx context.Context, components *errgroup.Group
 }
 
 func (p *nodeAgent) evictionConfig(images *imagegc.Collector) evict.Config {
-	c := p.settings.Eviction
+	c := p.node.settings.Eviction
 	c.Node = p.stats.Node
 	c.Summary = func(ctx context.Context) (*statsapi.Summary, error) { return p.stats.Summary(ctx, false) }
 	c.Pods = p.agent.Pods
@@ -69,7 +69,7 @@ func (p *nodeAgent) evictionConfig(images *imagegc.Collector) evict.Config {
 
 // admit returns why the node rejects a pod whose resources fit, or nil.
 func (p *nodeAgent) admit(pod *v1.Pod) *podlife.Admission {
-	node := admission.Node{ShuttingDown: p.shutdown.Active(), Sysctls: p.settings.Sysctls, AppArmor: hostapparmor.HostSupports()}
+	node := admission.Node{ShuttingDown: p.shutdown.Active(), Sysctls: p.node.settings.Sysctls, AppArmor: hostapparmor.HostSupports()}
 	if pressure := p.pressure.Load(); pressure != nil {
 		node.Pressure = *pressure
 	}

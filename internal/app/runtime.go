@@ -2,23 +2,21 @@ package app
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/proa-project/proa/internal/cli"
+	"github.com/proa-project/proa/internal/app/adapter"
+	"github.com/proa-project/proa/internal/cluster/binaries"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/runtime/cri"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/runtime/keeper/supervisor"
 )
 
-// RunRuntime runs the container runtime alone, until ctx ends or it fails: for
-// another node agent, crictl, or the official tests of runtimes.
-func RunRuntime(ctx context.Context, c cli.ServerConfig) error {
-	return run(ctx, c, (*server).startRuntimeAlone)
-}
-
-func (s *server) startRuntimeAlone(ctx context.Context, components *errgroup.Group) error {
+func (s *system) startRuntimeAlone(ctx context.Context, components *errgroup.Group) error {
 	var g errgroup.Group
 	g.Go(s.openNetwork)
 	g.Go(func() error { return s.openRuntime(ctx) })
@@ -40,24 +38,67 @@ func (s *server) startRuntimeAlone(ctx context.Context, components *errgroup.Gro
 
 // serveRuntime makes proa's container runtime from what openRuntime and openNetwork have opened, and serves it on its
 // sockets. It calls listening, which may be nil, when clients can connect.
-func (s *server) serveRuntime(ctx context.Context, components *errgroup.Group, listening func()) (*cri.Service, *images.CRIServer, error) {
-	handlers, err := runtimeHandlers(s.layout.Runtimes())
+func (s *system) serveRuntime(ctx context.Context, components *errgroup.Group, listening func()) (*cri.Service, *images.CRIServer, error) {
+	handlers, err := config.RuntimeHandlers(s.layout.Runtimes())
 	if err != nil {
 		return nil, nil, err
 	}
 	service, err := cri.New(ctx, cri.Config{
-		Keeper: s.keeper, Images: containerImages{s.images}, Network: s.podNetwork(),
+		Keeper: s.containers.keeper.get(), Images: adapter.Images{Store: s.containers.images.get()}, Network: s.runtimeNetwork(),
 		StateDir: filepath.Join(s.layout.Run, "cri"), ContainersDir: filepath.Join(s.layout.Run, "containers"),
-		LayersDir: s.images.ContainersDir(), Handlers: handlers,
+		LayersDir: s.containers.images.get().ContainersDir(), Handlers: handlers,
 		CgroupParent: s.layout.Cgroup() + "/cri", Version: version.Proa, Log: s.log,
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	s.closers = append(s.closers, service.Close)
-	components.Go(func() error { s.plugins.Recover(ctx); return nil })
-	store := images.NewCRIServer(s.images)
+	s.containers.service.set(service)
+	components.Go(func() error { s.network.plugins.get().Recover(ctx); return nil })
+	store := images.NewCRIServer(s.containers.images.get())
 	components.Go(func() error { return service.Serve(ctx, s.layout.CRI(), store, listening) })
-	components.Go(func() error { return images.Serve(ctx, s.images, s.layout.ImagesSocket()) })
+	components.Go(func() error { return images.Serve(ctx, s.containers.images.get(), s.layout.ImagesSocket()) })
 	return service, store, nil
+}
+
+// openRuntime starts the keeper and opens the image store, on which the built-in container
+// runtime is based.
+func (s *system) openRuntime(ctx context.Context) error {
+	var g errgroup.Group
+	g.Go(func() error {
+		dir, err := binaries.Dir(s.layout)
+		if err != nil {
+			return err
+		}
+		if err = s.containers.keeper.fill(supervisor.Open(ctx, s.layout, dir)); err != nil {
+			return err
+		}
+		v, err := s.containers.keeper.get().Version(ctx)
+		if err != nil {
+			return fmt.Errorf("keeper: %w", err)
+		}
+		s.containers.keeperPID.Store(int64(v.PID))
+		return nil
+	})
+	g.Go(func() (err error) {
+		err = s.containers.images.fill(images.Open(ctx, images.Config{Root: s.layout.Images(), RegistriesConfigPath: s.layout.Registries(), Log: s.log}))
+		if err != nil {
+			return err
+		}
+		err = s.containers.images.get().ImportFolder(ctx, s.layout.ImageArchives(), func(name string) { s.config.Progress("Importing images from " + name) })
+		if err != nil && ctx.Err() == nil {
+			s.log.Warn("Images of an archive are missing", "err", err)
+		}
+		return ctx.Err()
+	})
+	return g.Wait()
+}
+
+// superviseKeeper restarts the keeper whenever it exits, until ctx is cancelled.
+func (s *system) superviseKeeper(ctx context.Context) error {
+	dir, err := binaries.Dir(s.layout)
+	if err != nil {
+		return err
+	}
+	supervisor.Run(ctx, s.layout, dir, func(pid int) { s.containers.keeperPID.Store(int64(pid)) }, s.log)
+	return nil
 }

@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/node/shutdown"
+	"github.com/proa-project/proa/internal/sys/systemd"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 
 func (p *nodeAgent) makeShutdown() error {
 	m, err := shutdown.New(shutdown.Config{
-		Steps: p.settings.Shutdown,
+		Steps: p.node.settings.Shutdown,
 		Pods:  func() []*v1.Pod { return p.agent.Pods() },
 		Evict: func(pod *v1.Pod, grace time.Duration) {
 			p.agent.Evict(pod.UID, shutdown.Reason, shutdown.Message, grace)
@@ -37,15 +39,14 @@ func (p *nodeAgent) makeShutdown() error {
 		},
 		Clock: p.kube.clock, Log: p.log,
 	})
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.shutdown = m
+	p.node.shutdown.set(m)
 	return err
 }
 
-// watchShutdown delays the machine's shutdown until the pods have ended, if the settings say so.
+// watchShutdown delays the host's shutdown until the pods have ended, if the settings say so.
 func (p *nodeAgent) watchShutdown(ctx context.Context, components *errgroup.Group) {
-	needs := shutdown.Total(p.settings.Shutdown)
+	needs := shutdown.Total(p.node.settings.Shutdown)
 	if needs == 0 {
 		return
 	}
@@ -60,14 +61,12 @@ func (p *nodeAgent) watchShutdown(ctx context.Context, components *errgroup.Grou
 }
 
 // shutdownNode ends the node's pods at a user's request.
-func (s *server) shutdownNode(ctx context.Context, asked control.Shutdown) error {
-	s.mu.Lock()
-	m := s.shutdown
-	s.mu.Unlock()
+func (s *system) shutdownNode(ctx context.Context, asked control.Shutdown) error {
+	m := s.node.shutdown.get()
 	if m == nil {
 		return errors.New("the node is still starting")
 	}
-	if asked.Grace == 0 && shutdown.Total(s.settings.Shutdown) == 0 {
+	if asked.Grace == 0 && shutdown.Total(s.node.settings.Shutdown) == 0 {
 		asked = control.Shutdown{Grace: shutdownGrace, CriticalGrace: shutdownCriticalGrace}
 	}
 	steps, errs := shutdown.Steps(asked.Grace, asked.CriticalGrace)
@@ -75,4 +74,44 @@ func (s *server) shutdownNode(ctx context.Context, asked control.Shutdown) error
 		return errs.ToAggregate()
 	}
 	return m.Shutdown(ctx, steps...)
+}
+
+// keeperShutdownTimeout bounds the wait for the keeper to end what is left.
+const keeperShutdownTimeout = 10 * time.Second
+
+// stopPods ends the node's containers if proa ends because the host does: the least
+// important pods first, each with its grace period, as far as the shutdown's time allows.
+// Without it systemd would wait 90 s for the processes of the pods. The pods stay in the
+// API as they are and run again after the boot. All components have returned.
+func (s *system) stopPods(ctx context.Context) {
+	if !systemd.Stopping(ctx) {
+		return
+	}
+	agent := s.node.agent.get()
+	if agent != nil {
+		steps := s.node.settings.Shutdown
+		if len(steps) == 0 {
+			steps, _ = shutdown.Steps(shutdownGrace, shutdownCriticalGrace) // both are whole seconds
+		}
+		s.log.Info("The machine is shutting down: ending the pods", "within", shutdown.Total(steps))
+		for _, group := range shutdown.Plan(agent.Pods(), steps) {
+			var wg sync.WaitGroup
+			for _, pod := range group.Pods {
+				wg.Go(func() {
+					if err := agent.StopContainers(ctx, pod, group.GraceOf(pod)); err != nil {
+						s.log.Warn("Pod not stopped in order", "namespace", pod.Namespace, "name", pod.Name, "err", err)
+					}
+				})
+			}
+			wg.Wait()
+		}
+	}
+	if s.containers.keeper.get() == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, keeperShutdownTimeout)
+	defer cancel()
+	if err := s.containers.keeper.get().Shutdown(ctx, true); err != nil {
+		s.log.Warn("The keeper does not end in order", "err", err)
+	}
 }

@@ -2,33 +2,22 @@ package app
 
 import (
 	"context"
-	"net/http"
 	"os"
-
-	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/config/version"
-	"github.com/proa-project/proa/internal/node"
-	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 )
 
-func (s *server) setStage(stage string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.stage = stage
-}
-
-func (s *server) status() control.Status {
+func (s *system) status() control.Status {
 	st := s.statusWithoutProblem()
 	if st.Ready {
-		// Others need not wait for the lock while this asks network plugins.
 		err := s.problem(context.Background())
-		if err == nil {
-			err = s.podLimit()
+		if err == nil && s.role.hasNode() {
+			err = s.podRange().Limit(*s.node.nodes.get())
 		}
-		if err == nil && s.member != nil {
-			err = s.member.Reachable(context.Background())
+		if err == nil && s.role == RoleAgent {
+			err = s.node.member.get().Reachable(context.Background())
 		}
 		if err != nil {
 			st.Problem = err.Error()
@@ -37,30 +26,30 @@ func (s *server) status() control.Status {
 	return st
 }
 
-func (s *server) statusWithoutProblem() control.Status {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// statusWithoutProblem also runs during startup, so it reports only the components that exist so far.
+func (s *system) statusWithoutProblem() control.Status {
+	ready, stage := s.progress.get()
 	st := control.Status{
 		Running:   true,
-		Ready:     s.ready,
-		Stage:     s.stage,
+		Ready:     ready,
+		Stage:     stage,
 		PID:       os.Getpid(),
-		KeeperPID: s.keeperPID,
+		KeeperPID: int(s.containers.keeperPID.Load()),
 		Node:      s.cluster.Node,
 		DataDir:   s.layout.Data,
 		CRISocket: s.layout.CRI(),
 		Version:   version.Proa,
 		Expiry:    s.expiry(),
 	}
-	if s.member != nil {
-		st.APIServer = s.cluster.url()
+	if s.node.member.get() != nil {
+		st.APIServer = s.cluster.URL()
 	}
-	if s.api != nil {
-		st.Servers = s.serverNames()
+	if s.controlPlane.api.get() != nil {
+		st.Servers = etcdmember.ServerNames(s.controlPlane.etcd.get(), s.controlPlane.servers.get())
 		if st.Quorum = 1; s.cluster.Etcd == nil {
 			st.Quorum = len(st.Servers)/2 + 1
 		}
-		st.APIServer, st.Kubeconfig = s.cluster.url(), s.layout.Kubeconfig()
+		st.APIServer, st.Kubeconfig = s.cluster.URL(), s.layout.Kubeconfig()
 	}
 	if s.config.CRISocket != "" {
 		st.CRISocket = s.config.CRISocket
@@ -68,34 +57,13 @@ func (s *server) statusWithoutProblem() control.Status {
 	return st
 }
 
-// why explains the state of pods. It returns nothing until there is a node agent.
-func (s *server) why(namespace, name string) []node.Explanation {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.agent == nil {
-		return nil
+// expiry returns when the certificates expire that this node uses.
+func (s *system) expiry() control.Expiry {
+	switch {
+	case s.node.member.get() != nil:
+		return control.Expiry{Authority: s.node.member.get().CA().NotAfter, Certificate: s.node.member.get().Expires()}
+	case s.controlPlane.api.get() != nil:
+		return control.Expiry{Authority: s.controlPlane.credentials.get().Authority.Certificate().NotAfter, Certificate: s.controlPlane.credentials.get().Expires()}
 	}
-	return s.agent.Why(namespace, name)
-}
-
-// pod returns a pod of this node; nil if it has none of that name.
-func (s *server) pod(ctx context.Context, namespace, name string) *v1.Pod {
-	s.mu.Lock()
-	agent := s.agent
-	s.mu.Unlock()
-	if agent == nil {
-		return nil
-	}
-	pod, _ := agent.Pod(ctx, namespace, name)
-	return pod
-}
-
-// addRemoteCommands adds the routes to the node's HTTPS server that commands on other machines use.
-func (s *server) addRemoteCommands(mux *http.ServeMux) {
-	control.HandleStatus(mux, s.status)
-	control.HandleWhy(mux, s.why)
-	control.HandleRefusals(mux, s.refusals)
-	if s.images != nil {
-		mux.Handle(control.ImageStorePath+"/", http.StripPrefix(control.ImageStorePath, images.NewHandler(s.images)))
-	}
+	return control.Expiry{}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -14,25 +13,10 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/backup"
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/process"
 )
-
-// RestoreConfig says what `proa restore` restores and where.
-type RestoreConfig struct {
-	Layout       layout.Layout
-	File         string
-	SettingsOnly bool
-	Progress     func(stage string)
-}
-
-// Restored is what `proa restore` has restored.
-type Restored struct {
-	Created  time.Time // when the backup was made
-	Node     string
-	Volumes  bool
-	Keys     int    // in etcd; 0 if only settings were restored
-	Replaced string // folder with the files that were there before; "" = there were none
-}
 
 func newBackup(findCluster clusterFinder) *cobra.Command {
 	var volumes bool
@@ -101,8 +85,8 @@ func bytesText(n int64) string {
 	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
 }
 
-func newRestore(findCluster clusterFinder, restore func(context.Context, RestoreConfig) (Restored, error)) *cobra.Command {
-	var c RestoreConfig
+func newRestore(findCluster clusterFinder) *cobra.Command {
+	var c lifecycle.RestoreConfig
 	cmd := &cobra.Command{
 		Use:   "restore [FILE | SNAPSHOT | latest]",
 		Short: "Bring a cluster back from a backup or a snapshot",
@@ -121,10 +105,10 @@ folder. With --settings only lost settings and keys come back; the state is kept
 			if len(args) == 0 && !c.SettingsOnly {
 				return listSnapshots(cmd.OutOrStdout(), c.Layout)
 			}
-			if c.File, err = backupFile(c.Layout, append(args, "latest")[0]); err != nil {
+			if c.File, err = lifecycle.FindBackup(c.Layout, append(args, "latest")[0]); err != nil {
 				return err
 			}
-			return runRestore(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c, restore)
+			return runRestore(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c)
 		},
 	}
 	cmd.Flags().BoolVar(&c.SettingsOnly, "settings", false, "restore settings and keys only, and keep the state")
@@ -146,36 +130,15 @@ func listSnapshots(out io.Writer, l layout.Layout) error {
 	return err
 }
 
-// backupFile returns the file that the user names: a path, the name of a snapshot, or the
-// latest one.
-func backupFile(l layout.Layout, name string) (string, error) {
-	all, err := backup.Snapshots(l.Snapshots())
-	if err != nil {
-		return "", err
-	}
-	for _, s := range all { // the latest is the first
-		if name == "latest" || name == s.Name() {
-			return s.Path, nil
-		}
-	}
-	if name == "latest" {
-		return "", fmt.Errorf("%s has no snapshots; name a file of `proa backup`", l.Data)
-	}
-	if !fileExists(name) {
-		return "", fmt.Errorf("there is no file %s, and no snapshot of that name; `proa restore` lists the snapshots", name)
-	}
-	return filepath.Abs(name)
-}
-
-func runRestore(ctx context.Context, out, progress io.Writer, c RestoreConfig, restore func(context.Context, RestoreConfig) (Restored, error)) error {
+func runRestore(ctx context.Context, out, progress io.Writer, c lifecycle.RestoreConfig) error {
 	if os.Geteuid() != 0 {
-		return errNotRoot
+		return process.ErrNotRoot
 	}
 	if _, err := control.Dial(c.Layout.Control()).Status(ctx); !errors.Is(err, control.ErrNotRunning) {
 		return errors.Join(err, fmt.Errorf("the cluster in %s runs: stop it with `proa down` first", c.Layout.Data))
 	}
 	c.Progress = func(stage string) { fmt.Fprintf(progress, "%s …\n", stage) }
-	done, err := restore(ctx, c)
+	done, err := lifecycle.Restore(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -11,29 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/process"
 )
-
-// EtcdServerConfig has the flags of etcd that envtest sets.
-type EtcdServerConfig struct {
-	DataDir   string
-	ListenURL string // for clients
-	NoFsync   bool
-}
-
-// APIServerConfig has the flags of kube-apiserver that envtest sets.
-type APIServerConfig struct {
-	BindAddress          string
-	SecurePort           int
-	CertDir              string // with apiserver.crt and apiserver.key
-	ClientCAFile         string
-	EtcdServers          []string
-	ServiceAccountIssuer string
-	SigningKeyFile       string // of service account tokens
-	ServiceCIDRs         []netip.Prefix
-	DisabledAdmission    []string
-}
 
 func newEnvtest(servers Servers) *cobra.Command {
 	cmd := &cobra.Command{
@@ -57,7 +39,7 @@ they are for the shell. It needs no root.`,
 	return cmd
 }
 
-// writeAssets writes the programs for envtest into the user's cache, and returns their folder.
+// writeAssets writes the binaries for envtest into the user's cache, and returns their directory.
 func writeAssets() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -68,7 +50,7 @@ func writeAssets() (string, error) {
 		return "", err
 	}
 	for name, command := range map[string]string{"etcd": "envtest etcd", "kube-apiserver": "envtest kube-apiserver", "kubectl": "kubectl"} {
-		script := fmt.Sprintf("#!/bin/sh\nexec %s %s \"$@\"\n", quoteShell(ownProgram()), command)
+		script := fmt.Sprintf("#!/bin/sh\nexec %s %s \"$@\"\n", quoteShell(process.Executable()), command)
 		if err := atomicfile.Write(filepath.Join(dir, name), []byte(script), 0o755); err != nil {
 			return "", err
 		}
@@ -78,8 +60,8 @@ func writeAssets() (string, error) {
 
 func quoteShell(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
-func newEnvtestEtcd(run func(context.Context, EtcdServerConfig) error) *cobra.Command {
-	var c EtcdServerConfig
+func newEnvtestEtcd(run func(context.Context, config.EtcdServer) error) *cobra.Command {
+	var c config.EtcdServer
 	cmd := &cobra.Command{
 		Use:    "etcd",
 		Short:  "Run etcd, with the flags that envtest sets",
@@ -99,8 +81,8 @@ func newEnvtestEtcd(run func(context.Context, EtcdServerConfig) error) *cobra.Co
 	return cmd
 }
 
-func newEnvtestAPIServer(run func(context.Context, APIServerConfig) error) *cobra.Command {
-	var c APIServerConfig
+func newEnvtestAPIServer(run func(context.Context, config.APIServer) error) *cobra.Command {
+	var c config.APIServer
 	var modes, ranges, keys []string
 	cmd := &cobra.Command{
 		Use:    "kube-apiserver",
@@ -141,7 +123,7 @@ func newEnvtestAPIServer(run func(context.Context, APIServerConfig) error) *cobr
 
 // withCaller runs a server that also ends when the calling process does.
 func withCaller(ctx context.Context, run func(context.Context) error) error {
-	ctx, cancel, err := untilProcessEnds(ctx, os.Getppid())
+	ctx, cancel, err := process.UntilExit(ctx, os.Getppid())
 	if err != nil {
 		return err
 	}

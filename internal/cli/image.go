@@ -33,7 +33,7 @@ With --node or --all-nodes they work on other nodes of the cluster.`,
 }
 
 // withImages calls fn with the cluster's image store: through the running server, or
-// opened directly in the data folder when no server runs. If there is none, it is created.
+// opened directly in the data directory when no server runs. If there is none, it is created.
 func withImages(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error {
 	l, err := findCluster()
 	if err != nil {
@@ -42,7 +42,7 @@ func withImages(ctx context.Context, findCluster clusterFinder, fn func(images.M
 	return withStore(ctx, l, l.Images(), fn)
 }
 
-// withPresentImages is withImages for commands that only need what is there: they do not create the data folder,
+// withPresentImages is withImages for commands that only need what is there: they do not create the data directory,
 // which would make it a cluster's.
 func withPresentImages(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error {
 	l, err := findCluster()
@@ -192,7 +192,7 @@ func newImageList(findCluster clusterFinder) *cobra.Command {
 	return cmd
 }
 
-// listedImage is an image with the name of its node, unless that is this machine's.
+// listedImage is an image with the name of its node, unless that is this host's.
 type listedImage struct {
 	Node string `json:"node,omitempty"`
 	images.Image

@@ -10,11 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 
-// imageStores are the stores that an image command works on: this machine's, or those of the selected nodes.
+// imageStores are the stores that an image command works on: this host's, or those of the selected nodes.
 type imageStores struct {
 	nodeSelection
 	findCluster clusterFinder
@@ -27,10 +28,10 @@ func newImageStores(cmd *cobra.Command, findCluster clusterFinder) *imageStores 
 	return s
 }
 
-// localStore calls fn with this machine's store: withImages or withPresentImages.
+// localStore calls fn with this host's store: withImages or withPresentImages.
 type localStore func(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error
 
-// inStores returns what do returns for all stores, also with an error of some. The node of this machine's store is "".
+// inStores returns what do returns for all stores, also with an error of some. The node of this host's store is "".
 func inStores[T any](ctx context.Context, s *imageStores, local localStore, do func(node string, m images.Manager) ([]T, error)) (all []T, err error) {
 	if !s.given() {
 		err = local(ctx, s.findCluster, func(m images.Manager) (err error) {
@@ -43,10 +44,10 @@ func inStores[T any](ctx context.Context, s *imageStores, local localStore, do f
 	if err != nil {
 		return nil, err
 	}
-	results, errs := onNodes(nodes, func(node string) ([]T, error) {
-		return do(node, images.Through(access.proxy(node, control.ImageStorePath)))
+	results, errs := connect.OnNodes(nodes, func(node string) ([]T, error) {
+		return do(node, images.Through(access.Proxy(node, control.ImageStorePath)))
 	})
-	return slices.Concat(results...), joinByNode(nodes, errs)
+	return slices.Concat(results...), connect.JoinByNode(nodes, errs)
 }
 
 // run prints the lines that do returns for each store, after the name of its node. do gets a function that shows its progress,

@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/proa-project/proa/internal/cluster/startup"
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 
@@ -32,7 +33,7 @@ func newProgressLine(w io.Writer, what string) *progressLine {
 
 func (l *progressLine) show(p images.Progress) {
 	// Short operations print nothing.
-	if !l.live || time.Since(l.began) < noticeDelay {
+	if !l.live || time.Since(l.began) < startup.NoticeDelay {
 		return
 	}
 	l.shown = true

@@ -42,7 +42,7 @@ localhost:5000/y          <none>   fedcba987654   linux/arm64   3m    0.9kB
 	}
 }
 
-// The commands do the same on a folder and through a server.
+// The commands do the same on a directory and through a server.
 func TestImageCommands(t *testing.T) {
 	built, err := imagetest.Build(imagetest.Image{Layers: []imagetest.Layer{{{Path: "hello", Body: []byte("hi")}}}})
 	if err != nil {
@@ -99,7 +99,7 @@ func TestImageCommands(t *testing.T) {
 	}
 }
 
-// TestListingImagesCreatesNoCluster looks at a data folder that does not exist.
+// TestListingImagesCreatesNoCluster looks at a data directory that does not exist.
 func TestListingImagesCreatesNoCluster(t *testing.T) {
 	l := layout.Layout{ID: "test", Data: filepath.Join(t.TempDir(), "data"), Run: t.TempDir()}
 	for _, args := range [][]string{{"ls"}, {"rm", "absent"}} {

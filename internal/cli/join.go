@@ -10,13 +10,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/proa-project/proa/internal/cluster/backup"
-)
-
-// The token may also be given in the environment, because every user of the machine can
-// read the arguments of a process.
-const (
-	tokenFlag = "token"
-	tokenEnv  = "PROA_TOKEN"
+	"github.com/proa-project/proa/internal/cluster/lifecycle"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 const joinLong = `
@@ -27,10 +23,10 @@ The server's machine prints the command to use, with everything in it:
 With a token of "proa token create --server" the machine becomes a server as well.
 Server, token and hash are needed once: what is settled then is kept in the data
 folder, and "proa up" starts the node again. The token may also be in the
-environment, as ` + tokenEnv + `.`
+environment, as ` + config.TokenEnv + `.`
 
 func newJoin(findCluster clusterFinder) *cobra.Command {
-	var c ServerConfig
+	var c config.Config
 	cmd := &cobra.Command{
 		Use:   "join",
 		Short: "Make this machine a node of a cluster elsewhere; returns when it is Ready",
@@ -48,8 +44,8 @@ func newJoin(findCluster clusterFinder) *cobra.Command {
 	return cmd
 }
 
-func newAgent(findCluster clusterFinder, run func(context.Context, ServerConfig) error) *cobra.Command {
-	var c ServerConfig
+func newAgent(findCluster clusterFinder, run func(context.Context, config.Config) error) *cobra.Command {
+	var c config.Config
 	cmd := &cobra.Command{
 		Use:   "agent",
 		Short: "Run a node of a cluster elsewhere in the foreground",
@@ -60,33 +56,33 @@ func newAgent(findCluster clusterFinder, run func(context.Context, ServerConfig)
 			if err := completeJoin(&c, findCluster); err != nil {
 				return err
 			}
-			return runForeground(cmd.Context(), findCluster, &c, run)
+			return lifecycle.Foreground(cmd.Context(), &c, run)
 		},
 	}
 	joinFlags(cmd.Flags(), &c)
 	return cmd
 }
 
-func joinFlags(f *pflag.FlagSet, c *ServerConfig) {
+func joinFlags(f *pflag.FlagSet, c *config.Config) {
 	f.StringVar(&c.Join.Server, "server", "", "URL of the cluster's API server (default: the one joined before)")
-	f.StringVar(&c.Join.Token, tokenFlag, "", "token of `proa token create`, to join with (default: $"+tokenEnv+")")
+	f.StringVar(&c.Join.Token, tokenFlag, "", "token of `proa token create`, to join with (default: $"+config.TokenEnv+")")
 	keepSecret(f, tokenFlag)
 	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "for a server: kubeconfig file to add the cluster to (default: ~/.kube/config of the user who runs this)")
 	f.StringVar(&c.Join.CAHash, "ca-hash", "", "sha256:HASH by which the server's authority is known, to join with")
 	nodeFlags(f, c)
-	// These are for a machine that joins as a server. `proa up` has flags for them.
+	// These are for a host that joins as a server. `proa up` has flags for them.
 	c.SnapshotInterval, c.Audit.LogMiB = backup.Interval, auditLogMiB
 }
 
-func readToken(c *ServerConfig) {
+func readToken(c *config.Config) {
 	if c.Join.Token == "" {
-		c.Join.Token = os.Getenv(tokenEnv)
+		c.Join.Token = os.Getenv(config.TokenEnv)
 	}
-	_ = os.Unsetenv(tokenEnv)
+	_ = os.Unsetenv(config.TokenEnv)
 }
 
-// completeJoin adds the token from the environment and the data folder to the configuration.
-func completeJoin(c *ServerConfig, findCluster clusterFinder) (err error) {
+// completeJoin adds the token from the environment and the data directory to the configuration.
+func completeJoin(c *config.Config, findCluster clusterFinder) (err error) {
 	readToken(c)
 	if c.Layout, err = findCluster(); err != nil {
 		return err
@@ -94,10 +90,13 @@ func completeJoin(c *ServerConfig, findCluster clusterFinder) (err error) {
 	return checkJoin(*c)
 }
 
-// checkJoin returns an error if neither the flags nor the data folder name a cluster to join.
-func checkJoin(c ServerConfig) error {
-	if c.Join.Server != "" || fileExists(c.Layout.Cluster()) {
+// checkJoin returns an error if neither the flags nor the data directory name a cluster to join.
+func checkJoin(c config.Config) error {
+	if c.Join.Server != "" || fspath.Exists(c.Layout.Cluster()) {
 		return nil
 	}
 	return fmt.Errorf("%s is no node of a cluster yet: %w", c.Layout.Data, errors.New("`proa token create`, on the server, prints the command that joins"))
 }
+
+// tokenFlag names the flag with the join token. See also config.TokenEnv.
+const tokenFlag = "token"

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"os/signal"
@@ -14,17 +13,16 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"k8s.io/client-go/tools/clientcmd"
-	kubectlcmd "k8s.io/kubectl/pkg/cmd"
-
 	"k8s.io/component-base/cli"
 	componentversion "k8s.io/component-base/version"
+	kubectlcmd "k8s.io/kubectl/pkg/cmd"
 
-	_ "github.com/proa-project/proa/internal/cli/language" // before kubectl
-	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/cluster/userconfig"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/sys/process"
 )
 
 func newKubectl(findCluster clusterFinder) *cobra.Command {
@@ -43,9 +41,9 @@ func newKubectl(findCluster clusterFinder) *cobra.Command {
 			}
 			// --data-dir takes precedence over $KUBECONFIG.
 			if data != "" || os.Getenv("KUBECONFIG") == "" {
-				err := useKubeconfig(l)
-				if errors.Is(err, errNotRoot) {
-					args, err = useOwnContext(l, args)
+				err := userconfig.UseCluster(l)
+				if errors.Is(err, process.ErrNotRoot) {
+					args, err = userconfig.UseOwnContext(l, args)
 				}
 				if !needsNoCluster(args) {
 					if err != nil {
@@ -55,17 +53,17 @@ func newKubectl(findCluster clusterFinder) *cobra.Command {
 				}
 			}
 			if code := kubectl(args); code != 0 {
-				return exitCode(code)
+				return process.ExitCode(code)
 			}
 			return nil
 		},
 	}
 }
 
-// reachServer returns kubectl's arguments with another server of the cluster if this machine's
+// reachServer returns kubectl's arguments with another server of the cluster if this host's
 // own one is down.
 func reachServer(ctx context.Context, l layout.Layout, args []string) []string {
-	port := apiPortOf(ServerConfig{Layout: l})
+	port := config.APIPortOf(config.Config{Layout: l})
 	conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	if err == nil {
 		conn.Close()
@@ -92,7 +90,7 @@ func cutDataDir(args []string) (data string, rest []string) {
 }
 
 // needsNoCluster reports whether kubectl can do without the cluster's kubeconfig: for commands
-// that work on this machine alone, and when the arguments name another server.
+// that work on this host alone, and when the arguments name another server.
 func needsNoCluster(args []string) bool {
 	for i, arg := range args {
 		if arg == "--" {
@@ -107,52 +105,6 @@ func needsNoCluster(args []string) bool {
 		}
 	}
 	return len(args) == 0
-}
-
-// useKubeconfig points $KUBECONFIG at the cluster's own file. It returns an error if there
-// is none: without a kubeconfig, kubectl would try localhost:8080.
-func useKubeconfig(l layout.Layout) error {
-	_, err := os.Stat(l.Kubeconfig())
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && isDefaultFolder(l.Data) && fileExists(clientcmd.RecommendedHomeFile):
-		return nil
-	case errors.Is(err, fs.ErrNotExist) && fileExists(l.Cluster()):
-		return fmt.Errorf("%s is the folder of a node whose control plane is elsewhere: run this on its server's machine", l.Data)
-	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("there is no cluster in %s; start one with: proa up --data-dir %[1]s", l.Data)
-	case errors.Is(err, fs.ErrPermission):
-		return errNotRoot
-	case err != nil:
-		return err
-	}
-	return os.Setenv("KUBECONFIG", l.Kubeconfig())
-}
-
-// useOwnContext selects the context that ownContext returns. It returns kubectl's arguments.
-func useOwnContext(l layout.Layout, args []string) ([]string, error) {
-	name, err := ownContext(l)
-	if err != nil {
-		return nil, err
-	}
-	if name != "" {
-		args = append([]string{"--context=" + name}, args...)
-	}
-	return args, nil
-}
-
-// ownContext points $KUBECONFIG at the user's own file, for users who may not read the cluster's.
-// It returns the context that `sudo proa up` has added there; "" if it is the current one.
-func ownContext(l layout.Layout) (string, error) {
-	user, _ := callingUser()
-	path := user.kubeconfig()
-	name, current := kubeconfig.Context(path, l.Data)
-	if name == "" {
-		return "", errNotRoot
-	}
-	if current {
-		name = ""
-	}
-	return name, os.Setenv("KUBECONFIG", path)
 }
 
 // kubectl runs the built-in kubectl in this process and returns its exit code.

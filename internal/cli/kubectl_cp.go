@@ -30,7 +30,7 @@ func checkCopies(kubectl *cobra.Command, w io.Writer) {
 	}
 }
 
-// mistakenForPatterns returns the files and folders at path that stand for others, or for none, as patterns.
+// mistakenForPatterns returns the files and directories at path that stand for others, or for none, as patterns.
 func mistakenForPatterns(path string) (names []string) {
 	_ = filepath.WalkDir(filepath.Clean(path), func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {

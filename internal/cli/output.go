@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// output is the value of --output: text for people, or JSON for programs.
+// output is the value of --output: text for people, or JSON for binaries.
 type output string
 
 const asJSON output = "json"
@@ -17,7 +17,8 @@ const asJSON output = "json"
 var _ pflag.Value = (*output)(nil)
 
 func (o *output) String() string { return string(*o) }
-func (o *output) Type() string   { return "string" }
+
+func (o *output) Type() string { return "string" }
 
 func (o *output) Set(text string) error {
 	if text != "" && output(text) != asJSON {

@@ -1,13 +1,10 @@
 package cli
 
 import (
-	"context"
-	"errors"
-	"fmt"
-
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/cluster/lifecycle"
+	"github.com/proa-project/proa/internal/config"
 )
 
 func newRecover(findCluster clusterFinder) *cobra.Command {
@@ -21,25 +18,15 @@ running. Changes that only the lost servers had are gone. The other servers must
 again with their old data: run "proa down --purge" there, and let them join again.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c := ServerConfig{}
+			c := config.Config{}
 			var err error
 			if c.Layout, err = findCluster(); err != nil {
 				return err
 			}
-			if !fileExists(c.Layout.Etcd()) {
-				return fmt.Errorf("%s has no embedded etcd: only servers that keep the state in their own etcd can be recovered", c.Layout.Data)
+			if err := lifecycle.PrepareRecovery(cmd.Context(), c.Layout); err != nil {
+				return err
 			}
-			return recoverAlone(cmd.Context(), cmd, c)
+			return up(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c, []string{"server", "--data-dir", c.Layout.Data})
 		},
 	}
-}
-
-func recoverAlone(ctx context.Context, cmd *cobra.Command, c ServerConfig) error {
-	if err := atomicfile.Write(c.Layout.ForceNewCluster(), nil, 0o600); err != nil {
-		return errors.Join(err, errNotRoot)
-	}
-	if err := stop(ctx, c.Layout); err != nil {
-		return err
-	}
-	return up(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr(), c, []string{"server", "--data-dir", c.Layout.Data})
 }

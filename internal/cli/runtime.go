@@ -5,9 +5,11 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"github.com/proa-project/proa/internal/config"
 )
 
-func newRuntime(findCluster clusterFinder, run func(context.Context, ServerConfig) error) *cobra.Command {
+func newRuntime(findCluster clusterFinder, run func(context.Context, config.Config) error) *cobra.Command {
 	return &cobra.Command{
 		Use:   "runtime",
 		Short: "Run the container runtime alone, in the foreground",
@@ -20,7 +22,7 @@ node agent: the CRI, version 1, on a unix socket. Containers go on when it ends;
 			if err != nil {
 				return err
 			}
-			return run(cmd.Context(), ServerConfig{
+			return run(cmd.Context(), config.Config{
 				Layout:   l,
 				Progress: func(string) {},
 				Ready:    func() { fmt.Fprintf(cmd.OutOrStdout(), "unix://%s\n", l.CRI()) },

@@ -1,13 +1,7 @@
 package cli
 
 import (
-	"context"
-	"fmt"
-	"io"
-	"log/slog"
-	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,34 +12,30 @@ import (
 	cliflag "k8s.io/component-base/cli/flag"
 
 	"github.com/proa-project/proa/internal/cluster/backup"
+	"github.com/proa-project/proa/internal/cluster/lifecycle"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/network/podnet"
-	"github.com/proa-project/proa/internal/sys/systemd"
-)
-
-// progressEnv names the variable with the descriptor to which a server writes the progress
-// of its start: a line "stage: …" for each stage, then "ready" or "error: …". Lines of an
-// error message are separated by lineBreak.
-const (
-	progressEnv = "PROA_PROGRESS_FD"
-	lineBreak   = "\x1e" // ASCII's record separator
 )
 
 func newServer(findCluster clusterFinder, servers Servers) *cobra.Command {
-	var c ServerConfig
+	var c config.Config
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run the whole cluster in the foreground",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			c.Flags = flagsOf(cmd)
+			if c.Layout, err = findCluster(); err != nil {
+				return err
+			}
 			switch {
 			case c.Ephemeral || c.Parent != 0:
-				return serveEphemeral(cmd, findCluster, c, servers)
+				return lifecycle.ServeEphemeral(cmd.Context(), cmd.ErrOrStderr(), c, servers.All)
 			case c.APIOnly:
 				return errAPIOnly
 			}
-			return runForeground(cmd.Context(), findCluster, &c, servers.All)
+			return lifecycle.Foreground(cmd.Context(), &c, servers.All)
 		},
 	}
 	serverFlags(cmd, &c)
@@ -55,32 +45,8 @@ func newServer(findCluster clusterFinder, servers Servers) *cobra.Command {
 	return cmd
 }
 
-// runForeground runs a server and reports the progress of its start to its parent.
-func runForeground(ctx context.Context, findCluster clusterFinder, c *ServerConfig, run func(context.Context, ServerConfig) error) (err error) {
-	if c.Layout, err = findCluster(); err != nil {
-		return err
-	}
-	report := reporter(c.Layout)
-	if apiPortOf(*c) == 0 {
-		report("started") // a boot does not wait for a remote control plane
-	}
-	c.Progress = func(stage string) { report("stage: " + stage) }
-	c.Renewed = func(ctx context.Context) error { return renewAccess(ctx, c.Layout) }
-	c.Ready = func() {
-		if err := shareKubeconfig(ctx, *c); err != nil {
-			slog.Error("The cluster is in no kubeconfig file of --kubeconfig", "err", err)
-		}
-		report("ready")
-	}
-	if err := run(ctx, *c); err != nil {
-		report("error: " + strings.ReplaceAll(err.Error(), "\n", lineBreak))
-		return err
-	}
-	return nil
-}
-
 // serverFlags adds the flags that `up` and `server` share.
-func serverFlags(cmd *cobra.Command, c *ServerConfig) {
+func serverFlags(cmd *cobra.Command, c *config.Config) {
 	f := cmd.Flags()
 	f.IntVar(&c.APIPort, "api-port", 0, "port of the API server (default: the one used before, or 6443)")
 	f.Var((*prefixes)(&c.ClusterCIDRs), "cluster-cidr", "range of a new cluster's pods, or two, IPv4 and IPv6, separated by a comma (default: 10.42.0.0/16, or the next one that is free)")
@@ -98,13 +64,14 @@ func serverFlags(cmd *cobra.Command, c *ServerConfig) {
 }
 
 // file is the value of a flag that names a file, or "-". Relative paths become absolute
-// because the server runs in another folder.
+// because the server runs in another directory.
 type file string
 
 var _ pflag.Value = (*file)(nil)
 
 func (f *file) String() string { return string(*f) }
-func (f *file) Type() string   { return "file" }
+
+func (f *file) Type() string { return "file" }
 
 func (f *file) Set(path string) error {
 	if path == "" || path == "-" {
@@ -141,7 +108,7 @@ func (p *prefixes) Set(text string) error {
 const auditLogMiB = 100
 
 // auditFlags adds the audit flags, named as those of kube-apiserver.
-func auditFlags(f *pflag.FlagSet, c *AuditConfig) {
+func auditFlags(f *pflag.FlagSet, c *config.Audit) {
 	f.Var((*file)(&c.PolicyFile), "audit-policy-file", "file that says which requests to the API are audited (default: audit-policy.yaml in the data folder, if it is there)")
 	f.Var((*file)(&c.LogFile), "audit-log-path", "where audited requests are written (default: log/audit.log in the data folder, unless there is a webhook)")
 	f.IntVar(&c.LogDays, "audit-log-maxage", 0, "days that old audit logs are kept (default: for ever)")
@@ -151,7 +118,7 @@ func auditFlags(f *pflag.FlagSet, c *AuditConfig) {
 }
 
 // nodeFlags adds the node's flags, named as those of kubelet.
-func nodeFlags(f *pflag.FlagSet, server *ServerConfig) {
+func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 	c := &server.Node
 	f.StringVar(&server.CRISocket, "container-runtime-endpoint", "", "CRI socket of another runtime, like unix:///run/containerd/containerd.sock, or \"own\" (default: the one used before, or our own)")
 	f.StringVar(&server.CNI.ConfDir, "cni-conf-dir", "", "folder of CNI configurations, like /etc/cni/net.d, whose plugins give pods their network, or \"own\" (default: the one used before, or our own network)")
@@ -189,49 +156,6 @@ func serverArguments(command string, l layout.Layout, flags *pflag.FlagSet) []st
 		args = append(args, "--"+f.Name+"="+f.Value.String())
 	})
 	return args
-}
-
-// reporter returns a function that reports the progress of the start to systemd, and to a
-// waiting `proa up`.
-func reporter(l layout.Layout) func(line string) {
-	manager := systemd.TakeNotifier()
-	listener := progressTo(l)
-	return func(line string) {
-		stage, isStage := strings.CutPrefix(line, "stage: ")
-		var err error
-		switch {
-		case isStage:
-			err = manager.Notify("STATUS=" + stage)
-		case line == "started":
-			err = manager.Notify("READY=1")
-		case line == "ready":
-			err = manager.Notify("READY=1", "STATUS=The node is Ready")
-		}
-		if err != nil {
-			slog.Warn("Failed to report the progress of the start to systemd", "err", err)
-		}
-		if listener == nil || line == "started" {
-			return
-		}
-		fmt.Fprintln(listener, line)
-		if line == "ready" {
-			listener.Close()
-		}
-	}
-}
-
-// progressTo returns the pipe from the `proa up` that started this process, or a connection
-// to the `proa up` that had systemd start it; nil if there is neither.
-func progressTo(l layout.Layout) io.WriteCloser {
-	var fd uintptr
-	if _, err := fmt.Sscan(os.Getenv(progressEnv), &fd); err == nil {
-		_ = os.Unsetenv(progressEnv)
-		return os.NewFile(fd, "progress")
-	}
-	if conn, err := net.Dial("unix", l.Progress()); err == nil {
-		return conn
-	}
-	return nil
 }
 
 // flagsOf returns the flags that /flagz shows.

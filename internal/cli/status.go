@@ -11,6 +11,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/sys/process"
 )
 
 func newStatus(findCluster clusterFinder) *cobra.Command {
@@ -38,7 +39,7 @@ func newStatus(findCluster clusterFinder) *cobra.Command {
 				return err
 			}
 			if !status.Ready {
-				return errSilent
+				return process.ErrReported
 			}
 			return nil
 		},

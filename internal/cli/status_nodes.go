@@ -7,7 +7,9 @@ import (
 	"slices"
 	"text/tabwriter"
 
+	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/sys/process"
 )
 
 // statusOfNodes prints the status of the selected nodes. It fails unless all of them are ready.
@@ -16,10 +18,10 @@ func statusOfNodes(ctx context.Context, w io.Writer, findCluster clusterFinder, 
 	if err != nil {
 		return err
 	}
-	all, errs := onNodes(nodes, func(node string) (control.Status, error) {
-		ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	all, errs := connect.OnNodes(nodes, func(node string) (control.Status, error) {
+		ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
 		defer cancel()
-		return access.node(node).Status(ctx)
+		return access.Node(node).Status(ctx)
 	})
 	for i, err := range errs {
 		if err != nil {
@@ -35,7 +37,7 @@ func statusOfNodes(ctx context.Context, w io.Writer, findCluster clusterFinder, 
 		err = printStatusTable(w, all)
 	}
 	if err == nil && slices.ContainsFunc(all, func(s control.Status) bool { return !s.Ready }) {
-		return errSilent
+		return process.ErrReported
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/diagnose/why"
 )
 
 func newTimeline(findCluster clusterFinder) *cobra.Command {
@@ -29,7 +30,7 @@ terminal without UTF-8 the chart is drawn in ASCII.`,
 			if err != nil {
 				return err
 			}
-			answers, err := access.explainPod(cmd.Context(), namespace, args[0])
+			answers, err := why.Pod(cmd.Context(), access, namespace, args[0])
 			if err != nil {
 				return err
 			}
@@ -37,14 +38,14 @@ terminal without UTF-8 the chart is drawn in ASCII.`,
 			if width > 0 {
 				style.Width = width
 			}
-			told := false
+			shown := false
 			for _, a := range answers {
 				if a.Explanation != nil {
 					a.Timeline(cmd.OutOrStdout(), style, time.Now(), limitUnless(all, explain.SpansShown))
-					told = true
+					shown = true
 				}
 			}
-			if !told {
+			if !shown {
 				return fmt.Errorf("pod %s/%s has done nothing on a node yet; `proa why %[2]s -n %[1]s` says why", namespace, answers[0].Pod.Name)
 			}
 			return nil

@@ -2,24 +2,16 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
-	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
-	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
-	bootstraputil "k8s.io/cluster-bootstrap/token/util"
-	"k8s.io/cluster-bootstrap/util/tokens"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
@@ -61,7 +53,7 @@ the cluster's keys.`,
 			if err != nil {
 				return err
 			}
-			if err := useKubeconfig(l); err != nil {
+			if err := userconfig.UseCluster(l); err != nil {
 				return err
 			}
 			config, err := clientcmd.BuildConfigFromFlags("", l.Kubeconfig())
@@ -69,7 +61,7 @@ the cluster's keys.`,
 				return fmt.Errorf("read kubeconfig: %w", err)
 			}
 			if server == "" {
-				if server, err = externalURL(config.Host); err != nil {
+				if server, err = userconfig.ExternalURL(config.Host); err != nil {
 					return err
 				}
 			}
@@ -93,7 +85,7 @@ the cluster's keys.`,
 const asServer = "another server"
 
 // createToken makes a node's token, or a server's if there are settings for one.
-func createToken(ctx context.Context, out, say io.Writer, config *rest.Config, server string, ttl time.Duration, settings []byte) error {
+func createToken(ctx context.Context, out, notices io.Writer, config *rest.Config, server string, ttl time.Duration, settings []byte) error {
 	if ttl <= 0 {
 		return fmt.Errorf("--ttl %v: want a duration above zero, like 24h", ttl)
 	}
@@ -101,27 +93,11 @@ func createToken(ctx context.Context, out, say io.Writer, config *rest.Config, s
 	if err != nil {
 		return fmt.Errorf("authority of the kubeconfig: %w", err)
 	}
-	token, err := bootstraputil.GenerateBootstrapToken()
-	if err != nil {
-		return fmt.Errorf("make a token: %w", err)
-	}
-	api, err := kubernetes.NewForConfig(config)
+	token, err := join.CreateToken(ctx, config, ttl, settings)
 	if err != nil {
 		return err
 	}
-	secret, err := tokenSecret(token, time.Now().Add(ttl))
-	if err != nil {
-		return err
-	}
-	if secret, err = api.CoreV1().Secrets(secret.Namespace).Create(ctx, secret, metav1.CreateOptions{}); err != nil {
-		return fmt.Errorf("keep the token: %w", err)
-	}
-	if settings != nil {
-		if token, err = join.OfferSettings(ctx, api, secret, token, settings); err != nil {
-			return err
-		}
-	}
-	fmt.Fprintf(say, "On the other machine, as root, within %s:\n\n", shortDuration(ttl))
+	fmt.Fprintf(notices, "On the other machine, as root, within %s:\n\n", shortDuration(ttl))
 	fmt.Fprintf(out, "proa join --server %s --token %s --ca-hash %s\n", server, token, pki.CertHash(ca))
 	return nil
 }
@@ -132,44 +108,4 @@ func shortDuration(d time.Duration) string {
 		return fmt.Sprintf("%dh", d/time.Hour)
 	}
 	return d.Round(time.Second).String()
-}
-
-func tokenSecret(token string, end time.Time) (*v1.Secret, error) {
-	id, secret, err := tokens.ParseToken(token)
-	if err != nil {
-		return nil, err
-	}
-	return &v1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: bootstraputil.BootstrapTokenSecretName(id)},
-		Type:       bootstrapapi.SecretTypeBootstrapToken,
-		StringData: map[string]string{
-			bootstrapapi.BootstrapTokenIDKey: id, bootstrapapi.BootstrapTokenSecretKey: secret,
-			bootstrapapi.BootstrapTokenExpirationKey:       end.UTC().Format(time.RFC3339),
-			bootstrapapi.BootstrapTokenUsageAuthentication: "true",
-			bootstrapapi.BootstrapTokenDescriptionKey:      "made by proa token create",
-		},
-	}, nil
-}
-
-// externalURL returns the API server's URL with this machine's outgoing address as host.
-func externalURL(local string) (string, error) {
-	u, err := url.Parse(local)
-	if err != nil {
-		return "", fmt.Errorf("server of the kubeconfig: %w", err)
-	}
-	// Connecting a UDP socket sends nothing, but selects the source address.
-	conn, err := net.Dial("udp4", "203.0.113.1:9")
-	if err != nil {
-		conn, err = net.Dial("udp6", "[2001:db8::1]:9")
-	}
-	if err != nil {
-		return "", errors.New("this machine has no address of its own: name one that the other machine reaches with --server https://ADDRESS:" + u.Port())
-	}
-	defer conn.Close()
-	host, _, err := net.SplitHostPort(conn.LocalAddr().String())
-	if err != nil {
-		return "", err
-	}
-	u.Host = net.JoinHostPort(host, u.Port())
-	return u.String(), nil
 }

@@ -6,19 +6,17 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
-	v1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/diagnose/ui"
+	"github.com/proa-project/proa/internal/diagnose/why"
+	"github.com/proa-project/proa/internal/sys/process"
 )
 
 func newUI(findCluster clusterFinder) *cobra.Command {
@@ -53,9 +51,9 @@ rights of the kubeconfig's user: that of $KUBECONFIG, or else the cluster's own.
 func uiAccess(l layout.Layout, named bool) (clientcmd.ClientConfig, error) {
 	overrides := &clientcmd.ConfigOverrides{}
 	if named || os.Getenv("KUBECONFIG") == "" {
-		err := useKubeconfig(l)
-		if errors.Is(err, errNotRoot) {
-			overrides.CurrentContext, err = ownContext(l)
+		err := userconfig.UseCluster(l)
+		if errors.Is(err, process.ErrNotRoot) {
+			overrides.CurrentContext, err = userconfig.OwnContext(l)
 		}
 		if err != nil {
 			return nil, err
@@ -74,15 +72,15 @@ func serveUI(cmd *cobra.Command, access clientcmd.ClientConfig, port uint16) err
 	if err != nil {
 		return fmt.Errorf("read kubeconfig: %w", err)
 	}
-	cluster, err := accessByConfig(config)
+	cluster, err := connect.FromConfig(config)
 	if err != nil {
 		return err
 	}
-	if _, err := cluster.api.Discovery().ServerVersion(); err != nil {
+	if _, err := cluster.API.Discovery().ServerVersion(); err != nil {
 		return fmt.Errorf("ask the API server: %w", err)
 	}
 	server, err := ui.New(ui.Config{API: config, Namespace: namespace, Explain: func(ctx context.Context, namespace, name string) (any, error) {
-		return explainByAPI(ctx, cluster, namespace, name)
+		return why.PodFromAPI(ctx, cluster, namespace, name)
 	}})
 	if err != nil {
 		return err
@@ -97,34 +95,4 @@ func serveUI(cmd *cobra.Command, access clientcmd.ClientConfig, port uint16) err
 	closeBrowser := openBrowser(url)
 	defer closeBrowser()
 	return server.Serve(cmd.Context(), l)
-}
-
-// explainByAPI returns what explainPod does, for a user who may not be allowed to ask the nodes.
-func explainByAPI(ctx context.Context, cluster *clusterAccess, namespace, name string) (any, error) {
-	answers, err := cluster.answers(ctx, namespace, name)
-	if err != nil {
-		return nil, err
-	}
-	if len(answers) == 0 {
-		return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "pods"}, name)
-	}
-	if a := answers[0]; a.Explanation == nil && a.Pod.Status.StartTime != nil {
-		a.Explanation = statusAlone(a.Pod)
-	}
-	for _, a := range answers {
-		a.Find()
-	}
-	return answers, nil
-}
-
-// statusAlone returns what the status of a pod says of its containers. It stands in for the
-// explanation of the node, which not every user may ask.
-func statusAlone(pod *v1.Pod) *control.Explanation {
-	e := &control.Explanation{UID: string(pod.UID), Namespace: pod.Namespace, Name: pod.Name}
-	for _, s := range append(slices.Clone(pod.Status.InitContainerStatuses), pod.Status.ContainerStatuses...) {
-		if w := s.State.Waiting; w != nil {
-			e.Waits = append(e.Waits, control.Wait{Subject: s.Name, For: strings.TrimSuffix("the container to start: "+w.Reason+": "+w.Message, ": ")})
-		}
-	}
-	return e
 }

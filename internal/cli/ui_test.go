@@ -7,21 +7,18 @@ import (
 	"testing"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // TestBrowserGetsAFile checks that the secret URL is not among the arguments of a command,
-// which every user of the machine can read.
+// which every user of the host can read.
 func TestBrowserGetsAFile(t *testing.T) {
-	home, programs := t.TempDir(), t.TempDir()
+	home, binDir := t.TempDir(), t.TempDir()
 	opener := "#!/bin/sh\necho \"$*\" >" + home + "/arguments.part\ncat \"$1\" >" + home + "/page\nmv " + home + "/arguments.part " + home + "/arguments\n"
-	if err := os.WriteFile(filepath.Join(programs, "xdg-open"), []byte(opener), 0o755); err != nil {
+	if err := os.WriteFile(filepath.Join(binDir, "xdg-open"), []byte(opener), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
+	t.Setenv("PATH", binDir+":"+os.Getenv("PATH"))
 	t.Setenv("HOME", home)
 	t.Setenv("SUDO_UID", "")
 	t.Setenv("DISPLAY", ":0")
@@ -38,20 +35,7 @@ func TestBrowserGetsAFile(t *testing.T) {
 	if page, _ := os.ReadFile(filepath.Join(home, "page")); !strings.Contains(string(page), "url=http://127.0.0.1:1/?token=secret") {
 		t.Errorf("the file has %s", page)
 	}
-	if done(); fileExists(path) {
+	if done(); fspath.Exists(path) {
 		t.Error("the file is still there")
-	}
-}
-
-// TestWhyWithoutTheNode checks what users are told who may read a pod and not ask its node.
-func TestWhyWithoutTheNode(t *testing.T) {
-	pod := &v1.Pod{Spec: v1.PodSpec{NodeName: "vm"}, Status: v1.PodStatus{
-		Phase: v1.PodPending, StartTime: &metav1.Time{Time: time.Now()},
-		ContainerStatuses: []v1.ContainerStatus{{Name: "app", State: v1.ContainerState{Waiting: &v1.ContainerStateWaiting{Reason: "ErrImagePull", Message: "no such tag"}}}},
-	}}
-	a := explain.Answer{Pod: pod, Explanation: statusAlone(pod)}
-	a.Find()
-	if len(a.Findings) != 1 || a.Findings[0].Subject != "app" || a.Findings[0].Because != "ErrImagePull: no such tag" {
-		t.Errorf("findings: %+v", a.Findings)
 	}
 }

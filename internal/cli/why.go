@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"io"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/diagnose/connection"
+	"github.com/proa-project/proa/internal/diagnose/why"
 )
 
 // recentDecisions is the number of decisions that are shown without --all.
@@ -42,13 +45,13 @@ end may be an IP address.`,
 				return err
 			}
 			if from != "" {
-				c, err := explainConnection(cmd.Context(), access, namespace, from, to)
+				c, err := connection.Explain(cmd.Context(), access, namespace, from, to)
 				if err != nil {
 					return err
 				}
 				return printConnection(cmd.OutOrStdout(), c, format)
 			}
-			answers, err := access.explainPod(cmd.Context(), namespace, args[0])
+			answers, err := why.Pod(cmd.Context(), access, namespace, args[0])
 			if err != nil {
 				return err
 			}
@@ -79,14 +82,10 @@ func limitUnless(all bool, limit int) int {
 	return limit
 }
 
-// podNamed returns namespace and name of the pod that arg names: POD, NAMESPACE/POD, or pod/POD as kubectl prints it.
-func podNamed(namespace, arg string) (ns, name string) {
-	kind, rest, ok := strings.Cut(arg, "/")
-	switch {
-	case !ok:
-		return namespace, arg
-	case kind == "pod" || kind == "pods":
-		return namespace, rest
+func printConnection(w io.Writer, c *connection.Verdict, format output) error {
+	if format == asJSON {
+		return writeJSON(w, c)
 	}
-	return kind, rest
+	c.Print(w)
+	return nil
 }

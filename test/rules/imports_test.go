@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -72,11 +73,39 @@ var shared = map[string]string{
 	"network/netnstest": "network namespaces for tests",
 }
 
-// joins lists what may import components, and why.
+// joins lists what may import any component, and why.
 var joins = map[string]string{
-	"app":              "the composition root",
-	"cli":              "commands call a component directly when no server is running",
-	"diagnose/explain": "it renders what components report",
+	"app": "the composition root",
+	"cli": "commands call a component directly when no server is running",
+}
+
+// procedures lists the packages whose job spans components: each with the reason, and with the only
+// components that it may import. None of them is a component that runs pods or serves the API.
+var procedures = map[string]struct{ why, imports string }{
+	"config": {"cluster.json stores the address ranges", "network/podnet"},
+
+	"cluster/lifecycle": {"it sequences up, down, restore and recover", `cluster/backup cluster/cleanup cluster/control cluster/datadir cluster/host
+		cluster/kubeconfig cluster/rootless cluster/service cluster/startup cluster/userconfig controlplane/etcd diagnose/doctor`},
+	"cluster/cleanup":    {"it removes what each component leaves behind", "cluster/host network/cni network/packetfilter network/podnet node runtime"},
+	"cluster/host":       {"clusters share the host's addresses and directories", "network/cni network/podnet node"},
+	"cluster/service":    {"it names a unit after the data directory and follows its startup", "cluster/datadir cluster/startup"},
+	"cluster/startup":    {"it polls a starting server", "cluster/control"},
+	"cluster/datadir":    {"a rootless cluster has another default", "cluster/rootless"},
+	"cluster/userconfig": {"it writes kubeconfigs that name the servers", "cluster/datadir cluster/kubeconfig controlplane/membership/join"},
+	"cluster/connect":    {"it reaches nodes, and fails over to another server", "cluster/control controlplane/membership/join"},
+	"cluster/quickstart": {"it imports its image", "runtime"},
+
+	"controlplane/membership/enroll": {"joining takes a Node, address ranges and an etcd member",
+		"controlplane/controllers controlplane/etcd controlplane/membership/etcdmember controlplane/membership/join network/podnet"},
+	"controlplane/membership/etcdmember": {"it keeps etcd's members equal to the servers", "controlplane/etcd controlplane/membership/servers"},
+	"controlplane/membership/discovery":  {"it finds the servers' host addresses", "controlplane/membership/join controlplane/membership/servers network/podnet"},
+	"network/podrange":                   {"a node's range must suit both its allocator and its user", "controlplane/controllers network/podnet"},
+
+	"diagnose/explain":    {"it renders what components report", "cluster/control"},
+	"diagnose/why":        {"it queries the nodes", "cluster/connect cluster/control diagnose/explain"},
+	"diagnose/connection": {"it evaluates policies as the node does", "cluster/connect controlplane/controllers diagnose/why network/policy"},
+	"diagnose/doctor":     {"it checks rootless mode and a running node", "cluster/control cluster/rootless"},
+	"diagnose/netcheck":   {"it attaches test pods as the runtime does", "network/packetfilter network/podnet runtime"},
 }
 
 // Components meet in the API or at a port that the consumer declares, so that
@@ -87,11 +116,21 @@ func TestSiblingsDoNotImportEachOther(t *testing.T) {
 		if joins[from] != "" || strings.HasSuffix(p.ImportPath, "/apitest") { // a test's server stands on a real etcd
 			continue
 		}
+		allowed := strings.Fields(procedures[from].imports)
 		for _, i := range p.Imports {
 			to := component(i)
-			if to != "" && to != from && shared[to] == "" {
+			if to != "" && to != from && shared[to] == "" && !slices.Contains(allowed, to) {
 				t.Errorf("%s imports %s: declare a port in %s and join the two in internal/app", p.ImportPath, i, from)
 			}
+		}
+	}
+}
+
+// Whatever another package needs from the command line belongs in config or cluster.
+func TestNothingButMainImportsTheCommandLine(t *testing.T) {
+	for _, p := range list(t, "./internal/...") {
+		if component(p.ImportPath) != "cli" && slices.Contains(p.Imports, module+"internal/cli") {
+			t.Errorf("%s imports internal/cli", p.ImportPath)
 		}
 	}
 }

@@ -10,9 +10,10 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
 // Config is what the namespaces of a cluster are made for. It is passed on as JSON.
@@ -41,26 +42,18 @@ func (c Config) lock(ctx context.Context) (unlock func(), err error) {
 	if err := os.MkdirAll(c.Data, 0o700); err != nil {
 		return nil, err
 	}
-	folder, err := os.Open(c.Data)
+	dir, err := os.Open(c.Data)
 	if err != nil {
 		return nil, err
 	}
-	for {
-		err := unix.Flock(int(folder.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return func() { folder.Close() }, nil
-		}
-		if !errors.Is(err, unix.EWOULDBLOCK) {
-			folder.Close()
-			return nil, fmt.Errorf("lock %s: %w", c.Data, err)
-		}
-		select {
-		case <-ctx.Done():
-			folder.Close()
+	if err := filelock.Wait(ctx, dir); err != nil {
+		dir.Close()
+		if errors.Is(err, filelock.ErrLocked) {
 			return nil, ctx.Err()
-		case <-time.After(10 * time.Millisecond):
 		}
+		return nil, fmt.Errorf("lock %s: %w", c.Data, err)
 	}
+	return func() { dir.Close() }, nil
 }
 
 // open makes the cluster's namespaces unless they are there, and its network if one is wanted.

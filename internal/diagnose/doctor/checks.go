@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"github.com/moby/sys/userns"
 	"golang.org/x/sys/unix"
 )
@@ -181,13 +182,12 @@ func mounted(controller string) bool {
 // sharedRoot checks that the root mount is shared, which mountPropagation needs. systemd
 // makes it shared; other init systems may not.
 func sharedRoot() error {
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	mounts, err := mountinfo.GetMounts(nil)
 	if err != nil {
 		return err
 	}
-	for line := range strings.Lines(string(mounts)) {
-		optional, _, _ := strings.Cut(line, " - ") // proc_pid_mountinfo(5)
-		if f := strings.Fields(optional); len(f) >= 6 && f[4] == "/" && !strings.Contains(optional, " shared:") {
+	for _, m := range mounts {
+		if m.Mountpoint == "/" && !strings.Contains(m.Optional, "shared:") {
 			return errors.New("the root file system is mounted privately")
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
 // Paths at which the directories are provided, below Dirs.Root.
@@ -122,12 +124,5 @@ func (d Dirs) lock() (unlock func(), err error) {
 	if err := os.MkdirAll(d.Lock, 0o711); err != nil {
 		return nil, err
 	}
-	file, err := os.Open(d.Lock)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX); err != nil {
-		return nil, errors.Join(fmt.Errorf("lock %s: %w", d.Lock, err), file.Close())
-	}
-	return func() { file.Close() }, nil
+	return filelock.Dir(d.Lock)
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
 // ExitLog is a folder with the exit statuses of processes whose keeper has ended. Each keeper has a reaper
@@ -41,7 +43,7 @@ func (l ExitLog) Create() (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("exit log: %w", err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX); err != nil {
+	if err := filelock.Lock(f); err != nil {
 		return nil, errors.Join(fmt.Errorf("lock exit log: %w", err), f.Close(), os.Remove(f.Name()))
 	}
 	return f, nil
@@ -93,7 +95,7 @@ func (l ExitLog) RemoveFinished() {
 		if err != nil {
 			continue
 		}
-		if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+		if filelock.TryLock(f) == nil {
 			_ = os.Remove(path)
 		}
 		_ = f.Close()

@@ -1,0 +1,138 @@
+package adapter
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"strings"
+
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/proa-project/proa/internal/network/cni"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/network/policy"
+	"github.com/proa-project/proa/internal/node/static"
+	"github.com/proa-project/proa/internal/runtime/cri"
+)
+
+// PodNetwork attaches the container runtime's pods: to the built-in network, or by CNI plugins.
+type PodNetwork struct {
+	BuiltIn   *podnet.Network
+	Plugins   *cni.Network
+	ByPlugins bool
+	Policies  *policy.Controller // nil where the runtime runs alone
+}
+
+var _ cri.Network = PodNetwork{}
+
+func (n PodNetwork) Attach(ctx context.Context, r cri.AttachRequest) ([]netip.Addr, error) {
+	attach := n.attachBuiltIn
+	if n.ByPlugins {
+		attach = n.attachByPlugins
+	}
+	addrs, err := attach(ctx, r)
+	if err == nil && n.Policies != nil {
+		err = n.Policies.Attach(ctx, policy.Attachment{
+			Sandbox: r.SandboxID, ID: r.UID, Namespace: r.Namespace, Name: r.Name, Labels: r.Labels, Static: isStatic(r.Annotations), Addrs: addrs,
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return addrs, nil
+}
+
+func isStatic(annotations map[string]string) bool {
+	source := annotations[static.AnnotationSource]
+	return source != "" && source != "api"
+}
+
+func (n PodNetwork) attachBuiltIn(ctx context.Context, r cri.AttachRequest) ([]netip.Addr, error) {
+	ports := make([]podnet.HostPort, 0, len(r.PortMappings))
+	for _, m := range r.PortMappings {
+		p, err := hostPort(m)
+		if err != nil {
+			return nil, err
+		}
+		ports = append(ports, p)
+	}
+	return n.BuiltIn.Attach(ctx, r.SandboxID, r.NetNS, ports)
+}
+
+func hostPort(m *runtimeapi.PortMapping) (podnet.HostPort, error) {
+	p := podnet.HostPort{Protocol: protocol(m), HostPort: uint16(m.HostPort), ContainerPort: uint16(m.ContainerPort)}
+	if m.HostIp == "" {
+		return p, nil
+	}
+	var err error
+	if p.HostIP, err = netip.ParseAddr(m.HostIp); err != nil {
+		return p, fmt.Errorf("host port %d: host IP %q: %w", m.HostPort, m.HostIp, err)
+	}
+	return p, nil
+}
+
+func protocol(m *runtimeapi.PortMapping) string { return strings.ToLower(m.Protocol.String()) }
+
+func (n PodNetwork) attachByPlugins(ctx context.Context, r cri.AttachRequest) ([]netip.Addr, error) {
+	pod := cni.Pod{SandboxID: r.SandboxID, NetNS: r.NetNS, Namespace: r.Namespace, Name: r.Name, UID: r.UID, Annotations: r.Annotations}
+	for _, m := range r.PortMappings {
+		pod.Ports = append(pod.Ports, cni.Port{HostPort: m.HostPort, ContainerPort: m.ContainerPort, Protocol: protocol(m), HostIP: m.HostIp})
+	}
+	return n.Plugins.Attach(ctx, pod)
+}
+
+// Detach asks both networks, because the settings may have changed since the pod was attached.
+func (n PodNetwork) Detach(ctx context.Context, sandboxID string) error {
+	if n.Policies != nil {
+		if err := n.Policies.Detach(sandboxID); err != nil {
+			return err
+		}
+	}
+	if err := n.Plugins.Detach(ctx, sandboxID); err != nil {
+		return err
+	}
+	return n.BuiltIn.Detach(ctx, sandboxID)
+}
+
+func (n PodNetwork) Status(ctx context.Context) error {
+	if n.ByPlugins {
+		if err := n.Plugins.Status(ctx); err != nil {
+			return err
+		}
+	}
+	return n.BuiltIn.Status(ctx)
+}
+
+// AttachedPods returns the pods to which an earlier run has given a network.
+func AttachedPods(ctx context.Context, runtime *cri.Service) (all []policy.Attachment, err error) {
+	list, err := runtime.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, sandbox := range list.Items {
+		r, err := runtime.PodSandboxStatus(ctx, &runtimeapi.PodSandboxStatusRequest{PodSandboxId: sandbox.Id})
+		if err != nil {
+			return nil, err
+		}
+		if addrs := addrsOf(r.Status.GetNetwork()); len(addrs) > 0 { // none in the node's network
+			m := sandbox.Metadata
+			all = append(all, policy.Attachment{
+				Sandbox: sandbox.Id, ID: m.Uid, Namespace: m.Namespace, Name: m.Name, Labels: sandbox.Labels, Addrs: addrs,
+			})
+		}
+	}
+	return all, nil
+}
+
+func addrsOf(n *runtimeapi.PodSandboxNetworkStatus) (addrs []netip.Addr) {
+	texts := []string{n.GetIp()}
+	for _, more := range n.GetAdditionalIps() {
+		texts = append(texts, more.Ip)
+	}
+	for _, text := range texts {
+		if a, err := netip.ParseAddr(text); err == nil {
+			addrs = append(addrs, a)
+		}
+	}
+	return addrs
+}

@@ -1,0 +1,106 @@
+package app
+
+import (
+	"context"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/client-go/informers"
+	coreinformers "k8s.io/client-go/informers/core/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/utils/clock"
+
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/kube/eventsink"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/node/loop"
+)
+
+// kubeClients has the clients of a component, and the informers that all components share.
+// Objects from the informers must not be changed.
+type kubeClients struct {
+	config    *rest.Config
+	client    kubernetes.Interface
+	services  kubernetes.Interface // for the node's network services; on a joined node they act as another user
+	informers informer.Factory
+	events    record.EventBroadcaster
+	clock     clock.WithTicker
+
+	createEvent  eventsink.Create  // if nil, events are sent through the client
+	updateStatus loop.UpdateStatus // if nil, pod statuses are sent through the client
+}
+
+// The names of the upstream components. Ours write under the same names, which show in managedFields
+// and in the audit log.
+const (
+	kubeletName           = "kubelet"
+	schedulerName         = "kube-scheduler"
+	controllerManagerName = "kube-controller-manager"
+)
+
+// newKubeClients returns clients that write in the name of a component. Its events are sent
+// until ctx is cancelled; createEvent may be nil.
+func newKubeClients(ctx context.Context, component string, config *rest.Config, shared informer.Factory, createEvent eventsink.Create) (*kubeClients, error) {
+	config = rest.CopyConfig(config)
+	config.UserAgent = component + "/" + version.Kubernetes
+	config.WarningHandler = rest.NoWarnings{} // they are for people, such as "v1 Endpoints is deprecated"
+	client, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	return &kubeClients{
+		config:    config,
+		client:    client,
+		services:  client,
+		informers: shared,
+		events:    eventsink.New(ctx, client.CoreV1(), createEvent),
+		clock:     clock.RealClock{},
+
+		createEvent: createEvent,
+	}, nil
+}
+
+// recorder returns a recorder for the events of a component.
+func (clients *kubeClients) recorder(component, host string) record.EventRecorder {
+	return clients.events.NewRecorder(scheme.Scheme, v1.EventSource{Component: component, Host: host})
+}
+
+// newAgentClients returns clients whose pod cache has only the pods of this node: the API server does not
+// let a node list others.
+func (s *system) newAgentClients(ctx context.Context) (*kubeClients, error) {
+	own, err := kubernetes.NewForConfig(s.node.member.get().Config())
+	if err != nil {
+		return nil, err
+	}
+	services, err := kubernetes.NewForConfig(s.node.member.get().ServicesConfig())
+	if err != nil {
+		return nil, err
+	}
+	shared := informers.NewSharedInformerFactoryWithOptions(services, 0, informers.WithTransform(dropManagedFields))
+	shared.InformerFor(&v1.Pod{}, func(_ kubernetes.Interface, resync time.Duration) cache.SharedIndexInformer {
+		return coreinformers.NewFilteredPodInformer(own, metav1.NamespaceAll, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc},
+			func(o *metav1.ListOptions) {
+				o.FieldSelector = fields.OneTermEqualSelector("spec.nodeName", s.cluster.Node).String()
+			})
+	})
+	clients, err := newKubeClients(ctx, kubeletName, s.node.member.get().Config(), informer.Of(shared), nil)
+	if err != nil {
+		return nil, err
+	}
+	clients.services = services
+	return clients, nil
+}
+
+// dropManagedFields removes managed fields from cached objects, since no component reads them.
+func dropManagedFields(obj any) (any, error) {
+	if m, ok := obj.(metav1.Object); ok {
+		m.SetManagedFields(nil)
+	}
+	return obj, nil
+}

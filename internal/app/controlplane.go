@@ -1,0 +1,150 @@
+package app
+
+import (
+	"context"
+	"crypto"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/controlplane/credentials"
+	"github.com/proa-project/proa/internal/controlplane/membership/election"
+	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/controlplane/membership/servers"
+)
+
+func (s *system) openEtcd(ctx context.Context) error {
+	if s.controlPlane.etcd.get() != nil { // joining has started it
+		return nil
+	}
+	return s.controlPlane.etcd.fill(etcdmember.Open(ctx, s.config, s.cluster))
+}
+
+func (s *system) issueCerts() error {
+	return s.controlPlane.credentials.fill(credentials.Issue(s.layout.PKI(), s.cluster, s.cluster.RanBefore(s.layout)))
+}
+
+func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error {
+	s.config.Progress("Starting the API server")
+	listener := s.config.Listener
+	if listener == nil {
+		var err error
+		if listener, err = net.Listen("tcp", ":"+strconv.Itoa(s.cluster.APIPort)); err != nil {
+			return fmt.Errorf("API server: %w; stop what listens there, or name another port with --api-port", err)
+		}
+	}
+	creds := s.controlPlane.credentials.get()
+	cert, key, err := creds.ServingPEM()
+	if err != nil {
+		return err
+	}
+	proxyCA, proxyCert, proxyKey, err := creds.FrontProxy()
+	if err != nil {
+		return err
+	}
+	encryption, err := s.config.EncryptionFile()
+	if err != nil {
+		return err
+	}
+	if err := s.openServers(ctx, components); err != nil {
+		return err
+	}
+	err = s.controlPlane.api.fill(apiserver.New(ctx, apiserver.Config{
+		Etcd:               s.controlPlane.etcd.get().Client(),
+		Listener:           listener,
+		ServingCert:        cert,
+		ServingKey:         key,
+		ClientCA:           creds.Authority.CertPEM(),
+		RootCA:             creds.Authority.CertPEM(),
+		Proxy:              apiserver.Proxy{CA: proxyCA, Cert: proxyCert, Key: proxyKey, Name: credentials.FrontProxyName},
+		ServiceAccountKeys: []crypto.Signer{creds.Authority.ServiceAccountKey},
+		AdvertiseAddress:   s.cluster.AdvertisedAddr(),
+		ServerAddresses:    s.serverAddresses,
+		ServiceCIDRs:       s.cluster.Ranges.Services(),
+		Kubelet: &tls.Config{
+			Certificates: []tls.Certificate{creds.KubeletClient},
+			RootCAs:      creds.Authority.Pool(),
+			MinVersion:   tls.VersionTLS12,
+		},
+		InProcessNode:     s.inProcessNode,
+		Audit:             s.auditConfig(),
+		EncryptionFile:    encryption,
+		DisabledAdmission: s.disabledAdmission(),
+		Flags:             s.config.Flags,
+		Logger:            s.log,
+	}))
+	if err != nil {
+		listener.Close()
+		return err
+	}
+	components.Go(func() error { return s.controlPlane.api.get().Run(s.controlPlane.elections.get().UntilReleased(ctx)) })
+	if err := creds.WriteKubeconfig(s.cluster.URL(), s.layout.Kubeconfig()); err != nil {
+		return err
+	}
+	select {
+	case <-s.controlPlane.api.get().Ready():
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (s *system) auditConfig() apiserver.Audit {
+	c := s.config.Audit
+	a := apiserver.Audit{
+		PolicyFile: config.FileOrDefault(c.PolicyFile, s.layout.AuditPolicy()), LogFile: c.LogFile,
+		LogDays: c.LogDays, LogBackups: c.LogBackups, LogMiB: c.LogMiB, WebhookFile: c.WebhookFile,
+	}
+	if a.LogFile == "" && a.WebhookFile == "" {
+		a.LogFile = s.layout.AuditLog()
+	}
+	return a
+}
+
+// openServers reads which servers the cluster has, and keeps this one's entry until ctx is cancelled.
+func (s *system) openServers(ctx context.Context, components *errgroup.Group) (err error) {
+	err = s.controlPlane.servers.fill(servers.Open(ctx, s.controlPlane.etcd.get().Client(), servers.Server{Node: s.cluster.Node, Address: s.cluster.AdvertisedAddr()}, s.log))
+	if err != nil {
+		return err
+	}
+	s.controlPlane.elections.set(&election.Group{Identity: s.cluster.Node, Log: s.log, Servers: func() (int, <-chan struct{}) {
+		alive, changed := s.controlPlane.servers.get().Servers()
+		return len(alive), changed
+	}})
+	components.Go(func() error {
+		s.controlPlane.servers.get().Run(ctx)
+		return nil
+	})
+	return nil
+}
+
+// serverAddresses returns the addresses at which pods reach the API, and a channel that is
+// closed when they change.
+func (s *system) serverAddresses() (addrs []netip.Addr, changed <-chan struct{}) {
+	alive, changed := s.controlPlane.servers.get().Servers()
+	for _, a := range alive {
+		addrs = append(addrs, a.Address)
+	}
+	return addrs, changed
+}
+
+// maintainControlPlane starts certificate renewal, etcd maintenance and scheduled snapshots.
+func (s *system) maintainControlPlane(ctx context.Context, components *errgroup.Group) {
+	renewal := credentials.Renewal{
+		Credentials: s.controlPlane.credentials.get(), Server: s.cluster.URL(), Kubeconfig: s.layout.Kubeconfig(),
+		Renewed: s.config.Renewed, SetServingCert: s.controlPlane.api.get().SetServingCert, Log: s.log,
+	}
+	store := s.controlPlane.etcd.get()
+	components.Go(func() error { return renewal.Run(ctx) })
+	components.Go(func() error { return etcdmember.Supervise(ctx, store) })
+	components.Go(func() error { store.Maintain(ctx); return nil })
+	if s.cluster.Etcd == nil && s.config.SnapshotInterval > 0 {
+		components.Go(func() error { return s.snapshots().Run(ctx) })
+	}
+}

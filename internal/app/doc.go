@@ -1,0 +1,18 @@
+// Package app is the composition root: it creates the components of a Role, connects them, and starts
+// and stops them in order. It has no logic of its own, and only main imports it.
+//
+// A server starts like this:
+//
+//	lock ─▶ cluster.json ─┬▶ etcd ──────┐
+//	                      ├▶ keys       ├▶ API server ─▶ informers ─▶ scheduler, controllers
+//	                      ├▶ keeper     │                     └─────▶ node agent ─▶ Ready
+//	                      ├▶ images ────┼▶ CRI service ──────────────────┘
+//	                      └▶ network ───┘
+//
+// An agent joins a control plane on other hosts instead:
+//
+//	lock ─▶ cluster.json ─▶ join, certificates ─▶ informers ─▶ node agent ─▶ Ready
+//
+// On shutdown, the API server stops after the leader elections, and the stores are closed last.
+// Containers keep running: the keeper is their parent, and the next start finds them again.
+package app

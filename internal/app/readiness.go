@@ -1,0 +1,65 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// pluginTimeout limits the time in which CNI plugins say whether they can work.
+const pluginTimeout = 5 * time.Second
+
+// await waits until done is closed, or until there is a problem that the user must fix, such as a
+// full disk or missing CNI plugins. The cluster keeps running then, because the fix may need its API.
+func (s *system) await(ctx context.Context, done <-chan struct{}) error {
+	ticks := time.NewTicker(time.Second)
+	defer ticks.Stop()
+	for {
+		select {
+		case <-done:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ticks.C:
+			if s.problem(ctx) != nil {
+				return nil
+			}
+		}
+	}
+}
+
+// problem returns the reason why a running cluster cannot work, or nil.
+func (s *system) problem(ctx context.Context) error {
+	if s.role.hasControlPlane() {
+		if err := s.controlPlane.etcd.get().CheckSpace(); err != nil {
+			return err
+		}
+	}
+	if r := s.node.registrar.get(); r != nil {
+		if err := r.Refused(); err != nil {
+			return err
+		}
+	}
+	if !s.role.runsContainers() || s.config.CNI.ConfDir == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pluginTimeout)
+	defer cancel()
+	if err := s.network.plugins.get().Status(ctx); err != nil {
+		return fmt.Errorf("pods have no network: %w", err)
+	}
+	return nil
+}
+
+// waitingFor returns the progress message for the wait for a Ready node. It names the server
+// and the external runtime that this depends on.
+func (s *system) waitingFor() string {
+	what := "Waiting for the node to become Ready"
+	if s.role == RoleAgent {
+		what += ", by the server at " + s.cluster.Server
+	}
+	if s.config.CRISocket != "" {
+		what += ", on the container runtime at " + s.config.CRISocket
+	}
+	return what
+}

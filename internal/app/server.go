@@ -1,0 +1,100 @@
+package app
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
+	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+)
+
+// startServer starts the control plane and a node, and returns when the node is Ready.
+func (s *system) startServer(ctx context.Context, components *errgroup.Group, began time.Time) error {
+	if s.role == RoleJoinedServer && s.cluster.Server != "" { // joining clears Server
+		if err := s.controlPlane.etcd.fill(s.applicant().JoinAsServer(ctx)); err != nil {
+			return err
+		}
+	}
+	if !s.cluster.Pods.IsValid() && !s.cluster.RanBefore(s.layout) {
+		s.cluster.SetPodRanges(s.podRange().Initial()) // saved by etcdmember.Identify
+	}
+	if err := s.prepare(ctx); err != nil {
+		return err
+	}
+	s.log.Info("Prepared", "after", time.Since(began))
+	if err := s.startAPI(ctx, components); err != nil {
+		return err
+	}
+	s.log.Info("API server is ready", "after", time.Since(began))
+	if err := s.startComponents(ctx, components); err != nil {
+		return err
+	}
+	s.log.Info("Node is ready", "after", time.Since(began))
+	if err := s.await(ctx, s.controlPlane.api.get().Bootstrapped()); err != nil { // usually done already
+		return err
+	}
+	s.started(ctx, components)
+	return nil
+}
+
+// prepare concurrently opens everything that does not need the API server.
+func (s *system) prepare(ctx context.Context) error {
+	s.config.Progress("Starting etcd, the keeper and the image store")
+	if err := s.listenKubelet(); err != nil {
+		return err
+	}
+
+	var g errgroup.Group
+	g.Go(func() error { return s.openEtcd(ctx) })
+	g.Go(s.issueCerts)
+	g.Go(s.openNetwork)
+	if s.builtInRuntime() {
+		g.Go(func() error { return s.openRuntime(ctx) })
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return etcdmember.Identify(ctx, s.controlPlane.etcd.get(), s.layout, &s.cluster)
+}
+
+// startComponents starts the scheduler, the controllers and the node, and returns when the
+// node is Ready.
+func (s *system) startComponents(ctx context.Context, components *errgroup.Group) error {
+	if err := s.elect(ctx, components, schedulerName, s.startScheduler); err != nil {
+		return err
+	}
+	if err := s.elect(ctx, components, controllerManagerName, s.startControllers); err != nil {
+		return err
+	}
+	clients, err := newKubeClients(ctx, kubeletName, s.controlPlane.api.get().LoopbackConfig(), s.controlPlane.api.get().Informers(), s.controlPlane.api.get().EventCreator())
+	if err != nil {
+		return err
+	}
+	if clients.updateStatus, err = s.controlPlane.api.get().PodStatusUpdater(kubeletName); err != nil {
+		return err
+	}
+	dir, err := s.addons()
+	if err != nil {
+		return err
+	}
+	components.Go(func() error { return dir.Run(ctx) })
+	keep := func(addrs []string) error { return join.KeepServers(s.layout.Node(), addrs) }
+	if err := discovery.Follow(ctx, clients.informers, components, strconv.Itoa(s.cluster.APIPort), keep, s.log); err != nil {
+		return err
+	}
+	return s.startNodeComponents(ctx, clients, components)
+}
+
+// addons returns the directory of addons in the data directory.
+func (s *system) addons() (*addons.Folder, error) {
+	applier, err := addons.NewApplier(s.controlPlane.api.get().LoopbackConfig())
+	if err != nil {
+		return nil, err
+	}
+	return &addons.Folder{Dir: s.layout.Addons(), Apply: applier.Apply, Log: s.log}, nil
+}

@@ -1,0 +1,84 @@
+package cleanup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// removeCgroups kills the processes in the cluster's cgroups and removes the cgroups.
+func removeCgroups(ctx context.Context, parent string) error {
+	var failed []error
+	for _, root := range cgroupRoots() {
+		dir := filepath.Join(root, parent)
+		for range 100 {
+			if err := removeCgroupTree(dir); err == nil {
+				break
+			} else if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			killTree(dir)
+			time.Sleep(10 * time.Millisecond) // a killed process stays in its cgroup until it is reaped
+		}
+		if _, err := os.Stat(dir); err == nil {
+			failed = append(failed, fmt.Errorf("cgroup %s can't be removed", dir))
+		}
+	}
+	return errors.Join(failed...)
+}
+
+// cgroupRoots returns the mount points of all cgroup hierarchies, v1 and v2.
+func cgroupRoots() []string {
+	var roots []string
+	for _, m := range mounts() {
+		if m.FSType == "cgroup" || m.FSType == "cgroup2" {
+			roots = append(roots, m.Mountpoint)
+		}
+	}
+	return roots
+}
+
+func removeCgroupTree(dir string) error {
+	var dirs []string
+	err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
+		if err == nil && d.IsDir() {
+			dirs = append(dirs, path)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.Reverse(dirs) // children before parents
+	for _, d := range dirs {
+		if err := os.Remove(d); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+func killTree(dir string) {
+	_ = filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
+		if err != nil || d.Name() != "cgroup.procs" {
+			return nil
+		}
+		data, err := os.ReadFile(path)
+		if err != nil {
+			return nil
+		}
+		for line := range strings.Lines(string(data)) {
+			var pid int
+			if _, err := fmt.Sscan(line, &pid); err == nil && pid > 1 && pid != os.Getpid() {
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+			}
+		}
+		return nil
+	})
+}

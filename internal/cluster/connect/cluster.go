@@ -1,0 +1,147 @@
+package connect
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+)
+
+// Cluster reaches the API and the nodes of a cluster: the local node through its control
+// socket, and the others through the API server's proxy, with the permissions of a kubeconfig's user.
+type Cluster struct {
+	API       kubernetes.Interface // nil on an agent, whose credentials cover only its own pods
+	transport http.RoundTripper    // to the API server
+	server    *url.URL
+
+	LocalStatus control.Status  // zero unless this host's node is used
+	LocalNode   *control.Client // of that node
+}
+
+// Local connects through the process that runs on this host. If that is a server and it is
+// down, another server of the cluster is used.
+func Local(ctx context.Context, l layout.Layout) (*Cluster, error) {
+	local := control.Dial(l.Control())
+	status, err := local.Status(ctx)
+	if errors.Is(err, control.ErrNotRunning) {
+		if other := join.ReachableServer(ctx, l.Node()); other != "" {
+			return FromKubeconfig(l.Kubeconfig(), other)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	a := &Cluster{}
+	if status.Kubeconfig != "" {
+		if a, err = FromKubeconfig(status.Kubeconfig, ""); err != nil {
+			return nil, err
+		}
+	}
+	a.LocalStatus, a.LocalNode = status, local
+	return a, nil
+}
+
+// FromKubeconfig returns access by the current context of a kubeconfig file. server, if not "", replaces its HOST:PORT.
+func FromKubeconfig(kubeconfig, server string) (*Cluster, error) {
+	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
+	if err != nil {
+		return nil, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	if server != "" {
+		config.Host, config.ServerName = "https://"+server, join.ServerName
+	}
+	return FromConfig(config)
+}
+
+// FromConfig connects with a client configuration.
+func FromConfig(config *rest.Config) (*Cluster, error) {
+	server, _, err := rest.DefaultServerUrlFor(config)
+	if err != nil {
+		return nil, err
+	}
+	transport, err := rest.TransportFor(config)
+	if err != nil {
+		return nil, err
+	}
+	api, err := kubernetes.NewForConfig(config)
+	return &Cluster{API: api, transport: transport, server: server}, err
+}
+
+// RequireAPI returns an error that says what to do if there is no access to the API.
+func (a *Cluster) RequireAPI() error {
+	if a.API != nil {
+		return nil
+	}
+	return fmt.Errorf("%w, or with --kubeconfig and the file that `proa kubeconfig` prints there", NotAServer(a.LocalStatus))
+}
+
+// NotAServer returns the error for commands that only work where the control plane runs.
+func NotAServer(node control.Status) error {
+	return fmt.Errorf("this is a node of the cluster at %s: do this on the machine of its server", node.APIServer)
+}
+
+// Node returns a client of the named node.
+func (a *Cluster) Node(name string) *control.Client {
+	if name == a.LocalStatus.Node {
+		return a.LocalNode
+	}
+	return control.Through(a.Proxy(name, ""))
+}
+
+// Proxy returns a transport that sends requests to a node's HTTPS server, below a path.
+func (a *Cluster) Proxy(node, below string) http.RoundTripper {
+	base := *a.server
+	base.Path = path.Join("/", base.Path, "api/v1/nodes", node, "proxy", below)
+	return nodeProxy{a.transport, &base}
+}
+
+type nodeProxy struct {
+	api  http.RoundTripper
+	base *url.URL
+}
+
+// maxErrorBytes is how much of an answer other than 200 is read.
+const maxErrorBytes = 64 << 10
+
+// RoundTrip returns the API server's refusals as errors, so that they aren't taken for answers of the node.
+func (p nodeProxy) RoundTrip(req *http.Request) (*http.Response, error) {
+	to := p.base.JoinPath(req.URL.Path)
+	to.RawQuery = req.URL.RawQuery
+	req = req.Clone(req.Context())
+	req.URL, req.Host = to, ""
+	resp, err := p.api.RoundTrip(req)
+	if err != nil || resp.StatusCode == http.StatusOK {
+		return resp, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes))
+	var status metav1.Status
+	switch {
+	case err != nil:
+		return nil, err
+	case json.Unmarshal(body, &status) == nil && status.Kind == "Status":
+		return nil, &apierrors.StatusError{ErrStatus: status}
+	case resp.StatusCode == http.StatusNotFound:
+		return nil, errors.New("it does not offer this: it has an older release, or another container runtime")
+	case !json.Valid(body):
+		return nil, fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(body))
+	}
+	answer := *resp
+	answer.Body = io.NopCloser(bytes.NewReader(body))
+	return &answer, nil
+}

@@ -1,0 +1,2 @@
+// Package connect connects commands to the API server and the nodes of a running cluster.
+package connect

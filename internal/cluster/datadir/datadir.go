@@ -1,0 +1,58 @@
+package datadir
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// User returns the default data directory of a rootless cluster, or "" if this process is
+// the host's root.
+func User() string {
+	if os.Geteuid() == 0 && !rootless.Inside() {
+		return ""
+	}
+	data := os.Getenv("XDG_DATA_HOME")
+	if !filepath.IsAbs(data) { // the specification wants others to be ignored
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return ""
+		}
+		data = filepath.Join(home, ".local", "share")
+	}
+	return filepath.Join(data, "proa")
+}
+
+// Default returns the data directory for commands without --data-dir. An unprivileged user
+// gets the rootless one, unless only the system-wide one exists.
+func Default() string {
+	own := User()
+	if own == "" || !fspath.Exists(own) && fspath.Exists(layout.DefaultData) {
+		return layout.DefaultData
+	}
+	return own
+}
+
+// IsDefault reports whether commands find the data directory without --data-dir.
+func IsDefault(data string) bool {
+	if data == layout.DefaultData {
+		return true
+	}
+	own := User()
+	if own == "" {
+		return false
+	}
+	l, err := layout.For(own) // a home may be behind a symbolic link
+	return err == nil && data == l.Data
+}
+
+// Flag returns the --data-dir flag to suggest; empty for the default data directory.
+func Flag(dataDir string) string {
+	if IsDefault(dataDir) {
+		return ""
+	}
+	return " --data-dir " + dataDir
+}

@@ -1,0 +1,4 @@
+// Package host manages a cluster's claims on the host that it shares with other clusters: its lock, its
+// entry in the list of clusters, the kubelet's well-known port and directories, and its choice of
+// container runtime and CNI plugins.
+package host

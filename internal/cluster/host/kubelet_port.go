@@ -1,0 +1,59 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// defaultKubeletPort is the kubelet's port, which some clients use without looking at the node object.
+const defaultKubeletPort = 10250
+
+// ListenKubelet opens the port of the node's HTTPS server. Unless a port is configured, it takes the
+// first free one of: the port saved in c, 10250 for the primary cluster, any port.
+func ListenKubelet(l layout.Layout, c *config.Cluster, configured int, primary bool, log *slog.Logger) (net.Listener, error) {
+	listener, err := listenFirst(kubeletPorts(configured, c.KubeletPort, primary)...)
+	if err != nil {
+		return nil, fmt.Errorf("node's HTTPS server: %w", err)
+	}
+	if port := listener.Addr().(*net.TCPAddr).Port; configured == 0 && c.KubeletPort == 0 && port != defaultKubeletPort {
+		c.KubeletPort = port
+		if err := c.Save(l.Cluster()); err != nil {
+			log.Warn("The port of the node may change with the next start", "err", err)
+		}
+	}
+	return listener, nil
+}
+
+// kubeletPorts returns the ports at which the node's HTTPS server may listen, the best one first; 0
+// stands for any port.
+func kubeletPorts(configured, saved int, primary bool) (ports []int) {
+	if configured != 0 {
+		return []int{configured}
+	}
+	if saved != 0 {
+		ports = append(ports, saved)
+	}
+	if primary {
+		ports = append(ports, defaultKubeletPort)
+	}
+	return append(ports, 0)
+}
+
+// listenFirst listens at the first of the ports that is free.
+func listenFirst(ports ...int) (net.Listener, error) {
+	var errs []error
+	for _, port := range ports {
+		listener, err := net.Listen("tcp", ":"+strconv.Itoa(port))
+		if err == nil {
+			return listener, nil
+		}
+		errs = append(errs, err)
+	}
+	return nil, errors.Join(errs...)
+}

@@ -1,0 +1,80 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/filelock"
+)
+
+// Open loads or creates the cluster in a data directory, and adds it to the host's list.
+func Open(c config.Config) (config.Cluster, error) { return openCluster(clustersDir, c) }
+
+// Forget removes a cluster from the host's list.
+func Forget(l layout.Layout) error { return forgetCluster(clustersDir, l) }
+
+// clustersDir has a symbolic link to the data directory of every cluster on the host, named by the
+// cluster's ID. A new cluster does not choose the addresses of one that is stopped.
+const clustersDir = "/var/lib/proa-clusters"
+
+// openCluster loads or makes the cluster of a data directory and adds it to the host's list. Other
+// processes wait meanwhile, so that two new clusters don't choose the same addresses.
+func openCluster(list string, c config.Config) (config.Cluster, error) {
+	if c.APIOnly { // it has no network
+		return config.LoadCluster(c, nil)
+	}
+	unlock, err := lockList(list)
+	if err != nil {
+		slog.Warn("New clusters may choose the addresses of this one while it is stopped", "err", err)
+		return config.LoadCluster(c, nil)
+	}
+	defer unlock()
+	loaded, err := config.LoadCluster(c, listedRanges(list))
+	if err != nil {
+		return config.Cluster{}, err
+	}
+	link := filepath.Join(list, c.Layout.ID)
+	if err := os.Symlink(c.Layout.Data, link); err != nil && !errors.Is(err, fs.ErrExist) {
+		return config.Cluster{}, fmt.Errorf("add the cluster to the machine's list: %w", err)
+	}
+	return loaded, nil
+}
+
+// lockList makes the directory, and waits until no other process has locked it.
+func lockList(dir string) (unlock func(), err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	return filelock.Dir(dir)
+}
+
+// listedRanges returns the address ranges of the clusters in the list. Links to directories that are
+// gone are removed.
+func listedRanges(list string) (all []podnet.Ranges) {
+	links, _ := filepath.Glob(filepath.Join(list, "*")) // the pattern is good
+	for _, link := range links {
+		c, err := config.ReadCluster(layout.Layout{Data: link}.Cluster())
+		if errors.Is(err, fs.ErrNotExist) {
+			_ = os.Remove(link)
+			continue
+		}
+		all = append(all, c.Ranges) // none if the file can't be read
+	}
+	return all
+}
+
+// forgetCluster removes a cluster from the host's list, and the list with the last one.
+func forgetCluster(list string, l layout.Layout) error {
+	if err := os.Remove(filepath.Join(list, l.ID)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	_ = os.Remove(list) // fails while there are others
+	return nil
+}

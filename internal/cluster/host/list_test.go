@@ -1,0 +1,44 @@
+package host
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// TestStoppedClustersKeepTheirRanges makes clusters none of which ever runs.
+func TestStoppedClustersKeepTheirRanges(t *testing.T) {
+	dir := t.TempDir()
+	list := filepath.Join(dir, "list")
+	open := func(name string) config.Cluster {
+		t.Helper()
+		l, err := layout.For(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.MkdirAll(l.Data, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		c, err := openCluster(list, config.Config{Layout: l})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	first, second := open("first"), open("second")
+	if first.Ranges.Cluster.Overlaps(second.Ranges.Cluster) || first.Ranges.Service.Overlaps(second.Ranges.Service) {
+		t.Errorf("both have the same addresses: %v, %v", first.Ranges, second.Ranges)
+	}
+	if again := open("first"); again.Ranges != first.Ranges {
+		t.Errorf("the first had %v and now has %v", first.Ranges, again.Ranges)
+	}
+	if err := os.RemoveAll(filepath.Join(dir, "first")); err != nil {
+		t.Fatal(err)
+	}
+	if third := open("third"); third.Ranges != first.Ranges {
+		t.Errorf("a new cluster has %v, want those of the removed one, %v", third.Ranges, first.Ranges)
+	}
+}

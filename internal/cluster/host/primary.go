@@ -1,0 +1,91 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/node/hostdirs"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/filelock"
+)
+
+// ClaimPrimary reports whether this is the host's primary cluster, and makes it so if there is none.
+func ClaimPrimary(l layout.Layout, log *slog.Logger) bool {
+	other, err := claimPrimary(l, layout.DefaultData)
+	if err != nil {
+		log.Warn("Other clusters on this machine may use the same static pods and directories", "err", err)
+	}
+	if other != "" {
+		log.Info("Another cluster on this machine has the kubelet's port and directories, and the static pods of the default path", "cluster", other)
+	}
+	return other == ""
+}
+
+// primaryCluster is the name of two files about the host's primary cluster: the first one, which
+// provides what other binaries expect of a host with a kubelet (port 10250, the static pods of
+// the default path, /var/lib/kubelet, /var/log/pods). In the run directory of the primary cluster it
+// shows the other clusters that there is one. In every data directory it keeps the primary cluster
+// over a reboot. Both contain the primary cluster's data directory.
+const primaryCluster = "primary-cluster"
+
+// claimPrimary makes this cluster the primary one of its host, unless there is another, whose
+// data directory it returns. A cluster stays the primary one until it is removed. usual is the data
+// directory of the cluster that most hosts have; its claim counts also while it is down. After an
+// error the cluster may be the primary one besides another.
+func claimPrimary(l layout.Layout, usual string) (other string, err error) {
+	unlock, err := filelock.Dir(filepath.Dir(l.Run))
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	remembered := filepath.Join(l.Node(), primaryCluster)
+	claims, err := filepath.Glob(filepath.Join(filepath.Dir(l.Run), "*", primaryCluster))
+	if err != nil {
+		return "", err
+	}
+	for _, file := range append(claims, remembered, filepath.Join(layout.Layout{Data: usual}.Node(), primaryCluster)) {
+		other, err := readPrimary(file)
+		if err != nil {
+			return "", err
+		}
+		if other != "" && other != l.Data {
+			return other, writePrimary(remembered, other)
+		}
+	}
+	return "", errors.Join(writePrimary(remembered, l.Data), writePrimary(filepath.Join(l.Run, primaryCluster), l.Data))
+}
+
+// readPrimary returns the data directory in the file, or "" if there is no cluster in it any more.
+func readPrimary(file string) (string, error) {
+	data, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("primary cluster of the machine: %w", err)
+	}
+	dir := strings.TrimSpace(string(data))
+	if _, err := os.Stat(layout.Layout{Data: dir}.Cluster()); err != nil {
+		return "", nil
+	}
+	return dir, nil
+}
+
+func writePrimary(file, dir string) error {
+	return atomicfile.Overwrite(file, []byte(dir+"\n"))
+}
+
+// Dirs returns the cluster's directories that other binaries expect at fixed paths.
+func Dirs(l layout.Layout) hostdirs.Dirs {
+	return hostdirs.Dirs{
+		Pods: l.Pods(), Plugins: l.Plugins(), Registry: l.PluginsRegistry(),
+		DevicePlugins: filepath.Join(l.Node(), "device-plugins"), PodResources: filepath.Join(l.Node(), "pod-resources"),
+		PodsAPI: filepath.Join(l.Node(), "pods-api"), PodLogs: l.PodLogs(), ContainerLogs: l.ContainerLogs(), Lock: filepath.Dir(l.Run),
+	}
+}

@@ -1,0 +1,10 @@
+// Package lifecycle starts, stops, restores and recovers the cluster in a data directory.
+//
+// Start runs the server as a systemd service or a detached process, in which Foreground reports
+// progress back. An ephemeral cluster keeps its data in memory and is deleted when its caller exits.
+// For a rootless cluster, the command runs again inside a user namespace:
+//
+//	proa up ─▶ Start ─▶ proa server ─▶ Foreground
+//	proa up --ephemeral ─▶ CreateEphemeral ─▶ Start ─▶ proa server ─▶ ServeEphemeral
+//	proa up, unprivileged ─▶ StartRootless ─▶ proa rootless-run ─▶ proa up, as root
+package lifecycle

@@ -1,0 +1,163 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/cluster/cleanup"
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/userconfig"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/process"
+)
+
+// CreateEphemeral creates the in-memory data directory of an ephemeral cluster, and records in c the
+// process whose exit deletes the cluster.
+func CreateEphemeral(progress io.Writer, c *config.Config) error {
+	if os.Geteuid() != 0 && !c.APIOnly {
+		return fmt.Errorf("%w; or run the API without a node: --api-only", process.ErrNotRoot)
+	}
+	caller, err := process.Caller()
+	if err != nil {
+		return fmt.Errorf("--ephemeral: %w", err)
+	}
+	dir := c.Layout.Data
+	if datadir.IsDefault(dir) {
+		dir, err = os.MkdirTemp("", "proa-")
+	} else {
+		err = makeEmpty(dir)
+	}
+	if err != nil {
+		return fmt.Errorf("data folder of --ephemeral: %w", err)
+	}
+	if c.Layout, err = layout.For(dir); err != nil {
+		return err
+	}
+	if err := unix.Mount(layout.EphemeralSource, dir, "tmpfs", 0, "mode=0700"); err != nil && !c.APIOnly {
+		return errors.Join(fmt.Errorf("mount a file system in memory at %s: %w", dir, err), os.Remove(dir))
+	}
+	c.Parent, c.NoService = caller.PID, true
+	fmt.Fprintf(progress, "the cluster in %s ends with process %d (%s)\n", dir, caller.PID, caller.Name)
+	return nil
+}
+
+// makeEmpty makes sure that the directory is there, and holds nothing that would be deleted
+// with the cluster.
+func makeEmpty(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
+		return errors.Join(err, fmt.Errorf("%s is not empty", dir))
+	}
+	return nil
+}
+
+// deleteEphemeral removes the data directory, and the run directory that an API server alone leaves. It does nothing if they are gone
+// already.
+func deleteEphemeral(c config.Config) error {
+	dir := c.Layout.Data
+	err := unix.Unmount(dir, unix.MNT_DETACH)
+	if c.APIOnly { // its directory may be an ordinary one
+		return errors.Join(os.RemoveAll(dir), os.RemoveAll(c.Layout.Run))
+	}
+	if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
+		return fmt.Errorf("unmount %s: %w", dir, err)
+	}
+	if err := os.Remove(dir); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// ServeEphemeral runs an ephemeral cluster in the foreground. If no `proa up` has started it,
+// it prints the kubeconfig when it is ready, and then closes standard output.
+func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, run RunFunc) error {
+	// A pipe to the parent breaks with it. With a handler for SIGPIPE, writes to it fail, and this
+	// process lives on to delete the cluster.
+	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE)
+	prints := c.Parent == 0 && (c.Kubeconfig == "" || c.Kubeconfig == "-")
+	if c.Parent == 0 {
+		if err := CreateEphemeral(progress, &c); err != nil {
+			return err
+		}
+	}
+	return Foreground(ctx, &c, func(ctx context.Context, c config.Config) error {
+		report := c.Ready
+		c.Ready = func() {
+			report()
+			if !prints {
+				return
+			}
+			if err := errors.Join(userconfig.Print(os.Stdout, c.Layout), closeOutput()); err != nil {
+				slog.Error("The kubeconfig was not printed", "err", err)
+			}
+		}
+		return runEphemeral(ctx, c, run)
+	})
+}
+
+// closeOutput ends standard output for its reader. The descriptor stays in use, so that no
+// other file gets it.
+func closeOutput() error {
+	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer null.Close()
+	return unix.Dup3(int(null.Fd()), int(os.Stdout.Fd()), 0)
+}
+
+// runEphemeral runs a server until its parent ends, and deletes the cluster.
+func runEphemeral(ctx context.Context, c config.Config, run RunFunc) (err error) {
+	ctx, cancel, err := process.UntilExit(ctx, c.Parent)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	if c.APIPort == 0 {
+		if c.Listener, err = net.Listen("tcp", listenAddress(c)); err != nil {
+			return err
+		}
+		c.APIPort = c.Listener.Addr().(*net.TCPAddr).Port
+	}
+	if c.Node.ManifestPath == "" { // the host's static pods are of its lasting cluster
+		c.Node.ManifestPath = filepath.Join(c.Layout.Data, "manifests")
+	}
+	err = run(ctx, c)
+	ctx = context.WithoutCancel(ctx)
+	contexts, listErr := userconfig.Files(c.Layout)
+	err = errors.Join(err, listErr)
+	if !c.APIOnly {
+		err = errors.Join(err, cleanup.Run(ctx, c.Layout, true))
+	}
+	var problems strings.Builder
+	userconfig.RemoveContexts(ctx, io.Discard, &problems, c.Layout, contexts)
+	if problems.Len() > 0 {
+		err = errors.Join(err, errors.New(strings.TrimSpace(problems.String())))
+	}
+	return errors.Join(err, deleteEphemeral(c))
+}
+
+func listenAddress(c config.Config) string {
+	if c.APIOnly {
+		return "127.0.0.1:0"
+	}
+	return ":0"
+}
+
+// AbortEphemeral stops and deletes an ephemeral cluster that failed to start.
+func AbortEphemeral(ctx context.Context, c config.Config) error {
+	return errors.Join(stopServer(context.WithoutCancel(ctx), c.Layout), deleteEphemeral(c))
+}

@@ -1,0 +1,40 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/cluster/startup"
+	"github.com/proa-project/proa/internal/config"
+)
+
+// A multi-line startup error reaches `proa up` intact.
+func TestAServersReasonArrivesWhole(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	own, err := unix.Dup(int(w.Fd())) // the server closes what it is given
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Close()
+	t.Setenv(startup.FDEnv, fmt.Sprint(own))
+	reason := errors.New("first\nsecond")
+	go func() {
+		_ = Foreground(t.Context(), &config.Config{}, func(_ context.Context, c config.Config) error {
+			c.Progress("Starting")
+			return reason
+		})
+	}()
+	if got := startup.Follow(io.Discard, r); got == nil || got.Error() != reason.Error() {
+		t.Errorf("got %q", got)
+	}
+}

@@ -1,0 +1,81 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"time"
+
+	"github.com/proa-project/proa/internal/cluster/backup"
+	"github.com/proa-project/proa/internal/cluster/host"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// RestoreConfig says what `proa restore` restores and where.
+type RestoreConfig struct {
+	Layout       layout.Layout
+	File         string
+	SettingsOnly bool
+	Progress     func(stage string)
+}
+
+// Restored is what `proa restore` has restored.
+type Restored struct {
+	Created  time.Time // when the backup was made
+	Node     string
+	Volumes  bool
+	Keys     int    // in etcd; 0 if only settings were restored
+	Replaced string // directory with the files that were there before; "" = there were none
+}
+
+// FindBackup returns the file that the user names: a path, the name of a snapshot, or the
+// latest one.
+func FindBackup(l layout.Layout, name string) (string, error) {
+	all, err := backup.Snapshots(l.Snapshots())
+	if err != nil {
+		return "", err
+	}
+	for _, s := range all { // the latest is the first
+		if name == "latest" || name == s.Name() {
+			return s.Path, nil
+		}
+	}
+	if name == "latest" {
+		return "", fmt.Errorf("%s has no snapshots; name a file of `proa backup`", l.Data)
+	}
+	if !fspath.Exists(name) {
+		return "", fmt.Errorf("there is no file %s, and no snapshot of that name; `proa restore` lists the snapshots", name)
+	}
+	return filepath.Abs(name)
+}
+
+// Restore replaces the cluster in a data directory by that of a backup. No server may run.
+func Restore(ctx context.Context, c RestoreConfig) (Restored, error) {
+	unknown, err := c.Layout.UnknownFiles()
+	if err == nil && len(unknown) > 0 {
+		err = fmt.Errorf("%s holds no cluster, but %v: name an empty folder with --data-dir", c.Layout.Data, unknown)
+	}
+	if err != nil {
+		return Restored{}, err
+	}
+	if err := c.Layout.Make(); err != nil {
+		return Restored{}, err
+	}
+	unlock, err := host.Lock(ctx, c.Layout)
+	if err != nil {
+		return Restored{}, err
+	}
+	defer unlock()
+	var state etcd.State
+	result, err := backup.Restore(ctx, backup.RestoreConfig{
+		Layout: c.Layout, File: c.File, SettingsOnly: c.SettingsOnly, Progress: c.Progress,
+		Database: func(file, dir string) (err error) {
+			state, err = etcd.Restore(file, dir, slog.New(slog.DiscardHandler))
+			return err
+		},
+	})
+	return Restored{Created: result.Info.Created, Node: result.Info.Node, Volumes: result.Info.Volumes, Keys: state.Keys, Replaced: result.Replaced}, err
+}

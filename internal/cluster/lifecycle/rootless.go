@@ -1,0 +1,114 @@
+package lifecycle
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/cluster/service"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/diagnose/doctor"
+	"github.com/proa-project/proa/internal/sys/process"
+)
+
+// The hidden commands through which proa enters and holds the namespaces of a rootless cluster.
+const (
+	RootlessRunCommand  = "rootless-run"
+	RootlessHoldCommand = "rootless-hold"
+)
+
+// StartRootless runs a command that starts the cluster's server in the background.
+func StartRootless(ctx context.Context, progress io.Writer, c config.Config) error {
+	config, err := checkRootless(progress, c)
+	if err != nil {
+		return err
+	}
+	if err := RunRootless(ctx, c.Layout, config); err != nil {
+		return err
+	}
+	if rootless.ManagedBySystemd() && !rootless.Lingers() {
+		fmt.Fprintln(progress, "The cluster ends when you log out. To keep it, and to have it start at boot: loginctl enable-linger")
+	}
+	return nil
+}
+
+// ExecRootless replaces this process by the server in the namespaces: systemd knows a service by its PID.
+func ExecRootless(progress io.Writer, c config.Config) error {
+	config, err := checkRootless(progress, c)
+	if err != nil {
+		return err
+	}
+	command, err := rootlessCommand(c.Layout, config)
+	if err != nil {
+		return err
+	}
+	binary, err := exec.LookPath(command[0])
+	if err != nil {
+		return err
+	}
+	return unix.Exec(binary, command, os.Environ())
+}
+
+// checkRootless prints the failed preflight checks of a rootless cluster. If there are none, it
+// returns the configuration of the server's namespaces.
+func checkRootless(progress io.Writer, c config.Config) (rootless.Config, error) {
+	config := rootless.Config{Lifetime: rootless.Lasting, APIPort: config.APIPortOf(c)}
+	if namespacesOf(c.Layout, config).Exist() {
+		return config, nil
+	}
+	fatal := false
+	for _, p := range doctor.Run(doctor.RootlessChecks(config.APIPort)) {
+		if p.Fatal() {
+			fmt.Fprintln(progress, p)
+			fatal = true
+		}
+	}
+	if fatal {
+		return config, process.ErrReported
+	}
+	return config, nil
+}
+
+// namespacesOf completes the configuration of a cluster's namespaces.
+func namespacesOf(l layout.Layout, c rootless.Config) rootless.Config {
+	c.Data, c.Run, c.User = l.Data, l.UserRun(), os.Getuid()
+	return c
+}
+
+// rootlessCommand returns what runs the command line of this process again, as root in the cluster's namespaces.
+func rootlessCommand(l layout.Layout, c rootless.Config) ([]string, error) {
+	encoded, err := json.Marshal(namespacesOf(l, c))
+	if err != nil {
+		return nil, err
+	}
+	binary := process.Executable()
+	again := append([]string{binary}, os.Args[1:]...)
+	if !slices.Contains(again, l.Data) { // the directory is a relative one, or the default
+		again = slices.Insert(again, 1, "--data-dir", l.Data)
+	}
+	if path, err := exec.LookPath("proa"); err == nil && path == binary {
+		again[0] = "proa" // as suggested commands should name it
+	}
+	return rootless.InScope(append([]string{binary, RootlessRunCommand, string(encoded)}, again...), service.For(l).Name), nil
+}
+
+// RunRootless runs the command line of this process again, as root in the cluster's user namespace.
+func RunRootless(ctx context.Context, l layout.Layout, c rootless.Config) error {
+	command, err := rootlessCommand(l, c)
+	if err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	return process.ExitCodeOf(cmd.Run())
+}

@@ -1,0 +1,52 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/service"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/sys/process"
+)
+
+// reportDifference prints how the running server differs from the requested one, and how to restart it.
+func reportDifference(ctx context.Context, w io.Writer, l layout.Layout, running control.Status, args []string) {
+	if unused := unusedFlags(process.Arguments(running.PID), args); len(unused) > 0 {
+		fmt.Fprintf(w, "The server runs already, without %s. To change that: %s, then the same command again (pods go on)\n", strings.Join(unused, " "), stopCommand(ctx, l, running.PID))
+	} else if running.Version != version.Proa {
+		fmt.Fprintf(w, "The server is still %s. To run %s: %s (pods go on)\n", running.Version, version.Proa, restartCommand(ctx, l, running.PID))
+	}
+}
+
+// unusedFlags returns the flags among args that a server with the arguments running does not
+// have. It returns none where running is unknown, and leaves out --api-port, which the
+// cluster remembers.
+func unusedFlags(running, args []string) []string {
+	if running == nil {
+		return nil
+	}
+	known := "=" + strings.Join(running, "=") + "=" // a flag's value may be an argument of its own
+	var unused []string
+	for _, arg := range args {
+		if strings.HasPrefix(arg, "--") && !strings.HasPrefix(arg, "--api-port=") && !strings.Contains(known, "="+arg+"=") {
+			unused = append(unused, arg)
+		}
+	}
+	return unused
+}
+
+// stopCommand returns what ends a running server and leaves its pods running.
+func stopCommand(ctx context.Context, l layout.Layout, pid int) string {
+	return cmp.Or(service.Command(ctx, l, "stop"), fmt.Sprintf("kill %d", pid))
+}
+
+// restartCommand returns what restarts a running server with the binary of today.
+func restartCommand(ctx context.Context, l layout.Layout, pid int) string {
+	return cmp.Or(service.Command(ctx, l, "restart"), fmt.Sprintf("kill %d, then %s up%s", pid, process.CommandName(), datadir.Flag(l.Data)))
+}

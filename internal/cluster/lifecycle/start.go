@@ -1,0 +1,139 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/cluster/service"
+	"github.com/proa-project/proa/internal/cluster/startup"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/diagnose/doctor"
+	"github.com/proa-project/proa/internal/sys/process"
+)
+
+// Start runs `proa ARGS` in the background unless the cluster is already running, and waits until
+// its node is Ready.
+func Start(ctx context.Context, progress io.Writer, c config.Config, args []string) (control.Status, error) {
+	if c.Kubeconfig != "" && c.Kubeconfig != "-" {
+		if err := kubeconfig.Check(c.Kubeconfig); err != nil {
+			return control.Status{}, err
+		}
+	}
+	client := control.Dial(c.Layout.Control())
+	status, err := client.Status(ctx)
+	switch {
+	case err == nil && c.Join.Server != "" && status.APIServer != c.Join.Server:
+		return control.Status{}, fmt.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods go on). "+
+			"For another cluster, name another folder with --data-dir, or run `proa down --purge` first",
+			status.APIServer, c.Layout.Data, c.Join.Server, stopCommand(ctx, c.Layout, status.PID))
+	case err == nil && c.APIPort != 0 && !strings.HasSuffix(status.APIServer, fmt.Sprintf(":%d", c.APIPort)):
+		return control.Status{}, fmt.Errorf("the cluster in %s runs already, with its API server at %s; run `proa down` first to change --api-port", c.Layout.Data, status.APIServer)
+	case errors.Is(err, control.ErrNotRunning):
+		if err := checkHost(progress, c); err != nil {
+			return control.Status{}, err
+		}
+		start := startDetached
+		if !c.NoService && service.For(c.Layout).Available() {
+			start = service.Start
+		}
+		if err := start(ctx, progress, c, args); err != nil {
+			return control.Status{}, err
+		}
+	case err != nil:
+		return control.Status{}, err
+	default:
+		reportDifference(ctx, progress, c.Layout, status, args)
+	}
+	status, err = startup.AwaitReady(ctx, progress, client)
+	if errors.Is(err, startup.ErrExited) {
+		log := c.Layout.ServerLog()
+		if s, known := service.Lookup(ctx, c.Layout); known {
+			log = s.Log()
+		}
+		return control.Status{}, fmt.Errorf("%w\nThe server's log: %s", err, log)
+	}
+	return status, err
+}
+
+// checkHost prints the failed preflight checks, and returns an error if there are any.
+func checkHost(w io.Writer, c config.Config) error {
+	if c.APIOnly {
+		return nil
+	}
+	fatal, port := false, config.APIPortOf(c)
+	if c.Parent != 0 || c.Layout.HoldsCluster() && config.PeekCluster(c.Layout).APIPort == 0 {
+		port = c.APIPort // 0: a free one, or the one that a corrupt cluster.json had, of which the server tells
+	}
+	checks := doctor.Checks(doctor.Config{DataDir: c.Layout.Data, Exists: c.Layout.HoldsCluster(), APIPort: port})
+	for _, p := range doctor.Run(doctor.Required(checks)) { // `proa doctor` tells the rest, and a first pod that is not Ready
+		fmt.Fprintln(w, p)
+		fatal = true
+	}
+	if fatal {
+		return process.ErrReported
+	}
+	unknown, err := c.Layout.UnknownFiles()
+	if err == nil && len(unknown) > 0 {
+		err = fmt.Errorf("%s holds no cluster, but %s; name an empty folder, or one that is not there yet", c.Layout.Data, strings.Join(unknown, ", "))
+	}
+	return err
+}
+
+// startDetached starts the server as a background process in a session of its own, and
+// returns when the node is Ready or the start has failed.
+func startDetached(ctx context.Context, progress io.Writer, c config.Config, args []string) error {
+	if err := c.Layout.Make(); err != nil {
+		return err
+	}
+	log, err := os.OpenFile(c.Layout.ServerLog(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return fmt.Errorf("open the server's log: %w", err)
+	}
+	defer log.Close()
+	r, w, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	cmd := exec.Command(process.Executable(), args...)
+	cmd.Args[0] = "proa"
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.ExtraFiles = []*os.File{w}
+	cmd.Env = append(os.Environ(), startup.FDEnv+"=3", config.TokenEnv+"="+c.Join.Token)
+	cmd.Dir = "/"
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	// Descriptors inherited from the shell, such as a lock file, must not stay open in the
+	// server.
+	if unix.CloseRange(3, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC) != nil {
+		process.CloseOnExec()
+	}
+	err = cmd.Start()
+	w.Close()
+	if err != nil {
+		return fmt.Errorf("start the server: %w", err)
+	}
+	stop := context.AfterFunc(ctx, func() { r.Close() })
+	defer stop()
+	if err := startup.Follow(progress, r); err != nil {
+		if c.Parent != 0 { // it deletes the cluster, with the log
+			_ = cmd.Process.Signal(syscall.SIGTERM)
+			_ = cmd.Wait()
+			return err
+		}
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+		return fmt.Errorf("%w\nThe server's log: %s", err, c.Layout.ServerLog())
+	}
+	return cmd.Process.Release()
+}

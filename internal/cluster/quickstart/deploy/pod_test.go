@@ -1,0 +1,32 @@
+package deploy
+
+import (
+	"context"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/kubernetes/fake"
+	k8stesting "k8s.io/client-go/testing"
+)
+
+// A server that is overloaded ends watches, by closing them or with an error.
+func TestAwaitPodOutlivesItsWatches(t *testing.T) {
+	ready := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p"}, Status: v1.PodStatus{Conditions: []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionTrue}}}}
+	closed, failed, last := watch.NewFakeWithChanSize(0, false), watch.NewFakeWithChanSize(1, false), watch.NewFakeWithChanSize(1, false)
+	closed.Stop()
+	failed.Error(&metav1.Status{Message: "too old"})
+	last.Add(ready)
+	watches := []watch.Interface{closed, failed, last}
+	client := fake.NewClientset()
+	client.PrependWatchReactor("pods", func(k8stesting.Action) (bool, watch.Interface, error) {
+		next := watches[0]
+		watches = watches[1:]
+		return true, next, nil
+	})
+	pod, err := AwaitPod(t.Context(), client, "p", func(context.Context) string { return "" })
+	if err != nil || pod.Name != "p" {
+		t.Errorf("got %v, %v", pod, err)
+	}
+}

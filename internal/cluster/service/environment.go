@@ -1,0 +1,42 @@
+package service
+
+import (
+	"os"
+	"strings"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// forwardedVariables are the variables that a server started from a terminal would see, and needs.
+var forwardedVariables = []string{
+	"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "ALL_PROXY", "http_proxy", "https_proxy", "no_proxy", "all_proxy",
+	"SSL_CERT_FILE", "SSL_CERT_DIR", "PROA_DEBUG",
+}
+
+// writeEnvironment gives the service the variables of this process, if it has any, and the
+// token to join with, if there is one. The file is for root alone: proxies have passwords.
+func (s Unit) writeEnvironment(token string) error {
+	var lines []string
+	for _, name := range forwardedVariables {
+		if value := os.Getenv(name); value != "" {
+			lines = append(lines, name+"="+quoteVariable(value))
+		}
+	}
+	path := s.layout.ServiceEnvironment()
+	if len(lines) == 0 && token == "" {
+		old, err := os.ReadFile(path)
+		if err != nil || !strings.Contains(string(old), config.TokenEnv+"=") {
+			return nil // what an earlier start was given still applies
+		}
+	}
+	if token != "" {
+		lines = append(lines, config.TokenEnv+"="+quoteVariable(token))
+	}
+	return atomicfile.Write(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
+}
+
+// quoteVariable writes a value as systemd's EnvironmentFile= reads it.
+func quoteVariable(value string) string {
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", "$", `\$`).Replace(value) + `"`
+}

@@ -1,0 +1,102 @@
+package service
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/systemd"
+)
+
+const (
+	// unitDir holds the units that this host's administrator has; they override
+	// those of packages, in packageUnits.
+	unitDir      = "/etc/systemd/system"
+	packageUnits = "/usr/lib/systemd/system"
+	// unitMark begins a unit that is ours to replace and to remove.
+	unitMark = "# Written by proa"
+	// argumentsKey is for proa alone: systemd ignores what begins with X-.
+	argumentsKey = "X-ProaArguments="
+)
+
+// Unit is the systemd unit of a cluster.
+type Unit struct {
+	layout  layout.Layout
+	manager systemd.Manager
+	Name    string // such as proa.service
+	dir     string // of the unit's file
+}
+
+// For returns the unit of a cluster: one of the host's, or for an unprivileged user one of the user's.
+func For(l layout.Layout) Unit {
+	s := Unit{layout: l, manager: systemd.System, Name: "proa-" + l.ID + ".service", dir: unitDir}
+	if datadir.IsDefault(l.Data) {
+		s.Name = "proa.service"
+	}
+	if datadir.User() != "" {
+		s.manager, s.dir = systemd.User, userUnitDir()
+	}
+	return s
+}
+
+// userUnitDir returns the directory of the units that a user has written.
+func userUnitDir() string {
+	config, err := os.UserConfigDir()
+	if err != nil {
+		return "" // without a home; systemd rejects to run there
+	}
+	return filepath.Join(config, "systemd", "user")
+}
+
+func (s Unit) path() string { return filepath.Join(s.dir, s.Name) }
+
+// shortName returns the unit's name as a user types it.
+func (s Unit) shortName() string { return strings.TrimSuffix(s.Name, ".service") }
+
+// Available reports whether systemd can run the cluster.
+func (s Unit) Available() bool {
+	if s.manager == systemd.User {
+		return systemd.UserManages()
+	}
+	return systemd.Manages()
+}
+
+// systemctl runs a command of systemctl(1) for the manager that has the unit.
+func (s Unit) systemctl(ctx context.Context, args ...string) (string, error) {
+	return s.manager.Systemctl(ctx, args...)
+}
+
+// Log returns the command or the file by which a user reads what the server wrote.
+func (s Unit) Log() string {
+	if s.manager == systemd.User { // a user may read no journal, or has none
+		return s.layout.ServerLog()
+	}
+	return "journalctl -u " + s.shortName()
+}
+
+// known reports whether systemd has a unit for the cluster.
+func (s Unit) known(ctx context.Context) bool {
+	state, err := s.systemctl(ctx, "show", "--property=LoadState", "--value", s.Name)
+	return err == nil && state != "not-found"
+}
+
+// Lookup returns the cluster's unit, if systemd has one.
+func Lookup(ctx context.Context, l layout.Layout) (s Unit, known bool) {
+	s = For(l)
+	return s, s.Available() && s.known(ctx)
+}
+
+// Command returns the systemctl command with a verb for the server's service, or "" if it has none.
+func Command(ctx context.Context, l layout.Layout, verb string) string {
+	s, known := Lookup(ctx, l)
+	switch {
+	case !known:
+		return ""
+	case s.manager == systemd.User:
+		return "systemctl --user " + verb + " " + s.shortName()
+	}
+	return "systemctl " + verb + " " + s.shortName()
+}

@@ -1,0 +1,132 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/proa-project/proa/internal/cluster/startup"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/process"
+)
+
+// Start has systemd run the server, now and from every boot on, and waits until
+// its node is Ready, or returns what went wrong.
+func Start(ctx context.Context, progress io.Writer, c config.Config, args []string) error {
+	if err := c.Layout.Make(); err != nil {
+		return err
+	}
+	s := For(c.Layout)
+	existed := fspath.Exists(s.path())
+	if err := errors.Join(s.install(process.Executable(), args), s.writeEnvironment(c.Join.Token)); err != nil {
+		return err
+	}
+	err := s.start(ctx, progress)
+	ctx = context.WithoutCancel(ctx)
+	if c.Join.Token != "" { // it is needed once
+		err = errors.Join(err, s.writeEnvironment(""))
+	}
+	if err == nil {
+		return nil
+	}
+	var stopErr error
+	if existed {
+		_, stopErr = s.systemctl(ctx, "stop", s.Name)
+	} else {
+		stopErr = s.remove(ctx)
+	}
+	return errors.Join(fmt.Errorf("%w\nThe server's log: %s", err, s.Log()), stopErr)
+}
+
+// start enables and starts the unit, and follows the progress that the server reports on a socket.
+func (s Unit) start(ctx context.Context, progress io.Writer) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	socket := s.layout.Progress()
+	_ = os.Remove(socket) // of a command that was killed
+	listener, err := net.Listen("unix", socket)
+	if err != nil {
+		return fmt.Errorf("listen to the server's progress: %w", err)
+	}
+	context.AfterFunc(ctx, func() { listener.Close() }) // removes the socket, too
+	if _, err := s.systemctl(ctx, "daemon-reload"); err != nil {
+		return err
+	}
+	// Not with --now, which systemctl rejects in the namespaces of a user since systemd 257.
+	if _, err := s.systemctl(ctx, "enable", s.Name); err != nil {
+		return err
+	}
+	started := make(chan error, 1)
+	go func() {
+		_, err := s.systemctl(ctx, "start", s.Name)
+		started <- err
+	}()
+	connected := make(chan net.Conn, 1)
+	go func() {
+		if conn, err := listener.Accept(); err == nil {
+			connected <- conn
+		}
+	}()
+	var failure error
+	select {
+	case conn := <-connected:
+		return followSocket(ctx, progress, conn)
+	case failure = <-started:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select { // the reason may have been told at the last moment
+	case conn := <-connected:
+		return followSocket(ctx, progress, conn)
+	case <-time.After(time.Second):
+		return failure // none: it runs since a moment ago
+	}
+}
+
+func followSocket(ctx context.Context, progress io.Writer, conn net.Conn) error {
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+	return startup.Follow(progress, conn)
+}
+
+// Stop ends the cluster's unit, if there is one.
+func Stop(ctx context.Context, l layout.Layout) error {
+	if s, known := Lookup(ctx, l); known {
+		return s.remove(ctx)
+	}
+	return nil
+}
+
+// remove stops the unit and keeps it from starting at the next boot. Its file is deleted
+// if proa wrote it.
+func (s Unit) remove(ctx context.Context) error {
+	for _, command := range []string{"stop", "disable"} {
+		if _, err := s.systemctl(ctx, command, s.Name); err != nil {
+			return err
+		}
+	}
+	text, err := os.ReadFile(s.path())
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !strings.HasPrefix(string(text), unitMark) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read unit: %w", err)
+	}
+	if err := os.Remove(s.path()); err != nil {
+		return fmt.Errorf("remove unit: %w", err)
+	}
+	if err := os.Remove(s.layout.ServiceEnvironment()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("remove the unit's environment: %w", err)
+	}
+	_, err = s.systemctl(ctx, "daemon-reload")
+	return err
+}

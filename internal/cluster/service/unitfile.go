@@ -1,0 +1,132 @@
+package service
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/systemd"
+)
+
+// unitFile returns the text of the unit that runs binary with the arguments.
+func (s Unit) unitFile(binary string, args []string) (string, error) {
+	encoded, err := json.Marshal(args)
+	if err != nil {
+		return "", err
+	}
+	of := systemUnit(s.layout.Data)
+	if s.manager == systemd.User {
+		of = userUnit(binary)
+	}
+	data, conditions := escapeSpecifiers(s.layout.Data), of.conditions
+	// An empty directory is a mount point whose disk is not there: a new cluster must not take the place of the one on it.
+	if s.layout.Data == layout.DefaultData {
+		conditions += "ConditionPathExists=|!" + data + "\nConditionDirectoryNotEmpty=|" + data + "\n"
+	} else { // a directory below /tmp is gone after a reboot, and its cluster with it
+		conditions += "ConditionDirectoryNotEmpty=" + data + "\n"
+	}
+	return fmt.Sprintf(`%s: proa up puts it into %s, proa down removes it there.
+# For settings of your own: %s %s
+[Unit]
+Description=proa, Kubernetes Pods (%s)
+%sStartLimitIntervalSec=0
+
+[Service]
+Type=notify
+ExecStart=%s
+%s%s
+EnvironmentFile=-%s
+Restart=always
+RestartSec=1
+TimeoutStartSec=infinity
+# Containers run in cgroups of their own and go on when proa stops; when the machine
+# does, proa gives them their grace periods first.
+KillMode=process
+TimeoutStopSec=5min
+%s
+[Install]
+WantedBy=%s
+`, unitMark, of.dir, of.edit, s.Name, data, conditions, systemd.Command(binary, args...), argumentsKey, encoded,
+		escapeSpecifiers(s.layout.ServiceEnvironment()), of.limits, of.wantedBy), nil
+}
+
+// unitKind is what the host's units and those of its users differ in.
+type unitKind struct {
+	dir, edit  string // as users know them
+	conditions string // lines of the section [Unit]
+	limits     string // lines of the section [Service]
+	wantedBy   string
+}
+
+func systemUnit(data string) unitKind {
+	return unitKind{
+		dir:        unitDir,
+		edit:       "systemctl edit",
+		conditions: "Wants=network-online.target\nAfter=network-online.target remote-fs.target\nRequiresMountsFor=" + systemd.Quote(data) + "\n",
+		limits:     "OOMScoreAdjust=-999\nLimitNOFILE=1048576\nLimitNPROC=infinity\nLimitCORE=infinity\nTasksMax=infinity\n",
+		wantedBy:   "multi-user.target",
+	}
+}
+
+// userUnit starts with the user's manager: at boot if the user lingers, or else with the first login. It may
+// outlive the package that brought the binary.
+func userUnit(binary string) unitKind {
+	return unitKind{
+		dir:        "~/.config/systemd/user",
+		edit:       "systemctl --user edit",
+		conditions: "ConditionFileIsExecutable=" + escapeSpecifiers(binary) + "\n",
+		wantedBy:   "default.target",
+	}
+}
+
+// escapeSpecifiers is for values that are not split into words.
+func escapeSpecifiers(value string) string { return strings.ReplaceAll(value, "%", "%%") }
+
+// install writes the unit file unless an identical one exists. If args has no flags, those of the
+// previous start are kept.
+func (s Unit) install(binary string, args []string) error {
+	flags := len(args) > 3 // COMMAND --data-dir FOLDER
+	old, err := os.ReadFile(s.path())
+	switch {
+	case err == nil && !strings.HasPrefix(string(old), unitMark):
+		if flags {
+			return fmt.Errorf("%s was not written by proa: put the flags into its ExecStart", s.path())
+		}
+		return nil
+	case err == nil && !flags:
+		args = argumentsOf(string(old), args)
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("read unit: %w", err)
+	}
+	text, err := s.unitFile(binary, args)
+	if err != nil {
+		return err
+	}
+	if len(old) == 0 && s.manager == systemd.System {
+		old, _ = os.ReadFile(filepath.Join(packageUnits, s.Name)) // unless a package brought it
+	}
+	if string(old) == text {
+		return nil
+	}
+	if err := os.MkdirAll(s.dir, 0o755); err != nil {
+		return fmt.Errorf("write unit: %w", err)
+	}
+	return atomicfile.Write(s.path(), []byte(text), 0o644)
+}
+
+// argumentsOf returns the arguments that a unit of ours was written with.
+func argumentsOf(unit string, otherwise []string) []string {
+	_, rest, _ := strings.Cut(unit, "\n"+argumentsKey)
+	line, _, _ := strings.Cut(rest, "\n")
+	var args []string
+	if json.Unmarshal([]byte(line), &args) != nil || len(args) == 0 {
+		return otherwise
+	}
+	return args
+}

@@ -1,0 +1,67 @@
+package startup
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/systemd"
+)
+
+// FDEnv names the variable with the descriptor to which a server writes the progress
+// of its start: a line "stage: …" for each stage, then "ready" or "error: …". Lines of an
+// error message are separated by lineBreak.
+const (
+	FDEnv     = "PROA_PROGRESS_FD"
+	lineBreak = "\x1e" // ASCII's record separator
+)
+
+// Reporter returns a function that reports the progress of the start to systemd, and to a
+// waiting `proa up`.
+func Reporter(l layout.Layout) func(line string) {
+	manager := systemd.TakeNotifier()
+	listener := progressTo(l)
+	return func(line string) {
+		stage, isStage := strings.CutPrefix(line, "stage: ")
+		var err error
+		switch {
+		case isStage:
+			err = manager.Notify("STATUS=" + stage)
+		case line == "started":
+			err = manager.Notify("READY=1")
+		case line == "ready":
+			err = manager.Notify("READY=1", "STATUS=The node is Ready")
+		}
+		if err != nil {
+			slog.Warn("Failed to report the progress of the start to systemd", "err", err)
+		}
+		if listener == nil || line == "started" {
+			return
+		}
+		fmt.Fprintln(listener, line)
+		if line == "ready" {
+			listener.Close()
+		}
+	}
+}
+
+// progressTo returns the pipe from the `proa up` that started this process, or a connection
+// to the `proa up` that had systemd start it; nil if there is neither.
+func progressTo(l layout.Layout) io.WriteCloser {
+	var fd uintptr
+	if _, err := fmt.Sscan(os.Getenv(FDEnv), &fd); err == nil {
+		_ = os.Unsetenv(FDEnv)
+		return os.NewFile(fd, "progress")
+	}
+	if conn, err := net.Dial("unix", l.Progress()); err == nil {
+		return conn
+	}
+	return nil
+}
+
+// ErrorLine encodes a startup failure as one line for Reporter.
+func ErrorLine(err error) string { return "error: " + strings.ReplaceAll(err.Error(), "\n", lineBreak) }

@@ -1,0 +1,146 @@
+package userconfig
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// Configure gives the user's kubectl a context of the cluster: in the file that
+// --kubeconfig names, or else in the user's own. It prints how to reach the cluster.
+func Configure(ctx context.Context, out, progress io.Writer, c config.Config) error {
+	own := c.Layout.Kubeconfig()
+	user, interactive := CallingUser()
+	if c.Kubeconfig != "" {
+		if err := Share(ctx, c); err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "export KUBECONFIG=%s\n", c.Kubeconfig)
+		return nil
+	}
+	if path := user.Kubeconfig(); interactive && !clusterFile(path) {
+		name, err := addContext(ctx, c.Layout, path, false, user.Owner)
+		if err == nil {
+			fmt.Fprintf(out, "kubectl now uses it: context %q in %s\n", name, path)
+			if user.name != "" { // root's own shell may be what this runs in
+				fmt.Fprintf(out, "export KUBECONFIG=%s # for root's kubectl\n", own)
+			}
+			return nil
+		}
+		fmt.Fprintf(progress, "The cluster is not in your kubeconfig: %v\n", err)
+	}
+	fmt.Fprintf(out, "export KUBECONFIG=%s\n", own)
+	return nil
+}
+
+// Print writes the cluster's own kubeconfig.
+func Print(out io.Writer, l layout.Layout) error {
+	text, err := os.ReadFile(l.Kubeconfig())
+	if err != nil {
+		return fmt.Errorf("read kubeconfig: %w", err)
+	}
+	_, err = out.Write(text)
+	return err
+}
+
+// clusterFile reports whether path is the kubeconfig in a cluster's data directory, which the
+// server overwrites at every start.
+func clusterFile(path string) bool {
+	return filepath.Base(path) == "kubeconfig" && fspath.Exists(layout.Layout{Data: filepath.Dir(path)}.Cluster())
+}
+
+// addContext puts the cluster into a kubeconfig file, and remembers the file so that
+// `proa down --purge` finds it.
+func addContext(ctx context.Context, l layout.Layout, path string, named bool, owner kubeconfig.Owner) (string, error) {
+	access, err := kubeconfig.Read(l.Kubeconfig(), l.Data)
+	if err != nil {
+		return "", err
+	}
+	if err := rememberFile(l, path); err != nil {
+		return "", err
+	}
+	return kubeconfig.Add(ctx, path, access, contextNames(l, named), owner)
+}
+
+// contextNames returns the names to try for the cluster's context, in order of preference.
+// In a file that was named by --kubeconfig the first is always "proa".
+func contextNames(l layout.Layout, named bool) []string {
+	var names []string
+	if named || datadir.IsDefault(l.Data) {
+		names = append(names, "proa")
+	}
+	if !datadir.IsDefault(l.Data) {
+		names = append(names, "proa-"+filepath.Base(l.Data))
+	}
+	return append(names, "proa-"+l.ID)
+}
+
+// Files returns the kubeconfig files that have a context of the cluster.
+func Files(l layout.Layout) (paths []string, err error) {
+	err = atomicfile.ReadJSON(l.KubeconfigFiles(), &paths)
+	return paths, err
+}
+
+func rememberFile(l layout.Layout, path string) error {
+	paths, err := Files(l)
+	if err != nil || slices.Contains(paths, path) {
+		return err
+	}
+	data, err := json.Marshal(append(paths, path))
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(l.KubeconfigFiles(), data, 0o600)
+}
+
+// Renew gives the administrator's new certificate to all kubeconfig files with the
+// cluster.
+func Renew(ctx context.Context, l layout.Layout) error {
+	paths, err := Files(l)
+	if err != nil || len(paths) == 0 {
+		return err
+	}
+	access, err := kubeconfig.Read(l.Kubeconfig(), l.Data)
+	if err != nil {
+		return err
+	}
+	var failed []error
+	for _, path := range paths {
+		failed = append(failed, kubeconfig.Renew(ctx, path, access))
+	}
+	return errors.Join(failed...)
+}
+
+// RemoveContexts removes a deleted cluster from kubeconfig files.
+func RemoveContexts(ctx context.Context, out, progress io.Writer, l layout.Layout, paths []string) {
+	for _, path := range paths {
+		name, err := kubeconfig.Remove(ctx, path, l.Data)
+		if err != nil {
+			fmt.Fprintf(progress, "The cluster is still in a kubeconfig file: %v\n", err)
+		} else if name != "" {
+			fmt.Fprintf(out, "context %q is removed from %s\n", name, path)
+		}
+	}
+}
+
+// Share adds the cluster to the file that --kubeconfig names, if it names one.
+func Share(ctx context.Context, c config.Config) error {
+	if c.Kubeconfig == "" || c.Kubeconfig == "-" || clusterFile(c.Kubeconfig) {
+		return nil
+	}
+	user, _ := CallingUser()
+	_, err := addContext(ctx, c.Layout, c.Kubeconfig, true, user.Owner)
+	return err
+}

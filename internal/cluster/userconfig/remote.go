@@ -1,0 +1,96 @@
+package userconfig
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+)
+
+// ServerURLs returns the URL of the named server or, without a name, those of all servers, which are
+// HOST:PORT. local is the URL for this host.
+func ServerURLs(local, named string, all []string) (urls []string, err error) {
+	if named != "" {
+		u, err := completeURL(local, named)
+		return []string{u}, err
+	}
+	for _, s := range all {
+		urls = append(urls, "https://"+s)
+	}
+	if len(urls) == 0 { // it has always been alone
+		u, err := ExternalURL(local)
+		return []string{u}, err
+	}
+	return urls, nil
+}
+
+// completeURL adds what is missing to a server's URL, name or address. The port is that of local.
+func completeURL(local, server string) (string, error) {
+	usual, err := url.Parse(local)
+	if err != nil {
+		return "", fmt.Errorf("server of the kubeconfig: %w", err)
+	}
+	if net.ParseIP(server).To4() == nil && net.ParseIP(server) != nil {
+		server = "[" + server + "]"
+	}
+	if !strings.Contains(server, "://") {
+		server = "https://" + server
+	}
+	u, err := url.Parse(server)
+	if err == nil && (u.Scheme != "https" || u.Hostname() == "") {
+		err = errors.New("want https://HOST:PORT")
+	}
+	if err != nil {
+		return "", fmt.Errorf("--server %s: %w", server, err)
+	}
+	u.Host = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), usual.Port()))
+	return u.String(), nil
+}
+
+// ExternalURL returns the API server's URL with this host's outgoing address as host.
+func ExternalURL(local string) (string, error) {
+	u, err := url.Parse(local)
+	if err != nil {
+		return "", fmt.Errorf("server of the kubeconfig: %w", err)
+	}
+	// Connecting a UDP socket sends nothing, but selects the source address.
+	conn, err := net.Dial("udp4", "203.0.113.1:9")
+	if err != nil {
+		conn, err = net.Dial("udp6", "[2001:db8::1]:9")
+	}
+	if err != nil {
+		return "", errors.New("this machine has no address of its own: name one that the other machine reaches with --server https://ADDRESS:" + u.Port())
+	}
+	defer conn.Close()
+	host, _, err := net.SplitHostPort(conn.LocalAddr().String())
+	if err != nil {
+		return "", err
+	}
+	u.Host = net.JoinHostPort(host, u.Port())
+	return u.String(), nil
+}
+
+// Remote returns a kubeconfig file with a context for each URL. The certificates are
+// verified by the name that all servers have, whatever the URL says.
+func Remote(access kubeconfig.Access, urls []string) ([]byte, error) {
+	config := clientcmdapi.NewConfig()
+	config.CurrentContext = "proa"
+	config.AuthInfos["proa-admin"] = &clientcmdapi.AuthInfo{ClientCertificateData: access.Cert, ClientKeyData: access.Key}
+	for i, u := range urls {
+		name := "proa"
+		if i > 0 {
+			name = fmt.Sprint("proa-", i+1)
+		}
+		config.Clusters[name] = &clientcmdapi.Cluster{Server: u, TLSServerName: join.ServerName, CertificateAuthorityData: access.CA}
+		config.Contexts[name] = &clientcmdapi.Context{Cluster: name, AuthInfo: "proa-admin"}
+	}
+	return clientcmd.Write(*config)
+}

@@ -1,0 +1,62 @@
+package userconfig
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/process"
+)
+
+// UseCluster points $KUBECONFIG at the cluster's own file. It returns an error if there
+// is none: without a kubeconfig, kubectl would try localhost:8080.
+func UseCluster(l layout.Layout) error {
+	_, err := os.Stat(l.Kubeconfig())
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && datadir.IsDefault(l.Data) && fspath.Exists(clientcmd.RecommendedHomeFile):
+		return nil
+	case errors.Is(err, fs.ErrNotExist) && fspath.Exists(l.Cluster()):
+		return fmt.Errorf("%s is the folder of a node whose control plane is elsewhere: run this on its server's machine", l.Data)
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("there is no cluster in %s; start one with: proa up --data-dir %[1]s", l.Data)
+	case errors.Is(err, fs.ErrPermission):
+		return process.ErrNotRoot
+	case err != nil:
+		return err
+	}
+	return os.Setenv("KUBECONFIG", l.Kubeconfig())
+}
+
+// UseOwnContext selects the context that OwnContext returns. It returns kubectl's arguments.
+func UseOwnContext(l layout.Layout, args []string) ([]string, error) {
+	name, err := OwnContext(l)
+	if err != nil {
+		return nil, err
+	}
+	if name != "" {
+		args = append([]string{"--context=" + name}, args...)
+	}
+	return args, nil
+}
+
+// OwnContext points $KUBECONFIG at the user's own file, for users who may not read the cluster's.
+// It returns the context that `sudo proa up` has added there; "" if it is the current one.
+func OwnContext(l layout.Layout) (string, error) {
+	user, _ := CallingUser()
+	path := user.Kubeconfig()
+	name, current := kubeconfig.Context(path, l.Data)
+	if name == "" {
+		return "", process.ErrNotRoot
+	}
+	if current {
+		name = ""
+	}
+	return name, os.Setenv("KUBECONFIG", path)
+}

@@ -1,0 +1,70 @@
+package userconfig
+
+import (
+	"cmp"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// Account is the account of a user of the command line.
+type Account struct {
+	name  string
+	Home  string
+	Owner kubeconfig.Owner
+}
+
+// CallingUser returns the user behind sudo, or else the one at the terminal. If there is
+// neither, as for a script or service of root, ok is false and p is the user of this process.
+func CallingUser() (p Account, ok bool) {
+	id := cmp.Or(os.Getenv("SUDO_UID"), os.Getenv("PKEXEC_UID"))
+	if name := os.Getenv("DOAS_USER"); id == "" && name != "" {
+		if u, err := user.Lookup(name); err == nil {
+			id = u.Uid
+		}
+	}
+	if id != "" && id != "0" {
+		return lookUp(id)
+	}
+	home, err := os.UserHomeDir()
+	p = Account{Home: home, Owner: kubeconfig.Owner{UID: os.Getuid(), GID: os.Getgid()}}
+	return p, err == nil && (term.IsTerminal(int(os.Stdout.Fd())) || term.IsTerminal(int(os.Stderr.Fd())))
+}
+
+// lookUp finds a user by ID. os/user reads only /etc/passwd when built without cgo; getent
+// also asks the directory services that the host is configured for.
+func lookUp(id string) (Account, bool) {
+	u, err := user.LookupId(id)
+	if err != nil {
+		out, err := exec.Command("getent", "passwd", id).Output()
+		f := strings.Split(strings.TrimSpace(string(out)), ":")
+		if err != nil || len(f) < 6 {
+			return Account{}, false
+		}
+		u = &user.User{Username: f[0], Uid: f[2], Gid: f[3], HomeDir: f[5]}
+	}
+	uid, err := strconv.Atoi(u.Uid)
+	gid, gidErr := strconv.Atoi(u.Gid)
+	return Account{u.Username, u.HomeDir, kubeconfig.Owner{UID: uid, GID: gid}}, err == nil && gidErr == nil && u.HomeDir != ""
+}
+
+// Kubeconfig returns the file that `kubectl config` would change: the first existing file
+// in $KUBECONFIG, or else the last one there, or else ~/.kube/config.
+func (p Account) Kubeconfig() string {
+	last := ""
+	for _, path := range filepath.SplitList(os.Getenv("KUBECONFIG")) {
+		if path != "" && fspath.Exists(path) {
+			return path
+		}
+		last = cmp.Or(path, last)
+	}
+	return cmp.Or(last, filepath.Join(p.Home, ".kube", "config"))
+}

@@ -1,0 +1,85 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/proa-project/proa/internal/network/podnet"
+)
+
+// PodRanges returns the node's pod CIDRs, one for each IP family, the primary one first.
+func (c Cluster) PodRanges() (pods []netip.Prefix) {
+	for i, r := range c.Ranges.Clusters() {
+		if own := []netip.Prefix{c.Pods, c.SecondPods}[i]; own.IsValid() {
+			pods = append(pods, own)
+		} else {
+			pods = append(pods, netip.PrefixFrom(r.Addr(), podnet.NodeBits(r, 0)))
+		}
+	}
+	return pods
+}
+
+// SetPodRanges stores the node's pod CIDRs.
+func (c *Cluster) SetPodRanges(own []netip.Prefix) {
+	if c.Pods = own[0]; len(own) > 1 {
+		c.SecondPods = own[1]
+	}
+}
+
+// NodeAddrs returns the node's InternalIPs, the primary one first. They are on a link of its own,
+// so they stay when the host's addresses change.
+func (c Cluster) NodeAddrs() (addrs []netip.Addr) {
+	for _, r := range c.PodRanges() {
+		addrs = append(addrs, r.Addr().Next())
+	}
+	return addrs
+}
+
+// NodeAddr returns the node's primary InternalIP.
+func (c Cluster) NodeAddr() netip.Addr { return c.NodeAddrs()[0] }
+
+// AdvertisedAddr returns the address of this node at which the "kubernetes" service finds the API
+// server: it is of the services' primary IP family.
+func (c Cluster) AdvertisedAddr() netip.Addr {
+	return podnet.InFamily(c.PodRanges(), c.Ranges.Service.Addr()).Addr().Next()
+}
+
+// ServiceAddr returns the address of the "kubernetes" service.
+func (c Cluster) ServiceAddr() netip.Addr { return c.Ranges.Service.Addr().Next() }
+
+// DNSAddrs returns the addresses of the kube-dns service: the tenth of each range, as in
+// clusters of kubeadm.
+func (c Cluster) DNSAddrs() (addrs []netip.Addr) {
+	for _, r := range c.Ranges.Services() {
+		a := r.Addr()
+		for range 10 {
+			a = a.Next()
+		}
+		addrs = append(addrs, a)
+	}
+	return addrs
+}
+
+// Subnets returns the node's ranges for each IP family.
+func (c Cluster) Subnets() (all []podnet.Subnet) {
+	pods := c.PodRanges()
+	for i, r := range c.Ranges.Clusters() {
+		all = append(all, podnet.Subnet{Pods: pods[i], Cluster: r, Service: podnet.InFamily(c.Ranges.Services(), r.Addr())})
+	}
+	return all
+}
+
+// ParseRanges parses one CIDR, or two for dual-stack.
+func ParseRanges(texts []string) (ranges []netip.Prefix, err error) {
+	if len(texts) == 0 || len(texts) > 2 {
+		return nil, fmt.Errorf("%q: want one range, or one for each IP family", texts)
+	}
+	for _, text := range texts {
+		r, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil, err
+		}
+		ranges = append(ranges, r)
+	}
+	return ranges, nil
+}

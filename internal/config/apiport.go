@@ -1,0 +1,31 @@
+package config
+
+import (
+	"cmp"
+	"encoding/json"
+	"os"
+
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// DefaultAPIPort is the port that Kubernetes API servers usually have.
+const DefaultAPIPort = 6443
+
+// PeekCluster returns whatever can be decoded from cluster.json, without validating it. The result
+// is zero before the first start.
+func PeekCluster(l layout.Layout) (kept Cluster) {
+	if data, err := os.ReadFile(l.Cluster()); err == nil {
+		_ = json.Unmarshal(data, &kept) // the server reports a corrupt file
+	}
+	return kept
+}
+
+// APIPortOf returns the port that the API server will listen on; 0 if the control plane is
+// remote.
+func APIPortOf(c Config) int {
+	kept := PeekCluster(c.Layout)
+	if c.Join.Server != "" || kept.Server != "" {
+		return 0
+	}
+	return cmp.Or(c.APIPort, kept.APIPort, DefaultAPIPort)
+}

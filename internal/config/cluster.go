@@ -1,0 +1,110 @@
+package config
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strconv"
+	"sync"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// Cluster is the content of cluster.json: settings that are chosen when the cluster is
+// created. Most can't change later, because objects in the API refer to them.
+type Cluster struct {
+	layout.Mark
+	// ID is also in the cluster's state. Empty until the first start has made the
+	// state, and in files written before clusters had IDs.
+	ID      string        `json:"id,omitempty"`
+	Node    string        `json:"node"`
+	APIPort int           `json:"apiPort,omitempty"`
+	Ranges  podnet.Ranges `json:"ranges"`
+	// Etcd is the external etcd cluster; nil means the embedded one.
+	Etcd *Etcd `json:"etcd,omitempty"`
+	// KubeletPort is the port of the node's HTTPS server if it is not the default.
+	KubeletPort int `json:"kubeletPort,omitempty"`
+	// Runtime is the CRI socket of the runtime used last; "" means the built-in one.
+	Runtime string `json:"runtime,omitempty"`
+	// CNI names the CNI plugins used last; the zero value means the built-in network.
+	CNI CNI `json:"cni,omitzero"`
+	// Server is set on a node whose control plane runs on another host: the URL of the API
+	// server. Ranges come from that server too.
+	Server string `json:"server,omitempty"`
+	// Pods is the node's pod CIDR. It is invalid on a node that has not joined yet, and on the
+	// first server of an older release, which has the first /24 of the cluster's range.
+	Pods netip.Prefix `json:"pods,omitzero"`
+	// SecondPods is the node's pod CIDR of the second IP family, if the cluster has one.
+	SecondPods netip.Prefix `json:"secondPods,omitzero"`
+	// Joined is the URL of the server by which this one has joined the cluster as a server.
+	Joined string `json:"joined,omitempty"`
+	// EtcdPort is where the embedded etcd listens for those of other servers; 0 until there may be
+	// others.
+	EtcdPort int `json:"etcdPort,omitempty"`
+}
+
+// ReadCluster reads cluster.json. It returns an error if that was written by a newer proa
+// with another format of the data directory.
+func ReadCluster(path string) (c Cluster, err error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return Cluster{}, fmt.Errorf("read cluster: %w", err)
+	}
+	if err := json.Unmarshal(data, &c); err != nil || c.Node == "" {
+		return Cluster{}, fmt.Errorf("%w: %s can't be read. %s", errCorrupt, path, restoreSettings)
+	}
+	return c, c.Check(filepath.Dir(path))
+}
+
+// Save writes the file atomically.
+func (c Cluster) Save(path string) error {
+	data, err := json.MarshalIndent(c, "", "  ")
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(path, append(data, '\n'), 0o600)
+}
+
+// URL returns the address at which this host reaches the API server.
+func (c Cluster) URL() string {
+	if c.Server != "" {
+		return c.Server
+	}
+	return "https://127.0.0.1:" + strconv.Itoa(c.APIPort)
+}
+
+// RanBefore reports whether an earlier start created the cluster's state. Files from before clusters
+// had IDs do not record that, but the kubeconfig is only written once the state exists.
+func (c Cluster) RanBefore(l layout.Layout) bool {
+	if c.ID != "" {
+		return true
+	}
+	_, err := os.Stat(l.Kubeconfig())
+	return err == nil
+}
+
+// ClusterFile serializes changes to cluster.json while a server is running.
+type ClusterFile struct {
+	Path string
+	mu   sync.Mutex
+}
+
+// Update reads the file, calls change, and saves the result if it differs.
+func (f *ClusterFile) Update(change func(*Cluster) error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	before, err := ReadCluster(f.Path)
+	if err != nil {
+		return err
+	}
+	after := before
+	if err := change(&after); err != nil || reflect.DeepEqual(before, after) {
+		return err
+	}
+	return after.Save(f.Path)
+}

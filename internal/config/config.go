@@ -1,0 +1,102 @@
+package config
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"k8s.io/apiserver/pkg/server/flagz"
+
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// Config is the configuration of one proa process, as given on the command line.
+type Config struct {
+	Layout     layout.Layout
+	APIPort    int    // 0 = the one used before, or 6443
+	Kubeconfig string // file to add the cluster to; "" = the calling user's
+	CRISocket  string // of an external runtime; "" = the built-in one
+	CNI        CNI
+	Etcd       Etcd
+	Join       Join       // the remote control plane to join, if any
+	NodeIP     netip.Addr // address for other nodes; invalid = detected
+	Node       Node
+	Audit      Audit
+	// ClusterCIDRs and ServiceCIDRs are the ranges of pods and services, one for each IP
+	// family; none = as before, or free ones.
+	ClusterCIDRs []netip.Prefix
+	ServiceCIDRs []netip.Prefix
+	NoService    bool // do not run the server as a systemd service
+	// Ephemeral asks for a cluster that is kept in memory and ends with the calling process.
+	// Parent is that process once it is known; 0 = a persistent cluster.
+	Ephemeral bool
+	Parent    int
+	APIOnly   bool // run etcd and the API server without a node
+	// Controllers selects controllers as kube-controller-manager does; nil = all, or none
+	// with APIOnly.
+	Controllers []string
+	Listener    net.Listener // of the API server; nil = one at APIPort
+	Encryption  string       // an EncryptionConfiguration; "" = encryption.yaml in the data directory, if it exists
+	// SnapshotInterval is the time between two scheduled snapshots of the cluster; 0 = none.
+	SnapshotInterval time.Duration
+	// Flags are those of the command, for /flagz.
+	Flags flagz.Reader
+	// Progress is called with a short description of each stage of the start.
+	Progress func(stage string)
+	// Ready is called once, when the node is Ready.
+	Ready func()
+	// Renewed is called when the administrator's kubeconfig has a new certificate.
+	Renewed func(ctx context.Context) error
+}
+
+// CNI names the CNI plugins that attach pods to the network.
+type CNI struct {
+	// ConfDir has network configurations; "" = the one used before, or the built-in network.
+	ConfDir string `json:"confDir,omitempty"`
+	// PluginDirs are where plugins are searched for; none = the default.
+	PluginDirs []string `json:"pluginDirs,omitempty"`
+}
+
+// Etcd names an external etcd cluster. Without endpoints the one used before is used
+// again, or else the embedded etcd. Paths are absolute.
+type Etcd struct {
+	Endpoints []string `json:"endpoints"`
+	CAFile    string   `json:"caFile,omitempty"`
+	CertFile  string   `json:"certFile,omitempty"`
+	KeyFile   string   `json:"keyFile,omitempty"`
+}
+
+// Join names a remote control plane. Token and CAHash are needed only to join.
+type Join struct {
+	Server string // URL; "" = the one joined before, or a local control plane
+	Token  string
+	CAHash string
+}
+
+// Audit says which API requests are audited, and where the events are written.
+type Audit struct {
+	PolicyFile                  string // "" = audit-policy.yaml in the data directory, if it exists
+	LogFile                     string // "" = audit.log among the logs, unless there is a webhook
+	LogDays, LogBackups, LogMiB int
+	WebhookFile                 string
+}
+
+// Node holds the node's settings, named after kubelet's flags. Empty fields fall back
+// to the configuration file, then to the defaults.
+type Node struct {
+	File                      string // a KubeletConfiguration; "" = kubelet.yaml in the data directory, if it exists
+	Name                      string // for a new cluster; "" = the host's
+	ManifestPath, ManifestURL string
+	ManifestURLHeaders        []string // name:value
+	MaxPods                   int
+	EvictionHard              []string // signal<amount
+	Labels                    []string // key=value
+	Taints                    []string // key=value:effect
+	CredentialProviders       string   // a CredentialProviderConfig; "" = credential-providers.yaml in the data directory, if it exists
+	CredentialProviderDir     string   // of their binaries; "" = credential-providers in the data directory
+}
+
+// TokenEnv is the environment variable that may hold the join token. Unlike a flag, it is not
+// visible to other users of the host.
+const TokenEnv = "PROA_TOKEN"

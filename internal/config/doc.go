@@ -1,0 +1,6 @@
+// Package config defines what a proa process is configured with.
+//
+// Config holds the flags of one start. Cluster is cluster.json, which records what must stay the same
+// across starts. LoadCluster combines the two and rejects changes that would break the cluster.
+// Paths are in the subpackage layout.
+package config

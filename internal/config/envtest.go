@@ -1,0 +1,23 @@
+package config
+
+import "net/netip"
+
+// EtcdServer has the flags of etcd that envtest sets.
+type EtcdServer struct {
+	DataDir   string
+	ListenURL string // for clients
+	NoFsync   bool
+}
+
+// APIServer has the flags of kube-apiserver that envtest sets.
+type APIServer struct {
+	BindAddress          string
+	SecurePort           int
+	CertDir              string // with apiserver.crt and apiserver.key
+	ClientCAFile         string
+	EtcdServers          []string
+	ServiceAccountIssuer string
+	SigningKeyFile       string // of service account tokens
+	ServiceCIDRs         []netip.Prefix
+	DisabledAdmission    []string
+}

@@ -1,0 +1,43 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// FileOrDefault returns the file that a flag names. Without the flag it returns inData, the
+// file of that purpose in the data directory, or "" if that does not exist.
+func FileOrDefault(flag, inData string) string {
+	if flag != "" {
+		return flag
+	}
+	if _, err := os.Stat(inData); err != nil {
+		return ""
+	}
+	return inData
+}
+
+// EncryptionFile returns the path of the EncryptionConfiguration, "" if there is none. A
+// file that seems to be one under another name is an error: it would not be read, and
+// secrets would be stored as plain text.
+func (c Config) EncryptionFile() (string, error) {
+	path := c.Layout.Encryption()
+	if file := FileOrDefault(c.Encryption, path); file != "" {
+		return file, nil
+	}
+	entries, err := os.ReadDir(filepath.Dir(path))
+	if err != nil {
+		return "", err
+	}
+	for _, e := range entries {
+		name := strings.ToLower(e.Name())
+		if strings.HasPrefix(name, "encrypt") && slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(name)) {
+			return "", fmt.Errorf("%s is not read under this name: rename it to %s, or name it with --encryption-provider-config",
+				filepath.Join(filepath.Dir(path), e.Name()), filepath.Base(path))
+		}
+	}
+	return "", nil
+}

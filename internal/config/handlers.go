@@ -1,0 +1,58 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/yaml"
+)
+
+// handlersFile is the content of runtimes.yaml.
+type handlersFile struct {
+	// Handlers by name, as RuntimeClasses have them in their field handler.
+	Handlers map[string]struct {
+		// Path of an OCI runtime, like /usr/bin/crun.
+		Path string `json:"path"`
+		// Options are put before the runtime's command, like --platform=kvm.
+		Options []string `json:"options,omitempty"`
+	} `json:"handlers"`
+}
+
+// RuntimeHandlers reads the handlers of RuntimeClasses; a missing file has none. It returns the command of each one's
+// OCI runtime.
+func RuntimeHandlers(path string) (map[string][]string, error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("runtime handlers: %w", err)
+	}
+	var file handlersFile
+	if err := yaml.UnmarshalStrict(text, &file); err != nil {
+		return nil, fmt.Errorf("runtime handlers in %s: %w", path, err)
+	}
+	commands := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(file.Handlers)) {
+		h := file.Handlers[name]
+		if problems := validation.IsDNS1123Label(name); len(problems) > 0 {
+			return nil, fmt.Errorf("runtime handler %q in %s: %s", name, path, strings.Join(problems, "; "))
+		}
+		if !filepath.IsAbs(h.Path) {
+			return nil, fmt.Errorf("runtime handler %s in %s: path must be absolute, not %q", name, path, h.Path)
+		}
+		if _, err := exec.LookPath(h.Path); err != nil {
+			return nil, fmt.Errorf("runtime handler %s in %s: %w", name, path, err)
+		}
+		commands[name] = append([]string{h.Path}, h.Options...)
+	}
+	return commands, nil
+}

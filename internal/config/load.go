@@ -1,0 +1,116 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"reflect"
+	"slices"
+	"syscall"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/podnet"
+)
+
+// LoadCluster reads cluster.json and applies the flags in want to it. For a new cluster it creates
+// the file, with address ranges that overlap none of others.
+func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
+	path := want.Layout.Cluster()
+	c, err := ReadCluster(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = errors.Join(err, checkNoCluster(want.Layout))
+	}
+	switch {
+	case errors.Is(err, errCorrupt):
+		return Cluster{}, err
+	case errors.Is(err, fs.ErrNotExist) && want.Join.Server != "":
+		node, err := nodeName(want.Node.Name)
+		return Cluster{Node: node, Server: want.Join.Server}, err // registerNode saves it after the server has accepted the node
+	case errors.Is(err, fs.ErrNotExist):
+		return createCluster(path, want, others)
+	case err != nil:
+		return Cluster{}, err
+	}
+	return c.apply(path, want)
+}
+
+// apply applies the flags that differ from before, or returns an error for one that can't
+// change.
+func (c Cluster) apply(path string, want Config) (Cluster, error) {
+	before := c
+	c.Mark = layout.CurrentMark()
+	if name := want.Node.Name; name != "" && name != c.Node {
+		return Cluster{}, fmt.Errorf("the node here is %s and can't become %s: pods are bound to it by its name", c.Node, name)
+	}
+	for _, r := range []struct {
+		flag      string
+		want, has []netip.Prefix
+	}{{"--cluster-cidr", want.ClusterCIDRs, c.Ranges.Clusters()}, {"--service-cidr", want.ServiceCIDRs, c.Ranges.Services()}} {
+		if len(r.want) > 0 && !slices.Equal(r.want, r.has) {
+			return Cluster{}, fmt.Errorf("%s %s: the cluster here uses %s and can't change it: its objects name these addresses", r.flag, podnet.Join(r.want), podnet.Join(r.has))
+		}
+	}
+	switch {
+	case want.Join.Server != "" && c.Joined != "": // the service still has the flags with which it joined
+	case want.Join.Server != "" && c.Server == "":
+		return Cluster{}, errors.New("the folder holds a cluster of its own: name another with --data-dir, or remove this one with `proa down --purge`")
+	case want.Join.Server != "":
+		c.Server = want.Join.Server
+	case want.APIPort != 0 && c.Server != "":
+		return Cluster{}, fmt.Errorf("the folder is a node's of the cluster at %s and has no API server: leave out --api-port", c.Server)
+	case want.APIPort != 0:
+		c.APIPort = want.APIPort
+	}
+	if len(want.Etcd.Endpoints) > 0 {
+		if _, err := os.Stat(want.Layout.Etcd()); err == nil {
+			return Cluster{}, fmt.Errorf("--etcd-servers: the cluster's state is in its own etcd, in %s, and would be left behind there", want.Layout.Etcd())
+		}
+		c.Etcd = &want.Etcd
+	}
+	if reflect.DeepEqual(c, before) {
+		return c, nil
+	}
+	before.Version = c.Version
+	err := c.Save(path)
+	if errors.Is(err, syscall.ENOSPC) && reflect.DeepEqual(c, before) {
+		err = nil // only the release is new: a later start notes it
+	}
+	return c, err
+}
+
+func createCluster(path string, want Config, others []podnet.Ranges) (Cluster, error) {
+	ranges, err := podnet.RangesOf(want.ClusterCIDRs, want.ServiceCIDRs)
+	if err == nil {
+		ranges, err = podnet.ChooseRanges(ranges, others...)
+	}
+	if err != nil {
+		return Cluster{}, err
+	}
+	node, err := nodeName(want.Node.Name)
+	if err != nil {
+		return Cluster{}, err
+	}
+	c := Cluster{Mark: layout.CurrentMark(), Node: node, APIPort: cmp.Or(want.APIPort, DefaultAPIPort), Ranges: ranges}
+	if len(want.Etcd.Endpoints) > 0 {
+		c.Etcd = &want.Etcd
+	}
+	return c, c.Save(path)
+}
+
+// errCorrupt means that a file in the data directory is corrupt or missing.
+var errCorrupt = errors.New("the data folder is damaged")
+
+const restoreSettings = "It has the cluster's settings; the state is not affected. `proa restore --settings` brings the settings back from the latest snapshot"
+
+// checkNoCluster returns an error if the directory without cluster.json has the state or the
+// keys of a cluster. A new cluster there would have other address ranges than the objects
+// in the state.
+func checkNoCluster(l layout.Layout) error {
+	if !l.HoldsCluster() {
+		return nil
+	}
+	return fmt.Errorf("%w: %s is missing, though the folder holds a cluster. %s", errCorrupt, l.Cluster(), restoreSettings)
+}

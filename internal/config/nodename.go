@@ -1,0 +1,53 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// maxNodeName is how long a node's name may be, which is also the value of a label.
+const maxNodeName = validation.LabelValueMaxLength
+
+// nodeName returns wanted if it is a valid name, or else one made of the host's name.
+func nodeName(wanted string) (string, error) {
+	if wanted != "" {
+		problems := validation.IsDNS1123Subdomain(wanted)
+		if len(wanted) > maxNodeName {
+			problems = append(problems, validation.MaxLenError(maxNodeName))
+		}
+		if len(problems) > 0 {
+			return "", fmt.Errorf("--node-name %q: %s", wanted, strings.Join(problems, "; "))
+		}
+		return wanted, nil
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		return "", fmt.Errorf("node name: %w", err)
+	}
+	name := nodeNameOf(host)
+	if name == "" {
+		return "", fmt.Errorf("no node can have the host's name %q; set another with --node-name", host)
+	}
+	return name, nil
+}
+
+// nodeNameOf returns the nearest name to the host's that a node can have, like my-server for My_Server; "" if there is none.
+func nodeNameOf(host string) string {
+	valid := strings.Map(func(r rune) rune {
+		if r == '.' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' {
+			return r
+		}
+		return '-'
+	}, strings.ToLower(strings.TrimSpace(host)))
+	var parts []string
+	for part := range strings.SplitSeq(valid, ".") {
+		if part = strings.Trim(part, "-"); part != "" {
+			parts = append(parts, part)
+		}
+	}
+	name := strings.Join(parts, ".")
+	return strings.TrimRight(name[:min(len(name), maxNodeName)], "-.")
+}

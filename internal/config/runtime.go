@@ -1,0 +1,57 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+)
+
+// builtIn is the value of --container-runtime-endpoint and --cni-conf-dir that switches back from an
+// external runtime, and from CNI plugins.
+const builtIn = "own"
+
+// RuntimeSocket returns the first endpoint that is set: by a flag, in the configuration file, or
+// used at the last start. An external runtime is remembered because its pods would otherwise keep running
+// alongside new ones in the built-in runtime.
+func RuntimeSocket(named ...string) string {
+	switch socket := cmp.Or(named...); {
+	case socket == builtIn:
+		return ""
+	case strings.HasPrefix(socket, "/"):
+		return "unix://" + socket
+	default:
+		return socket
+	}
+}
+
+// pluginDirs are the usual directories of CNI plugins; the second is Debian's.
+var pluginDirs = []string{"/opt/cni/bin", "/usr/lib/cni"}
+
+// ResolveCNI returns the CNI plugins to use: those that flags name, or those used at the last
+// start. They are remembered because pods of the built-in network would not reach the others.
+func ResolveCNI(flags, before CNI, runtime string) (CNI, error) {
+	c := CNI{ConfDir: cmp.Or(flags.ConfDir, before.ConfDir), PluginDirs: before.PluginDirs}
+	if len(flags.PluginDirs) > 0 {
+		c.PluginDirs = flags.PluginDirs
+	}
+	switch {
+	case c.ConfDir == builtIn || c.ConfDir == "" && len(flags.PluginDirs) == 0:
+		return CNI{}, nil
+	case c.ConfDir == "":
+		return c, fmt.Errorf("--cni-bin-dir needs --cni-conf-dir, the folder that says which plugins to use")
+	case runtime != "" && flags.ConfDir == "":
+		return CNI{}, nil
+	case runtime != "":
+		return c, fmt.Errorf("--cni-conf-dir: the container runtime at %s runs CNI plugins itself, by its own settings", runtime)
+	}
+	if len(c.PluginDirs) == 0 {
+		c.PluginDirs = pluginDirs
+	}
+	for _, dir := range append([]string{c.ConfDir}, c.PluginDirs...) {
+		if !filepath.IsAbs(dir) {
+			return c, fmt.Errorf("--cni-conf-dir, --cni-bin-dir: want absolute paths, not %q", dir)
+		}
+	}
+	return c, nil
+}

@@ -1,0 +1,76 @@
+package controllers
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+)
+
+// controllerNames are the names of the controllers for --controllers, by those of their
+// loops: kube-controller-manager's names, as far as it has the controller.
+var controllerNames = map[string]string{
+	"accounttoken":                        "serviceaccount-token-controller",
+	"attachdetach":                        "persistentvolume-attach-detach-controller",
+	"attributesclassprotection":           "volumeattributesclass-protection-controller",
+	"bootstraptoken":                      "bootstrap-signer-controller",
+	"certificate":                         "certificatesigningrequest-signing-controller",
+	"clusterdns":                          "cluster-dns-controller",
+	"ClusterRoleAggregator":               "clusterrole-aggregation-controller",
+	"cronjob":                             "cronjob-controller",
+	"daemonset":                           "daemonset-controller",
+	"deployment":                          "deployment-controller",
+	"devicetainteviction":                 "device-taint-eviction-controller",
+	"disruption":                          "disruption-controller",
+	"endpoint":                            "endpoints-controller",
+	"endpoint_slice":                      "endpointslice-controller",
+	"endpoint_slice_mirroring":            "endpointslice-mirroring-controller",
+	"ephemeralvolume":                     "ephemeral-volume-controller",
+	"garbage_collector_attempt_to_delete": "garbage-collector-controller",
+	"horizontalpodautoscaler":             "horizontal-pod-autoscaler-controller",
+	"job":                                 "job-controller",
+	"namespace":                           "namespace-controller",
+	"nodelifecycle":                       "node-lifecycle-controller",
+	"noderange":                           "node-ipam-controller",
+	"noexec_taint_pod":                    "taint-eviction-controller",
+	"persistentvolume":                    "persistentvolume-binder-controller",
+	"podgc":                               "pod-garbage-collector-controller",
+	"pvcprotection":                       "persistentvolumeclaim-protection-controller",
+	"pvprotection":                        "persistentvolume-protection-controller",
+	"replicaset":                          "replicaset-controller",
+	"replicationcontroller":               "replicationcontroller-controller",
+	"resourceclaim":                       "resourceclaim-controller",
+	"resourceclaimrelease":                "resourceclaim-controller",
+	"resourcequota_primary":               "resourcequota-controller",
+	"root_ca_cert_publisher":              "root-ca-certificate-publisher-controller",
+	"service":                             "service-lb-controller",
+	"serviceaccount":                      "serviceaccount-controller",
+	"statefulset":                         "statefulset-controller",
+	"storage_version_migrator":            "storage-version-migrator-controller",
+	"ttl_jobs_to_delete":                  "ttl-after-finished-controller",
+}
+
+// Select returns the loops that --controllers selects, by the rules of
+// kube-controller-manager: "*" is all, NAME is one, -NAME is all but one.
+func Select(selection []string, loops []*reconcile.Loop) ([]*reconcile.Loop, error) {
+	known := slices.Sorted(maps.Values(controllerNames))
+	for _, s := range selection {
+		if s != "*" && !slices.Contains(known, strings.TrimPrefix(s, "-")) {
+			return nil, fmt.Errorf("--controllers: there is no %q; known are %s", s, strings.Join(known, ", "))
+		}
+	}
+	return slices.DeleteFunc(loops, func(l *reconcile.Loop) bool { return !Selected(selection, controllerNames[l.Name]) }), nil
+}
+
+// Selected reports whether a value of --controllers enables the named controller.
+func Selected(selection []string, name string) bool {
+	switch {
+	case slices.Contains(selection, name):
+		return true
+	case slices.Contains(selection, "-"+name):
+		return false
+	}
+	return slices.Contains(selection, "*")
+}

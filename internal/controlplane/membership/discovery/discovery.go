@@ -1,0 +1,116 @@
+package discovery
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/controlplane/membership/servers"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/podnet"
+)
+
+// controlPlaneRole is the label by which kubeadm marks the nodes of servers; kubectl shows it under ROLES.
+const controlPlaneRole = "node-role.kubernetes.io/control-plane"
+
+// WithControlPlaneRole returns labels with the role of a server's node. A value that the user has set stays.
+func WithControlPlaneRole(labels map[string]string) map[string]string {
+	out := map[string]string{controlPlaneRole: ""}
+	maps.Copy(out, labels)
+	return out
+}
+
+// Follow passes the addresses of the cluster's servers to keep at each change, until ctx
+// ends.
+func Follow(ctx context.Context, shared informer.Factory, components *errgroup.Group, port string, keep func(addrs []string) error, log *slog.Logger) error {
+	nodes := informer.Nodes(shared)
+	changed := make(chan struct{}, 1)
+	notify := func(any) {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+	addrsOf := func(node any) []string {
+		n, ok := node.(*v1.Node)
+		if !ok {
+			return []string{""} // a node that was deleted unseen, which may have been a server
+		}
+		return serverAddrs([]*v1.Node{n}, port)
+	}
+	registration, err := nodes.Informer().AddEventHandler(cache.FilteringResourceEventHandler{
+		FilterFunc: func(node any) bool { return len(addrsOf(node)) > 0 },
+		Handler: cache.ResourceEventHandlerFuncs{
+			AddFunc: notify, DeleteFunc: notify,
+			UpdateFunc: func(old, current any) {
+				if !slices.Equal(addrsOf(old), addrsOf(current)) { // most updates are heartbeats
+					notify(current)
+				}
+			},
+		},
+	})
+	if err != nil {
+		return err
+	}
+	components.Go(func() error {
+		if !cache.WaitFor(ctx, "", registration.HasSyncedChecker()) {
+			return nil
+		}
+		for {
+			all, err := nodes.Lister().List(labels.Everything())
+			if err == nil {
+				err = keep(serverAddrs(all, port))
+			}
+			if err != nil {
+				log.Warn("Failed to save the list of the cluster's servers", "err", err)
+			}
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-changed:
+			}
+		}
+	})
+	return nil
+}
+
+// serverAddrs returns where hosts reach the API servers on the given nodes. A server that
+// has always been alone does not say where it is.
+func serverAddrs(nodes []*v1.Node, port string) (addrs []string) {
+	for _, n := range nodes {
+		_, isServer := n.Labels[controlPlaneRole]
+		if hostAddr := n.Annotations[podnet.MachineAnnotation]; isServer && hostAddr != "" {
+			addrs = append(addrs, net.JoinHostPort(hostAddr, port))
+		}
+	}
+	slices.Sort(addrs)
+	return addrs
+}
+
+// LocalAddress returns the address from which this host reaches the other servers. It
+// is invalid if there are none.
+func LocalAddress(ctx context.Context, self string, registry *servers.Registry, shared informer.Factory) netip.Addr {
+	alive, _ := registry.Servers()
+	for _, other := range alive {
+		if other.Node == self {
+			continue
+		}
+		n, err := informer.Nodes(shared).Lister().Get(other.Node)
+		if err != nil || n.Annotations[podnet.MachineAnnotation] == "" {
+			continue
+		}
+		if _, own, err := join.Addresses(ctx, "https://"+net.JoinHostPort(n.Annotations[podnet.MachineAnnotation], "443")); err == nil {
+			return own
+		}
+	}
+	return netip.Addr{}
+}

@@ -1,0 +1,75 @@
+package election
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// Group runs the leader elections of one server.
+type Group struct {
+	Identity string
+	// Servers returns the number of live servers, and a channel that is closed when it changes.
+	Servers func() (int, <-chan struct{})
+	Log     *slog.Logger
+
+	hadOthers atomic.Bool  // whether there has ever been another server
+	creating  sync.Mutex   // held while an elected component adds indexers to the informers
+	running   sync.RWMutex // read-locked by each election while it may use the API
+}
+
+// StartFunc creates a component for one term of leadership and starts it in the group.
+type StartFunc func(term context.Context, shared informer.Factory, parts *errgroup.Group) error
+
+// periods returns the lease timing. Once there have been several servers it stays that of a highly
+// available cluster, even while the others are down.
+func (g *Group) periods() (Periods, <-chan struct{}) {
+	alive, changed := g.Servers()
+	if alive > 1 {
+		g.hadOthers.Store(true)
+	}
+	if g.hadOthers.Load() {
+		return Several, changed
+	}
+	return Alone, changed
+}
+
+// Run runs a component whenever this server holds the named Lease, until ctx is cancelled.
+func (g *Group) Run(ctx context.Context, client kubernetes.Interface, informers informer.Factory, lease string, start StartFunc) error {
+	g.running.RLock()
+	defer g.running.RUnlock()
+	return Run(ctx, Config{
+		Client: client, Lease: lease, Identity: g.Identity, Periods: g.periods, Log: g.Log,
+		Lead: func(term context.Context) error {
+			shared := informer.NewTerm(informers)
+			defer shared.Close()
+			parts, term := errgroup.WithContext(term)
+			g.creating.Lock()
+			err := start(term, shared, parts)
+			g.creating.Unlock()
+			if err != nil {
+				return err
+			}
+			shared.Start(ctx.Done()) // the informers outlive the term
+			return parts.Wait()
+		},
+	})
+}
+
+// UntilReleased returns a context that is cancelled after ctx, once all elections have released their
+// Leases. The API server must run until then.
+func (g *Group) UntilReleased(ctx context.Context) context.Context {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		g.running.Lock()
+		defer g.running.Unlock()
+		cancel()
+	})
+	return longer
+}

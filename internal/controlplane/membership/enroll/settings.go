@@ -1,0 +1,67 @@
+package enroll
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/proa-project/proa/internal/config"
+)
+
+// newServerSettings is what an existing server sends to a joining one.
+type newServerSettings struct {
+	Cluster config.Cluster    `json:"cluster"` // of the server that gives them
+	Files   map[string][]byte `json:"files"`   // by their paths in the data directory
+}
+
+// ServerSettings returns the keys and settings for a new server as JSON. With embedded etcd, it calls
+// openToPeers so that the new member can connect.
+func ServerSettings(cfg config.Config, saved config.Cluster, openToPeers func() (port int, err error)) ([]byte, error) {
+	shared := newServerSettings{Cluster: saved, Files: map[string][]byte{}}
+	if saved.Etcd == nil {
+		var err error
+		if shared.Cluster.EtcdPort, err = openToPeers(); err != nil {
+			return nil, err
+		}
+	}
+	add := func(name, path string) error {
+		data, err := os.ReadFile(path)
+		if err == nil {
+			shared.Files[name] = data
+		}
+		return err
+	}
+	for _, name := range sharedKeys {
+		if err := add(filepath.Join("pki", name), filepath.Join(cfg.Layout.PKI(), name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	encryption, err := cfg.EncryptionFile()
+	if err == nil && encryption != "" {
+		err = add(filepath.Base(cfg.Layout.Encryption()), encryption)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if external := saved.Etcd; external != nil {
+		copied := *external
+		for name, path := range map[string]*string{"etcd-client-ca.crt": &copied.CAFile, "etcd-client.crt": &copied.CertFile, "etcd-client.key": &copied.KeyFile} {
+			if *path == "" {
+				continue
+			}
+			name = filepath.Join("pki", name)
+			if err := add(name, *path); err != nil {
+				return nil, err
+			}
+			*path = name
+		}
+		shared.Cluster.Etcd = &copied
+	}
+	return json.Marshal(shared)
+}
+
+// sharedKeys are the files in the directory of the PKI that all servers have. Some clusters have
+// no etcd-ca.
+var sharedKeys = []string{"ca.crt", "ca.key", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd-ca.crt", "etcd-ca.key"}

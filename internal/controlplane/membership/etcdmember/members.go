@@ -1,0 +1,84 @@
+package etcdmember
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/controlplane/membership/servers"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// membersInterval is how often etcd's members are compared with the nodes.
+const membersInterval = 10 * time.Second
+
+// RemoveDeleted takes the etcd members of deleted nodes out of the cluster, until ctx is cancelled.
+func RemoveDeleted(ctx context.Context, store *etcd.Store, registry *servers.Registry, shared informer.Factory, log *slog.Logger) error {
+	nodes := informer.Nodes(shared)
+	deleted := make(chan string)
+	registration, err := nodes.Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{DeleteFunc: func(o any) {
+		key, err := cache.DeletionHandlingMetaNamespaceKeyFunc(o)
+		if err != nil {
+			return
+		}
+		select {
+		case deleted <- key:
+		case <-ctx.Done():
+		}
+	}})
+	if err != nil {
+		return err
+	}
+	if !cache.WaitFor(ctx, "", registration.HasSyncedChecker()) {
+		return nil
+	}
+	remove := func(name string) {
+		if err := store.RemoveMember(ctx, name); err != nil && ctx.Err() == nil {
+			log.Warn("A deleted node is still a member of etcd; delete it again when the other servers are up", "node", name, "err", err)
+		}
+	}
+	ticker := time.NewTicker(membersInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case name := <-deleted:
+			remove(name)
+		case <-ticker.C: // for nodes that were deleted while no server was the leader
+			alive, _ := registry.Servers()
+			for _, name := range store.Members() {
+				if _, err := nodes.Lister().Get(name); apierrors.IsNotFound(err) && !slices.ContainsFunc(alive, func(a servers.Server) bool { return a.Node == name }) {
+					remove(name)
+				}
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// Leave removes this server from the embedded etcd cluster. store is nil if etcd is not open.
+func Leave(ctx context.Context, store *etcd.Store, saved config.Cluster) error {
+	if store == nil || saved.Etcd != nil {
+		return nil
+	}
+	return store.RemoveMember(ctx, saved.Node)
+}
+
+// ServerNames returns the names of the cluster's servers, also of those that are down if etcd
+// is built in.
+func ServerNames(store *etcd.Store, registry *servers.Registry) (names []string) {
+	if names = store.Members(); names == nil {
+		alive, _ := registry.Servers()
+		for _, a := range alive {
+			names = append(names, a.Node)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,88 @@
+package etcdmember
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"strconv"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/controlplane/pki"
+)
+
+// defaultEtcdPort is where a server's etcd listens for the other members, unless the port is in use.
+const defaultEtcdPort = 2380
+
+// listenForPeers listens at defaultEtcdPort, or at a free port.
+func listenForPeers() (l net.Listener, port int, err error) {
+	if l, err = net.Listen("tcp", ":"+strconv.Itoa(defaultEtcdPort)); err != nil {
+		l, err = net.Listen("tcp", ":0")
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("listen for other servers: %w", err)
+	}
+	return l, l.Addr().(*net.TCPAddr).Port, nil
+}
+
+// etcdPeers returns how the embedded etcd and those of other servers connect.
+func etcdPeers(l layout.Layout, saved config.Cluster) (*etcd.Peers, error) {
+	files, err := pki.OpenEtcd(l.PKI(), runDir(l))
+	if err != nil {
+		return nil, fmt.Errorf("keys of etcd: %w", err)
+	}
+	p := &etcd.Peers{CAFile: files.CA, CertFile: files.Cert, KeyFile: files.Key, ServerName: pki.EtcdServerName}
+	if p.TLS, err = files.TLS(); err != nil {
+		return nil, fmt.Errorf("keys of etcd: %w", err)
+	}
+	if port := saved.EtcdPort; port != 0 {
+		if p.Listener, err = net.Listen("tcp", ":"+strconv.Itoa(port)); err != nil {
+			return nil, fmt.Errorf("listen for the etcd members of other servers: %w", err)
+		}
+	}
+	return p, nil
+}
+
+// Join starts the embedded etcd as a member of the cluster with a member at remote.
+func Join(ctx context.Context, cfg config.Config, saved *config.Cluster, remote netip.AddrPort, local netip.Addr) (*etcd.Store, error) {
+	c, err := etcdConfig(cfg, *saved)
+	if err != nil {
+		return nil, err
+	}
+	c.MustExist = false
+	if c.Peers.Listener, saved.EtcdPort, err = listenForPeers(); err != nil {
+		return nil, err
+	}
+	return etcd.Join(ctx, c, "https://"+remote.String(), "https://"+netip.AddrPortFrom(local, uint16(saved.EtcdPort)).String())
+}
+
+// OpenToPeers lets the etcd members of other servers connect, now and after every start. It
+// returns the peer port.
+func OpenToPeers(store *etcd.Store, l layout.Layout, file *config.ClusterFile) (port int, err error) {
+
+	var listener net.Listener
+	err = file.Update(func(c *config.Cluster) (err error) {
+		if port = c.EtcdPort; port != 0 {
+			return nil
+		}
+		if err := pki.KeepEtcd(l.PKI(), runDir(l)); err != nil {
+			return fmt.Errorf("keep the keys of etcd: %w", err)
+		}
+		listener, port, err = listenForPeers()
+		c.EtcdPort = port
+		return err
+	})
+	if listener == nil {
+		return port, err
+	}
+	if err != nil {
+		listener.Close()
+		return 0, err
+	}
+	return port, store.ServePeers(listener)
+}
+
+func runDir(l layout.Layout) string { return filepath.Join(l.Run, "etcd") }

@@ -1,0 +1,130 @@
+package connection
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/netip"
+	"reflect"
+	"strings"
+
+	networking "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/network/policy"
+)
+
+// Verdict reports whether the NetworkPolicies allow a connection, and which ones decide that.
+type Verdict struct {
+	From      string            `json:"from"`
+	To        string            `json:"to"`
+	Allowed   bool              `json:"allowed"`
+	Decisions []policy.Decision `json:"decisions"`
+	Hint      string            `json:"hint,omitempty"`
+	// Family is the IP family that the result is about, if policies treat the pods' two addresses
+	// differently. Other is then the result for the other one.
+	Family string   `json:"family,omitempty"`
+	Other  *Verdict `json:"other,omitempty"`
+}
+
+// Explain asks the API for the pods, whose names may have a namespace, and for all
+// policies. Either end may be an IP address instead.
+func Explain(ctx context.Context, access *connect.Cluster, namespace, from, to string) (*Verdict, error) {
+	if err := access.RequireAPI(); err != nil {
+		return nil, err
+	}
+	api := access.API
+	policies, err := api.NetworkingV1().NetworkPolicies(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	to, port := cutPort(to)
+	client, err := findEndpoint(ctx, api, namespace, from)
+	if err != nil {
+		return nil, fmt.Errorf("--from: %w", err)
+	}
+	server, err := findEndpoint(ctx, api, namespace, to)
+	if err != nil {
+		return nil, fmt.Errorf("--to: %w", err)
+	}
+	c := policy.Connection{From: client.Peer, To: server.Peer}
+	if c.Port, err = server.port(port); err != nil {
+		return nil, fmt.Errorf("--to: %w", err)
+	}
+	result := evaluateFamilies(policies.Items, c, client.name, strings.TrimSuffix(server.name+":"+port, ":"))
+	if !result.Allowed && port == "" {
+		result.Hint = "this is about all ports; ask about one with --to " + server.name + ":PORT"
+	}
+	return result, nil
+}
+
+// evaluateFamilies asks about the pods' first addresses, and about those of the second IP family if
+// both pods have one.
+func evaluateFamilies(policies []networking.NetworkPolicy, c policy.Connection, from, to string) *Verdict {
+	result := evaluate(policies, c, from, to)
+	client, server := secondAddr(c.From), secondAddr(c.To)
+	if !client.IsValid() || !server.IsValid() {
+		return result
+	}
+	first := c.From.Addr
+	c.From.Addr, c.To.Addr = client, server
+	other := evaluate(policies, c, from, to)
+	if !reflect.DeepEqual(result.Decisions, other.Decisions) {
+		result.Family, other.Family, result.Other = familyName(first), familyName(client), other
+	}
+	return result
+}
+
+// secondAddr returns the address of a pod that is not of the first one's IP family.
+func secondAddr(p policy.Peer) (a netip.Addr) {
+	if p.Pod == nil {
+		return a
+	}
+	for _, addr := range p.Pod.Addrs {
+		if addr.Is4() != p.Addr.Is4() {
+			a = addr
+		}
+	}
+	return a
+}
+
+func familyName(a netip.Addr) string {
+	if a.Is4() {
+		return "IPv4"
+	}
+	return "IPv6"
+}
+
+func evaluate(policies []networking.NetworkPolicy, c policy.Connection, from, to string) *Verdict {
+	all := make([]*networking.NetworkPolicy, len(policies))
+	for i := range policies {
+		all[i] = &policies[i]
+	}
+	result := &Verdict{From: from, To: to, Allowed: true, Decisions: policy.Explain(all, c)}
+	for _, d := range result.Decisions {
+		result.Allowed = result.Allowed && d.Allowed()
+	}
+	return result
+}
+
+// Print writes the result as text.
+func (c *Verdict) Print(w io.Writer) {
+	verdict := "denied"
+	if c.Allowed {
+		verdict = "allowed"
+	}
+	if c.Family != "" {
+		verdict += " by " + c.Family
+	}
+	fmt.Fprintf(w, "%s to %s: %s\n", c.From, c.To, verdict)
+	for _, d := range c.Decisions {
+		fmt.Fprintf(w, "  %s\n", d)
+	}
+	if c.Hint != "" {
+		fmt.Fprintf(w, "  → %s\n", c.Hint)
+	}
+	if c.Other != nil {
+		c.Other.Print(w)
+	}
+}

@@ -1,0 +1,99 @@
+package connection
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
+	"github.com/proa-project/proa/internal/diagnose/why"
+	"github.com/proa-project/proa/internal/network/policy"
+)
+
+// cutPort separates the end of a connection from its port, if it has one.
+func cutPort(to string) (end, port string) {
+	if _, err := netip.ParseAddr(to); err == nil { // IPv6 addresses have colons too
+		return to, ""
+	}
+	i := strings.LastIndex(to, ":")
+	if i < 0 {
+		return to, ""
+	}
+	return strings.Trim(to[:i], "[]"), to[i+1:]
+}
+
+// endpoint is a pod, or an address outside of the cluster.
+type endpoint struct {
+	policy.Peer
+	name string
+}
+
+func findEndpoint(ctx context.Context, api kubernetes.Interface, namespace, name string) (endpoint, error) {
+	if addr, err := netip.ParseAddr(name); err == nil {
+		return findAddress(ctx, api, addr)
+	}
+	namespace, name = why.ParsePodName(namespace, name)
+	pod, err := api.CoreV1().Pods(namespace).Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return endpoint{}, err
+	}
+	ns, err := api.CoreV1().Namespaces().Get(ctx, namespace, metav1.GetOptions{})
+	if err != nil {
+		return endpoint{}, err
+	}
+	return endpoint{policy.PeerOf(pod, ns.Labels), namespace + "/" + name}, nil
+}
+
+// findAddress returns the end with an address. That of a service is nobody's: policies look at the
+// pod behind it.
+func findAddress(ctx context.Context, api kubernetes.Interface, addr netip.Addr) (endpoint, error) {
+	services, err := api.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return endpoint{}, err
+	}
+	end := endpoint{Peer: policy.Peer{Addr: addr}, name: addr.String()}
+	for i := range services.Items {
+		s := &services.Items[i]
+		if !slices.Contains(s.Spec.ClusterIPs, end.name) {
+			continue
+		}
+		if s.Namespace != clusterdns.Namespace || s.Labels["k8s-app"] != clusterdns.Labels()["k8s-app"] {
+			return end, fmt.Errorf("%s is the address of service %s/%s, and policies look at the pod behind it: name one", addr, s.Namespace, s.Name)
+		}
+		end.Peer = policy.Resolver{Namespace: s.Namespace, Labels: clusterdns.Labels(), Addr: addr}.Peer()
+	}
+	return end, nil
+}
+
+var protocolNumbers = map[string]uint8{"": unix.IPPROTO_TCP, "TCP": unix.IPPROTO_TCP, "UDP": unix.IPPROTO_UDP, "SCTP": unix.IPPROTO_SCTP}
+
+// port parses 53, 53/udp, or the name of a container's port. "" is any port.
+func (e endpoint) port(text string) (policy.Port, error) {
+	number, protocol, _ := strings.Cut(text, "/")
+	p := policy.Port{Protocol: protocolNumbers[strings.ToUpper(protocol)]}
+	if p.Protocol == 0 {
+		return p, fmt.Errorf("port %q: want tcp, udp or sctp behind the slash", text)
+	}
+	if text == "" {
+		return p, nil
+	}
+	if n, err := strconv.ParseUint(number, 10, 16); err == nil && n > 0 {
+		p.Number = uint16(n)
+		return p, nil
+	}
+	if e.Pod != nil {
+		for _, named := range e.Pod.Ports {
+			if named.Name == number {
+				return named.Port, nil
+			}
+		}
+	}
+	return p, fmt.Errorf("port %q: want a number, with /udp or /sctp if it is not TCP, or the name of a port of the pod", text)
+}

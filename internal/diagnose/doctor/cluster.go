@@ -1,0 +1,28 @@
+package doctor
+
+import (
+	"context"
+	"os"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// ConfigFor returns the configuration of the checks for a cluster. If its node runs, it
+// checks the network of pods, too.
+func ConfigFor(ctx context.Context, l layout.Layout) Config {
+	c := Config{DataDir: l.Data, Exists: l.HoldsCluster()}
+	server := control.Dial(l.Control())
+	if status, err := server.Status(ctx); err == nil && status.Ready {
+		c.PodNetwork = func() error { return server.CheckPodNetwork(ctx) }
+	}
+	return c
+}
+
+// ChecksFor returns the checks that concern this user.
+func ChecksFor(ctx context.Context, l layout.Layout) []Check {
+	if os.Geteuid() != 0 && l.Data != layout.DefaultData {
+		return RootlessChecks(0)
+	}
+	return Checks(ConfigFor(ctx, l))
+}

@@ -1,0 +1,44 @@
+package why
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/cluster/control"
+)
+
+// PodFromAPI returns the same as Pod, for a user who may not be allowed to ask the nodes.
+func PodFromAPI(ctx context.Context, cluster *connect.Cluster, namespace, name string) (any, error) {
+	answers, err := collect(ctx, cluster, namespace, name)
+	if err != nil {
+		return nil, err
+	}
+	if len(answers) == 0 {
+		return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "pods"}, name)
+	}
+	if a := answers[0]; a.Explanation == nil && a.Pod.Status.StartTime != nil {
+		a.Explanation = fromStatus(a.Pod)
+	}
+	for _, a := range answers {
+		a.Find()
+	}
+	return answers, nil
+}
+
+// fromStatus returns what the status of a pod says of its containers. It stands in for the
+// explanation of the node, which not every user may ask.
+func fromStatus(pod *v1.Pod) *control.Explanation {
+	e := &control.Explanation{UID: string(pod.UID), Namespace: pod.Namespace, Name: pod.Name}
+	for _, s := range append(slices.Clone(pod.Status.InitContainerStatuses), pod.Status.ContainerStatuses...) {
+		if w := s.State.Waiting; w != nil {
+			e.Waits = append(e.Waits, control.Wait{Subject: s.Name, For: strings.TrimSuffix("the container to start: "+w.Reason+": "+w.Message, ": ")})
+		}
+	}
+	return e
+}

@@ -1,0 +1,124 @@
+package why
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+// schedulerLease is held by the server that runs the scheduler, under the name of its node.
+const schedulerLease = "kube-scheduler"
+
+// Pod returns the findings for the pods that a command's argument names, or an error if there are none.
+func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*explain.Answer, error) {
+	namespace, name := ParsePodName(namespace, arg)
+	answers, err := collect(ctx, a, namespace, name)
+	if err != nil {
+		return nil, err
+	}
+	if len(answers) == 0 {
+		if err := a.RequireAPI(); err != nil {
+			return nil, fmt.Errorf("pod %s/%s is not on this node; %w", namespace, name, err)
+		}
+		return nil, fmt.Errorf("pod %s/%s is not known; one that is gone is remembered for an hour", namespace, name)
+	}
+	for _, answer := range answers {
+		answer.Find()
+	}
+	return answers, nil
+}
+
+// collect gathers what the API, the scheduler and the nodes know about the pods of a name: the existing one, and deleted ones
+// of the last hour. Other nodes that don't answer, or that the user may not ask, are left out.
+func collect(ctx context.Context, a *connect.Cluster, namespace, name string) ([]*explain.Answer, error) {
+	pod, err := getPod(ctx, a, namespace, name)
+	if err != nil {
+		return nil, err
+	}
+	var found []control.Explanation
+	if a.LocalNode != nil {
+		if found, err = a.LocalNode.Why(ctx, namespace, name); err != nil {
+			return nil, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
+	defer cancel()
+	others, _ := connect.OnNodes(otherNodes(ctx, a, pod), func(node string) ([]control.Explanation, error) { return a.Node(node).Why(ctx, namespace, name) })
+	answers := matchObject(pod, append(found, slices.Concat(others...)...))
+	if pod != nil && pod.Spec.NodeName == "" {
+		answers[0].Nodes = rejectingNodes(ctx, a, namespace, name)
+	}
+	return answers, nil
+}
+
+// getPod returns the pod from the API or, if that can't be asked, from this host's node; nil if there is none.
+func getPod(ctx context.Context, a *connect.Cluster, namespace, name string) (*v1.Pod, error) {
+	if a.API == nil {
+		return a.LocalNode.Pod(ctx, namespace, name)
+	}
+	bounded, cancel := context.WithTimeout(ctx, connect.Timeout)
+	defer cancel()
+	pod, err := a.API.CoreV1().Pods(namespace).Get(bounded, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil && a.LocalNode != nil {
+		if own, _ := a.LocalNode.Pod(ctx, namespace, name); own != nil {
+			return own, nil
+		}
+	}
+	return pod, err
+}
+
+// otherNodes returns the names of the other nodes that may know the pod: the one it is bound to, or all if it was deleted.
+func otherNodes(ctx context.Context, a *connect.Cluster, pod *v1.Pod) (names []string) {
+	switch {
+	case a.API == nil:
+	case pod == nil:
+		names, _ = a.NodeNames(ctx) // without them, this node's knowledge is enough
+	case pod.Spec.NodeName != "":
+		names = []string{pod.Spec.NodeName}
+	}
+	return slices.DeleteFunc(names, func(n string) bool { return n == a.LocalStatus.Node })
+}
+
+// rejectingNodes asks the scheduler on which nodes an unscheduled pod does not fit, and why. Without its answer, the pod's
+// condition still has the sum of the reasons.
+func rejectingNodes(ctx context.Context, a *connect.Cluster, namespace, name string) (nodes []explain.Node) {
+	lease, err := a.API.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, schedulerLease, metav1.GetOptions{})
+	if err != nil || lease.Spec.HolderIdentity == nil || *lease.Spec.HolderIdentity == "" {
+		return nil
+	}
+	refusals, _ := a.Node(*lease.Spec.HolderIdentity).Refusals(ctx, namespace, name)
+	for _, r := range refusals {
+		nodes = append(nodes, explain.Node{Name: r.Node, Reasons: r.Reasons})
+	}
+	return nodes
+}
+
+// matchObject joins the pod's API object with the nodes' explanations, by UID. A mirror pod
+// has another UID than its static pod, which an annotation names.
+func matchObject(pod *v1.Pod, found []control.Explanation) []*explain.Answer {
+	var answers []*explain.Answer
+	if pod != nil {
+		pod.ManagedFields = nil
+		answers = append(answers, &explain.Answer{Pod: pod})
+	}
+	for i := range found {
+		e := &found[i]
+		if pod != nil && e.GoneAt.IsZero() && (e.UID == string(pod.UID) || e.UID == pod.Annotations[v1.MirrorPodAnnotationKey]) {
+			answers[0].Explanation = e
+			continue
+		}
+		answers = append(answers, &explain.Answer{Explanation: e})
+	}
+	return answers
+}

@@ -1,0 +1,107 @@
+package podrange
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	corelisters "k8s.io/client-go/listers/core/v1"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/controlplane/controllers/noderange"
+	"github.com/proa-project/proa/internal/network/podnet"
+)
+
+// Node holds what determines the size of a node's pod CIDRs.
+type Node struct {
+	Cluster config.Cluster
+	MaxPods int // 0 = the default
+	// BuiltInIPAM is false if CNI plugins or an external runtime assign the pods' addresses.
+	BuiltInIPAM bool
+}
+
+// Initial returns the pod CIDRs for the first node of a new cluster.
+func (n Node) Initial() (pods []netip.Prefix) {
+	for _, r := range n.Cluster.Ranges.Clusters() {
+		pods = append(pods, netip.PrefixFrom(r.Addr(), podnet.NodeBits(r, n.MaxPods)))
+	}
+	return pods
+}
+
+// Capacity returns MaxPods, limited to the number of pods that fit into the ranges.
+func (n Node) Capacity(ranges []netip.Prefix) int {
+	pods := n.MaxPods
+	if n.BuiltInIPAM {
+		for _, r := range ranges {
+			pods = min(pods, podnet.PodsIn(r))
+		}
+	}
+	return pods
+}
+
+// Annotation returns the Node annotation that requests addresses for MaxPods pods.
+func (n Node) Annotation() map[string]string {
+	if n.MaxPods == 0 {
+		return nil
+	}
+	return map[string]string{noderange.PodsAnnotation: strconv.Itoa(n.MaxPods)}
+}
+
+// Allocation returns the configuration of the controller that assigns pod CIDRs to nodes.
+func (n Node) Allocation() (c noderange.Config) {
+	own := n.Cluster.PodRanges()
+	for i, r := range n.Cluster.Ranges.Clusters() {
+		c = append(c, noderange.Family{Cluster: r, Bits: func(pods int) int { return podnet.NodeBits(r, pods) }, Reserved: own[i]})
+	}
+	return c
+}
+
+// Limit returns an error if the node's pod CIDR is too small for MaxPods and cannot grow.
+func (n Node) Limit(nodes corelisters.NodeLister) error {
+	if !n.BuiltInIPAM {
+		return nil
+	}
+	self, err := nodes.Get(n.Cluster.Node)
+	if err != nil {
+		return nil
+	}
+	own, err := config.ParseRanges(self.Spec.PodCIDRs)
+	wanted := n.MaxPods
+	if err != nil || n.Capacity(own) == wanted {
+		return nil
+	}
+	all, err := nodes.List(labels.Everything())
+	if err != nil {
+		return nil
+	}
+	taken := noderange.RangesOf(all)
+	for i, f := range n.Allocation() {
+		if podnet.PodsIn(own[i]) >= wanted || f.Grown(own[i], wanted, taken) != own[i] {
+			continue
+		}
+		return fmt.Errorf("takes %d pods instead of %d: its range of addresses, %s, can't grow. %s",
+			podnet.PodsIn(own[i]), wanted, own[i], n.moreAddresses(own[i], netip.PrefixFrom(own[i].Addr(), f.Bits(wanted)), all))
+	}
+	return nil
+}
+
+// moreAddresses returns what the user can do to replace the node's range by a larger one.
+func (n Node) moreAddresses(own, wanted netip.Prefix, nodes []*v1.Node) string {
+	if n.Cluster.Server != "" || n.Cluster.Joined != "" {
+		return "It gets a larger one when this machine leaves the cluster (`proa down --purge`) and joins it again"
+	}
+	var neighbours []string
+	for _, other := range nodes {
+		if other.Name != n.Cluster.Node && slices.ContainsFunc(noderange.RangesOf([]*v1.Node{other}), wanted.Overlaps) {
+			neighbours = append(neighbours, other.Name)
+		}
+	}
+	if len(neighbours) == 0 {
+		return fmt.Sprintf("The cluster's range, %s, is too small", podnet.InFamily(n.Cluster.Ranges.Clusters(), own.Addr()))
+	}
+	return fmt.Sprintf("It can when these nodes have left the cluster (`proa down --purge` there) and joined it again: %s", strings.Join(neighbours, ", "))
+}

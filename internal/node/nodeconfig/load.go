@@ -1,0 +1,142 @@
+package nodeconfig
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	metav1validation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+	kubelet "k8s.io/kubelet/config/v1beta1"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/node/credentialprovider"
+	"github.com/proa-project/proa/internal/node/execute"
+	"github.com/proa-project/proa/internal/node/settings"
+	"github.com/proa-project/proa/internal/node/stats"
+)
+
+// CredentialProviders reads the configuration of the node's credential providers: the file that a flag names, or else the
+// one in the data directory if it exists. Without either it returns nil.
+func CredentialProviders(c config.Node, l layout.Layout, log *slog.Logger) (execute.CredentialProviders, error) {
+	path := c.CredentialProviders
+	if path == "" {
+		path = l.CredentialProviders()
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			return nil, nil
+		}
+	}
+	p, err := credentialprovider.Load(path, cmp.Or(c.CredentialProviderDir, l.CredentialProviderPrograms()), log)
+	if err != nil {
+		return nil, err // p would be an interface that is not nil
+	}
+	return p, nil
+}
+
+// Load reads the kubelet configuration: the file that a flag names, or else the one in the
+// data directory if it exists, overridden by flags.
+func Load(c config.Node, l layout.Layout, log *slog.Logger) (*settings.Settings, error) {
+	path := c.File
+	if path == "" {
+		path = l.Kubelet()
+	}
+	config := &kubelet.KubeletConfiguration{}
+	data, err := os.ReadFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && c.File == "":
+	case err != nil:
+		return nil, fmt.Errorf("node configuration: %w", err)
+	default:
+		var ignored []string
+		if config, ignored, err = settings.Parse(data); err != nil {
+			return nil, fmt.Errorf("node configuration %s: %w", path, err)
+		}
+		if config.StaticPodPath != "" && !filepath.IsAbs(config.StaticPodPath) { // like a upstream kubelet
+			config.StaticPodPath = filepath.Join(filepath.Dir(path), config.StaticPodPath)
+		}
+		if len(ignored) > 0 {
+			log.Warn("Settings of the node without effect here", "file", path, "fields", strings.Join(ignored, ", "))
+		}
+	}
+	flags := applyFlags(config, c)
+	s, err := settings.New(*config, stats.DifferentFileSystems(l.Data, l.Images()))
+	if err = errors.Join(flags, err); err != nil {
+		return nil, fmt.Errorf("node configuration: %w", err)
+	}
+	s.Register.Labels, err = parseLabels(c.Labels)
+	return s, err
+}
+
+// applyFlags overrides the configuration file by the flags that were given.
+func applyFlags(to *kubelet.KubeletConfiguration, c config.Node) error {
+	var errs []error
+	if c.ManifestPath != "" {
+		to.StaticPodPath = c.ManifestPath
+	}
+	if c.ManifestURL != "" {
+		to.StaticPodURL = c.ManifestURL
+	}
+	for _, h := range c.ManifestURLHeaders {
+		name, value, ok := strings.Cut(h, ":")
+		if !ok {
+			errs = append(errs, fmt.Errorf("--manifest-url-header %q: want name:value", h))
+			continue
+		}
+		if to.StaticPodURLHeader == nil {
+			to.StaticPodURLHeader = map[string][]string{}
+		}
+		to.StaticPodURLHeader[name] = append(to.StaticPodURLHeader[name], value)
+	}
+	if c.MaxPods != 0 {
+		to.MaxPods = int32(c.MaxPods)
+	}
+	if len(c.EvictionHard) > 0 {
+		to.EvictionHard = map[string]string{}
+	}
+	for _, t := range c.EvictionHard {
+		signal, amount, ok := strings.Cut(t, "<")
+		if !ok {
+			errs = append(errs, fmt.Errorf("--eviction-hard %q: want signal<amount, like memory.available<100Mi", t))
+			continue
+		}
+		to.EvictionHard[signal] = amount
+	}
+	for _, t := range c.Taints {
+		taint, err := parseTaint(t)
+		errs = append(errs, err)
+		to.RegisterWithTaints = append(to.RegisterWithTaints, taint)
+	}
+	return errors.Join(errs...)
+}
+
+// parseTaint parses key=value:effect or key:effect.
+func parseTaint(text string) (v1.Taint, error) {
+	what, effect, ok := strings.Cut(text, ":")
+	key, value, _ := strings.Cut(what, "=")
+	if !ok {
+		return v1.Taint{}, fmt.Errorf("--register-with-taints %q: want key=value:effect", text)
+	}
+	return v1.Taint{Key: key, Value: value, Effect: v1.TaintEffect(effect)}, nil
+}
+
+func parseLabels(pairs []string) (map[string]string, error) {
+	labels := map[string]string{}
+	for _, p := range pairs {
+		key, value, ok := strings.Cut(p, "=")
+		if !ok {
+			return nil, fmt.Errorf("--node-labels %q: want key=value", p)
+		}
+		labels[key] = value
+	}
+	if errs := metav1validation.ValidateLabels(labels, field.NewPath("--node-labels")); len(errs) > 0 {
+		return nil, errs.ToAggregate()
+	}
+	return labels, nil
+}

@@ -1,0 +1,97 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/runtime/keeper/cgroup"
+)
+
+// Open connects to the cluster's keeper and starts one if none runs. A running keeper of another version
+// is upgraded in place; its containers keep running.
+func Open(ctx context.Context, l layout.Layout, binaries string) (*keeper.Client, error) {
+	if err := enableCgroupNesting(); err != nil {
+		return nil, err
+	}
+	client, err := launch(ctx, l, binaries)
+	if errors.Is(err, keeper.ErrProtocol) {
+		if err := keeper.Replace(ctx, l.KeeperSocket(), keeperPath(binaries)); err != nil {
+			return nil, fmt.Errorf("upgrade proa-keeper: %w; see %s", err, l.KeeperLog())
+		}
+		return launch(ctx, l, binaries)
+	}
+	if err != nil {
+		return nil, err
+	}
+	running, err := client.Version(ctx)
+	if err == nil && running.Version != version.Proa {
+		// The old one works as well: a rejected upgrade is tried again at the next start.
+		if err := client.Upgrade(ctx, keeperPath(binaries)); err != nil {
+			slog.Warn("The keeper was not upgraded", "from", running.Version, "to", version.Proa, "err", err)
+		}
+	}
+	return client, nil
+}
+
+func keeperPath(binaries string) string { return filepath.Join(binaries, "proa-keeper") }
+
+// launch connects to the cluster's keeper and starts one if none runs. The keeper gets a cgroup of its own,
+// so that a service manager that kills proa's does not kill it.
+func launch(ctx context.Context, l layout.Layout, binaries string) (*keeper.Client, error) {
+	log, err := os.OpenFile(l.KeeperLog(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("open the keeper's log: %w", err)
+	}
+	defer log.Close()
+	client, err := keeper.Launch(ctx, keeper.LaunchConfig{
+		Program: keeperPath(binaries), Pause: filepath.Join(binaries, "pause"),
+		Run: l.Run, Cgroup: l.Cgroup() + "/keeper", Log: log,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("start proa-keeper (`make build` makes it beside proa): %w; see %s", err, l.KeeperLog())
+	}
+	return client, nil
+}
+
+// enableCgroupNesting lets proa set limits for pods in a container without an init system, like that of a CI job.
+// Where systemd runs it manages the cgroup tree, and no other binary may change it.
+func enableCgroupNesting() error {
+	if _, err := os.Stat("/run/systemd/system"); err == nil { // sd_booted(3)
+		return nil
+	}
+	return cgroup.EnableNesting("/sys/fs/cgroup")
+}
+
+// relaunchDelay is the pause between attempts to start another keeper.
+const relaunchDelay = 500 * time.Millisecond
+
+// Run starts a new keeper whenever the running one exits, until ctx is cancelled. The new keeper
+// adopts the containers, and its PID is passed to setPID.
+func Run(ctx context.Context, l layout.Layout, binaries string, setPID func(int), log *slog.Logger) {
+	for ctx.Err() == nil {
+		client, err := launch(ctx, l, binaries)
+		if err != nil {
+			if ctx.Err() == nil {
+				log.Warn("The keeper has ended and can't be started again", "err", err)
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(relaunchDelay):
+			}
+			continue
+		}
+		if v, err := client.Version(ctx); err == nil {
+			setPID(v.PID)
+		}
+		_ = client.WaitForEnd(ctx)
+		_ = client.Close()
+	}
+}

@@ -1,0 +1,2 @@
+// Package fspath has the operations on paths that package os lacks.
+package fspath

@@ -1,0 +1,64 @@
+package logging
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// streamLog is a log handler that lowers to debug level what Kubernetes' libraries log as errors when a kubectl exec, attach
+// or port-forward ends in an ordinary way: the client closed its connection, or it was told why the command failed.
+type streamLog struct{ slog.Handler }
+
+// Handle implements slog.Handler.
+func (h streamLog) Handle(ctx context.Context, record slog.Record) error {
+	if record.Level == slog.LevelError && ordinaryStreamEnd(record) {
+		record.Level = slog.LevelDebug
+		if !h.Enabled(ctx, record.Level) {
+			return nil
+		}
+	}
+	return h.Handler.Handle(ctx, record)
+}
+
+// WithAttrs implements slog.Handler.
+func (h streamLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return streamLog{h.Handler.WithAttrs(attrs)}
+}
+
+// WithGroup implements slog.Handler.
+func (h streamLog) WithGroup(name string) slog.Handler { return streamLog{h.Handler.WithGroup(name)} }
+
+// ordinaryStreamEnd reports whether the record tells of the end of a stream that is no fault of the server.
+func ordinaryStreamEnd(record slog.Record) bool {
+	var err error
+	record.Attrs(func(a slog.Attr) bool {
+		err, _ = a.Value.Any().(error)
+		return a.Key != "err"
+	})
+	if err == nil {
+		return false
+	}
+	switch record.Message {
+	case "Error on socket receive", // k8s.io/streaming/pkg/httpstream/wsstream
+		"Error proxying data from client to backend", "Error proxying data from backend to client": // k8s.io/apimachinery/pkg/util/proxy
+		return connectionEnded(err)
+	case "Unhandled Error": // k8s.io/cri-streaming/pkg/streaming, which has sent the same text to the client
+		return slices.ContainsFunc([]string{
+			"error executing command in container: ", "error attaching to container: ", "error forwarding port ",
+		}, func(prefix string) bool { return strings.HasPrefix(err.Error(), prefix) })
+	}
+	return false
+}
+
+// connectionEnded reports whether err says that one side closed the connection, or went away.
+func connectionEnded(err error) bool {
+	return slices.ContainsFunc([]error{net.ErrClosed, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE},
+		func(end error) bool { return errors.Is(err, end) }) ||
+		strings.HasPrefix(err.Error(), "websocket: close ") // gorilla/websocket's CloseError wraps nothing
+}

@@ -1,0 +1,85 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/procstat"
+)
+
+// Process is a running process.
+type Process struct {
+	procstat.Process
+	PID int
+}
+
+func readProcess(pid int) (Process, error) {
+	p, err := procstat.Read(pid)
+	return Process{p, pid}, err
+}
+
+// Caller returns the process that called proa. It looks beyond sudo and the like,
+// and beyond subshells, which end with the line of the script that they run.
+func Caller() (Process, error) {
+	p, err := readProcess(os.Getppid())
+	for err == nil && p.PID > 1 {
+		var parent Process
+		if parent, err = readProcess(p.Parent); err != nil {
+			return p, nil // it was started from outside the container
+		}
+		if !switchesUser(p) && !forkOf(p, parent) {
+			return p, nil
+		}
+		p = parent
+	}
+	if err != nil || p.PID <= 1 {
+		return Process{}, errors.New("the process that the cluster is to end with has ended already")
+	}
+	return p, nil
+}
+
+func switchesUser(p Process) bool {
+	switch p.Name {
+	case "sudo", "doas", "su", "runuser", "pkexec":
+		return true
+	}
+	return false
+}
+
+// forkOf reports whether p was forked from its parent and has executed no binary since:
+// then their stacks begin at the same random address.
+func forkOf(p, parent Process) bool {
+	return p.StackStart != 0 && p.StackStart == parent.StackStart && p.Name == parent.Name
+}
+
+// UntilExit returns a context that is cancelled when the process exits.
+func UntilExit(ctx context.Context, pid int) (context.Context, context.CancelFunc, error) {
+	fd, err := unix.PidfdOpen(pid, unix.PIDFD_NONBLOCK)
+	ctx, cancel := context.WithCancel(ctx)
+	if errors.Is(err, unix.ESRCH) {
+		cancel()
+		return ctx, cancel, nil
+	}
+	if err != nil {
+		cancel()
+		return nil, nil, fmt.Errorf("watch process %d: %w", pid, err)
+	}
+	file := os.NewFile(uintptr(fd), "pidfd")
+	context.AfterFunc(ctx, func() { file.Close() }) // ends the wait below
+	go func() {
+		defer cancel()
+		conn, err := file.SyscallConn()
+		if err != nil {
+			return
+		}
+		_ = conn.Read(func(fd uintptr) bool { // readable once the process has exited: pidfd_open(2)
+			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+			return n > 0
+		})
+	}()
+	return ctx, cancel, nil
+}

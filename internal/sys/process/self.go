@@ -1,0 +1,54 @@
+package process
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// Executable returns the path of this executable, so that `ps` and `ss` show its name, or
+// /proc/self/exe if the file has been deleted.
+func Executable() string {
+	if path, err := os.Executable(); err == nil && fspath.Exists(path) {
+		return path
+	}
+	return "/proc/self/exe"
+}
+
+// CommandName returns the binary as the user called it, for use in suggested commands.
+func CommandName() string {
+	if strings.Contains(os.Args[0], "/") {
+		return os.Args[0]
+	}
+	return "proa"
+}
+
+// CloseOnExec marks all descriptors above standard error close-on-exec. It is the fallback for
+// kernels before 5.11, whose close_range(2) cannot do that.
+func CloseOnExec() {
+	open, _ := os.ReadDir("/proc/self/fd") // without /proc nothing else works
+	for _, e := range open {
+		if fd, err := strconv.Atoi(e.Name()); err == nil && fd > 2 {
+			unix.CloseOnExec(fd)
+		}
+	}
+}
+
+// Arguments returns the arguments of a running process, or nil if it has exited or
+// they can't be read.
+func Arguments(pid int) []string {
+	cmdline, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	if err != nil || len(cmdline) == 0 {
+		return nil
+	}
+	return strings.Split(strings.TrimSuffix(string(cmdline), "\x00"), "\x00")
+}
+
+// ErrNotRoot is returned when the cluster's files may be read by root alone.
+var ErrNotRoot = errors.New("this takes root: run it again with sudo")
