@@ -2,7 +2,7 @@
 // panic stops the API server too, and a stored object would cause it again after every restart.
 //
 // Recovery does not undo anything. A contained function must release its locks with defer, and must compute before it
-// modifies shared state. Goroutines that it starts are not covered, and need their own call of Run or Do.
+// modifies shared state. Goroutines that it starts need a Group, or their own call of Run or Do.
 package contain
 
 import (

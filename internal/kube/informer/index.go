@@ -1,12 +1,16 @@
 package informer
 
-import "k8s.io/client-go/tools/cache"
+import (
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kube/contain"
+)
 
 // Index adds an index to an informer, unless another component has, and returns a function that finds the objects with a key.
 // They must not be changed.
 func Index[T any](informer cache.SharedIndexInformer, name string, keys func(T) []string) (find func(key string) []T, err error) {
 	indexer := informer.GetIndexer()
-	err = informer.AddIndexers(cache.Indexers{name: func(o any) ([]string, error) { return keys(o.(T)), nil }})
+	err = informer.AddIndexers(cache.Indexers{name: contain.Index("informer", keys)})
 	if _, exists := indexer.GetIndexers()[name]; !exists {
 		return nil, err
 	}

@@ -55,6 +55,14 @@ func Mul[T Integer](a, b T) T {
 	return limit[T](negative)
 }
 
+// MulDiv returns a * b / c. If the product is out of range, the result has the precision of a float64. c must not be 0.
+func MulDiv(a, b, c int64) int64 {
+	if product := Mul(a, b); product != math.MaxInt64 && product != math.MinInt64 {
+		return product / c
+	}
+	return FromFloat[int64](float64(a) * float64(b) / float64(c))
+}
+
 // Int32 converts n to an int32.
 func Int32[T Integer](n T) int32 {
 	return int32(min(max(int64(n), math.MinInt32), math.MaxInt32))

@@ -100,3 +100,9 @@ func TestResourcesLeavesItsArgumentUnchanged(t *testing.T) {
 		t.Errorf("got %v from %v", got, list)
 	}
 }
+
+func TestMulDivSurvivesAnOverflowingProduct(t *testing.T) {
+	if got, want := [3]int64{MulDiv(7, 100, 8), MulDiv(1<<61, 100, 1<<62), MulDiv(1<<62, 100, 2)}, [3]int64{87, 50, math.MaxInt64}; got != want {
+		t.Errorf("got %d, want %d", got, want)
+	}
+}

@@ -11,12 +11,15 @@ import (
 const shortShare = 75
 
 // Short tells whether live data take up most of the limit that SetLimit has set.
-func Short() bool {
+func Short() bool { return Exceeds(shortShare) }
+
+// Exceeds reports whether live data take up more than a percentage of the limit that SetLimit has set.
+func Exceeds(percent uint64) bool {
 	limit := debug.SetMemoryLimit(-1)
 	if limit == math.MaxInt64 {
 		return false
 	}
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
 	metrics.Read(s)
-	return s[0].Value.Uint64()+s[1].Value.Uint64() > uint64(limit)/100*shortShare
+	return s[0].Value.Uint64()+s[1].Value.Uint64() > uint64(limit)/100*percent
 }

@@ -1,0 +1,86 @@
+// Package boundarytest has the generators and assertions for property tests that give a decider valid objects with
+// boundary values.
+package boundarytest
+
+import (
+	"flag"
+	"math"
+	"runtime"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"pgregory.net/rapid"
+)
+
+// Check is rapid.Check with a fixed seed, unless -rapid.seed or RAPID_SEED sets one. The test must not be parallel.
+func Check(t *testing.T, property func(*rapid.T)) {
+	t.Helper()
+	if seed := flag.Lookup("rapid.seed").Value; seed.String() == "0" {
+		_ = seed.Set("1") // any number is valid
+		defer func() { _ = seed.Set("0") }()
+	}
+	rapid.Check(t, property)
+}
+
+// Count generates a non-negative int32, such as replicas.
+func Count() *rapid.Generator[int32] {
+	return rapid.SampledFrom([]int32{0, 1, 2, 3, 501, 10_000_000, math.MaxInt32/2 + 1, math.MaxInt32 - 1, math.MaxInt32})
+}
+
+// Positive generates a Count that is not 0.
+func Positive() *rapid.Generator[int32] {
+	return rapid.Map(Count(), func(n int32) int32 { return max(n, 1) })
+}
+
+// Huge generates an int64 of at least math.MaxInt32: as seconds, it means "never". Several wrap around when they are
+// converted to nanoseconds or added.
+func Huge() *rapid.Generator[int64] {
+	return rapid.SampledFrom([]int64{math.MaxInt32, 9_223_372_036, 9_223_372_037, 9_999_999_999, 18_446_744_074, 1 << 62, math.MaxInt64})
+}
+
+// Share generates a count or a percentage up to 100%, such as maxUnavailable.
+func Share() *rapid.Generator[intstr.IntOrString] {
+	return rapid.OneOf(rapid.Map(Count(), intstr.FromInt32), rapid.Map(rapid.SampledFrom([]string{"0%", "1%", "25%", "100%"}), intstr.FromString))
+}
+
+// Surge generates a Share or a larger percentage.
+func Surge() *rapid.Generator[intstr.IntOrString] {
+	return rapid.OneOf(Share(), rapid.Map(rapid.SampledFrom([]string{"200%", "2147483647%", "9223372036854775807%"}), intstr.FromString))
+}
+
+// Quantity generates a positive quantity, up to values that overflow an int64.
+func Quantity() *rapid.Generator[resource.Quantity] {
+	return rapid.Map(rapid.SampledFrom([]string{"1m", "1", "1Gi", "10P", "5Ei", "9223372036854775807", "9223372036854775808", "16E", "1e30"}), resource.MustParse)
+}
+
+// allocated returns the number of bytes that the process allocates while fn runs.
+func allocated(fn func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	fn()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+// maxAllocation is well above what a burst of small pods takes, and far below one pointer for each of ten million replicas.
+const maxAllocation = 16 << 20
+
+// Bounded runs fn, and fails the test if it allocates more than a decision about a few small objects may.
+func Bounded(t rapid.TB, fn func()) {
+	t.Helper()
+	if n := allocated(fn); n > maxAllocation {
+		t.Fatalf("allocated %d bytes, want at most %d", n, maxAllocation)
+	}
+}
+
+// Linear fails the test if work of size 10n allocates more than 20 times as much as work of size n. The margin covers the
+// steps in which maps and slices grow. prepare builds the input, which is not measured, and returns the work.
+func Linear(t *testing.T, n int, prepare func(n int) (work func())) {
+	t.Helper()
+	small, large := allocated(prepare(n)), allocated(prepare(10*n))
+	t.Logf("allocated %d bytes for %d, and %d bytes for %d", small, n, large, 10*n)
+	if large > 20*small {
+		t.Error("allocation grows faster than the input")
+	}
+}
