@@ -10,11 +10,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/selection"
 	helper "k8s.io/component-helpers/resource"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 const (
@@ -52,7 +51,7 @@ func Pod(p *v1.Pod, now time.Time) v1.ResourceList {
 
 func overdue(p *v1.Pod, now time.Time) bool {
 	return p.DeletionTimestamp != nil && p.DeletionGracePeriodSeconds != nil &&
-		now.After(p.DeletionTimestamp.Add(time.Duration(*p.DeletionGracePeriodSeconds)*time.Second))
+		now.After(p.DeletionTimestamp.Add(saturate.Seconds(*p.DeletionGracePeriodSeconds)))
 }
 
 // Service returns the usage of a service, with its node ports and load balancer.
@@ -185,21 +184,21 @@ func ClaimInScope(c *v1.PersistentVolumeClaim, r v1.ScopedResourceSelectorRequir
 	return slices.ContainsFunc(classes, func(class string) bool { return selects(r, class) })
 }
 
-// selects reports whether a class meets a requirement; "" stands for no class.
+// selects reports whether a class meets a requirement; "" stands for no class. It does not use a label selector, because
+// class names can be longer than label values.
 func selects(r v1.ScopedResourceSelectorRequirement, class string) bool {
-	operator := map[v1.ScopeSelectorOperator]selection.Operator{
-		v1.ScopeSelectorOpIn: selection.In, v1.ScopeSelectorOpNotIn: selection.NotIn,
-		v1.ScopeSelectorOpExists: selection.Exists, v1.ScopeSelectorOpDoesNotExist: selection.DoesNotExist,
-	}[r.Operator]
-	requirement, err := labels.NewRequirement(string(r.ScopeName), operator, r.Values)
-	if err != nil {
-		return false
+	listed := class != "" && slices.Contains(r.Values, class)
+	switch r.Operator {
+	case v1.ScopeSelectorOpIn:
+		return listed
+	case v1.ScopeSelectorOpNotIn:
+		return !listed
+	case v1.ScopeSelectorOpExists:
+		return class != ""
+	case v1.ScopeSelectorOpDoesNotExist:
+		return class == ""
 	}
-	set := labels.Set{}
-	if class != "" {
-		set[string(r.ScopeName)] = class
-	}
-	return requirement.Matches(set)
+	return false
 }
 
 func affineAcross(p *v1.Pod) bool {

@@ -11,6 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 const resourceClaimCount = countPrefix + "resourceclaims.resource.k8s.io"
@@ -24,7 +26,7 @@ type ResourceClaims struct {
 	Now     func() time.Time
 }
 
-// Counts tells whether claims use the resource.
+// Counts reports whether claims use the resource. If the classes cannot be read it assumes so, and Usage returns the error.
 func (r ResourceClaims) Counts(name v1.ResourceName) bool {
 	if name == resourceClaimCount || strings.HasSuffix(string(name), v1.ResourceClaimsPerClass) {
 		return true
@@ -33,7 +35,7 @@ func (r ResourceClaims) Counts(name v1.ResourceName) bool {
 		return false
 	}
 	classes, err := r.Classes()
-	return err == nil && slices.ContainsFunc(classes, func(class *resourceapi.DeviceClass) bool {
+	return err != nil || slices.ContainsFunc(classes, func(class *resourceapi.DeviceClass) bool {
 		extended := class.Spec.ExtendedResourceName
 		return extended != nil && (name == implicitResource(class.Name) || name == v1.ResourceName(requestsPrefix+*extended))
 	})
@@ -57,8 +59,9 @@ func (r ResourceClaims) Usage(claim *resourceapi.ResourceClaim) (v1.ResourceList
 		used[v1.ResourceName(class+v1.ResourceClaimsPerClass)] = *resource.NewQuantity(n, resource.DecimalSI)
 		i := slices.IndexFunc(classes, func(c *resourceapi.DeviceClass) bool { return c.Name == class })
 		if i >= 0 && classes[i].Spec.ExtendedResourceName != nil {
-			extended[implicitResource(class)] += n
-			extended[v1.ResourceName(requestsPrefix+*classes[i].Spec.ExtendedResourceName)] += n
+			for _, name := range []v1.ResourceName{implicitResource(class), v1.ResourceName(requestsPrefix + *classes[i].Spec.ExtendedResourceName)} {
+				extended[name] = saturate.Add(extended[name], n)
+			}
 		}
 	}
 	pod, err := r.podOfExtendedClaim(claim)
@@ -70,8 +73,7 @@ func (r ResourceClaims) Usage(claim *resourceapi.ResourceClaim) (v1.ResourceList
 		counted = Pod(pod, r.Now())
 	}
 	for name, n := range extended {
-		ofPod := counted[name]
-		if n -= ofPod.Value(); n > 0 {
+		if n -= saturate.Value(counted[name]); n > 0 {
 			used[name] = *resource.NewQuantity(n, resource.DecimalSI)
 		}
 	}
@@ -92,7 +94,7 @@ func devicesByClass(claim *resourceapi.ResourceClaim) map[string]int64 {
 	all := map[string]int64{}
 	for _, request := range claim.Spec.Devices.Requests {
 		if exactly := request.Exactly; exactly != nil {
-			all[exactly.DeviceClassName] += devices(exactly.AllocationMode, exactly.Count)
+			all[exactly.DeviceClassName] = saturate.Add(all[exactly.DeviceClassName], devices(exactly.AllocationMode, exactly.Count))
 			continue
 		}
 		most := map[string]int64{} // one of the alternatives is allocated
@@ -101,7 +103,7 @@ func devicesByClass(claim *resourceapi.ResourceClaim) map[string]int64 {
 			most[class] = max(most[class], devices(alternative.AllocationMode, alternative.Count))
 		}
 		for class, n := range most {
-			all[class] += n
+			all[class] = saturate.Add(all[class], n)
 		}
 	}
 	return all
