@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
@@ -24,7 +25,7 @@ func bindByRequest(client kubernetes.Interface) BindFunc {
 // bind runs in its own goroutine. It binds the pod's claims first, then the pod.
 func (s *Scheduler) bind(ctx context.Context, pod *v1.Pod, nodeName string, reserved reservations, a attempt) {
 	bindingBegan := s.config.Clock.Now()
-	err := s.bindClaimsAndPod(ctx, pod, nodeName, reserved)
+	err := contain.Run(component, keyOf(pod), func() error { return s.bindClaimsAndPod(ctx, pod, nodeName, reserved) })
 	if err == nil {
 		bindingDuration.Observe(s.config.Clock.Since(bindingBegan).Seconds())
 		s.countScheduled(a)
@@ -35,7 +36,7 @@ func (s *Scheduler) bind(ctx context.Context, pod *v1.Pod, nodeName string, rese
 		return
 	}
 	s.countAttempt(resultError, a.began)
-	s.send(ctx, func() {
+	s.send(ctx, keyOf(pod), func() {
 		reserved.release()
 		s.forgetAssumed(pod, err)
 	})
@@ -78,7 +79,7 @@ func (s *Scheduler) forgetAssumed(pod *v1.Pod, err error) {
 // retryAfterError reports an error that says nothing about whether the pod fits, and schedules the pod again after
 // a backoff.
 func (s *Scheduler) retryAfterError(pod *v1.Pod, err error) {
-	slog.Warn("Scheduling failed", "pod", pod.Namespace+"/"+pod.Name, "err", err)
+	slog.Warn("Scheduling failed", "pod", keyOf(pod), "err", err)
 	s.queue.AddFailed(pod.UID, s.config.Clock.Now())
 	s.reporter.report(pod, statusUpdate{reason: v1.PodReasonSchedulerError, message: err.Error()})
 }

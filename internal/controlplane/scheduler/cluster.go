@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/proa-project/proa/internal/kube/saturate"
 	"github.com/proa-project/proa/internal/kube/selectors"
 )
 
@@ -24,7 +25,7 @@ type Cluster struct {
 	podsByLabel podIndex // by selectors.LabelKeys
 	podsByTerm  podIndex // by termKeys
 
-	topologies []*topology
+	topologies map[string]*topology // by key
 	classes    map[uint64]*equivalenceClass
 	rejections *rejections // nil if there are none to use again
 
@@ -44,7 +45,7 @@ func NewCluster() *Cluster {
 	return &Cluster{
 		nodes: map[string]*node{}, pods: map[types.UID]*assignedPod{}, nominated: map[types.UID]*nominee{},
 		namespaces: map[string]labels.Set{}, imageNodes: map[string]int{}, claimUses: map[types.NamespacedName]int{}, classes: map[uint64]*equivalenceClass{},
-		podsByLabel: podIndex{}, podsByTerm: podIndex{},
+		podsByLabel: podIndex{}, podsByTerm: podIndex{}, topologies: map[string]*topology{},
 	}
 }
 
@@ -73,7 +74,7 @@ func (c *Cluster) SetNode(object *v1.Node) {
 	n := c.node(object.Name)
 	old := n.object
 	n.object, n.allocatable = object, quantitiesOf(object.Status.Allocatable)
-	n.maxPods, n.scored.valid = object.Status.Allocatable.Pods().Value(), false
+	n.maxPods, n.scored.valid = saturate.Value(*object.Status.Allocatable.Pods()), false
 	if old == nil {
 		c.orderedNodes = nil
 	}
@@ -97,6 +98,13 @@ func (c *Cluster) topologyChanged(n *node) {
 func (c *Cluster) DropClasses() {
 	clear(c.classes)
 	c.rejections = nil
+}
+
+// dropDerived removes everything that Place computes on demand.
+func (c *Cluster) dropDerived() {
+	clear(c.topologies)
+	c.orderedNodes = nil
+	c.DropClasses()
 }
 
 func (c *Cluster) setImages(n *node, images map[string]int64) {

@@ -29,6 +29,7 @@
 //	queueing_hints.go  which unschedulable pods a change may help
 //
 // scheduler.go has the only loop. event_handlers.go feeds it; bind.go,
-// unschedulable.go and status.go carry out its decisions. ports.go declares what
-// the scheduler needs to know about claims; packages volumes and devices implement it.
+// unschedulable.go and status.go carry out its decisions, and recover.go contains
+// their panics. ports.go declares what the scheduler needs to know about claims;
+// packages volumes and devices implement it.
 package scheduler

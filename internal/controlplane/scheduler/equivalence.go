@@ -103,6 +103,9 @@ func (c *Cluster) classOf(r PodRequest) *equivalenceClass {
 	if class, ok := c.classes[hash]; ok && areEquivalent(class.pod.Pod, r.Pod) {
 		return class
 	}
+	if len(c.topologies) > maxTopologies {
+		c.dropDerived()
+	}
 	class, final := c.newClass(r)
 	if !final {
 		return class

@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/kube/informer"
@@ -18,6 +19,7 @@ func (s *Scheduler) addEventHandlers(ctx context.Context) (registrations []cache
 			f()
 		}
 	}
+	send := func(o any, apply func()) { s.send(ctx, cache.MetaObjectToName(o.(metav1.Object)).String(), apply) }
 	for _, h := range []struct {
 		informer cache.SharedIndexInformer
 		changed  func(old, now any)
@@ -30,13 +32,13 @@ func (s *Scheduler) addEventHandlers(ctx context.Context) (registrations []cache
 		{informer.ReplicationControllers(s.config.Informers).Informer(), s.replicationControllerChanged, func(any) {}},
 	} {
 		r, err := h.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc:    func(o any) { s.send(ctx, func() { h.changed(nil, o) }) },
-			UpdateFunc: func(old, o any) { s.send(ctx, func() { h.changed(old, o) }) },
+			AddFunc:    func(o any) { send(o, func() { h.changed(nil, o) }) },
+			UpdateFunc: func(old, o any) { send(o, func() { h.changed(old, o) }) },
 			DeleteFunc: func(o any) {
 				if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok {
 					o = tombstone.Obj
 				}
-				s.send(ctx, func() { h.deleted(o) })
+				send(o, func() { h.deleted(o) })
 			},
 		})
 		if err != nil {

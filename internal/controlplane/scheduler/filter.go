@@ -149,7 +149,7 @@ var reasonPorts = []Reason{{"node(s) didn't have free ports for the requested po
 func filterHostPorts(p *placement, n *node) []Reason {
 	for _, other := range n.pods {
 		for _, taken := range other.ports {
-			if slices.ContainsFunc(p.pod.ports, taken.conflicts) {
+			if taken.conflictsWithAny(p.pod.ports) {
 				return reasonPorts
 			}
 		}

@@ -31,8 +31,8 @@ type assignedPod struct {
 
 func (n *node) addPod(p *podInfo) {
 	n.pods = append(n.pods, p)
-	n.requested.add(p.requests, 1)
-	n.nonZeroRequested.add(p.nonZeroRequests, 1)
+	n.requested.add(p.requests)
+	n.nonZeroRequested.add(p.nonZeroRequests)
 	n.scored.valid = false
 }
 
@@ -41,9 +41,15 @@ func (n *node) removePod(p *podInfo) {
 	last := len(n.pods) - 1
 	n.pods[i], n.pods[last] = n.pods[last], nil
 	n.pods = n.pods[:last]
-	n.requested.add(p.requests, -1)
-	n.nonZeroRequested.add(p.nonZeroRequests, -1)
 	n.scored.valid = false
+	if n.requested.subtract(p.requests) && n.nonZeroRequested.subtract(p.nonZeroRequests) {
+		return
+	}
+	n.requested, n.nonZeroRequested = quantities{}, quantities{}
+	for _, other := range n.pods {
+		n.requested.add(other.requests)
+		n.nonZeroRequested.add(other.nonZeroRequests)
+	}
 }
 
 // copyFrom makes n a copy of another node, which pods can be added to and removed from.

@@ -111,17 +111,20 @@ func (all reservations) release() {
 	}
 }
 
-// reserve reserves the volumes and devices of all claims on the node. After an error none are reserved.
-func reserve(claims []PodClaims, nodeName string) (reserved reservations, err error) {
+// reserve reserves the volumes and devices of all claims on the node. After an error or a panic none are reserved.
+func reserve(claims []PodClaims, nodeName string) (reservations, error) {
+	var partial reservations
+	defer func() { partial.release() }()
 	for _, c := range claims {
 		r, err := c.Reserve(nodeName)
 		if err != nil {
-			reserved.release()
 			return nil, err
 		}
 		if r != nil {
-			reserved = append(reserved, r)
+			partial = append(partial, r)
 		}
 	}
-	return reserved, nil
+	complete := partial
+	partial = nil
+	return complete, nil
 }

@@ -16,6 +16,10 @@ const (
 	maxUnschedulable = 5 * time.Minute
 )
 
+// podsPerRound keeps a burst in one namespace from delaying the others. Each namespace numbers its active pods in turns,
+// starting at the turn being served, and so many turns make a round. A short queue is one round, in order of arrival.
+const podsPerRound = 64
+
 // Queue holds the pods that wait to be scheduled. It has no clock: callers pass the time. A pod moves like this:
 //
 //	active ──Pop──▶ (in flight) ──AddUnschedulable──▶ unschedulable ──ClusterChanged──▶ backoff ─┐
@@ -26,12 +30,14 @@ const (
 // A pod in errorBackoff is not: it would probably fail again.
 type Queue struct {
 	pods          map[types.UID]*queuedPod
-	active        podHeap // sorted by priority, then by arrival
+	active        podHeap // sorted by priority, then by round, then by arrival
 	backoff       podHeap // this and the following are sorted by due time
 	errorBackoff  podHeap
 	unschedulable podHeap
 	rejectedBy    map[Filters]int // number of unschedulable pods by failedFilters
 	arrivals      uint64
+	lastTurns     map[string]uint64 // by namespace, the turn of its last active pod
+	served        uint64            // the highest turn that was popped
 }
 
 // queuedPod is a pod in the queue.
@@ -40,6 +46,7 @@ type queuedPod struct {
 	heap          *podHeap // the heap that holds the pod; nil while it is in flight
 	index         int
 	arrival       uint64 // order of arrival in the active heap
+	turn          uint64 // see podsPerRound
 	attempts      int
 	firstAttempt  time.Time
 	lastAttempt   time.Time
@@ -51,7 +58,7 @@ type queuedPod struct {
 func NewQueue() *Queue {
 	byDue := func(a, b *queuedPod) bool { return a.due.Before(b.due) }
 	return &Queue{
-		pods: map[types.UID]*queuedPod{}, rejectedBy: map[Filters]int{},
+		pods: map[types.UID]*queuedPod{}, rejectedBy: map[Filters]int{}, lastTurns: map[string]uint64{},
 		active: podHeap{less: byPriority}, backoff: podHeap{less: byDue}, errorBackoff: podHeap{less: byDue}, unschedulable: podHeap{less: byDue},
 	}
 }
@@ -60,17 +67,21 @@ func byPriority(a, b *queuedPod) bool {
 	if a.priority != b.priority {
 		return a.priority > b.priority
 	}
+	if x, y := a.turn/podsPerRound, b.turn/podsPerRound; x != y {
+		return x < y
+	}
 	return a.arrival < b.arrival
 }
 
 // Set adds a pod or updates it. retry says that the update may make the pod schedulable.
 func (q *Queue) Set(pod *v1.Pod, retry bool) {
+	info := newPodInfo(pod) // first, so that a panic leaves the queue unchanged
 	p, known := q.pods[pod.UID]
 	if !known {
 		p = &queuedPod{}
 		q.pods[pod.UID] = p
 	}
-	p.podInfo = newPodInfo(pod)
+	p.podInfo = info
 	switch {
 	case !known, retry:
 		q.moveTo(&q.active, p)
@@ -94,7 +105,19 @@ func (q *Queue) moveTo(h *podHeap, p *queuedPod) {
 	q.detach(p)
 	q.arrivals++
 	p.arrival = q.arrivals
+	if h == &q.active {
+		p.turn = q.nextTurn(p.Namespace)
+	}
 	heap.Push(h, p)
+}
+
+func (q *Queue) nextTurn(namespace string) uint64 {
+	if len(q.active.list) == 0 {
+		clear(q.lastTurns)
+		q.served = 0
+	}
+	q.lastTurns[namespace] = max(q.lastTurns[namespace], q.served) + 1
+	return q.lastTurns[namespace]
 }
 
 func (q *Queue) detach(p *queuedPod) {
@@ -115,6 +138,7 @@ func (q *Queue) Pop(now time.Time) (*podInfo, bool) {
 	for _, h := range []*podHeap{&q.active, &q.backoff} {
 		if len(h.list) > 0 {
 			p := heap.Pop(h).(*queuedPod)
+			q.served = max(q.served, p.turn)
 			if p.attempts++; p.attempts == 1 {
 				p.firstAttempt = now
 			}

@@ -86,7 +86,7 @@ func hasRoom(n *node, p *podInfo) bool {
 	rest := node{allocatable: n.allocatable, requested: n.requested.clone(), pods: n.pods, maxPods: n.maxPods}
 	for _, other := range n.nominees {
 		if other.goesBefore(p) {
-			rest.requested.add(other.requests, 1)
+			rest.requested.add(other.requests)
 			rest.maxPods--
 		}
 	}

@@ -18,7 +18,10 @@ type Refusal struct {
 // Run's goroutine computes the answer; Refusals gives up when ctx ends.
 func (s *Scheduler) Refusals(ctx context.Context, pod *v1.Pod) []Refusal {
 	answer := make(chan []Refusal, 1)
-	s.send(ctx, func() { answer <- s.refusals(pod) })
+	s.send(ctx, keyOf(pod), func() {
+		defer close(answer) // so that a panic does not leave the caller waiting
+		answer <- s.refusals(pod)
+	})
 	select {
 	case all := <-answer:
 		return all

@@ -1,14 +1,20 @@
 package scheduler
 
 import (
+	"cmp"
 	"maps"
+	"math"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	resourcehelper "k8s.io/component-helpers/resource"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// quantities are amounts of resources: CPU in millicores, everything else in its base unit.
+// quantities are amounts of resources: CPU in millicores, everything else in its base unit. Amounts and their sums
+// saturate at math.MaxInt64, which fits on no real node.
 type quantities struct {
 	cpu, memory, ephemeralStorage int64
 	others                        map[v1.ResourceName]int64 // nil if there are none
@@ -18,32 +24,44 @@ func quantitiesOf(list v1.ResourceList) (q quantities) {
 	for name, amount := range list {
 		switch name {
 		case v1.ResourceCPU:
-			q.cpu = amount.MilliValue()
+			q.cpu = saturate.Milli(amount)
 		case v1.ResourceMemory:
-			q.memory = amount.Value()
+			q.memory = saturate.Value(amount)
 		case v1.ResourceEphemeralStorage:
-			q.ephemeralStorage = amount.Value()
+			q.ephemeralStorage = saturate.Value(amount)
 		default:
 			if q.others == nil {
 				q.others = map[v1.ResourceName]int64{}
 			}
-			q.others[name] = amount.Value()
+			q.others[name] = saturate.Value(amount)
 		}
 	}
 	return q
 }
 
-// add adds sign times the other amounts.
-func (q *quantities) add(other quantities, sign int64) {
-	q.cpu += sign * other.cpu
-	q.memory += sign * other.memory
-	q.ephemeralStorage += sign * other.ephemeralStorage
+func (q *quantities) add(other quantities) {
+	q.cpu = saturate.Add(q.cpu, other.cpu)
+	q.memory = saturate.Add(q.memory, other.memory)
+	q.ephemeralStorage = saturate.Add(q.ephemeralStorage, other.ephemeralStorage)
 	for name, amount := range other.others {
 		if q.others == nil {
 			q.others = map[v1.ResourceName]int64{}
 		}
-		q.others[name] += sign * amount
+		q.others[name] = saturate.Add(q.others[name], amount)
 	}
+}
+
+// subtract undoes add. It returns false if a sum was saturated, in which case q has to be recomputed.
+func (q *quantities) subtract(other quantities) (exact bool) {
+	exact = max(q.cpu, q.memory, q.ephemeralStorage) < math.MaxInt64
+	q.cpu -= other.cpu
+	q.memory -= other.memory
+	q.ephemeralStorage -= other.ephemeralStorage
+	for name, amount := range other.others {
+		exact = exact && q.others[name] < math.MaxInt64
+		q.others[name] -= amount
+	}
+	return exact
 }
 
 func (q quantities) clone() quantities {
@@ -99,7 +117,7 @@ func simpleRequests(pod *v1.Pod) (requests, nonZero quantities) {
 	defaultCPU, defaultMemory := defaultRequests.Cpu().MilliValue(), defaultRequests.Memory().Value()
 	for i := range pod.Spec.Containers {
 		own := pod.Spec.Containers[i].Resources.Requests
-		requests.add(quantitiesOf(own), 1)
+		requests.add(quantitiesOf(own))
 		if _, ok := own[v1.ResourceCPU]; !ok {
 			nonZero.cpu += defaultCPU
 		}
@@ -107,8 +125,7 @@ func simpleRequests(pod *v1.Pod) (requests, nonZero quantities) {
 			nonZero.memory += defaultMemory
 		}
 	}
-	nonZero.cpu += requests.cpu
-	nonZero.memory += requests.memory
+	nonZero.add(quantities{cpu: requests.cpu, memory: requests.memory})
 	return requests, nonZero
 }
 
@@ -123,6 +140,20 @@ func (p hostPort) conflicts(q hostPort) bool {
 	return p.port == q.port && p.protocol == q.protocol && (p.ip == q.ip || p.ip == "" || q.ip == "")
 }
 
+// conflictsWithAny takes a result of hostPortsOf.
+func (p hostPort) conflictsWithAny(sorted []hostPort) bool {
+	i, _ := slices.BinarySearchFunc(sorted, p, comparePorts)
+	for ; i < len(sorted) && sorted[i].port == p.port; i++ {
+		if p.conflicts(sorted[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+func comparePorts(a, b hostPort) int { return cmp.Compare(a.port, b.port) }
+
+// hostPortsOf returns the pod's host ports, sorted by number.
 func hostPortsOf(pod *v1.Pod) (ports []hostPort) {
 	for _, containers := range [][]v1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
 		for i := range containers {
@@ -133,6 +164,7 @@ func hostPortsOf(pod *v1.Pod) (ports []hostPort) {
 			}
 		}
 	}
+	slices.SortFunc(ports, comparePorts)
 	return ports
 }
 

@@ -43,7 +43,7 @@ func (c Config) Validate() error {
 type Scheduler struct {
 	config    Config
 	listers   listers
-	changes   chan func() // changes to apply to cluster and queue, in order
+	changes   chan change // changes to apply to cluster and queue, in order
 	cluster   *Cluster
 	queue     *Queue
 	attempts  int                // number of pods tried so far
@@ -69,7 +69,7 @@ func New(config Config) (*Scheduler, error) {
 		return nil, err
 	}
 	s := &Scheduler{
-		config: config, listers: listers, changes: make(chan func(), 256), cluster: NewCluster(), queue: NewQueue(),
+		config: config, listers: listers, changes: make(chan change, 256), cluster: NewCluster(), queue: NewQueue(),
 		reporter: newStatusReporter(config), bindSlots: make(chan struct{}, maxBindings), gated: map[types.UID]bool{},
 	}
 	registerMetrics()
@@ -88,7 +88,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	defer stop()
 	defer s.reporter.run(ctx)()
 	for _, k := range s.config.claimKinds() {
-		k.OnChange(func() { s.send(ctx, func() { s.queue.ClusterChanged(k.helped, claimChangeMayHelp) }) })
+		k.OnChange(func() { s.send(ctx, "claims", func() { s.queue.ClusterChanged(k.helped, claimChangeMayHelp) }) })
 	}
 	s.waitForSync(ctx, registrations...)
 	for {
@@ -114,8 +114,8 @@ func (s *Scheduler) wait(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case change := <-s.changes:
-		change()
+	case c := <-s.changes:
+		s.apply(c)
 	case <-due:
 	}
 	return true
@@ -133,8 +133,8 @@ func (s *Scheduler) waitForSync(ctx context.Context, registrations ...cache.Reso
 	}()
 	for {
 		select {
-		case change := <-s.changes:
-			change()
+		case c := <-s.changes:
+			s.apply(c)
 		case <-synced:
 			return
 		}
@@ -145,18 +145,18 @@ func (s *Scheduler) waitForSync(ctx context.Context, registrations ...cache.Reso
 func (s *Scheduler) applyPendingChanges() {
 	for {
 		select {
-		case change := <-s.changes:
-			change()
+		case c := <-s.changes:
+			s.apply(c)
 		default:
 			return
 		}
 	}
 }
 
-// send passes a change to Run's goroutine.
-func (s *Scheduler) send(ctx context.Context, change func()) {
+// send passes a change that concerns the named object to Run's goroutine.
+func (s *Scheduler) send(ctx context.Context, object string, apply func()) {
 	select {
-	case s.changes <- change:
+	case s.changes <- change{object, apply}:
 	case <-ctx.Done():
 	}
 }
@@ -169,7 +169,18 @@ func (s *Scheduler) scheduleNext(ctx context.Context) bool {
 		return false
 	}
 	s.attempts++
-	request, rejected, err := s.newRequest(pod)
+	var (
+		request  PodRequest
+		nodeName string
+		rejected *FitError
+	)
+	err := s.evaluate(pod, func() (err error) {
+		if request, rejected, err = s.newRequest(pod); err == nil && rejected == nil {
+			nodeName, rejected = s.cluster.Place(request)
+			algorithmDuration.Observe(s.config.Clock.Since(began).Seconds())
+		}
+		return err
+	})
 	switch {
 	case errors.Is(err, ErrClaimsMissing):
 		s.queue.AddUnschedulable(pod.UID, AllFilters, s.config.Clock.Now())
@@ -178,16 +189,9 @@ func (s *Scheduler) scheduleNext(ctx context.Context) bool {
 		s.retryAfterError(pod.Pod, err)
 	case rejected != nil:
 		s.countAttempt(resultUnschedulable, began)
-		s.handleUnschedulable(ctx, pod.Pod, rejected)
+		s.commit(pod, func() { s.handleUnschedulable(ctx, pod.Pod, rejected) })
 	default:
-		nodeName, fitErr := s.cluster.Place(request)
-		algorithmDuration.Observe(s.config.Clock.Since(began).Seconds())
-		if fitErr != nil {
-			s.countAttempt(resultUnschedulable, began)
-			s.handleUnschedulable(ctx, pod.Pod, fitErr)
-		} else {
-			s.assume(ctx, pod, nodeName, request.Claims, began)
-		}
+		s.commit(pod, func() { s.assume(ctx, pod, nodeName, request.Claims, began) })
 	}
 	return true
 }

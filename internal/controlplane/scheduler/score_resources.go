@@ -1,6 +1,10 @@
 package scheduler
 
-import "math"
+import (
+	"math"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
+)
 
 // scoredRequests are the requests of a pod that scores depend on.
 type scoredRequests struct{ cpu, memory, nonZeroCPU, nonZeroMemory int64 }
@@ -27,8 +31,8 @@ func scoreResources(p *placement, nodes []*node, scores []int64) bool {
 
 // leastAllocated is the percentage of CPU and memory that stays unrequested, averaged.
 func leastAllocated(n *node, want scoredRequests) int64 {
-	cpu, hasCPU := unrequested(n.allocatable.cpu, n.nonZeroRequested.cpu+want.nonZeroCPU)
-	memory, hasMemory := unrequested(n.allocatable.memory, n.nonZeroRequested.memory+want.nonZeroMemory)
+	cpu, hasCPU := unrequested(n.allocatable.cpu, saturate.Add(n.nonZeroRequested.cpu, want.nonZeroCPU))
+	memory, hasMemory := unrequested(n.allocatable.memory, saturate.Add(n.nonZeroRequested.memory, want.nonZeroMemory))
 	return (cpu + memory) / max(1, hasCPU+hasMemory)
 }
 
@@ -38,7 +42,7 @@ func unrequested(allocatable, requested int64) (percent, counts int64) {
 	if allocatable == 0 {
 		return 0, 0
 	}
-	return max(0, allocatable-requested) * maxScore / allocatable, 1
+	return saturate.MulDiv(max(0, allocatable-requested), maxScore, allocatable), 1
 }
 
 // balancedAllocation is higher for nodes on which the pod brings the shares of requested CPU and memory closer together.
@@ -52,7 +56,7 @@ func balance(n *node, moreCPU, moreMemory int64) int64 {
 	if n.allocatable.cpu <= 0 || n.allocatable.memory <= 0 {
 		return maxScore
 	}
-	cpu := min(1, float64(n.requested.cpu+moreCPU)/float64(n.allocatable.cpu))
-	memory := min(1, float64(n.requested.memory+moreMemory)/float64(n.allocatable.memory))
+	cpu := min(1, float64(saturate.Add(n.requested.cpu, moreCPU))/float64(n.allocatable.cpu))
+	memory := min(1, float64(saturate.Add(n.requested.memory, moreMemory))/float64(n.allocatable.memory))
 	return int64((1 - math.Abs(cpu-memory)/2) * maxScore)
 }

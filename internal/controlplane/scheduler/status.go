@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/workqueue"
+
+	"github.com/proa-project/proa/internal/kube/contain"
 )
 
 // statusUpdate is what is reported about a pod that was not scheduled.
@@ -68,7 +70,7 @@ func (t *statusReporter) run(ctx context.Context) (stop func()) {
 				delete(t.pending, uid)
 				t.mu.Unlock()
 				if ok {
-					t.write(ctx, s)
+					contain.Do(component, keyOf(s.pod), func() { t.write(ctx, s) })
 				}
 				t.queue.Done(uid)
 			}

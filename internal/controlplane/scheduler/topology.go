@@ -10,18 +10,19 @@ type topology struct {
 	ofNodes []int32        // numbers by node.index
 }
 
+// maxTopologies limits the memory for the topology keys that earlier pods have named.
+const maxTopologies = 1024
+
 // noDomain stands for a node without the label.
 const noDomain = -1
 
 // topology returns the topology of a key, and numbers its domains on first use.
 func (c *Cluster) topology(key string) *topology {
-	for _, t := range c.topologies {
-		if t.key == key {
-			return t
-		}
+	if t, ok := c.topologies[key]; ok {
+		return t
 	}
 	t := &topology{key: key, domains: map[string]int{}}
-	c.topologies = append(c.topologies, t)
+	c.topologies[key] = t
 	for _, n := range c.nodes {
 		t.update(n)
 	}
@@ -62,7 +63,7 @@ func (c *Cluster) updateDomains(n *node) {
 	for _, t := range c.topologies {
 		t.update(n)
 		if len(t.domains) > 2*len(c.nodes)+minFeasibleNodes {
-			c.topologies = nil
+			clear(c.topologies)
 			return
 		}
 	}

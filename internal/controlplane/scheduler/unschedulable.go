@@ -10,6 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	corev1 "k8s.io/component-helpers/scheduling/corev1"
+
+	"github.com/proa-project/proa/internal/kube/contain"
 )
 
 // handleUnschedulable puts a pod back into the queue that fits nowhere, after an attempt to preempt pods of lower
@@ -29,7 +31,7 @@ func (s *Scheduler) handleUnschedulable(ctx context.Context, pod *v1.Pod, fitErr
 		preemptionVictims.Observe(float64(len(found.Victims)))
 		nodeName = found.Node
 		s.clearLowerNominations(pod, nodeName)
-		go s.evictVictims(ctx, pod, found)
+		go contain.Do(component, keyOf(pod), func() { s.evictVictims(ctx, pod, found) })
 	}
 	if nomination != KeepNomination && !s.nominate(pod, nodeName) {
 		nomination = KeepNomination
@@ -37,7 +39,8 @@ func (s *Scheduler) handleUnschedulable(ctx context.Context, pod *v1.Pod, fitErr
 	if found != nil {
 		s.cluster.SetVictims(pod.UID, found.Victims)
 	}
-	go s.deallocateClaims(ctx, pod, fitErr.placement.request.Claims)
+	claims := fitErr.placement.request.Claims
+	go contain.Do(component, keyOf(pod), func() { s.deallocateClaims(ctx, pod, claims) })
 	s.queue.AddUnschedulable(pod.UID, fitErr.FailedFilters(), s.config.Clock.Now())
 	s.reporter.report(pod, statusUpdate{v1.PodReasonUnschedulable, fitErr.Error(), nomination, nodeName})
 }
@@ -91,7 +94,7 @@ func (s *Scheduler) evictVictims(ctx context.Context, pod *v1.Pod, p *Preemption
 			s.config.Recorder.Eventf(victim, v1.EventTypeNormal, "Preempted", "Preempted by pod %s on node %s", pod.UID, p.Node)
 		case !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) && ctx.Err() == nil:
 			slog.Warn("Preempting a pod failed", "pod", victim.Namespace+"/"+victim.Name, "err", err)
-			s.send(ctx, func() {
+			s.send(ctx, keyOf(pod), func() {
 				s.cluster.SetVictims(pod.UID, nil)
 				s.queue.ClusterChanged(AllFilters, nil) // let all unschedulable pods be tried again
 			})

@@ -24,6 +24,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 	"github.com/proa-project/proa/internal/controlplane/scheduler/assumed"
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
@@ -77,9 +78,9 @@ func New(ctx context.Context, client kubernetes.Interface, factory informer.Fact
 			return informer.DeviceClasses(factory).Informer().AddEventHandler(anyChange)
 		},
 		func() (cache.ResourceEventHandlerRegistration, error) {
-			return informer.ResourceClaims(factory).Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
+			return informer.ResourceClaims(factory).Informer().AddEventHandler(contain.Handler("scheduler", cache.ResourceEventHandlerFuncs{
 				AddFunc: b.claimChanged, UpdateFunc: func(_, now any) { b.claimChanged(now) }, DeleteFunc: b.claimDeleted,
-			})
+			}))
 		},
 	} {
 		if _, err := add(); err != nil {
@@ -91,12 +92,12 @@ func New(ctx context.Context, client kubernetes.Interface, factory informer.Fact
 
 func (b *Binder) claimChanged(o any) {
 	claim := o.(*resourceapi.ResourceClaim)
+	defer b.Notify() // after the unlock
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	if !b.inFlight[claim.UID] {
 		b.allocated.set(claim.UID, b.written.Latest(claim).Status.Allocation)
 	}
-	b.mu.Unlock()
-	b.Notify()
 }
 
 func (b *Binder) claimDeleted(o any) {

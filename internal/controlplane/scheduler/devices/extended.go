@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // extendedRequests returns the extended resources that a pod requests and that the devices of a class provide, with the
@@ -84,8 +85,7 @@ func (c *extendedClaim) request(pod *v1.Pod, name v1.ResourceName, class string)
 	isShort := func(i int) bool { return i < inits && !pods.IsSidecar(&all[i]) }
 	of := map[int]resourceapi.DeviceRequest{}
 	add := func(i int, reusable ...int) {
-		amount := all[i].Resources.Requests[name]
-		missing := amount.Value()
+		missing := saturate.Value(all[i].Resources.Requests[name])
 		for _, other := range reusable {
 			if r, has := of[other]; has && missing > 0 {
 				c.mappings = append(c.mappings, v1.ContainerExtendedResourceRequest{ContainerName: all[i].Name, ResourceName: string(name), RequestName: r.Name})

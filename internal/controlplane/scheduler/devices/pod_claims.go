@@ -1,6 +1,7 @@
 package devices
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,10 +16,14 @@ import (
 	"k8s.io/dynamic-resource-allocation/structured"
 
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// allocationTimeout limits the search for devices on one node. It is the default of kube-scheduler.
+// allocationTimeout limits the search for devices on one node. It is the default of kube-scheduler. No other pod is
+// scheduled in the meantime, so the first timeout ends the attempt for all nodes.
 const allocationTimeout = 10 * time.Second
+
+var errTimeout = errors.New("timed out trying to allocate devices")
 
 // podClaims implements scheduler.PodClaims.
 type podClaims struct {
@@ -110,12 +115,18 @@ func (p *podClaims) Filter(node *v1.Node) []scheduler.Reason {
 		p.results[node.Name] = result{}
 		return nil
 	}
+	if errors.Is(p.allocationErr, errTimeout) {
+		return refuse(errTimeout.Error())
+	}
+	if slices.ContainsFunc(wanted, exceedsDeviceLimit) {
+		return refuse(fmt.Sprintf("a claim requests more than the limit of %d devices", resourceapi.AllocationResultsMaxSize))
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), allocationTimeout)
 	defer cancel()
 	allocations, err := p.allocator.Allocate(ctx, node, wanted)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		p.allocationErr = fmt.Errorf("node %s: timed out trying to allocate devices", node.Name)
+		p.allocationErr = fmt.Errorf("node %s: %w", node.Name, errTimeout)
 	case err != nil && !errors.Is(err, structured.ErrFailedAllocationOnNode):
 		p.allocationErr = err
 	}
@@ -127,6 +138,22 @@ func (p *podClaims) Filter(node *v1.Node) []scheduler.Reason {
 	}
 	p.results[node.Name] = result{allocations, extended}
 	return nil
+}
+
+// exceedsDeviceLimit reports whether a claim needs more devices than an allocation holds. The allocator makes the same
+// check, but with a sum that overflows.
+func exceedsDeviceLimit(claim *resourceapi.ResourceClaim) bool {
+	total := int64(0)
+	for _, r := range claim.Spec.Devices.Requests {
+		switch {
+		case r.Exactly != nil:
+			total = saturate.Add(total, r.Exactly.Count)
+		case len(r.FirstAvailable) > 0:
+			fewest := slices.MinFunc(r.FirstAvailable, func(a, b resourceapi.DeviceSubRequest) int { return cmp.Compare(a.Count, b.Count) })
+			total = saturate.Add(total, fewest.Count)
+		}
+	}
+	return total > resourceapi.AllocationResultsMaxSize
 }
 
 // ProvidesExtendedResource reports whether a device class names the resource.

@@ -4,6 +4,8 @@ import (
 	"math"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // storageUse is what the claims of a storage class request, and of how much.
@@ -15,11 +17,11 @@ func (c choice) score() int64 {
 	classes := map[string]storageUse{}
 	for _, m := range c.match {
 		u := classes[m.volume.Spec.StorageClassName]
-		classes[m.volume.Spec.StorageClassName] = storageUse{u.requested + storageOf(m.claim.Spec.Resources.Requests), u.capacity + storageOf(m.volume.Spec.Capacity)}
+		classes[m.volume.Spec.StorageClassName] = storageUse{saturate.Add(u.requested, storageOf(m.claim.Spec.Resources.Requests)), saturate.Add(u.capacity, storageOf(m.volume.Spec.Capacity))}
 	}
 	for _, p := range c.provision {
 		if len(c.match) == 0 && p.from != nil && p.from.Capacity != nil { // all volumes of the class share the capacity
-			classes[p.class] = storageUse{classes[p.class].requested + storageOf(p.claim.Spec.Resources.Requests), p.from.Capacity.Value()}
+			classes[p.class] = storageUse{saturate.Add(classes[p.class].requested, storageOf(p.claim.Spec.Resources.Requests)), saturate.Value(*p.from.Capacity)}
 		}
 	}
 	if len(classes) == 0 {
@@ -36,9 +38,9 @@ func (u storageUse) freePercent() int64 {
 	if u.capacity == 0 || u.requested > u.capacity {
 		return 0
 	}
-	return 100 - u.requested*100/u.capacity
+	return 100 - saturate.MulDiv(u.requested, 100, u.capacity)
 }
 
 func storageOf(resources v1.ResourceList) int64 {
-	return resources.Storage().Value()
+	return saturate.Value(*resources.Storage())
 }

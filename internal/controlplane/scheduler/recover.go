@@ -1,0 +1,102 @@
+package scheduler
+
+import (
+	"errors"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/proa-project/proa/internal/kube/contain"
+	"github.com/proa-project/proa/internal/kube/informer"
+)
+
+// component names the scheduler in reports of panics.
+const component = "scheduler"
+
+// change updates the cache and the queue for one object.
+type change struct {
+	object string
+	apply  func()
+}
+
+func keyOf(pod *v1.Pod) string { return pod.Namespace + "/" + pod.Name }
+
+// apply runs a change. A panic may leave the cache half updated, so it is rebuilt. The queue needs no repair: its methods
+// compute before they modify it.
+func (s *Scheduler) apply(c change) {
+	if !contain.Do(component, c.object, c.apply) {
+		s.rebuild()
+	}
+}
+
+// evaluate runs a step of an attempt that modifies nothing but derived data, and returns a panic as an error.
+func (s *Scheduler) evaluate(pod *podInfo, step func() error) error {
+	err := contain.Run(component, keyOf(pod.Pod), step)
+	if _, panicked := errors.AsType[*contain.PanicError](err); panicked {
+		s.cluster.dropDerived()
+	}
+	return err
+}
+
+// commit runs the step that stores the outcome of an attempt. After a panic, the pod is retried with backoff.
+func (s *Scheduler) commit(pod *podInfo, step func()) {
+	if err := contain.Run(component, keyOf(pod.Pod), func() error { step(); return nil }); err != nil {
+		delete(s.cluster.pods, pod.UID) // it may be assumed, but nothing binds it
+		s.rebuild()
+		s.retryAfterError(pod.Pod, err)
+	}
+}
+
+// rebuild replaces the cache by one that is filled from the informers, without the objects that cause a panic. Changes
+// that are still pending are applied on top of it, and converge on the same state.
+func (s *Scheduler) rebuild() {
+	for skipped := sets.New[types.UID](); ; {
+		if fresh, ok := s.refill(skipped); ok {
+			s.cluster = fresh
+			s.queue.ClusterChanged(AllFilters, nil)
+			return
+		}
+	}
+}
+
+// refill returns a new cache with the assumed and nominated pods of the current one. If objects cause panics, it adds them
+// to skipped and returns false.
+func (s *Scheduler) refill(skipped sets.Set[types.UID]) (fresh *Cluster, ok bool) {
+	fresh, ok = NewCluster(), true
+	add := func(uid types.UID, object string, set func()) {
+		if !skipped.Has(uid) && !contain.Do(component, object, set) {
+			skipped.Insert(uid)
+			ok = false
+		}
+	}
+	// Listing an informer's cache never fails.
+	namespaces, _ := informer.Namespaces(s.config.Informers).Lister().List(labels.Everything())
+	nodes, _ := informer.Nodes(s.config.Informers).Lister().List(labels.Everything())
+	pods, _ := informer.Pods(s.config.Informers).Lister().List(labels.Everything())
+	for _, n := range namespaces {
+		fresh.SetNamespace(n.Name, n.Labels)
+	}
+	for _, n := range nodes {
+		add(n.UID, n.Name, func() { fresh.SetNode(n) })
+	}
+	for _, p := range pods {
+		add(p.UID, keyOf(p), func() { fresh.restorePod(p, s.cluster) })
+	}
+	return fresh, ok
+}
+
+// restorePod adds a pod, with what only an earlier cache knows about it.
+func (c *Cluster) restorePod(pod *v1.Pod, earlier *Cluster) {
+	nodeName, assumed := earlier.NodeOf(pod.UID)
+	switch nominee := earlier.nominated[pod.UID]; {
+	case pod.Spec.NodeName != "" || isTerminal(pod):
+		c.SetPod(pod)
+	case assumed:
+		c.Assume(newPodInfo(pod), nodeName)
+	case nominee != nil:
+		c.Nominate(pod, nominee.node.name)
+		c.SetVictims(pod.UID, nominee.victims)
+	}
+}
