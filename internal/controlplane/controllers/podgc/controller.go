@@ -1,5 +1,5 @@
-// Package podgc deletes pods that nobody else deletes: pods on deleted nodes, deleted pods that never had a node,
-// and the oldest terminated pods if there are too many.
+// Package podgc deletes pods that nobody else deletes: pods on deleted nodes, deleted pods that never had a node
+// or whose node is out of service, and the oldest terminated pods if there are too many.
 package podgc
 
 import (
@@ -32,22 +32,41 @@ type collector struct {
 	missing map[string]time.Time // missing nodes that pods refer to, and since when
 }
 
-// New returns a controller that checks all pods periodically and when a node is deleted.
+// New returns a controller that checks all pods periodically, when a node is deleted, and when a node that is out of
+// service has pods to remove.
 func New(client kubernetes.Interface, factory informer.Factory, c clock.PassiveClock) (*reconcile.Loop, error) {
 	gc := &collector{client: client, pods: informer.Pods(factory).Lister(), nodes: informer.Nodes(factory).Lister(), clock: c, missing: map[string]time.Time{}}
-	informer.Pods(factory).Informer()
 	var loop *reconcile.Loop
 	loop = reconcile.New("podgc", 1, func(ctx context.Context, key string) error {
 		loop.AddAfter(key, interval)
 		return gc.collect(ctx)
 	})
 	loop.Add("all")
-	return loop, loop.Watch(informer.Nodes(factory).Informer(), func(o any) []string {
-		if o.(*v1.Node).DeletionTimestamp != nil {
+	collectIf := func(due bool) []string {
+		if due {
 			return []string{"all"}
 		}
 		return nil
-	})
+	}
+	return loop, errors.Join(
+		loop.Watch(informer.Nodes(factory).Informer(), func(o any) []string {
+			n := o.(*v1.Node)
+			return collectIf(n.DeletionTimestamp != nil || isOutOfService(n))
+		}),
+		loop.Watch(informer.Pods(factory).Informer(), func(o any) []string {
+			p := o.(*v1.Pod)
+			return collectIf(awaitsNode(p) && isOutOfService(gc.nodeNamed(p.Spec.NodeName)))
+		}),
+	)
+}
+
+// nodeNamed returns a node from the cache, or nil.
+func (gc *collector) nodeNamed(name string) *v1.Node {
+	n, err := gc.nodes.Get(name)
+	if err != nil {
+		return nil
+	}
+	return n
 }
 
 func (gc *collector) collect(ctx context.Context) error {
@@ -59,7 +78,7 @@ func (gc *collector) collect(ctx context.Context) error {
 		return err
 	}
 	var failed []error
-	for _, r := range plan(pods, gc.missing, gc.clock.Now()) {
+	for _, r := range plan(pods, gc.missing, gc.nodeNamed, gc.clock.Now()) {
 		if err := gc.remove(ctx, r); err != nil && !apierrors.IsNotFound(err) {
 			failed = append(failed, err)
 		}
@@ -113,12 +132,12 @@ func (gc *collector) remove(ctx context.Context, r removal) error {
 }
 
 func failedPatch(r removal, now time.Time) ([]byte, error) {
-	condition := v1.PodCondition{
-		Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: "DeletionByPodGC",
-		Message: r.message, LastTransitionTime: metav1.NewTime(now), ObservedGeneration: r.pod.Generation,
+	status := map[string]any{"phase": v1.PodFailed}
+	if r.message != "" {
+		status["conditions"] = []v1.PodCondition{{
+			Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: "DeletionByPodGC",
+			Message: r.message, LastTransitionTime: metav1.NewTime(now), ObservedGeneration: r.pod.Generation,
+		}}
 	}
-	return json.Marshal(map[string]any{
-		"metadata": map[string]any{"uid": r.pod.UID},
-		"status":   map[string]any{"phase": v1.PodFailed, "conditions": []v1.PodCondition{condition}},
-	})
+	return json.Marshal(map[string]any{"metadata": map[string]any{"uid": r.pod.UID}, "status": status})
 }

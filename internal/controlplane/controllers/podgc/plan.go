@@ -1,6 +1,7 @@
 package podgc
 
 import (
+	"slices"
 	"sort"
 	"time"
 
@@ -18,11 +19,12 @@ type removal struct {
 	pod *v1.Pod
 	// markFailed sets the phase to Failed first, because no node agent will report how the pod ended.
 	markFailed bool
-	message    string
+	message    string // of the DisruptionTarget condition; "" keeps the condition that the pod has
 }
 
 // plan returns the pods to delete. missing has the time since which each missing node does not exist.
-func plan(pods []*v1.Pod, missing map[string]time.Time, now time.Time) []removal {
+// nodeNamed returns nil for such a node.
+func plan(pods []*v1.Pod, missing map[string]time.Time, nodeNamed func(string) *v1.Node, now time.Time) []removal {
 	var removals []removal
 	var done []*v1.Pod
 	for _, p := range pods {
@@ -32,6 +34,8 @@ func plan(pods []*v1.Pod, missing map[string]time.Time, now time.Time) []removal
 			removals = append(removals, removal{p, !isTerminal(p), "PodGC: node no longer exists"})
 		case p.Spec.NodeName == "" && p.DeletionTimestamp != nil:
 			removals = append(removals, removal{p, !isTerminal(p), "PodGC: unscheduled pod was deleted"})
+		case awaitsNode(p) && isOutOfService(nodeNamed(p.Spec.NodeName)):
+			removals = append(removals, removal{pod: p, markFailed: !isTerminal(p)})
 		case isTerminal(p) && p.DeletionTimestamp == nil:
 			done = append(done, p)
 		}
@@ -44,6 +48,20 @@ func plan(pods []*v1.Pod, missing map[string]time.Time, now time.Time) []removal
 		removals = append(removals, removal{pod: p})
 	}
 	return removals
+}
+
+// awaitsNode reports whether a deleted pod waits for its node agent to confirm that it has stopped.
+func awaitsNode(p *v1.Pod) bool {
+	confirmed := isTerminal(p) && p.DeletionGracePeriodSeconds != nil && *p.DeletionGracePeriodSeconds == 0
+	return p.DeletionTimestamp != nil && !confirmed
+}
+
+// isOutOfService reports whether an operator has declared a node that is not ready to be shut down. The taint alone is not
+// enough: a ready node still runs its containers, and stops them itself.
+func isOutOfService(n *v1.Node) bool {
+	return n != nil &&
+		slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return t.Key == v1.TaintNodeOutOfService }) &&
+		!slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue })
 }
 
 func isTerminal(p *v1.Pod) bool {

@@ -30,7 +30,7 @@ func TestPlan(t *testing.T) {
 	}
 	missing := map[string]time.Time{"gone": now.Add(-time.Minute), "just-gone": now.Add(-time.Second)}
 	got := ""
-	for _, r := range plan(pods, missing, now) {
+	for _, r := range plan(pods, missing, noNode, now) {
 		got += fmt.Sprintln(r.pod.Name, r.markFailed, r.message)
 	}
 	want := "orphan true PodGC: node no longer exists\n" +
@@ -48,7 +48,7 @@ func TestPlanRemovesTheOldestOfTooManyEndedPods(t *testing.T) {
 		p.Status.Phase = v1.PodFailed
 		pods = append(pods, p)
 	}
-	got := plan(pods, nil, time.Unix(0, 0))
+	got := plan(pods, nil, noNode, time.Unix(0, 0))
 	if len(got) != 2 || got[0].pod.Name != fmt.Sprint(maxTerminated+1) || got[1].pod.Name != fmt.Sprint(maxTerminated) || got[0].markFailed {
 		t.Errorf("got %v", got)
 	}
