@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/proa-project/proa/internal/kube/contain"
 )
 
 const (
@@ -82,7 +84,7 @@ func (f *Folder) apply(ctx context.Context, path string, known *file, now time.T
 	known.next = now.Add(reapplyInterval)
 	content, err := os.ReadFile(path)
 	if err == nil {
-		err = f.Apply(ctx, content)
+		err = contain.Run("addons", path, func() error { return f.Apply(ctx, content) })
 	}
 	failure := ""
 	if err != nil {

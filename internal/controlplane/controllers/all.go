@@ -115,7 +115,9 @@ func All(d Deps) ([]*reconcile.Loop, error) {
 			}
 			return endpoints.New(d.Client, d.Informers, d.Recorder(endpoints.Component), podServices)
 		},
-		func() (*reconcile.Loop, error) { return endpointslicemirroring.New(d.Client, d.Informers) },
+		func() (*reconcile.Loop, error) {
+			return endpointslicemirroring.New(d.Client, d.Informers, d.Recorder(endpointslicemirroring.Component))
+		},
 		func() (*reconcile.Loop, error) {
 			return loadbalancer.New(d.Client, d.Informers, d.Recorder(loadbalancer.Component))
 		},

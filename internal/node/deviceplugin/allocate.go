@@ -11,6 +11,7 @@ import (
 	pb "k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Reason is the status reason of a pod that is rejected because it can't get its devices.
@@ -76,7 +77,7 @@ func (m *Manager) allocatePod(ctx context.Context, pod *v1.Pod) (podDevices, err
 			if reusable[resource] == nil {
 				reusable[resource] = map[string]bool{}
 			}
-			got, err := m.allocate(ctx, out, resource, int(q.Value()), reusable[resource])
+			got, err := m.allocate(ctx, out, resource, int(saturate.Value(q)), reusable[resource])
 			if err != nil {
 				return nil, err
 			}

@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	healthapi "k8s.io/kubelet/pkg/apis/dra-health/v1"
 	"k8s.io/kubelet/pkg/apis/dra-health/v1alpha1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 const (
@@ -40,7 +42,7 @@ func newDeviceHealth(d *healthapi.DeviceHealth, now time.Time) deviceHealth {
 		out.state = v1.ResourceHealthStatusUnhealthy
 	}
 	if s := d.GetHealthCheckTimeoutSeconds(); s > 0 {
-		out.until = now.Add(time.Duration(s) * time.Second)
+		out.until = now.Add(saturate.Seconds(s))
 	}
 	if len(out.message) > v1.ResourceHealthMessageMaxLength {
 		out.message = out.message[:v1.ResourceHealthMessageMaxLength-len("...")] + "..."

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	v2 "k8s.io/api/autoscaling/v2"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // History has the recent recommendations and changes of one autoscaler. It is immutable: methods return a new
@@ -77,7 +79,7 @@ func limitByDefault(n bounds, h History, now time.Time) limited {
 		out.ableReason, out.able = "ScaleDownStabilized", recentHigher
 	}
 	most, reason, message := n.most, "TooManyReplicas", tooMany
-	if fast := int32(math.Max(growthFactor*float64(n.current), growthAtLeast)); most > fast {
+	if fast := saturate.FromFloat[int32](math.Max(growthFactor*float64(n.current), growthAtLeast)); most > fast {
 		most, reason, message = fast, "ScaleUpLimit", growsTooFast
 	}
 	return out.within(stable, n.least, most, [2]string{"TooFewReplicas", tooFew}, [2]string{reason, message})
@@ -156,9 +158,9 @@ func upLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time) int
 func downLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time) int32 {
 	return policyLimit(r, current, h, now, math.MaxInt32, math.MinInt32, func(start int32, p v2.HPAScalingPolicy) int32 {
 		if p.Type == v2.PodsScalingPolicy {
-			return start - p.Value
+			return saturate.Sub(start, p.Value)
 		}
-		return int32(float64(start) * (1 - float64(p.Value)/100))
+		return saturate.FromFloat[int32](float64(start) * (1 - float64(p.Value)/100))
 	})
 }
 
@@ -179,7 +181,7 @@ func policyLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time,
 	}
 	for _, p := range r.Policies {
 		since := now.Add(-time.Duration(p.PeriodSeconds) * time.Second)
-		proposed := of(current-changed(h.up, since)+changed(h.down, since), p)
+		proposed := of(saturate.Add(current-changed(h.up, since), changed(h.down, since)), p)
 		if grows == (choice == v2.MinChangePolicySelect) {
 			result = min(result, proposed)
 		} else {
@@ -192,7 +194,7 @@ func policyLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time,
 func changed(events []event, since time.Time) (n int32) {
 	for _, e := range events {
 		if e.at.After(since) {
-			n += e.replicas
+			n = saturate.Add(n, e.replicas)
 		}
 	}
 	return n

@@ -8,6 +8,7 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // CPU usage of a starting pod is ignored for these times. They are the defaults of Kubernetes
@@ -105,7 +106,7 @@ func requestOf(p *v1.Pod, container string, name v1.ResourceName) (sum int64, er
 		if !ok {
 			return 0, fmt.Errorf("missing pod-level request for %s in Pod %s", name, p.Name)
 		}
-		return q.MilliValue(), nil
+		return saturate.Milli(q), nil
 	}
 	found := container == ""
 	for _, c := range longRunning(p) {
@@ -116,7 +117,7 @@ func requestOf(p *v1.Pod, container string, name v1.ResourceName) (sum int64, er
 		if !ok {
 			return 0, fmt.Errorf("missing request for %s in container %s of Pod %s", name, c.Name, p.Name)
 		}
-		sum, found = sum+q.MilliValue(), true
+		sum, found = saturate.Add(sum, saturate.Milli(q)), true
 	}
 	if !found {
 		return 0, fmt.Errorf("container %s not found in Pod %s", container, p.Name)

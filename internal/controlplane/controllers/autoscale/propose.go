@@ -9,6 +9,8 @@ import (
 	v2 "k8s.io/api/autoscaling/v2"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Reading is the result of reading one metric. Which fields are set depends on the metric's source.
@@ -108,7 +110,7 @@ func (s situation) resource(name v1.ResourceName, container string, target v2.Me
 	}
 	switch {
 	case target.AverageValue != nil:
-		n, usage, err := s.average(r, name, target.AverageValue.MilliValue())
+		n, usage, err := s.average(r, name, saturate.Milli(*target.AverageValue))
 		if err != nil {
 			return value, p, fmt.Errorf("failed to get %s usage: %w", name, err)
 		}
@@ -151,7 +153,7 @@ func (s situation) utilization(r Reading, name v1.ResourceName, container string
 		return 0, 0, 0, err
 	}
 	n = s.weigh(g, ratio,
-		func(pod string) int64 { return requests[pod] * int64(max(100, target)) / 100 },
+		func(pod string) int64 { return saturate.MulDiv(requests[pod], int64(max(100, target)), 100) },
 		func() float64 {
 			again, _, _, err := ratioOfRequests(g.samples, requests, target)
 			if err != nil {
@@ -166,13 +168,13 @@ func ratioOfRequests(samples map[string]sample, requests map[string]int64, targe
 	var used, asked, pods int64
 	for name, m := range samples {
 		if request, ok := requests[name]; ok {
-			used, asked, pods = used+m.value, asked+request, pods+1
+			used, asked, pods = saturate.Add(used, m.value), saturate.Add(asked, request), pods+1
 		}
 	}
 	if asked == 0 {
 		return 0, 0, 0, errors.New("no metrics returned matched known pods")
 	}
-	percent = int32(min(used*100/asked, math.MaxInt32))
+	percent = saturate.Int32(saturate.MulDiv(used, 100, asked))
 	return float64(percent) / float64(target), percent, used / pods, nil
 }
 
@@ -188,7 +190,7 @@ func (s situation) average(r Reading, name v1.ResourceName, target int64) (n int
 	ratio := func() (float64, int64) {
 		sum := int64(0)
 		for _, m := range g.samples {
-			sum += m.value
+			sum = saturate.Add(sum, m.value)
 		}
 		usage := sum / int64(len(g.samples))
 		return float64(usage) / float64(target), usage
@@ -247,7 +249,7 @@ func (s situation) podsMetric(m *v2.PodsMetricSource, r Reading) (proposal, erro
 	if r.Err != nil {
 		r.Err = fmt.Errorf("unable to get metric %s: %w", m.Metric.Name, r.Err)
 	}
-	n, usage, err := s.average(r, "", m.Target.AverageValue.MilliValue())
+	n, usage, err := s.average(r, "", saturate.Milli(*m.Target.AverageValue))
 	return proposal{n, "pods metric " + m.Metric.Name, v2.MetricStatus{Type: v2.PodsMetricSourceType, Pods: &v2.PodsMetricStatus{
 		Metric: m.Metric, Current: v2.MetricValueStatus{AverageValue: milli(usage)}}}}, err
 }
@@ -260,10 +262,10 @@ func (s situation) object(m *v2.ObjectMetricSource, r Reading) (proposal, error)
 	case r.Err != nil:
 		return proposal{}, fmt.Errorf("unable to get metric %s on %s %s: %w", m.Metric.Name, m.DescribedObject.Kind, m.DescribedObject.Name, r.Err)
 	case m.Target.Type == v2.ValueMetricType && m.Target.Value != nil:
-		n, err := s.total(r.Value, m.Target.Value.MilliValue())
+		n, err := s.total(r.Value, saturate.Milli(*m.Target.Value))
 		return proposal{n, fmt.Sprintf("%s metric %s", m.DescribedObject.Kind, m.Metric.Name), status(v2.MetricValueStatus{Value: milli(r.Value)})}, err
 	case m.Target.Type == v2.AverageValueMetricType && m.Target.AverageValue != nil:
-		n, usage := s.perPod(r.Value, m.Target.AverageValue.MilliValue())
+		n, usage := s.perPod(r.Value, saturate.Milli(*m.Target.AverageValue))
 		return proposal{n, fmt.Sprintf("external metric %s(%+v)", m.Metric.Name, m.Metric.Selector), status(v2.MetricValueStatus{AverageValue: milli(usage)})}, nil
 	}
 	return proposal{}, errors.New("invalid object metric source: neither a value target nor an average value target was set")
@@ -275,11 +277,7 @@ func (s situation) external(m *v2.ExternalMetricSource, r Reading) (proposal, er
 	}
 	sum := int64(0)
 	for _, v := range r.External {
-		if v > 0 && sum > math.MaxInt64-v {
-			sum = math.MaxInt64
-			break
-		}
-		sum += v
+		sum = saturate.Add(sum, v)
 	}
 	p := proposal{metric: fmt.Sprintf("external metric %s(%+v)", m.Metric.Name, m.Metric.Selector)}
 	status := func(value v2.MetricValueStatus) v2.MetricStatus {
@@ -288,10 +286,10 @@ func (s situation) external(m *v2.ExternalMetricSource, r Reading) (proposal, er
 	var err error
 	switch {
 	case m.Target.AverageValue != nil:
-		n, usage := s.perPod(sum, m.Target.AverageValue.MilliValue())
+		n, usage := s.perPod(sum, saturate.Milli(*m.Target.AverageValue))
 		p.replicas, p.status = n, status(v2.MetricValueStatus{AverageValue: milli(usage)})
 	case m.Target.Value != nil:
-		p.replicas, err = s.total(sum, m.Target.Value.MilliValue())
+		p.replicas, err = s.total(sum, saturate.Milli(*m.Target.Value))
 		p.status = status(v2.MetricValueStatus{Value: milli(sum)})
 	default:
 		err = errors.New("invalid external metric source: neither a value target nor an average value target was set")
@@ -323,14 +321,9 @@ func (s situation) perPod(usage, target int64) (n int32, each int64) {
 	if s.statusReplicas == 0 {
 		return n, 0
 	}
-	return n, int64(math.Ceil(float64(usage) / float64(s.statusReplicas)))
+	return n, saturate.FromFloat[int64](math.Ceil(float64(usage) / float64(s.statusReplicas)))
 }
 
-func ceil(n float64) int32 {
-	if n = math.Ceil(n); n > math.MaxInt32 {
-		return math.MaxInt32
-	}
-	return int32(n)
-}
+func ceil(n float64) int32 { return saturate.FromFloat[int32](math.Ceil(n)) }
 
 func milli(n int64) *resource.Quantity { return resource.NewMilliQuantity(n, resource.DecimalSI) }

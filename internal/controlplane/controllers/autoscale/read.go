@@ -18,6 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // metrics reads the three metrics APIs as JSON. Other servers provide two of them.
@@ -110,7 +112,7 @@ func (m metrics) resource(ctx context.Context, namespace string, selector labels
 			if known = ok; !ok {
 				break
 			}
-			sum += q.MilliValue()
+			sum = saturate.Add(sum, saturate.Milli(q))
 		}
 		if known {
 			out[p.Metadata.Name] = sample{sum, p.Timestamp.Time, p.Window.Duration}
@@ -181,9 +183,9 @@ func (m metrics) ofPods(ctx context.Context, namespace string, selector labels.S
 	for _, i := range list.Items {
 		window := defaultWindow
 		if seconds := cmp.Or(i.WindowSeconds, i.Window); seconds != nil {
-			window = time.Duration(*seconds) * time.Second
+			window = saturate.Seconds(*seconds)
 		}
-		out[i.DescribedObject.Name] = sample{i.Value.MilliValue(), i.Timestamp.Time, window}
+		out[i.DescribedObject.Name] = sample{saturate.Milli(i.Value), i.Timestamp.Time, window}
 	}
 	return out, nil
 }
@@ -197,7 +199,7 @@ func (m metrics) ofObject(ctx context.Context, namespace string, o *v2.ObjectMet
 	if err != nil {
 		return 0, err
 	}
-	return list.Items[0].Value.MilliValue(), nil
+	return saturate.Milli(list.Items[0].Value), nil
 }
 
 // objectPath returns the part of the path that names the object of a metric. For a Namespace it is always the autoscaler's own
@@ -229,7 +231,7 @@ func (m metrics) external(ctx context.Context, namespace string, metric v2.Metri
 	}
 	out := make([]int64, len(list.Items))
 	for i := range list.Items {
-		out[i] = list.Items[i].Value.MilliValue()
+		out[i] = saturate.Milli(list.Items[i].Value)
 	}
 	return out, nil
 }

@@ -14,10 +14,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/job"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Kind is the owner kind that this controller handles.
 var Kind = batchv1.SchemeGroupVersion.WithKind("CronJob")
+
+// maxActive limits the unfinished jobs of a CronJob, which would otherwise pile up without end if they cannot run.
+const maxActive = 1000
 
 // step is what plan decided to do.
 type step struct {
@@ -117,7 +121,7 @@ func (s *step) start(cj *batchv1.CronJob, now time.Time) {
 }
 
 func (s *step) startAt(cj *batchv1.CronJob, at, now time.Time) {
-	if d := cj.Spec.StartingDeadlineSeconds; d != nil && at.Add(time.Duration(*d)*time.Second).Before(now) {
+	if d := cj.Spec.StartingDeadlineSeconds; d != nil && at.Add(saturate.Seconds(*d)).Before(now) {
 		s.addWarning("MissSchedule", "Missed scheduled time to start a job: %s", at.UTC().Format(time.RFC1123Z))
 		return
 	}
@@ -134,6 +138,10 @@ func (s *step) startAt(cj *batchv1.CronJob, at, now time.Time) {
 		case batchv1.ReplaceConcurrent:
 			s.replace = s.status.Active
 		}
+	}
+	if len(s.status.Active)-len(s.replace) >= maxActive {
+		s.addWarning("TooManyActiveJobs", "Not starting job because %d jobs are active, and the limit is %d", len(s.status.Active), maxActive)
+		return
 	}
 	s.create, s.at = newJob(cj, at), at
 }

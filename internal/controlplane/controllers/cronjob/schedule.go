@@ -8,6 +8,8 @@ import (
 
 	"github.com/robfig/cron/v3"
 	batchv1 "k8s.io/api/batch/v1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // tooManyMissed is the number of missed start times that causes a warning event. It indicates a wrong clock or a
@@ -83,7 +85,7 @@ func earliestStart(cj *batchv1.CronJob, now time.Time) time.Time {
 		t = cj.Status.LastScheduleTime.Time
 	}
 	if cj.Spec.StartingDeadlineSeconds != nil {
-		if limit := now.Add(-time.Duration(*cj.Spec.StartingDeadlineSeconds) * time.Second); limit.After(t) {
+		if limit := now.Add(-saturate.Seconds(*cj.Spec.StartingDeadlineSeconds)); limit.After(t) {
 			t = limit
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // step is what plan decided to do, in this order.
@@ -118,7 +120,7 @@ func (w *planner) syncCurrent() {
 		return
 	}
 	highest, _ := highestRevisions(w.old)
-	syncAnnotations(w.d, w.current, highest+1)
+	syncAnnotations(w.d, w.current, saturate.Add(highest, 1))
 	w.current.Spec.MinReadySeconds = w.d.Spec.MinReadySeconds
 	if hasDeadline(w.d) && conditionOf(w.d.Status.Conditions, appsv1.DeploymentProgressing) == nil {
 		setCondition(&w.d.Status, appsv1.DeploymentProgressing, v1.ConditionTrue, found, fmt.Sprintf("Found new replica set %q", w.current.Name), w.now)
@@ -133,7 +135,7 @@ func (w *planner) ensureCurrent() {
 	highest, _ := highestRevisions(w.old)
 	w.current = newReplicaSet(w.d)
 	w.step.create = w.current
-	syncAnnotations(w.d, w.current, highest+1)
+	syncAnnotations(w.d, w.current, saturate.Add(highest, 1))
 	resize(w.d, w.current, newSize(w.d, w.all(), w.current))
 	if hasDeadline(w.d) {
 		setCondition(&w.d.Status, appsv1.DeploymentProgressing, v1.ConditionTrue, created, fmt.Sprintf("Created new replica set %q", w.current.Name), w.now)
@@ -205,7 +207,7 @@ func (w *planner) scaleDownOld() bool {
 	old := activeReplicaSets(w.old)
 	byAge(old)
 	minimum := specReplicas(w.d) - boundsOf(w.d).unavailable
-	room := total(w.all(), size) - minimum - (size(w.current) - w.current.Status.AvailableReplicas)
+	room := saturate.Sub(total(w.all(), size)-minimum, size(w.current)-w.current.Status.AvailableReplicas)
 	if len(old) == 0 || room <= 0 {
 		return false
 	}

@@ -7,6 +7,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Annotations of ReplicaSets that record the Deployment's size when they were last resized.
@@ -22,7 +24,7 @@ func boundsOf(d *appsv1.Deployment) bounds {
 	if d.Spec.Strategy.Type != appsv1.RollingUpdateDeploymentStrategyType {
 		return bounds{}
 	}
-	replicas := int(specReplicas(d))
+	replicas := specReplicas(d)
 	var b bounds
 	if r := d.Spec.Strategy.RollingUpdate; r != nil {
 		b.surge, b.unavailable = scaled(r.MaxSurge, replicas, true), scaled(r.MaxUnavailable, replicas, false)
@@ -34,16 +36,19 @@ func boundsOf(d *appsv1.Deployment) bounds {
 	return b
 }
 
-func scaled(v *intstr.IntOrString, of int, up bool) int32 {
+func scaled(v *intstr.IntOrString, of int32, up bool) int32 {
 	if v == nil {
 		return 0
 	}
-	n, err := intstr.GetScaledValueFromIntOrPercent(v, of, up)
+	n, err := saturate.Percent(v, of, up)
 	if err != nil {
 		return 0 // the API server rejects invalid values
 	}
-	return int32(n)
+	return n
 }
+
+// maxReplicas returns the replicas including maxSurge.
+func maxReplicas(d *appsv1.Deployment) int32 { return saturate.Add(specReplicas(d), boundsOf(d).surge) }
 
 func specReplicas(d *appsv1.Deployment) int32 {
 	if d.Spec.Replicas == nil {
@@ -62,7 +67,7 @@ func size(rs *appsv1.ReplicaSet) int32 {
 func total(sets []*appsv1.ReplicaSet, count func(*appsv1.ReplicaSet) int32) (sum int32) {
 	for _, rs := range sets {
 		if rs != nil {
-			sum += count(rs)
+			sum = saturate.Add(sum, count(rs))
 		}
 	}
 	return sum
@@ -92,7 +97,7 @@ func activeReplicaSets(sets []*appsv1.ReplicaSet) (kept []*appsv1.ReplicaSet) {
 func resize(d *appsv1.Deployment, rs *appsv1.ReplicaSet, to int32) {
 	rs.Spec.Replicas = &to
 	annotate(rs, desiredReplicasAnnotation, strconv.Itoa(int(specReplicas(d))))
-	annotate(rs, maxReplicasAnnotation, strconv.Itoa(int(specReplicas(d)+boundsOf(d).surge)))
+	annotate(rs, maxReplicasAnnotation, strconv.Itoa(int(maxReplicas(d))))
 }
 
 func annotate(rs *appsv1.ReplicaSet, key, value string) {
@@ -112,7 +117,7 @@ func newSize(d *appsv1.Deployment, sets []*appsv1.ReplicaSet, rs *appsv1.Replica
 	if d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType {
 		return specReplicas(d)
 	}
-	room := specReplicas(d) + boundsOf(d).surge - total(sets, size)
+	room := maxReplicas(d) - total(sets, size)
 	if room <= 0 {
 		return size(rs)
 	}
@@ -124,7 +129,7 @@ func newSize(d *appsv1.Deployment, sets []*appsv1.ReplicaSet, rs *appsv1.Replica
 func scaleProportionally(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) {
 	allowed := int32(0)
 	if specReplicas(d) > 0 {
-		allowed = specReplicas(d) + boundsOf(d).surge
+		allowed = maxReplicas(d)
 	}
 	toAdd := allowed - total(sets, size)
 	slices.SortStableFunc(sets, func(a, b *appsv1.ReplicaSet) int {
@@ -140,27 +145,27 @@ func scaleProportionally(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) {
 	sizes := make([]int32, len(sets))
 	added := int32(0)
 	for i, rs := range sets {
-		share := limitedShare(d, rs, toAdd, added)
-		sizes[i] = size(rs) + share
-		added += share
+		share := limitedShare(d, rs, saturate.Sub(toAdd, added), toAdd > 0)
+		sizes[i] = saturate.Add(size(rs), share)
+		added = saturate.Add(added, share)
 	}
 	for i, rs := range sets {
 		if i == 0 {
-			sizes[i] = max(0, sizes[i]+toAdd-added)
+			sizes[i] = max(0, saturate.Add(sizes[i], saturate.Sub(toAdd, added)))
 		}
 		resize(d, rs, sizes[i])
 	}
 }
 
-func limitedShare(d *appsv1.Deployment, rs *appsv1.ReplicaSet, toAdd, added int32) int32 {
-	if size(rs) == 0 || toAdd == 0 || toAdd == added {
+// limitedShare returns the change of a ReplicaSet's size, within what is left to add or, if negative, to remove.
+func limitedShare(d *appsv1.Deployment, rs *appsv1.ReplicaSet, left int32, grows bool) int32 {
+	switch {
+	case size(rs) == 0 || left == 0:
 		return 0
+	case grows:
+		return min(proportionalShare(d, rs), left)
 	}
-	share := proportionalShare(d, rs)
-	if toAdd > 0 {
-		return min(share, toAdd-added)
-	}
-	return max(share, toAdd-added)
+	return max(proportionalShare(d, rs), left)
 }
 
 func proportionalShare(d *appsv1.Deployment, rs *appsv1.ReplicaSet) int32 {
@@ -173,6 +178,6 @@ func proportionalShare(d *appsv1.Deployment, rs *appsv1.ReplicaSet) int32 {
 			return 0
 		}
 	}
-	now := float64(size(rs)) * float64(specReplicas(d)+boundsOf(d).surge) / float64(before)
-	return int32(math.Round(now)) - size(rs)
+	now := float64(size(rs)) * float64(maxReplicas(d)) / float64(before)
+	return saturate.FromFloat[int32](math.Round(now)) - size(rs)
 }

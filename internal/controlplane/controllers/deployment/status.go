@@ -9,6 +9,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Reasons of the Progressing condition.
@@ -90,7 +92,7 @@ func terminatingReplicas(sets []*appsv1.ReplicaSet) *int32 {
 	for _, rs := range sets {
 		switch {
 		case rs.Status.TerminatingReplicas != nil:
-			sum += *rs.Status.TerminatingReplicas
+			sum = saturate.Add(sum, *rs.Status.TerminatingReplicas)
 		case rs.Status.ObservedGeneration != 0:
 			return nil
 		}

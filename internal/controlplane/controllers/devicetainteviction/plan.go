@@ -6,6 +6,8 @@ import (
 
 	resourceapi "k8s.io/api/resource/v1"
 	library "k8s.io/dynamic-resource-allocation/resourceclaim"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // evictAt returns when the pods that use an allocation must end; evict is false if they may stay.
@@ -57,7 +59,7 @@ func toleratedUntil(taint resourceapi.DeviceTaint, tolerations []resourceapi.Dev
 		if taint.TimeAdded != nil {
 			since = taint.TimeAdded.Time
 		}
-		if end := since.Add(time.Duration(*t.TolerationSeconds) * time.Second); end.After(until) {
+		if end := since.Add(saturate.Seconds(*t.TolerationSeconds)); end.After(until) {
 			until = end
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"k8s.io/component-helpers/apps/poddisruptionbudget"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // deletionTimeout is how long an evicted pod counts as disrupted before its deletion. After that the eviction is
@@ -31,12 +32,12 @@ func bounds(b *policyv1.PodDisruptionBudget, pods, replicas int) (expected, desi
 	switch spec := b.Spec; {
 	case spec.MaxUnavailable != nil:
 		n, err := intstr.GetScaledValueFromIntOrPercent(spec.MaxUnavailable, replicas, true)
-		return int32(replicas), int32(max(0, replicas-n)), err
+		return saturate.Int32(replicas), saturate.Int32(max(0, replicas-n)), err
 	case spec.MinAvailable != nil && spec.MinAvailable.Type == intstr.Int:
 		return int32(pods), spec.MinAvailable.IntVal, nil
 	case spec.MinAvailable != nil:
 		n, err := intstr.GetScaledValueFromIntOrPercent(spec.MinAvailable, replicas, true)
-		return int32(replicas), int32(n), err
+		return saturate.Int32(replicas), saturate.Int32(n), err
 	}
 	return 0, 0, nil
 }

@@ -15,12 +15,17 @@ import (
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
+// Component names the source of the controller's events.
+const Component = "endpoint-slice-mirroring-controller"
+
 type controller struct {
+	recorder  record.EventRecorder
 	client    kubernetes.Interface
 	services  corelisters.ServiceLister
 	endpoints corelisters.EndpointsLister
@@ -28,13 +33,13 @@ type controller struct {
 }
 
 // New returns a controller that watches Services, Endpoints and EndpointSlices.
-func New(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
+func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder) (*reconcile.Loop, error) {
 	sliceInformer := informer.EndpointSlices(factory).Informer()
 	slicesOf, err := informer.SlicesOfServices(sliceInformer)
 	if err != nil {
 		return nil, err
 	}
-	c := &controller{client: client, services: informer.Services(factory).Lister(), endpoints: informer.Endpoints(factory).Lister(), slicesOf: slicesOf}
+	c := &controller{recorder: recorder, client: client, services: informer.Services(factory).Lister(), endpoints: informer.Endpoints(factory).Lister(), slicesOf: slicesOf}
 	loop := reconcile.New("endpoint_slice_mirroring", 1, c.reconcile)
 	return loop, errors.Join(
 		loop.Watch(informer.Services(factory).Informer(), nil),
@@ -79,6 +84,9 @@ func (c *controller) wanted(namespace, service string) (map[string]*discoveryv1.
 	}
 	if err != nil {
 		return nil, err
+	}
+	if limit := maxSubsets(e); len(e.Subsets) > limit {
+		c.recorder.Eventf(e, v1.EventTypeWarning, "TooManySubsetsToMirror", "Only the first %d of %d subsets are mirrored to EndpointSlices", limit, len(e.Subsets))
 	}
 	return wanted(e), nil
 }

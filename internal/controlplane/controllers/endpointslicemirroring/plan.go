@@ -19,6 +19,13 @@ const managedBy = "endpointslicemirroring-controller.k8s.io"
 // maxAddresses is the number of addresses per subset that are mirrored.
 const maxAddresses = 1000
 
+// maxSubsets returns the number of subsets that are mirrored. Each slice repeats the labels and annotations of the
+// Endpoints, so large ones lower it.
+func maxSubsets(e *v1.Endpoints) int {
+	const most, metadataBytes = 1000, 16 << 20
+	return min(most, metadataBytes/(&metav1.ObjectMeta{Labels: e.Labels, Annotations: e.Annotations}).Size())
+}
+
 // isExcluded reports whether Endpoints are not mirrored: because they have the skip label, or hold a lock of an
 // old form of leader election.
 func isExcluded(e *v1.Endpoints) bool {
@@ -29,8 +36,9 @@ func isExcluded(e *v1.Endpoints) bool {
 // depend only on that combination, so that none is created twice.
 func wanted(e *v1.Endpoints) map[string]*discoveryv1.EndpointSlice {
 	made := map[string]*discoveryv1.EndpointSlice{}
-	for _, subset := range e.Subsets {
+	for _, subset := range e.Subsets[:min(len(e.Subsets), maxSubsets(e))] {
 		ports := portsOf(subset.Ports)
+		ids := map[discoveryv1.AddressType]string{}
 		room := maxAddresses
 		for _, part := range []struct {
 			addresses []v1.EndpointAddress
@@ -42,7 +50,10 @@ func wanted(e *v1.Endpoints) map[string]*discoveryv1.EndpointSlice {
 					continue
 				}
 				room--
-				id := podcontrol.NamePrefix(e.Name) + podcontrol.ComputeHash([]any{e.UID, family, ports}, nil)
+				if ids[family] == "" {
+					ids[family] = podcontrol.NamePrefix(e.Name) + podcontrol.ComputeHash([]any{e.UID, family, ports}, nil)
+				}
+				id := ids[family]
 				if made[id] == nil {
 					made[id] = newSlice(e, id, family, ports)
 				}

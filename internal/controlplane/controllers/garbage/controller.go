@@ -86,6 +86,7 @@ func New(config Config) (*reconcile.Loop, error) {
 		kinds: map[schema.GroupKind]kind{}, monitors: map[schema.GroupVersionKind]*monitor{},
 	}
 	c.loop = reconcile.New("garbage_collector_attempt_to_delete", workers, c.reconcile)
+	c.loop.SetNamespaceFunc(func(key string) string { return c.graph.namespaceOf(types.UID(key)) })
 	c.loop.RunAlongside(c.run)
 	return c.loop, nil
 }

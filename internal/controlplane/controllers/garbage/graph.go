@@ -227,3 +227,13 @@ func (g *graph) ofKind(kind schema.GroupVersionKind) (uids []types.UID) {
 	}
 	return uids
 }
+
+// namespaceOf returns "" for a cluster-scoped or unknown object.
+func (g *graph) namespaceOf(uid types.UID) string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if o := g.objects[uid]; o != nil {
+		return o.namespace
+	}
+	return ""
+}

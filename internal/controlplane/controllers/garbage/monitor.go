@@ -12,7 +12,12 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kube/contain"
 )
+
+// monitorComponent names the monitors in reports of panics.
+const monitorComponent = "garbage_collector_graph_changes"
 
 // monitor adds the objects of one kind to the graph.
 type monitor struct {
@@ -49,7 +54,7 @@ func watchMetadata(ctx context.Context, client metadata.Interface, k kind, f fee
 
 // watchShared uses an existing informer.
 func watchShared(informer cache.SharedIndexInformer, k kind, f feed) (*monitor, error) {
-	registration, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
+	registration, err := informer.AddEventHandler(contain.Handler(monitorComponent, cache.ResourceEventHandlerFuncs{
 		AddFunc:    func(o any) { f.observed(k, o.(metav1.Object)) },
 		UpdateFunc: func(_, o any) { f.observed(k, o.(metav1.Object)) },
 		DeleteFunc: func(o any) {
@@ -60,7 +65,7 @@ func watchShared(informer cache.SharedIndexInformer, k kind, f feed) (*monitor, 
 				f.deleted(object.GetUID())
 			}
 		},
-	})
+	}))
 	if err != nil {
 		return nil, fmt.Errorf("watch %s: %w", k.resource.Resource, err)
 	}
@@ -84,7 +89,7 @@ func (s *sink) Add(o any) error {
 	if !ok {
 		return errNoObject
 	}
-	s.feed.observed(s.kind, object)
+	contain.Do(monitorComponent, cache.MetaObjectToName(object).String(), func() { s.feed.observed(s.kind, object) })
 	return nil
 }
 
@@ -95,7 +100,7 @@ func (s *sink) Delete(o any) error {
 	if !ok {
 		return errNoObject
 	}
-	s.feed.deleted(object.GetUID())
+	contain.Do(monitorComponent, cache.MetaObjectToName(object).String(), func() { s.feed.deleted(object.GetUID()) })
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Limits of the delay before a failed pod is replaced.
@@ -78,7 +79,7 @@ func finishTime(p *v1.Pod) time.Time {
 		if p.DeletionGracePeriodSeconds != nil {
 			grace = *p.DeletionGracePeriodSeconds
 		}
-		return p.DeletionTimestamp.Add(-time.Duration(grace) * time.Second)
+		return p.DeletionTimestamp.Add(-saturate.Seconds(grace))
 	}
 	return p.CreationTimestamp.Time
 }

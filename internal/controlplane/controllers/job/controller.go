@@ -164,7 +164,7 @@ func (c *controller) step(ctx context.Context, s snapshot) error {
 	for _, e := range d.events {
 		c.recorder.Event(s.job, e.kind, e.reason, e.message)
 	}
-	made, removed, failed := c.managePods(ctx, s.job, d)
+	made, removed, failed := c.managePods(ctx, s.job, s.pods, d)
 	if failed != nil {
 		d.finish = nil // the Job finishes only after its pods are deleted
 	}
@@ -199,7 +199,7 @@ func (c *controller) step(ctx context.Context, s snapshot) error {
 }
 
 // managePods creates and deletes pods, and returns which.
-func (c *controller) managePods(ctx context.Context, j *batchv1.Job, d decision) (made int, removed []*v1.Pod, err error) {
+func (c *controller) managePods(ctx context.Context, j *batchv1.Job, pods []*v1.Pod, d decision) (made int, removed []*v1.Pod, err error) {
 	var mu sync.Mutex
 	err = podcontrol.InParallel(d.remove, func(p *v1.Pod) error {
 		if d.skipCounting && isTracked(p) {
@@ -218,7 +218,7 @@ func (c *controller) managePods(ctx context.Context, j *batchv1.Job, d decision)
 	if err != nil {
 		return 0, removed, err
 	}
-	made, err = podcontrol.SlowStart(len(d.create), func(i int) error { return c.control.Create(ctx, j, d.create[i]) })
+	made, err = c.control.CreateBatch(ctx, j, pods, j.Spec.Template.Size(), len(d.create), func(i int) error { return c.control.Create(ctx, j, d.create[i]) })
 	return made, removed, err
 }
 

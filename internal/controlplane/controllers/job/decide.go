@@ -10,10 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
-
-// burst is the maximum number of pods created or deleted in one reconciliation.
-const burst = 500
 
 // snapshot is the input of decide. Pods are shown without a finalizer that was removed already. The Job is a copy
 // whose status is updated in place.
@@ -130,7 +128,7 @@ func (d *decision) checkLimits(s snapshot, failed int) *batchv1.JobCondition {
 	if spec.ActiveDeadlineSeconds == nil || suspended(s.job) || s.job.Status.StartTime == nil {
 		return nil
 	}
-	left := time.Duration(*spec.ActiveDeadlineSeconds)*time.Second - s.now.Sub(s.job.Status.StartTime.Time)
+	left := s.job.Status.StartTime.Add(saturate.Seconds(*spec.ActiveDeadlineSeconds)).Sub(s.now)
 	if left <= 0 {
 		return condition(batchv1.JobFailureTarget, v1.ConditionTrue, batchv1.JobReasonDeadlineExceeded, "Job was active longer than specified deadline", s.now)
 	}
@@ -150,7 +148,7 @@ func restartedTooOften(s snapshot, limit int32) bool {
 			continue
 		}
 		for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-			restarts += c.RestartCount
+			restarts = saturate.Add(restarts, c.RestartCount)
 		}
 	}
 	return restarts > 0 && restarts >= limit
@@ -232,14 +230,14 @@ func (d *decision) manage(s snapshot, succeeded int) {
 		want = len(d.active)
 	}
 	if d.remove = surplusPods(j, d.active, len(d.active)-want, s.now); len(d.remove) > 0 {
-		d.remove = d.remove[:min(len(d.remove), burst)]
+		d.remove = d.remove[:min(len(d.remove), podcontrol.MaxBurst)]
 		return
 	}
 	missing := want - len(d.active)
 	if replacesOnlyFailed(j) {
 		missing -= len(podcontrol.Filter(s.pods, podcontrol.IsTerminating))
 	}
-	if missing = min(missing, burst); missing > 0 {
+	if missing = min(missing, podcontrol.Burst(j.Spec.Template.Size())); missing > 0 {
 		d.add(s, missing)
 	}
 }

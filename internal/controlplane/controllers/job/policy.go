@@ -7,6 +7,8 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // hasFailed reports whether a pod counts as failed. That includes a terminating pod, unless podReplacementPolicy
@@ -116,7 +118,7 @@ func atoi(s string) int {
 	if err != nil || n < 0 {
 		return 0
 	}
-	return n
+	return int(saturate.Int32(n))
 }
 
 // failsIndex reports whether the failure of a pod finishes its index.

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // maxUncounted limits the number of UIDs in the status.
@@ -98,9 +99,9 @@ func settle(j *batchv1.Job, held map[types.UID]bool) {
 	}
 	var n int32
 	u.Succeeded, n = count(u.Succeeded)
-	j.Status.Succeeded += n
+	j.Status.Succeeded = saturate.Add(j.Status.Succeeded, n)
 	u.Failed, n = count(u.Failed)
-	j.Status.Failed += n
+	j.Status.Failed = saturate.Add(j.Status.Failed, n)
 }
 
 // updateActive sets the counters for active, ready and terminating pods after pods were created and deleted.

@@ -6,6 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/cache"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/proa-project/proa/internal/kube/contain"
 )
 
 const (
@@ -22,30 +24,30 @@ type indexes struct {
 func (x *indexes) register(claims, volumes cache.SharedIndexInformer) error {
 	x.claims, x.volumes = claims.GetIndexer(), volumes.GetIndexer()
 	return errors.Join(
-		claims.AddIndexers(cache.Indexers{byVolume: namedVolume, byPending: pendingClass}),
-		volumes.AddIndexers(cache.Indexers{byClaim: namedClaim}),
+		claims.AddIndexers(cache.Indexers{byVolume: contain.Index("informer", namedVolume), byPending: contain.Index("informer", pendingClass)}),
+		volumes.AddIndexers(cache.Indexers{byClaim: contain.Index("informer", namedClaim)}),
 	)
 }
 
-func namedVolume(o any) ([]string, error) {
-	if claim, ok := o.(*v1.PersistentVolumeClaim); ok && claim.Spec.VolumeName != "" {
-		return []string{claim.Spec.VolumeName}, nil
+func namedVolume(claim *v1.PersistentVolumeClaim) []string {
+	if claim.Spec.VolumeName != "" {
+		return []string{claim.Spec.VolumeName}
 	}
-	return nil, nil
+	return nil
 }
 
-func pendingClass(o any) ([]string, error) {
-	if claim, ok := o.(*v1.PersistentVolumeClaim); ok && claim.Spec.VolumeName == "" {
-		return []string{storagehelpers.GetPersistentVolumeClaimClass(claim)}, nil
+func pendingClass(claim *v1.PersistentVolumeClaim) []string {
+	if claim.Spec.VolumeName == "" {
+		return []string{storagehelpers.GetPersistentVolumeClaimClass(claim)}
 	}
-	return nil, nil
+	return nil
 }
 
-func namedClaim(o any) ([]string, error) {
-	if volume, ok := o.(*v1.PersistentVolume); ok && volume.Spec.ClaimRef != nil {
-		return []string{volume.Spec.ClaimRef.Namespace + "/" + volume.Spec.ClaimRef.Name}, nil
+func namedClaim(volume *v1.PersistentVolume) []string {
+	if volume.Spec.ClaimRef != nil {
+		return []string{volume.Spec.ClaimRef.Namespace + "/" + volume.Spec.ClaimRef.Name}
 	}
-	return nil, nil
+	return nil
 }
 
 // claimsOf returns the keys of the claims that name a volume.

@@ -1,6 +1,10 @@
 package podcontrol
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/proa-project/proa/internal/kube/contain"
+)
 
 // maxBatch is how many writes a worker has under way at most, which is enough to keep the API server busy. More would only wait
 // there, and make all others wait with them.
@@ -12,7 +16,7 @@ const maxBatch = 16
 func SlowStart(n int, do func(i int) error) (good int, first error) {
 	var mu sync.Mutex
 	for started, size := 0, min(1, n); size > 0; size = min(2*size, n-started, maxBatch) {
-		var batch sync.WaitGroup
+		var batch contain.Group
 		for i := started; i < started+size; i++ {
 			batch.Go(func() {
 				err := do(i)
@@ -40,12 +44,12 @@ func SlowStart(n int, do func(i int) error) (good int, first error) {
 func InParallel[T any](all []T, do func(T) error) error {
 	room := make(chan struct{}, maxBatch)
 	errs := make([]error, len(all))
-	var calls sync.WaitGroup
+	var calls contain.Group
 	for i, one := range all {
 		room <- struct{}{}
 		calls.Go(func() {
+			defer func() { <-room }()
 			errs[i] = do(one)
-			<-room
 		})
 	}
 	calls.Wait()

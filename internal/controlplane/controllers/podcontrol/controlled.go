@@ -39,7 +39,12 @@ func (c Controlled[T]) By(owner types.UID) []T { return c.find(string(owner)) }
 func (c Controlled[T]) ByOrNone(owner metav1.Object) []T {
 	orphans := c.find(orphansOf(owner.GetNamespace())) // read first, since objects go from here to the others
 	own := c.By(owner.GetUID())
-	return append(own, slices.DeleteFunc(orphans, func(o T) bool {
-		return slices.ContainsFunc(own, func(adopted T) bool { return adopted.GetUID() == o.GetUID() })
-	})...)
+	if len(orphans) == 0 {
+		return own
+	}
+	owned := make(map[types.UID]bool, len(own))
+	for _, o := range own {
+		owned[o.GetUID()] = true
+	}
+	return append(own, slices.DeleteFunc(orphans, func(o T) bool { return owned[o.GetUID()] })...)
 }

@@ -1,5 +1,6 @@
 // Package reconcile has the work queue loop that all controllers share. Changes of objects add keys to the queue.
-// One function reconciles the object of a key. Failed keys are retried with an exponential backoff.
+// One function reconciles the object of a key. Namespaces take turns. A key whose reconciliation fails or panics is
+// retried with an exponential backoff.
 package reconcile
 
 import (
@@ -14,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
+
+	"github.com/proa-project/proa/internal/kube/contain"
 )
 
 // Limits of the backoff after a failed reconciliation.
@@ -54,6 +57,7 @@ type Loop struct {
 	reconcile Func
 	workers   int
 	queue     workqueue.TypedRateLimitingInterface[string]
+	order     *fairQueue
 	synced    []cache.DoneChecker
 	alongside []func(context.Context)
 
@@ -65,8 +69,17 @@ type Loop struct {
 // metrics, in which it should be the one that kube-controller-manager uses.
 func New(name string, workers int, do Func) *Loop {
 	limiter := workqueue.NewTypedItemExponentialFailureRateLimiter[string](minRetryDelay, maxRetryDelay)
-	queue := workqueue.NewTypedRateLimitingQueueWithConfig(limiter, workqueue.TypedRateLimitingQueueConfig[string]{Name: name, Clock: queueClock{}})
-	return &Loop{Name: name, reconcile: do, workers: workers, queue: queue, sizes: map[string]int{}}
+	order := newFairQueue()
+	ready := workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[string]{Name: name, Clock: queueClock{}, Queue: order})
+	delayed := workqueue.NewTypedDelayingQueueWithConfig(workqueue.TypedDelayingQueueConfig[string]{Name: name, Clock: queueClock{}, Queue: ready})
+	queue := workqueue.NewTypedRateLimitingQueueWithConfig(limiter, workqueue.TypedRateLimitingQueueConfig[string]{DelayingQueue: delayed})
+	return &Loop{Name: name, reconcile: do, workers: workers, queue: queue, order: order, sizes: map[string]int{}}
+}
+
+// SetNamespaceFunc is for a loop whose keys are not namespace/name. It must be called before any key is queued.
+// namespaceOf runs under the queue's lock, so it must not queue keys or wait for code that does.
+func (l *Loop) SetNamespaceFunc(namespaceOf func(key string) string) {
+	l.order.namespaceOf = namespaceOf
 }
 
 // Add queues a key.
@@ -127,7 +140,7 @@ func (l *Loop) WatchChanges(informer cache.SharedIndexInformer, keys func(old, c
 			l.addChanged(k)
 		}
 	}
-	registration, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
+	registration, err := informer.AddEventHandler(contain.Handler(l.Name, cache.ResourceEventHandlerFuncs{
 		AddFunc:    func(o any) { add(nil, o) },
 		UpdateFunc: add,
 		DeleteFunc: func(o any) {
@@ -136,7 +149,7 @@ func (l *Loop) WatchChanges(informer cache.SharedIndexInformer, keys func(old, c
 			}
 			add(o, nil)
 		},
-	})
+	}))
 	if err != nil {
 		return fmt.Errorf("%s controller: %w", l.Name, err)
 	}
@@ -201,7 +214,7 @@ func (l *Loop) processNext(ctx context.Context) bool {
 		return false
 	}
 	defer l.queue.Done(key)
-	switch err := l.reconcile(ctx, key); {
+	switch err := contain.Run(l.Name, key, func() error { return l.reconcile(ctx, key) }); {
 	case err == nil:
 		l.queue.Forget(key)
 	case apierrors.IsConflict(err): // an outdated cache, which is no failure worth a log entry

@@ -65,7 +65,7 @@ func (c *controller) reconcile(ctx context.Context, s Set) error {
 	terminating := podcontrol.Filter(all, func(p *v1.Pod) bool {
 		return podcontrol.IsTerminating(p) && metav1.IsControlledBy(p, s.Object) && podcontrol.BySelector[*v1.Pod](s.Selector)(p)
 	})
-	failure := c.manageReplicas(ctx, s, active)
+	failure := c.manageReplicas(ctx, s, all, active)
 	now, recheck := newStatus(s, active, len(terminating), failure, c.clock.Now())
 	if recheck > 0 {
 		c.loop.AddAfter(reconcile.KeyOf(s.Object), recheck)
@@ -78,15 +78,16 @@ func (c *controller) reconcile(ctx context.Context, s Set) error {
 	return failure
 }
 
-// manageReplicas creates or deletes pods.
-func (c *controller) manageReplicas(ctx context.Context, s Set, active []*v1.Pod) error {
+// manageReplicas creates or deletes pods. all includes terminated pods, and the orphans of the namespace.
+func (c *controller) manageReplicas(ctx context.Context, s Set, all, active []*v1.Pod) error {
 	var related []*v1.Pod
 	if len(active) > int(s.Replicas) {
 		related = c.relatedPods(s)
 	}
 	step := plan(s, active, related, c.clock.Now())
 	if step.create > 0 {
-		_, err := podcontrol.SlowStart(step.create, func(int) error {
+		own := podcontrol.Filter(all, func(p *v1.Pod) bool { return metav1.IsControlledBy(p, s.Object) })
+		_, err := c.control.CreateBatch(ctx, s.Object, own, s.Template.Size(), step.create, func(int) error {
 			return c.control.Create(ctx, s.Object, podcontrol.NewPod(s.Template, s.Object, c.control.Kind))
 		})
 		return err

@@ -12,8 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
 )
 
-// burst is the maximum number of pods created or deleted in one reconciliation.
-const burst = 500
+const burst = podcontrol.MaxBurst
 
 // Set is a ReplicaSet or a ReplicationController.
 type Set struct {

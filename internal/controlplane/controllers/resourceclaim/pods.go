@@ -22,6 +22,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
@@ -56,12 +57,12 @@ func Pods(client kubernetes.Interface, factory informer.Factory, recorder record
 	loop := reconcile.New("resourceclaim", 2, reconcile.ForEach(
 		func(namespace, name string) (*v1.Pod, error) { return c.pods.Pods(namespace).Get(name) }, c.reconcile))
 	return loop, errors.Join(
-		claims.AddIndexers(cache.Indexers{byOwner: func(o any) ([]string, error) {
-			if pod := owner(o.(*resourceapi.ResourceClaim)); pod != nil {
-				return []string{string(pod.UID)}, nil
+		claims.AddIndexers(cache.Indexers{byOwner: contain.Index("informer", func(claim *resourceapi.ResourceClaim) []string {
+			if pod := owner(claim); pod != nil {
+				return []string{string(pod.UID)}
 			}
-			return nil, nil
-		}}),
+			return nil
+		})}),
 		loop.Watch(pods.Informer(), func(o any) []string {
 			if p := o.(*v1.Pod); needsClaims(p) {
 				return []string{reconcile.KeyOf(p)}

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // Data returns the content of a revision: a strategic merge patch that restores the template. It must be the same,
@@ -71,7 +72,7 @@ func Next(history []*appsv1.ControllerRevision) int64 {
 	for _, r := range history {
 		highest = max(highest, r.Revision)
 	}
-	return highest + 1
+	return saturate.Add(highest, 1)
 }
 
 // Surplus returns the oldest unused revisions that exceed the limit. isUsed reports whether pods of a revision

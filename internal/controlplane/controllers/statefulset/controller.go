@@ -1,6 +1,6 @@
 // Package statefulset runs pods with stable names and volumes. It creates them in order, deletes them in reverse
 // order, and updates them starting with the highest ordinal. With podManagementPolicy Parallel it creates and
-// deletes all at once.
+// deletes them in batches, without waiting for any.
 package statefulset
 
 import (
@@ -203,7 +203,7 @@ func (c *controller) act(ctx context.Context, set *appsv1.StatefulSet, pods []*v
 			return err
 		}
 	}
-	_, made := podcontrol.SlowStart(len(s.create), func(i int) error { return c.create(ctx, set, s.create[i]) })
+	_, made := c.control.CreateBatch(ctx, set, pods, replicaBytes(set), len(s.create), func(i int) error { return c.create(ctx, set, s.create[i]) })
 	removed := podcontrol.InParallel(s.remove, func(p *v1.Pod) error {
 		done, err := c.control.DeleteWithoutEvent(ctx, set, p)
 		if done || err != nil {

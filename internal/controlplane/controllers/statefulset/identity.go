@@ -20,7 +20,7 @@ func ordinalOf(set *appsv1.StatefulSet, p *v1.Pod) (int, bool) {
 	if i < 0 || p.Name[:i] != set.Name {
 		return 0, false
 	}
-	n, err := strconv.ParseUint(p.Name[i+1:], 10, 31)
+	n, err := strconv.ParseUint(p.Name[i+1:], 10, 32) // start and replicas are int32, but their sum is not
 	return int(n), err == nil
 }
 
@@ -72,6 +72,18 @@ func setIdentity(p *v1.Pod, ordinal int) {
 
 func claimName(set *appsv1.StatefulSet, template *v1.PersistentVolumeClaim, ordinal int) string {
 	return fmt.Sprintf("%s-%s-%d", template.Name, set.Name, ordinal)
+}
+
+// claimOverhead stands for what a claim costs beyond its template: its metadata, its status and its volume.
+const claimOverhead = 2 << 10
+
+// replicaBytes estimates the encoded size of one pod with its claims.
+func replicaBytes(set *appsv1.StatefulSet) int {
+	size := set.Spec.Template.Size()
+	for i := range set.Spec.VolumeClaimTemplates {
+		size += set.Spec.VolumeClaimTemplates[i].Size() + claimOverhead
+	}
+	return size
 }
 
 // newClaims returns the claims of the pod with an ordinal.

@@ -2,6 +2,7 @@ package statefulset
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -37,33 +38,30 @@ type step struct {
 	recheck        time.Duration
 }
 
-// planner holds the state of one call of plan.
+// planner holds the state of one call of plan. Its size depends on the pods that exist, never on spec.replicas. A pod's
+// index is its ordinal minus the first ordinal.
 type planner struct {
 	snapshot
-	replicas []*v1.Pod       // by ordinal, including those to create
-	exists   map[string]bool // by pod name
+	replicas map[int]*v1.Pod // by index
+	indexes  []int           // the keys of replicas, in ascending order
 	surplus  []*v1.Pod       // beyond the replicas, highest ordinal first
+	removed  map[*v1.Pod]bool
 	step     step
 }
 
 func plan(s snapshot) step {
-	w := &planner{snapshot: s, exists: map[string]bool{}, replicas: make([]*v1.Pod, specReplicas(s.set))}
+	w := &planner{snapshot: s, replicas: make(map[int]*v1.Pod, len(s.pods)), removed: map[*v1.Pod]bool{}}
 	for _, p := range s.pods {
 		ordinal, ok := ordinalOf(s.set, p)
 		switch {
 		case !ok:
 		case inRange(s.set, ordinal):
 			w.replicas[ordinal-startOrdinal(s.set)] = p
-			w.exists[p.Name] = true
 		default:
 			w.surplus = append(w.surplus, p)
 		}
 	}
-	for i, p := range w.replicas {
-		if p == nil {
-			w.replicas[i] = w.newVersionedPod(i)
-		}
-	}
+	w.indexes = slices.Sorted(maps.Keys(w.replicas))
 	slices.SortFunc(w.surplus, func(a, b *v1.Pod) int {
 		i, _ := ordinalOf(s.set, a)
 		k, _ := ordinalOf(s.set, b)
@@ -147,15 +145,12 @@ func (w *planner) updateStatus() {
 // manage processes the pods in order: first those that should exist, then surplus ones, then those to update. With
 // OrderedReady, the first pod that is not as it should be ends the reconciliation.
 func (w *planner) manage() {
-	for i, p := range w.replicas {
-		if ok := w.ensureRunning(p); !ok && !w.parallel() {
-			if i >= w.partition() && w.rolling() {
-				w.replaceIdle(p)
-			}
-			return
-		}
+	if w.parallel() {
+		w.ensureAll()
+	} else if !w.ensureInOrder() {
+		return
 	}
-	unhealthy := w.firstUnavailable()
+	unhealthy := w.firstUnavailableSurplus()
 	for _, p := range w.surplus {
 		if ok := w.scaleDown(p, unhealthy); !ok && !w.parallel() {
 			return
@@ -163,6 +158,44 @@ func (w *planner) manage() {
 	}
 	if w.rolling() {
 		w.rollingUpdate()
+	}
+}
+
+// ensureInOrder handles the first replica that is missing or not running. It reports whether there is none.
+func (w *planner) ensureInOrder() bool {
+	for i := range specReplicas(w.set) {
+		p := w.replicas[i]
+		if p == nil {
+			w.create(i)
+			return false
+		}
+		if !w.ensureRunning(p) {
+			if i >= w.partition() && w.rolling() {
+				w.replaceIdle(p)
+			}
+			return false
+		}
+	}
+	return true
+}
+
+// ensureAll handles all existing replicas, and creates a burst of the missing ones.
+func (w *planner) ensureAll() {
+	for _, i := range w.indexes {
+		w.ensureRunning(w.replicas[i])
+	}
+	left := podcontrol.Burst(max(replicaBytes(w.set), w.current.template.Size()))
+	for i := 0; i < specReplicas(w.set) && left > 0; i++ {
+		if w.replicas[i] == nil {
+			w.create(i)
+			left--
+		}
+	}
+}
+
+func (w *planner) create(index int) {
+	if p := w.newVersionedPod(index); !w.staleClaims(p) {
+		w.step.create = append(w.step.create, p)
 	}
 }
 
@@ -181,14 +214,9 @@ func runsContainer(p *v1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(c v1.ContainerStatus) bool { return c.State.Running != nil })
 }
 
-// ensureRunning creates or replaces a pod if necessary. ok is false if later pods have to wait for it.
+// ensureRunning replaces or repairs a pod if necessary. ok is false if later pods have to wait for it.
 func (w *planner) ensureRunning(p *v1.Pod) (ok bool) {
 	switch {
-	case !w.exists[p.Name]:
-		if !w.staleClaims(p) {
-			w.step.create = append(w.step.create, p)
-		}
-		return false
 	case podcontrol.IsTerminal(p): // created again after its deletion
 		w.remove(p)
 		return false
@@ -204,9 +232,10 @@ func (w *planner) ensureRunning(p *v1.Pod) (ok bool) {
 	return true
 }
 
+// remove deletes a pod, unless it is terminating or the burst is full.
 func (w *planner) remove(p *v1.Pod) {
-	if p.DeletionTimestamp == nil {
-		w.step.remove = append(w.step.remove, p)
+	if p.DeletionTimestamp == nil && len(w.step.remove) < podcontrol.MaxBurst {
+		w.step.remove, w.removed[p] = append(w.step.remove, p), true
 	}
 }
 
@@ -223,13 +252,8 @@ func (w *planner) scaleDown(p, unhealthy *v1.Pod) (ok bool) {
 	return false
 }
 
-// firstUnavailable returns the unavailable pod with the lowest ordinal.
-func (w *planner) firstUnavailable() *v1.Pod {
-	for _, p := range w.replicas {
-		if w.unavailable(p) {
-			return p
-		}
-	}
+// firstUnavailableSurplus returns the unavailable surplus pod with the lowest ordinal.
+func (w *planner) firstUnavailableSurplus() *v1.Pod {
 	for _, p := range slices.Backward(w.surplus) {
 		if w.unavailable(p) {
 			return p
@@ -239,7 +263,7 @@ func (w *planner) firstUnavailable() *v1.Pod {
 }
 
 func (w *planner) old(p *v1.Pod) bool {
-	return w.exists[p.Name] && revisionOf(p) != w.update.name && p.DeletionTimestamp == nil && !slices.Contains(w.step.remove, p)
+	return revisionOf(p) != w.update.name && p.DeletionTimestamp == nil && !w.removed[p]
 }
 
 // rollingUpdate deletes pods of old revisions, from the highest ordinal down to the partition, within
@@ -247,26 +271,26 @@ func (w *planner) old(p *v1.Pod) bool {
 func (w *planner) rollingUpdate() {
 	most := 1
 	if r := w.set.Spec.UpdateStrategy.RollingUpdate; r != nil && r.MaxUnavailable != nil {
-		if n, err := intstr.GetScaledValueFromIntOrPercent(r.MaxUnavailable, len(w.replicas), false); err == nil {
+		if n, err := intstr.GetScaledValueFromIntOrPercent(r.MaxUnavailable, specReplicas(w.set), false); err == nil {
 			most = max(n, 1)
 		}
 	}
-	missing := 0
+	missing := specReplicas(w.set) - len(w.replicas)
 	for _, p := range w.replicas {
 		if w.unavailable(p) {
 			missing++
 		}
 	}
-	from := min(w.partition(), len(w.replicas))
+	from, _ := slices.BinarySearch(w.indexes, w.partition())
 	if w.parallel() { // deleting an unavailable pod costs nothing
-		for _, p := range slices.Backward(w.replicas[from:]) {
-			if w.old(p) && !w.available(p) {
+		for _, i := range slices.Backward(w.indexes[from:]) {
+			if p := w.replicas[i]; w.old(p) && !w.available(p) {
 				w.deleteOutdated(p)
 			}
 		}
 	}
-	for _, p := range slices.Backward(w.replicas[from:]) {
-		if missing < most && w.old(p) {
+	for _, i := range slices.Backward(w.indexes[from:]) {
+		if p := w.replicas[i]; missing < most && w.old(p) {
 			w.deleteOutdated(p)
 			missing++
 		}
@@ -275,7 +299,7 @@ func (w *planner) rollingUpdate() {
 
 func (w *planner) deleteOutdated(p *v1.Pod) {
 	w.remove(p)
-	if revisionOf(p) == w.current.name {
+	if w.removed[p] && revisionOf(p) == w.current.name {
 		w.step.status.CurrentReplicas--
 	}
 }

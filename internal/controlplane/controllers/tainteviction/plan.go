@@ -7,6 +7,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
+	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
 // noExecuteTaints returns the taints that evict pods.
@@ -60,7 +61,7 @@ func toleratedFor(tolerations []v1.Toleration, taint *v1.Taint) (limit time.Dura
 		if t.TolerationSeconds == nil {
 			continue
 		}
-		d := time.Duration(max(0, *t.TolerationSeconds)) * time.Second
+		d := saturate.Seconds(max(0, *t.TolerationSeconds))
 		if forever || d < limit {
 			limit = d
 		}

@@ -1,0 +1,92 @@
+package podcontrol
+
+import (
+	"context"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/sys/memory"
+)
+
+// MaxBurst is the maximum number of pods that one reconciliation creates or deletes.
+const MaxBurst = 500
+
+// burstBytes limits the encoded size of the pods that one reconciliation creates.
+const burstBytes = 4 << 20
+
+// Burst returns how many pods of an encoded size one reconciliation may create. The events of these pods trigger the next.
+func Burst(podBytes int) int { return min(max(burstBytes/max(podBytes, 1), 1), MaxBurst) }
+
+// backlog limits the pods of one owner that do not run. Nodes limit the running pods, but nothing else keeps a workload
+// with millions of replicas from filling memory and etcd with the others. A workload of any size still gets all its pods,
+// as fast as they start.
+type backlog struct {
+	pending      int
+	pendingBytes int // encoded size of the pending pods
+	failed       int // 0 for no limit: the pod garbage collector has one for the cluster
+	cause        string
+}
+
+// minPending is the number of pending pods that an owner may always have.
+const minPending = 5
+
+// pressureShare is the percentage of the server's heap limit from which on backlogs shrink. It is below memory.Short, so that
+// they stop growing before the API server rejects watches.
+const pressureShare = 50
+
+var (
+	normalBacklog   = backlog{pending: 5000, pendingBytes: 32 << 20}
+	pressureBacklog = backlog{pending: 100, pendingBytes: 1 << 20, failed: 500, cause: " while the server is low on memory"}
+	shortBacklog    = backlog{pending: minPending, failed: 500, cause: " while the server is almost out of memory"}
+)
+
+func currentBacklog() backlog {
+	switch {
+	case !memory.Exceeds(pressureShare):
+		return normalBacklog
+	case !memory.Short():
+		return pressureBacklog
+	}
+	return shortBacklog
+}
+
+// room returns how many pods of an encoded size an owner of the existing pods may create. If none, the error says why.
+func (b backlog) room(existing []*v1.Pod, podBytes int) (int, error) {
+	pending, failed := 0, 0
+	for _, p := range existing {
+		switch p.Status.Phase {
+		case v1.PodRunning, v1.PodSucceeded:
+		case v1.PodFailed:
+			failed++
+		default:
+			if p.DeletionTimestamp == nil {
+				pending++
+			}
+		}
+	}
+	limit := max(min(b.pending, b.pendingBytes/max(podBytes, 1)), minPending)
+	switch {
+	case pending >= limit:
+		return 0, fmt.Errorf("%d pods are pending, and the limit for this workload is %d%s; more are created as they start", pending, limit, b.cause)
+	case b.failed > 0 && failed >= b.failed:
+		return 0, fmt.Errorf("%d pods have failed, and the limit for this workload is %d%s; more are created once they are deleted", failed, b.failed, b.cause)
+	}
+	return limit - pending, nil
+}
+
+// CreateBatch calls create for up to n pods of an encoded size, as SlowStart does, within Burst and the owner's backlog. If
+// the backlog is full, it records an event and returns an error. existing are the owner's pods in all phases.
+func (c *Control) CreateBatch(ctx context.Context, owner Owner, existing []*v1.Pod, podBytes, n int, create func(i int) error) (made int, err error) {
+	if n == 0 {
+		return 0, nil
+	}
+	room, err := currentBacklog().room(existing, podBytes)
+	if err != nil {
+		if ctx.Err() == nil {
+			c.recorder.Eventf(owner, v1.EventTypeWarning, "FailedCreate", "Error creating: %v", err)
+		}
+		return 0, err
+	}
+	return SlowStart(min(n, room, Burst(podBytes)), create)
+}
