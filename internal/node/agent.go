@@ -45,6 +45,7 @@ type Agent struct {
 	journal       *journal.Journal
 	history       *history.Files
 	observer      *observe.Observer
+	executor      *execute.Executor   // from Run on
 	loop          *loop.Loop          // from Run on
 	status        *loop.StatusManager // from Run on
 	ready         chan struct{}       // closed once loop is set
@@ -136,7 +137,7 @@ func (a *Agent) newLoop(ctx context.Context, runtimeName string, kept map[types.
 		return err
 	}
 	services := informer.Services(a.cfg.Informers)
-	executor := execute.New(execute.Config{
+	a.executor = execute.New(execute.Config{
 		Runtime: a.cfg.Runtime, Images: a.cfg.Images, Volumes: a.cfg.Volumes, Cgroups: a.cfg.Cgroups,
 		Objects: &objects{client: a.cfg.Client, services: services.Lister(), synced: services.Informer().HasSynced},
 		Node:    a.nodeFacts, Userns: userns, DevicePlugins: a.cfg.DevicePlugins, Claims: a.cfg.Claims, CredentialProviders: a.cfg.CredentialProviders, ImageAccess: access, LogLinks: a.cfg.logLinks(),
@@ -157,7 +158,7 @@ func (a *Agent) newLoop(ctx context.Context, runtimeName string, kept map[types.
 		hasDevices[uid] = true
 	}
 	a.loop, err = loop.New(loop.Config{
-		Observer: a.observer, Executor: executor, Journal: a.journal, Events: recorder, Status: a.status,
+		Observer: a.observer, Executor: a.executor, Journal: a.journal, Events: recorder, Status: a.status,
 		Histories: a.history, StoredHistories: stored, HasDevices: hasDevices, DeviceHealth: a.cfg.Claims,
 		Probes: a.cfg.Probes, MirrorPods: a.cfg.MirrorPods, Node: a.cfg.Node, LocalNode: a.cfg.LocalNode, LatestNode: a.latestNode, HostIPs: a.cfg.HostIPs, ExtraAdmission: a.cfg.ExtraAdmission, AdmittedChanged: a.setBurstableShares,
 		Started:     a.cfg.Metrics.PodStarted,
@@ -412,13 +413,6 @@ func (a *Agent) Why(namespace, name string) []Explanation {
 		return nil
 	}
 	return a.loop.Why(namespace, name)
-}
-
-// Evict ends a pod with phase Failed.
-func (a *Agent) Evict(uid types.UID, reason, message string, grace time.Duration) {
-	if a.running() {
-		a.loop.Evict(uid, podlife.Desired{Reason: reason, Message: message, Grace: grace})
-	}
 }
 
 // RetryNow makes a pod repeat its failed actions at once, since what they failed for may have changed.

@@ -15,6 +15,7 @@
 //	agent.go       New, Run: how the parts are connected
 //	config.go      dependencies and settings
 //	pods.go        sources of pods: the API, static pods, leftovers on the node
+//	reclaim.go     what the eviction manager asks of the agent
 //	objects.go     API objects that pods refer to
 //	latestnode.go  the node object, bypassing the cache
 //	ports.go       interfaces of the dependencies

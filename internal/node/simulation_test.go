@@ -257,6 +257,7 @@ func (s *simulation) step() {
 
 // crashAt sets a crash point and causes an event that leads there.
 func (s *simulation) crashAt(point string) {
+	s.truth.injectFailure() // the dying agent may still record the interrupted call as a failure
 	deed, _, _ := strings.Cut(strings.TrimPrefix(point, "API "), " ")
 	switch {
 	case deed == "UpdateContainerResources":

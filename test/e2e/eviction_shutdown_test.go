@@ -89,13 +89,13 @@ func TestNodeShutdown(t *testing.T) {
 	t.Parallel()
 	s := alone(t)
 	volume := "  volumes: [{name: v, hostPath: {path: " + t.TempDir() + "}}]"
-	ends := func(name, more string) string {
-		script := "trap 'echo " + name + " >> /v/order; sleep 1; exit 0' TERM; while :; do sleep 0.05; done"
+	ends := func(name, code, more string) string {
+		script := "trap 'echo " + name + " >> /v/order; sleep 1; exit " + code + "' TERM; while :; do sleep 0.05; done"
 		manifest := strings.Replace(busybox(name, script, volume+more), "terminationGracePeriodSeconds: 1", "terminationGracePeriodSeconds: 20", 1)
 		return strings.Replace(manifest, "    image:", "    volumeMounts: [{name: v, mountPath: /v}]\n    image:", 1)
 	}
-	s.apply(ends("system", "\n  priorityClassName: system-node-critical"))
-	s.apply(ends("plain", ""))
+	s.apply(ends("system", "1", "\n  priorityClassName: system-node-critical"))
+	s.apply(ends("plain", "1", ""))
 	s.ready("system")
 	s.ready("plain")
 	s.contains(s.kubectl("get", "events"), "Starting kubelet")

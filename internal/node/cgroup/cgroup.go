@@ -42,6 +42,7 @@ type Tree struct {
 	dirs       map[string]string
 	pids       int64 // at most in a pod; 0 = no limit
 	noCPUQuota bool
+	allMemory  int64 // see LimitAll
 }
 
 // LimitPIDs sets how many processes and threads a pod may have; 0 = no limit. It

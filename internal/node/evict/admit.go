@@ -9,6 +9,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/node/podlife"
 )
 
 // Reason of evicted and refused pods.
@@ -23,7 +24,7 @@ func Refuse(pressure map[v1.NodeConditionType]bool, pod *v1.Pod) string {
 			conditions = append(conditions, c)
 		}
 	}
-	if len(conditions) == 0 || critical(pod) {
+	if len(conditions) == 0 || podlife.IsCritical(pod) {
 		return ""
 	}
 	slices.Sort(conditions)

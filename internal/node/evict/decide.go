@@ -13,6 +13,7 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/kube/saturate"
+	"github.com/proa-project/proa/internal/node/podlife"
 )
 
 // hardEvictionGrace is the grace period of a pod that is evicted at a hard threshold.
@@ -54,11 +55,13 @@ type Eviction struct {
 	UID     types.UID
 	Grace   time.Duration
 	Message string
+	// Annotations of the eviction's event name the resource and the containers that exceed their requests.
+	Annotations map[string]string
 }
 
 // signalOrder says which signal is dealt with first: without memory processes are killed at once, disks fill slowly.
 var signalOrder = map[Signal]int{
-	MemoryAvailable: 0, PIDAvailable: 1, NodeFSAvailable: 2, NodeFSInodesFree: 3, ImageFSAvailable: 4, ImageFSInodesFree: 5,
+	MemoryAvailable: 0, AllocatableMemoryAvailable: 0, PIDAvailable: 1, NodeFSAvailable: 2, NodeFSInodesFree: 3, ImageFSAvailable: 4, ImageFSInodesFree: 5,
 }
 
 // Decide says what is to be done about the signals. It evicts one pod at most for a threshold, and every pod that is over its own limits.
@@ -95,7 +98,7 @@ func onDisk(s Signal) bool { return signalCondition[s] == v1.NodeDiskPressure }
 func evictOverLimit(pods []Pod) []Eviction {
 	var out []Eviction
 	for i := range pods {
-		if why := overLimit(&pods[i]); why != "" && !critical(pods[i].Pod) {
+		if why := overLimit(&pods[i]); why != "" && !podlife.IsCritical(pods[i].Pod) {
 			out = append(out, Eviction{UID: pods[i].UID, Grace: hardEvictionGrace, Message: why})
 		}
 	}
@@ -105,7 +108,7 @@ func evictOverLimit(pods []Pod) []Eviction {
 // evictFor picks the pod that is evicted for a threshold.
 func evictFor(in *Input, t *Threshold) []Eviction {
 	for _, p := range rank(in.Pods, t.Signal) {
-		if critical(p.Pod) {
+		if podlife.IsCritical(p.Pod) {
 			continue
 		}
 		grace := hardEvictionGrace
@@ -115,25 +118,35 @@ func evictFor(in *Input, t *Threshold) []Eviction {
 				grace = min(grace, saturate.Seconds(*p.Spec.TerminationGracePeriodSeconds))
 			}
 		}
-		return []Eviction{{Signal: t.Signal, UID: p.UID, Grace: grace, Message: message(&p, t, in.Signals[t.Signal])}}
+		message, annotations := explain(&p, t, in.Signals[t.Signal])
+		return []Eviction{{Signal: t.Signal, UID: p.UID, Grace: grace, Message: message, Annotations: annotations}}
 	}
 	return nil
 }
 
-// message returns the reason of an eviction in upstream's words, which users search for.
-func message(p *Pod, t *Threshold, o Observation) string {
+// explain returns the message and the annotations of an eviction in upstream's words, which users search for.
+func explain(p *Pod, t *Threshold, o Observation) (string, map[string]string) {
 	name := signalResource[t.Signal]
+	annotations := map[string]string{"starved_resource": string(name)}
 	var b strings.Builder
 	fmt.Fprintf(&b, "The node was low on resource: %s. ", name)
 	fmt.Fprintf(&b, "Threshold quantity: %s, available: %s. ", quantity(name, t.Of(o.Capacity)), quantity(name, o.Available))
+	if r := p.Spec.Resources; r != nil && name == v1.ResourceMemory && !r.Requests.Memory().IsZero() {
+		used := quantity(name, p.Usage.Memory)
+		fmt.Fprintf(&b, "Pod %s was using %s, request is %s, has larger consumption of %s. ", p.Name, used, r.Requests.Memory(), name)
+		annotations["offending_pod"], annotations["offending_pod_usage"] = p.Name, used
+	}
+	var offenders, usages []string
 	for _, c := range pods.LongRunning(&p.Spec) {
 		used, known := containerUse(p.Usage.Containers[c.Name], name)
 		requested := c.Resources.Requests[name]
 		if known && used > saturate.Value(requested) {
 			fmt.Fprintf(&b, "Container %s was using %s, request is %s, has larger consumption of %s. ", c.Name, quantity(name, used), requested.String(), name)
+			offenders, usages = append(offenders, c.Name), append(usages, quantity(name, used))
 		}
 	}
-	return b.String()
+	annotations["offending_containers"], annotations["offending_containers_usage"] = strings.Join(offenders, ","), strings.Join(usages, ",")
+	return b.String(), annotations
 }
 
 func containerUse(u ContainerUsage, name v1.ResourceName) (int64, bool) {

@@ -16,6 +16,8 @@ import (
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 	"k8s.io/utils/ptr"
 	"pgregory.net/rapid"
+
+	"github.com/proa-project/proa/internal/node/podlife"
 )
 
 var now = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
@@ -131,7 +133,7 @@ func TestDecideProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var pods []Pod
 		for i := range rapid.IntRange(0, 8).Draw(t, "pods") {
-			pods = append(pods, pod(fmt.Sprint(i), rapid.Int64Range(0, 100).Draw(t, "used"), rapid.Int64Range(0, 100).Draw(t, "requested"), rapid.SampledFrom([]int32{-1, 0, 1, systemCritical}).Draw(t, "priority")))
+			pods = append(pods, pod(fmt.Sprint(i), rapid.Int64Range(0, 100).Draw(t, "used"), rapid.Int64Range(0, 100).Draw(t, "requested"), rapid.SampledFrom([]int32{-1, 0, 1, 2_000_000_000}).Draw(t, "priority")))
 		}
 		in := Input{Now: now, Thresholds: DefaultThresholds(false), Measured: rapid.Bool().Draw(t, "measured"), Reclaimed: rapid.Bool().Draw(t, "reclaimed"), Pods: pods, Signals: map[Signal]Observation{}}
 		short := false
@@ -148,7 +150,7 @@ func TestDecideProperties(t *testing.T) {
 			t.Fatalf("evicts %+v", out.Evict)
 		}
 		for _, e := range out.Evict {
-			if p := pods[slices.IndexFunc(pods, func(p Pod) bool { return p.UID == e.UID })]; critical(p.Pod) || !strings.HasPrefix(e.Message, "The node was low on resource") {
+			if p := pods[slices.IndexFunc(pods, func(p Pod) bool { return p.UID == e.UID })]; podlife.IsCritical(p.Pod) || !strings.HasPrefix(e.Message, "The node was low on resource") {
 				t.Fatalf("evicts %+v", e)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 
 	"github.com/proa-project/proa/internal/kube/pods"
@@ -16,6 +17,8 @@ import (
 const (
 	// interval is how often the signals are read, and the usage of pods that have local-storage limits.
 	interval = 10 * time.Second
+	// stopSlack is how long after its grace period an evicted pod may delay the next eviction.
+	stopSlack = 30 * time.Second
 	// defaultTransition is upstream's default of evictionPressureTransitionPeriod.
 	defaultTransition = 5 * time.Minute
 )
@@ -25,7 +28,10 @@ type Config struct {
 	// Node returns the node's own stats, which is cheap. Summary also measures the pods.
 	Node    func(context.Context) (*statsapi.NodeStats, error)
 	Summary func(context.Context) (*statsapi.Summary, error)
-	// Pods are the running pods of the node.
+	// PodsMemory returns the memory limit of all pods together and what is left of it. It returns
+	// false if there is no limit. It may be nil.
+	PodsMemory func() (Observation, bool)
+	// Pods are the pods of the node.
 	Pods func() []*v1.Pod
 	// Evict ends a pod, which then has failed.
 	Evict func(*v1.Pod, Eviction)
@@ -48,6 +54,7 @@ type Manager struct {
 	cfg      Config
 	memory   Memory
 	reported map[v1.NodeConditionType]bool
+	evicted  map[types.UID]time.Time // evicted pods that are still stopping, and until when they delay further evictions
 }
 
 // New makes a Manager.
@@ -64,7 +71,8 @@ func New(cfg Config) (*Manager, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
 	}
-	return &Manager{cfg: cfg}, nil
+	cfg.Thresholds = withAllocatable(cfg.Thresholds)
+	return &Manager{cfg: cfg, evicted: map[types.UID]time.Time{}}, nil
 }
 
 // Run watches until ctx ends.
@@ -90,17 +98,20 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	in := Input{Now: now, Memory: m.memory, Thresholds: m.cfg.Thresholds, Signals: SignalsOf(node), Transition: m.cfg.Transition, MaxSoftGrace: m.cfg.MaxSoftGrace}
-	if slices.ContainsFunc(m.cfg.Pods(), hasDiskLimits) {
+	in := Input{Now: now, Memory: m.memory, Thresholds: m.cfg.Thresholds, Signals: m.signals(node), Transition: m.cfg.Transition, MaxSoftGrace: m.cfg.MaxSoftGrace}
+	if slices.ContainsFunc(m.candidates(), hasDiskLimits) {
 		if err := m.measure(ctx, &in); err != nil {
 			return err
 		}
 	}
+	waiting := m.awaitsEvicted(now)
 	for range 3 {
 		out := Decide(in)
 		m.memory = out.Memory
 		m.reportConditions(out)
 		switch {
+		case waiting:
+			return nil
 		case out.Reclaim:
 			m.event("EvictionThresholdMet", "Attempting to reclaim "+string(out.Resource))
 			if m.cfg.Reclaim != nil {
@@ -111,18 +122,51 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
 			if node, err = m.cfg.Node(ctx); err != nil {
 				return err
 			}
-			in.Reclaimed, in.Signals, in.Memory = true, SignalsOf(node), out.Memory
+			in.Reclaimed, in.Signals, in.Memory = true, m.signals(node), out.Memory
 		case out.Measure:
 			if err := m.measure(ctx, &in); err != nil {
 				return err
 			}
 			in.Memory = out.Memory
 		default:
-			m.evict(out)
+			m.evict(out, now)
 			return nil
 		}
 	}
 	return nil
+}
+
+func (m *Manager) signals(node *statsapi.NodeStats) map[Signal]Observation {
+	signals := SignalsOf(node)
+	if m.cfg.PodsMemory != nil {
+		if o, limited := m.cfg.PodsMemory(); limited {
+			signals[AllocatableMemoryAvailable] = o
+		}
+	}
+	return signals
+}
+
+// candidates returns the pods that can be evicted: they have neither terminated nor been evicted already.
+func (m *Manager) candidates() []*v1.Pod {
+	return slices.DeleteFunc(slices.Clone(m.cfg.Pods()), func(p *v1.Pod) bool { return terminal(p) || !m.evicted[p.UID].IsZero() })
+}
+
+// awaitsEvicted reports whether an evicted pod is still stopping. The signals do not show yet what
+// it frees, so another eviction could be needless.
+func (m *Manager) awaitsEvicted(now time.Time) (waiting bool) {
+	all := m.cfg.Pods()
+	for uid, until := range m.evicted {
+		if !slices.ContainsFunc(all, func(p *v1.Pod) bool { return p.UID == uid && !terminal(p) }) {
+			delete(m.evicted, uid)
+		} else if now.Before(until) {
+			waiting = true
+		}
+	}
+	return waiting
+}
+
+func terminal(pod *v1.Pod) bool {
+	return pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
 }
 
 func (m *Manager) measure(ctx context.Context, in *Input) error {
@@ -130,7 +174,7 @@ func (m *Manager) measure(ctx context.Context, in *Input) error {
 	if err != nil {
 		return err
 	}
-	in.Pods, in.Measured = PodsOf(m.cfg.Pods(), summary), true
+	in.Pods, in.Measured = PodsOf(m.candidates(), summary), true
 	return nil
 }
 
@@ -148,7 +192,7 @@ func (m *Manager) reportConditions(out Output) {
 	m.cfg.Pressure(out.Conditions)
 }
 
-func (m *Manager) evict(out Output) {
+func (m *Manager) evict(out Output, now time.Time) {
 	if out.Resource != "" && len(out.Evict) == 0 {
 		m.cfg.Log.Warn("Short of a resource and no pod to evict", "resource", out.Resource)
 	}
@@ -157,6 +201,7 @@ func (m *Manager) evict(out Output) {
 			if pod.UID == eviction.UID {
 				m.cfg.Log.Info("Pod evicted", pods.LogAttr(pod), "message", eviction.Message)
 				m.cfg.Evict(pod, eviction)
+				m.evicted[pod.UID] = now.Add(eviction.Grace + stopSlack)
 			}
 		}
 	}

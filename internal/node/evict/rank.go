@@ -8,11 +8,7 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 
 	"github.com/proa-project/proa/internal/kube/saturate"
-	"github.com/proa-project/proa/internal/node/podlife"
 )
-
-// systemCritical is the least priority that the system's own classes have.
-const systemCritical = 2_000_000_000
 
 // Pod is a running pod with its usage.
 type Pod struct {
@@ -31,12 +27,6 @@ type Usage struct {
 // ContainerUsage is the usage of one container in bytes.
 type ContainerUsage struct {
 	Memory, Disk int64
-}
-
-// critical reports whether the pod is never evicted: static pods, which no controller starts elsewhere, and those of the system's
-// priority classes.
-func critical(pod *v1.Pod) bool {
-	return podlife.IsStatic(pod) || pod.Spec.Priority != nil && *pod.Spec.Priority >= systemCritical
 }
 
 // rank sorts pods in the order of their eviction for a signal: those above their requests first, then by priority, then by how far they

@@ -2,6 +2,7 @@ package evict
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -19,6 +20,9 @@ const (
 	NodeFSAvailable  Signal = "nodefs.available"
 	NodeFSInodesFree Signal = "nodefs.inodesFree"
 	PIDAvailable     Signal = "pid.available"
+	// AllocatableMemoryAvailable is what is left below the limit of all pods together. It is not
+	// configured: it has the hard threshold of MemoryAvailable.
+	AllocatableMemoryAvailable Signal = "allocatableMemory.available"
 	// Of the file system that images lie on.
 	ImageFSAvailable  Signal = "imagefs.available"
 	ImageFSInodesFree Signal = "imagefs.inodesFree"
@@ -68,33 +72,47 @@ func DefaultThresholds(separateImageFS bool) []Threshold {
 	return out
 }
 
+// withAllocatable returns the thresholds with a copy of the hard one for memory, for AllocatableMemoryAvailable.
+func withAllocatable(thresholds []Threshold) []Threshold {
+	all := slices.Clone(thresholds)
+	for _, t := range thresholds {
+		if t.Signal == MemoryAvailable && t.Grace == 0 {
+			t.Signal = AllocatableMemoryAvailable
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
 // isMet reports whether too little is left. A threshold that was met before stays met until MinReclaim is left beyond it.
 func (t *Threshold) isMet(o Observation, before bool) bool {
 	limit := t.Of(o.Capacity)
 	if before {
-		limit += t.MinReclaim.Of(o.Capacity)
+		limit = saturate.Add(limit, t.MinReclaim.Of(o.Capacity))
 	}
 	return o.Available < limit
 }
 
 // signalResource is the resource of a signal, as messages and pod specs name it.
 var signalResource = map[Signal]v1.ResourceName{
-	MemoryAvailable:   v1.ResourceMemory,
-	NodeFSAvailable:   v1.ResourceEphemeralStorage,
-	NodeFSInodesFree:  "inodes",
-	ImageFSAvailable:  v1.ResourceEphemeralStorage,
-	ImageFSInodesFree: "inodes",
-	PIDAvailable:      "pids",
+	MemoryAvailable:            v1.ResourceMemory,
+	AllocatableMemoryAvailable: v1.ResourceMemory,
+	NodeFSAvailable:            v1.ResourceEphemeralStorage,
+	NodeFSInodesFree:           "inodes",
+	ImageFSAvailable:           v1.ResourceEphemeralStorage,
+	ImageFSInodesFree:          "inodes",
+	PIDAvailable:               "pids",
 }
 
 // signalCondition is the node condition that a signal sets.
 var signalCondition = map[Signal]v1.NodeConditionType{
-	MemoryAvailable:   v1.NodeMemoryPressure,
-	NodeFSAvailable:   v1.NodeDiskPressure,
-	NodeFSInodesFree:  v1.NodeDiskPressure,
-	ImageFSAvailable:  v1.NodeDiskPressure,
-	ImageFSInodesFree: v1.NodeDiskPressure,
-	PIDAvailable:      v1.NodePIDPressure,
+	MemoryAvailable:            v1.NodeMemoryPressure,
+	AllocatableMemoryAvailable: v1.NodeMemoryPressure,
+	NodeFSAvailable:            v1.NodeDiskPressure,
+	NodeFSInodesFree:           v1.NodeDiskPressure,
+	ImageFSAvailable:           v1.NodeDiskPressure,
+	ImageFSInodesFree:          v1.NodeDiskPressure,
+	PIDAvailable:               v1.NodePIDPressure,
 }
 
 // Memory is what Decide must know of earlier calls. It begins as the zero value.

@@ -9,8 +9,13 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// admit decides whether the node admits the pod; nil if the node is not known yet.
-func (l *Loop) admit(pod *v1.Pod) *podlife.Admission {
+// admit decides whether the node admits the worker's pod. It returns nil while the node is not
+// known, and while pods that it has preempted are stopping.
+func (l *Loop) admit(w *worker) *podlife.Admission {
+	pod := w.pod
+	if l.anyAdmitted(w.victims) {
+		return nil
+	}
 	node := l.cfg.Node()
 	if node == nil && podlife.IsStatic(pod) && l.cfg.LocalNode != nil {
 		node = l.cfg.LocalNode()
@@ -34,7 +39,30 @@ func (l *Loop) admit(pod *v1.Pod) *podlife.Admission {
 	if l.cfg.LatestNode != nil {
 		node = cmp.Or(l.cfg.LatestNode(), node)
 	}
-	return new(l.reserveResources(node, pod))
+	a := l.reserveResources(node, pod)
+	if !a.Admitted {
+		if w.victims = l.preempt(node, pod); len(w.victims) > 0 {
+			return nil
+		}
+	}
+	return &a
+}
+
+// preempt stops the pods that must make room for a critical pod, and returns them.
+func (l *Loop) preempt(node *v1.Node, pod *v1.Pod) (victims []*v1.Pod) {
+	const reason, message = "Preempting", "Preempted in order to admit critical pod"
+	l.locked(func() { victims = podlife.Victims(node, l.otherAdmitted(pod.UID), pod) })
+	for _, victim := range victims {
+		l.cfg.Events.Record(victim, podlife.Event{Warning: true, Reason: reason, Message: message})
+		l.Evict(victim.UID, podlife.Desired{Reason: reason, Message: message, Grace: gracePeriod(victim)})
+	}
+	return victims
+}
+
+func (l *Loop) anyAdmitted(pods []*v1.Pod) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(pods, func(p *v1.Pod) bool { return l.admitted[p.UID].Pod != nil })
 }
 
 // isScheduled reports whether the pod was bound to the node, rather than created with a node name.

@@ -208,7 +208,7 @@ func (l *Loop) AddProbeResult(r podlife.ProbeResult) {
 	l.enqueue(r.UID, func(u *updates) { u.probes = append(u.probes, r) })
 }
 
-// Evict ends a pod with phase Failed and the reason and message of d.
+// Evict stops a pod for good, with the reason and message of d.
 func (l *Loop) Evict(uid types.UID, d podlife.Desired) {
 	d.Stop = podlife.StopEvicted
 	l.enqueue(uid, func(u *updates) { u.eviction = &d })

@@ -40,6 +40,7 @@ type worker struct {
 	endedFor int // watchers up to this number know that the pod has ended. Guarded by watchers.mu.
 	mirror   *v1.Pod
 	eviction *podlife.Desired
+	victims  []*v1.Pod // preempted for this pod
 
 	memory           podlife.Memory
 	observed         podlife.Observed
@@ -104,8 +105,8 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// nodeRetryInterval is the time between two attempts to admit a pod while the node is not known.
-const nodeRetryInterval = 100 * time.Millisecond
+// admitRetryInterval is the time between two attempts to admit a pod while there is no decision.
+const admitRetryInterval = 100 * time.Millisecond
 
 // sync applies the updates, decides, persists the memory and starts actions. It reports whether
 // nothing is left of the pod.
@@ -113,10 +114,10 @@ func (w *worker) sync(ctx context.Context) bool {
 	u := w.queue.take()
 	w.applyUpdates(ctx, u)
 	want := desiredState(w.pod, w.orphaned, w.eviction)
-	nodeUnknown := false
+	undecided := false
 	if want.Stop == "" && !w.memory.Admitted && w.memory.Stop == nil && w.observed.Known {
-		want.Admission = w.loop.admit(w.pod)
-		nodeUnknown = want.Admission == nil
+		want.Admission = w.loop.admit(w)
+		undecided = want.Admission == nil
 	}
 	if w.observed.Known && podlife.NeedsResize(w.pod, w.memory) {
 		want.Resize = w.loop.resize(w)
@@ -144,8 +145,8 @@ func (w *worker) sync(ctx context.Context) bool {
 	}
 	w.startActions(ctx, out)
 	w.publish(out)
-	if nodeUnknown { // nothing tells the worker when the cache has the node
-		out.WakeAt = w.loop.cfg.Clock.Now().Add(nodeRetryInterval)
+	if undecided { // nothing tells the worker when the cache has the node, or its victims are gone
+		out.WakeAt = w.loop.cfg.Clock.Now().Add(admitRetryInterval)
 	}
 	w.setTimer(out.WakeAt)
 	return false

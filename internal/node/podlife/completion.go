@@ -54,17 +54,17 @@ func (d *decision) mainHasRun() bool {
 
 // terminalStatus returns the terminal phase of a pod whose processes have all ended: Succeeded if
 // every main container exited with code 0, else Failed. A container that never ran counts as
-// failed, so that a controller that counts pods (Job) never meets a pod that is neither.
+// failed, so that a controller that counts pods (Job) never meets a pod that is neither. As under the
+// kubelet, this also holds for an evicted pod, unless it is a static one.
 func (d *decision) terminalStatus() *TerminalStatus {
-	switch d.mem.Stop.Kind {
-	case StopRejected, StopEvicted, StopDeadline:
-		return &TerminalStatus{Phase: v1.PodFailed, Reason: d.mem.Stop.Reason, Message: d.mem.Stop.Message}
-	case StopInitFailed:
-		return &TerminalStatus{Phase: v1.PodFailed}
+	s := d.mem.Stop
+	failed := &TerminalStatus{Phase: v1.PodFailed, Reason: s.Reason, Message: s.Message}
+	if s.Kind == StopRejected || s.Kind == StopDeadline || s.Kind == StopInitFailed || s.Kind == StopEvicted && IsStatic(d.in.Pod) {
+		return failed
 	}
 	for _, v := range d.withRole(Main) {
 		if !v.exited() || v.inst.ExitCode != 0 {
-			return &TerminalStatus{Phase: v1.PodFailed}
+			return failed
 		}
 	}
 	return &TerminalStatus{Phase: v1.PodSucceeded}

@@ -27,6 +27,14 @@ func Reserve(pod *v1.Pod) Reservation {
 	return Reservation{pod, resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{UseStatusResources: true})}
 }
 
+// amount returns how much of a resource the pod reserves.
+func (r Reservation) amount(name v1.ResourceName) int64 {
+	if name == v1.ResourcePods {
+		return 1
+	}
+	return amount(name, r.requests[name])
+}
+
 // Fits decides whether the node admits a pod that is bound to it. The scheduler may have used an
 // older state of the node, so the node checks again. existing are the admitted pods that have not
 // ended.
@@ -54,27 +62,38 @@ func fitsOS(_ *v1.Node, _ []Reservation, pod *v1.Pod) *Admission {
 }
 
 func fitsResources(node *v1.Node, others []Reservation, pod *v1.Pod) *Admission {
-	if most := saturate.Value(*node.Status.Allocatable.Pods()); int64(len(others))+1 > most {
-		return reject("OutOfpods", "Node didn't have enough resource: pods, requested: 1, used: %d, capacity: %d", len(others), most)
-	}
-	wants := resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{})
-	used := map[v1.ResourceName]int64{}
-	for _, o := range others {
-		for name, q := range o.requests {
-			used[name] = saturate.Add(used[name], amount(name, q))
-		}
-	}
-	for _, name := range resourceOrder(wants) {
-		capacity, known := node.Status.Allocatable[name]
-		if !known && name != v1.ResourceCPU && name != v1.ResourceMemory {
-			continue // extended resources that this node does not manage
-		}
-		want, have := amount(name, wants[name]), amount(name, capacity)
-		if want > 0 && want > saturate.Sub(have, used[name]) {
-			return reject("OutOf"+string(name), "Node didn't have enough resource: %s, requested: %d, used: %d, capacity: %d", name, want, used[name], have)
+	for _, d := range demands(node, others, pod) {
+		if d.missing() > 0 {
+			return reject("OutOf"+string(d.name), "Node didn't have enough resource: %s, requested: %d, used: %d, capacity: %d", d.name, d.requested, d.used, d.capacity)
 		}
 	}
 	return nil
+}
+
+// demand is a pod's request for one resource, compared with what the node has.
+type demand struct {
+	name                      v1.ResourceName
+	requested, used, capacity int64
+}
+
+func (d demand) missing() int64 { return saturate.Sub(saturate.Add(d.requested, d.used), d.capacity) }
+
+// demands returns the pod's requests for the resources that the node manages, starting with a pod slot.
+func demands(node *v1.Node, others []Reservation, pod *v1.Pod) []demand {
+	own := Reservation{pod, resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{})}
+	var all []demand
+	for _, name := range append([]v1.ResourceName{v1.ResourcePods}, resourceOrder(own.requests)...) {
+		capacity, known := node.Status.Allocatable[name]
+		if own.amount(name) <= 0 || !known && resourceRank(name) > 1 && name != v1.ResourcePods {
+			continue
+		}
+		d := demand{name: name, requested: own.amount(name), capacity: amount(name, capacity)}
+		for _, o := range others {
+			d.used = saturate.Add(d.used, o.amount(name))
+		}
+		all = append(all, d)
+	}
+	return all
 }
 
 func fitsAffinity(node *v1.Node, _ []Reservation, pod *v1.Pod) *Admission {

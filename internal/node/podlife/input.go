@@ -27,6 +27,8 @@ type Desired struct {
 	// Reason and Message of the pod's status for kinds that end it as Failed.
 	Reason, Message string
 	Grace           time.Duration
+	// OverLimit marks an eviction for exceeding the pod's own limits, which is not a disruption.
+	OverLimit bool
 	// Admission is the node's decision on a pod that is not admitted yet.
 	Admission *Admission
 	// Resize is the node's decision on new resources, set if NeedsResize.

@@ -77,8 +77,9 @@ func (m Memory) RestartCounts() Memory {
 // Stop is an accepted request to stop the pod. It is never taken back.
 type Stop struct {
 	Kind            StopKind  `json:"kind"`
-	DeleteObject    bool      `json:"delete,omitempty"` // the API object is to be deleted as well
-	Orphaned        bool      `json:"gone,omitempty"`   // the API object is gone
+	DeleteObject    bool      `json:"delete,omitempty"`    // the API object is to be deleted as well
+	Orphaned        bool      `json:"gone,omitempty"`      // the API object is gone
+	OverLimit       bool      `json:"overLimit,omitempty"` // see Desired
 	Reason, Message string    `json:",omitempty"`
 	Since           time.Time `json:"since"`
 	Deadline        time.Time `json:"deadline"` // can only be moved to an earlier time

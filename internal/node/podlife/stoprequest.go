@@ -22,6 +22,7 @@ func (d *decision) applyStopRequest() {
 	}
 	if d.mem.Stop == nil {
 		d.beginStop(w.Stop, w.Reason, w.Message, w.Grace, "asked for: "+string(w.Stop))
+		d.mem.Stop.OverLimit = w.OverLimit
 	} else if at := d.stopDeadline(w.Grace); at.Before(d.mem.Stop.Deadline) {
 		d.log("", "Grace shortened", "to "+w.Grace.String())
 		d.mem.Stop.Deadline = at

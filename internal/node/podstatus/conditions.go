@@ -57,7 +57,7 @@ func withTransitionTime(in Input, c v1.PodCondition) v1.PodCondition {
 // disruptionTarget adds the condition DisruptionTarget if the node evicted the pod.
 func disruptionTarget(in Input, list []v1.PodCondition) []v1.PodCondition {
 	stop := in.Memory.Stop
-	if stop == nil || stop.Kind != podlife.StopEvicted {
+	if stop == nil || stop.Kind != podlife.StopEvicted || stop.OverLimit {
 		return list
 	}
 	for _, c := range list {

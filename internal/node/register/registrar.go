@@ -154,6 +154,19 @@ func (r *Registrar) Allocatable() v1.ResourceList {
 	return allocatableOf(capacityOf(r.state, r.machine), r.cfg.Reserve)
 }
 
+// PodsLimit returns what all pods together may use: the capacity minus the reserved resources. It
+// includes the eviction threshold, so that pods are evicted before they reach the limit. memory is
+// 0 if none is reserved, or if the reserve leaves none.
+func (r *Registrar) PodsLimit() (milliCPU, memory int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	limit := allocatableOf(capacityOf(r.state, r.machine), Reserve{Resources: r.cfg.Reserve.Resources})
+	if !r.cfg.Reserve.Resources.Memory().IsZero() {
+		memory = limit.Memory().Value()
+	}
+	return limit.Cpu().MilliValue(), memory
+}
+
 // Nudge makes Run check the runtime and update the API at once.
 func (r *Registrar) Nudge() {
 	select {

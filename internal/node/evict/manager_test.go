@@ -1,0 +1,53 @@
+package evict
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
+)
+
+func TestPodsLimitEvictsOnePodAtATime(t *testing.T) {
+	var all []*v1.Pod
+	summary := &statsapi.Summary{}
+	for i, name := range []metav1.ObjectMeta{{UID: "small"}, {UID: "large"}} {
+		memory := &statsapi.MemoryStats{WorkingSetBytes: new(uint64(i+1) << 20)}
+		all = append(all, &v1.Pod{ObjectMeta: name, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "app"}}}})
+		summary.Pods = append(summary.Pods, statsapi.PodStats{
+			PodRef: statsapi.PodReference{UID: string(name.UID)}, Memory: memory, Containers: []statsapi.ContainerStats{{Name: "app", Memory: memory}},
+		})
+	}
+	var evictions []Eviction
+	m, err := New(Config{
+		Node:       func(context.Context) (*statsapi.NodeStats, error) { return &statsapi.NodeStats{}, nil },
+		Summary:    func(context.Context) (*statsapi.Summary, error) { return summary, nil },
+		PodsMemory: func() (Observation, bool) { return Observation{Capacity: 1 << 30, Available: 1 << 20}, true },
+		Pods:       func() []*v1.Pod { return all },
+		Evict:      func(_ *v1.Pod, e Eviction) { evictions = append(evictions, e) },
+		Pressure:   func(map[v1.NodeConditionType]bool) {},
+		Log:        slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Now()
+	reconcile := func(want int) {
+		t.Helper()
+		now = now.Add(interval)
+		if err := m.reconcile(t.Context(), now); err != nil || len(evictions) != want {
+			t.Fatalf("evictions %+v, want %d; %v", evictions, want, err)
+		}
+	}
+	reconcile(1)
+	reconcile(1) // the first pod is still stopping
+	all[1].Status.Phase = v1.PodFailed
+	reconcile(2)
+	first := evictions[0]
+	if first.UID != "large" || evictions[1].UID != "small" || first.Annotations["starved_resource"] != "memory" || first.Annotations["offending_containers_usage"] != "2Mi" {
+		t.Errorf("evictions: %+v", evictions)
+	}
+}
