@@ -11,9 +11,9 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// execSlack is the time that the runtime has, after the probe's timeout, to kill the command and
-// respond.
-const execSlack = 2 * time.Second
+// execSlack is the time that the runtime has, after the probe's timeout, to kill the command or to
+// collect the output of its children, and respond. It is the kubelet's timeout for runtime requests.
+const execSlack = 2 * time.Minute
 
 // execProbe runs a command in the container; exit code 0 is success.
 func execProbe(ctx context.Context, executor Executor, id string, command []string, limit time.Duration) (attemptResult, error) {

@@ -2,6 +2,7 @@ package cri
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,8 +25,7 @@ import (
 const (
 	// execOutputLimit is the number of bytes of each stream that ExecSync returns at most, as the CRI specifies.
 	execOutputLimit = 16 << 20
-	// outputTimeout is how long output may pause after the command has exited before the rest is ignored: a process in
-	// the background may keep the pipe open for ever.
+	// outputTimeout is how long a terminal's output may pause after the command has exited before the rest is ignored.
 	outputTimeout = 500 * time.Millisecond
 )
 
@@ -61,16 +61,12 @@ func (s *Service) ExecSync(ctx context.Context, req *runtimeapi.ExecSyncRequest)
 	if err != nil {
 		return nil, err
 	}
-	run := ctx
-	if req.Timeout > 0 {
-		var cancel context.CancelFunc
-		run, cancel = context.WithTimeout(ctx, saturate.Seconds(req.Timeout))
-		defer cancel()
-	}
 	var stdout, stderr bytes.Buffer
 	limit := execoutput.Limit(ctx, execOutputLimit)
-	code, err := s.exec(run, c, req.Cmd, pipes{out: &limitedWriter{w: &stdout, left: limit}, err: &limitedWriter{w: &stderr, left: limit}})
-	if run.Err() != nil && ctx.Err() == nil {
+	code, err := s.execWithin(ctx, saturate.Seconds(req.Timeout), c, req.Cmd, pipes{
+		out: &limitedWriter{w: &stdout, left: limit}, err: &limitedWriter{w: &stderr, left: limit},
+	})
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return nil, newError(codes.DeadlineExceeded, "command %q timed out after %ds", req.Cmd, req.Timeout)
 	}
 	if err != nil {
@@ -100,8 +96,20 @@ type pipes struct {
 	out, err io.Writer
 }
 
-// exec runs a command without a terminal and returns its exit code when all its output is copied.
+// exec runs a command without a terminal and returns its exit code when its output pipes are closed. As with containerd,
+// that includes the copies held by children that outlive the command.
 func (s *Service) exec(ctx context.Context, c *container, cmd []string, p pipes) (code int, err error) {
+	return s.execWithin(ctx, 0, c, cmd, p)
+}
+
+// execWithin is exec with a timeout for the command, if that is positive. Only ctx bounds the wait for its children's output.
+func (s *Service) execWithin(ctx context.Context, timeout time.Duration, c *container, cmd []string, p pipes) (code int, err error) {
+	run := ctx
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		run, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
 	var w execPipes
 	defer w.closeAll()
 	req := keeper.Exec{ContainerID: c.id, Process: execProcess(c, cmd, false)}
@@ -114,19 +122,18 @@ func (s *Service) exec(ctx context.Context, c *container, cmd []string, p pipes)
 	if req.Stderr, err = w.output(p.err); err != nil {
 		return 0, err
 	}
-	session, err := s.cfg.Keeper.Exec(ctx, req)
+	session, err := s.cfg.Keeper.Exec(run, req)
 	if err != nil {
-		return 0, err
+		return 0, cmp.Or(run.Err(), err)
 	}
 	defer session.Close()
 	w.closeProcessEnds() // so that the pipes end with the process
 	w.start()
-	exit, err := session.Wait(ctx)
+	exit, err := session.Wait(run)
 	if err != nil {
-		return 0, err
+		return 0, cmp.Or(run.Err(), err)
 	}
-	w.drain()
-	return exit.Code, nil
+	return exit.Code, w.drain(ctx)
 }
 
 // execPipes connects the pipes of a process with readers and writers. processEnds are passed to the process.
@@ -199,14 +206,21 @@ func (w *execPipes) closeAll() {
 	w.wait.Wait()
 }
 
-func (w *execPipes) drain() {
-	for _, o := range w.outputs {
-		o.processExited()
-	}
+// drain waits until every writer has closed the output pipes, or until ctx is cancelled.
+func (w *execPipes) drain(ctx context.Context) error {
+	stop := context.AfterFunc(ctx, func() {
+		for _, o := range w.outputs {
+			o.from.Close()
+		}
+	})
 	w.wait.Wait()
+	if !stop() {
+		return fmt.Errorf("a child of the command keeps its output open: %w", ctx.Err())
+	}
+	return nil
 }
 
-// output copies one output stream until its end. Once the process has exited, it also stops when nothing arrives for
+// output copies one output stream until its end. After processExited it also stops when nothing arrives for
 // outputTimeout.
 type output struct {
 	from  *os.File

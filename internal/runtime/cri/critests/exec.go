@@ -77,8 +77,12 @@ func testExecSyncOutputLimit(t *testing.T, s *suite) {
 func testExecSyncBackgroundChild(t *testing.T, s *suite) {
 	p := s.pod(t)
 	id := p.run("app", idle)
-	if r := p.exec(id, "sh", "-c", "sleep 1000 & echo started"); string(r.Stdout) != "started\n" {
-		t.Errorf("answer %v", r)
+	// As with containerd, the call lasts until a child has closed the output too.
+	if r := p.exec(id, "sh", "-c", "(sleep 1; echo late) & echo started"); string(r.Stdout) != "started\nlate\n" {
+		t.Errorf("response with a child that writes late: %v", r)
+	}
+	if r := p.exec(id, "sh", "-c", "sleep 1000 >/dev/null 2>&1 & echo started"); string(r.Stdout) != "started\n" {
+		t.Errorf("response with a child that has its own output: %v", r)
 	}
 }
 
