@@ -19,6 +19,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"github.com/proa-project/proa/internal/runtime/keeper/cgroup"
+	"github.com/proa-project/proa/internal/runtime/keeper/process"
 	"github.com/proa-project/proa/internal/runtime/keeper/server"
 	"github.com/proa-project/proa/internal/runtime/oci"
 	"github.com/proa-project/proa/internal/runtime/ocicli"
@@ -51,7 +52,7 @@ func run() error {
 	flag.StringVar(&cfg.Cgroup, "cgroup", "", "own cgroup, below every controller's root")
 	flag.IntVar(&cfg.Pool, "pool", 2, "number of spare sandboxes that are kept ready")
 	flag.BoolVar(&cfg.UnderReaper, underReaperFlag[1:], false, "the parent process is a reaper (set by the keeper itself)")
-	libcontainer := flag.Bool("libcontainer", false, "start all containers with libcontainer (for tests)")
+	isReset := flag.Bool(resetFlag[1:], false, "inherited process attributes have been reset (set by the keeper itself)")
 	noReaper := flag.Bool("no-reaper", false, "start without a reaper, as earlier versions did (for tests)")
 	flag.BoolVar(&cfg.ExitLogOnly, "exit-log-only", false, "learn exit codes as on kernels before 6.15 (for tests)")
 	flag.Parse()
@@ -68,17 +69,17 @@ func run() error {
 	// The kernel's OOM killer ends this process last. Containers get a score of their own, pause processes keep this one.
 	// Without the privilege to set it the default score stays.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("-999"), 0o644)
-	if !cfg.UnderReaper && !*noReaper {
-		fmt.Fprintln(os.Stderr, "proa-keeper: exit codes may get lost when the keeper is killed:", startReaper(cfg.Run, cfg.Pause))
+	if !*isReset {
+		return restart(cfg, !cfg.UnderReaper && !*noReaper)
+	}
+	if err := process.CloseInheritedOnExec(); err != nil {
+		return err
 	}
 	// Starting a container leaves much garbage. The server frees it when it is idle.
 	debug.SetGCPercent(200)
 	cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	cfg.Args = []string{os.Args[0], "-run", cfg.Run, "-pause", cfg.Pause, "-pool", fmt.Sprint(cfg.Pool), "-cgroup", cfg.Cgroup,
 		underReaperFlag + "=" + strconv.FormatBool(cfg.UnderReaper), "-exit-log-only=" + strconv.FormatBool(cfg.ExitLogOnly)}
-	if *libcontainer {
-		cfg.Args = append(cfg.Args, "-libcontainer")
-	}
 	cfg.Env = os.Environ()
 	if *handover >= 0 {
 		h, err := server.ReadHandover(*handover)
@@ -87,19 +88,14 @@ func run() error {
 		}
 		cfg.Handover = h
 	}
-	oci.RaiseLimits()
 	if err := cgroup.AvoidDelays(); err != nil { // for lack of rights, for example
 		cfg.Log.Info("Pods start some 10 ms later than they could", "err", err)
 	}
-	pause := cfg.Pause
-	if *libcontainer {
-		pause = ""
-	}
-	backend, err := oci.New(cfg.Run+"/keeper/oci", pause, cfg.Log)
+	backend, err := oci.New(cfg.Run+"/keeper/oci", cfg.Pause, cfg.Log)
 	if err != nil {
 		return err
 	}
-	cfg.Runtime = adapter{backend}
+	cfg.Runtime, cfg.Libcontainer = adapter{backend}, libcontainerAdapter{adapter{backend}}
 	cfg.OtherRuntime = func(command []string) server.Runtime {
 		return cliAdapter{ocicli.Runtime{Command: command, Root: cfg.Run + "/keeper/bundles", Clamp: backend.ClampProcess}}
 	}
@@ -141,18 +137,25 @@ type cliAdapter struct{ ocicli.Runtime }
 
 var _ server.Runtime = cliAdapter{}
 
-func (a cliAdapter) Prepare(id string, spec *specs.Spec, io server.Stdio) (int, *os.File, error) {
-	return a.Runtime.Prepare(id, spec, ocicli.Stdio(io))
+func (a cliAdapter) Prepare(ctx context.Context, id string, spec *specs.Spec, io server.Stdio) (int, *os.File, error) {
+	return a.Runtime.Prepare(ctx, id, spec, ocicli.Stdio(io))
 }
 
-func (a cliAdapter) Exec(id string, p *specs.Process, io server.Stdio) (int, *os.File, error) {
-	return a.Runtime.Exec(id, p, ocicli.Stdio(io))
+func (a cliAdapter) Exec(ctx context.Context, id string, p *specs.Process, io server.Stdio) (int, *os.File, error) {
+	return a.Runtime.Exec(ctx, id, p, ocicli.Stdio(io))
 }
 
-func (a adapter) Prepare(id string, spec *specs.Spec, io server.Stdio) (int, *os.File, error) {
-	return a.Runtime.Prepare(id, spec, oci.Stdio(io))
+func (a adapter) Prepare(ctx context.Context, id string, spec *specs.Spec, io server.Stdio) (int, *os.File, error) {
+	return a.Runtime.Prepare(ctx, id, spec, oci.Stdio(io))
 }
 
-func (a adapter) Exec(id string, p *specs.Process, io server.Stdio) (int, *os.File, error) {
-	return a.Runtime.Exec(id, p, oci.Stdio(io))
+func (a adapter) Exec(ctx context.Context, id string, p *specs.Process, io server.Stdio) (int, *os.File, error) {
+	return a.Runtime.Exec(ctx, id, p, oci.Stdio(io))
+}
+
+// libcontainerAdapter is adapter without the launcher.
+type libcontainerAdapter struct{ adapter }
+
+func (a libcontainerAdapter) Prepare(ctx context.Context, id string, spec *specs.Spec, io server.Stdio) (int, *os.File, error) {
+	return a.PrepareWithLibcontainer(ctx, id, spec, oci.Stdio(io))
 }

@@ -4,22 +4,44 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/proa-project/proa/internal/runtime/keeper/process"
 	"github.com/proa-project/proa/internal/runtime/keeper/server"
 )
 
 // underReaperFlag says that the parent of this process is a reaper.
 const underReaperFlag = "-under-reaper"
 
+// resetFlag marks a process that restart has executed. An upgrade does not pass it on.
+const resetFlag = "-reset"
+
+// restart resets the process attributes that the keeper has inherited and executes it again, so that all its threads
+// have the new ones. It returns only errors.
+func restart(cfg server.Config, withReaper bool) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	if err := process.ResetInherited(); err != nil {
+		fmt.Fprintln(os.Stderr, "proa-keeper: containers inherit attributes of the process that started proa:", err)
+	}
+	args := append(slices.Clone(os.Args[1:]), resetFlag)
+	if withReaper {
+		fmt.Fprintln(os.Stderr, "proa-keeper: exit codes may get lost when the keeper is killed:", startReaper(cfg.Run, cfg.Pause, self, args))
+	}
+	return fmt.Errorf("execute %s: %w", self, syscall.Exec(self, append([]string{os.Args[0]}, args...), os.Environ()))
+}
+
 // startReaper turns this process into a reaper, which starts the keeper again as its child and records how
 // containers exit that a keeper leaves behind (internal/runtime/pause/reaper.c). This process may have children
 // already, when it was a keeper without a reaper until an upgrade: the reaper is then their parent. It returns
 // only if there can be no reaper.
-func startReaper(run, pause string) error {
+func startReaper(run, pause, self string, args []string) error {
 	// An older pause program would ignore its arguments and sleep for ever.
 	program, err := os.ReadFile(pause)
 	if err != nil {
@@ -27,10 +49,6 @@ func startReaper(run, pause string) error {
 	}
 	if !bytes.Contains(program, []byte("proa-reaper")) {
 		return fmt.Errorf("%s is no reaper", pause)
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
 	}
 	exits, err := server.ExitLogOf(run).Create()
 	if err != nil {
@@ -43,6 +61,6 @@ func startReaper(run, pause string) error {
 		return fmt.Errorf("exit log: %w", err)
 	}
 	defer unix.Close(fd)
-	args := append([]string{"proa-reaper", "reap", strconv.Itoa(fd), self}, os.Args[1:]...)
+	args = append([]string{"proa-reaper", "reap", strconv.Itoa(fd), self}, args...)
 	return fmt.Errorf("execute %s: %w", pause, syscall.Exec(pause, append(args, underReaperFlag), os.Environ()))
 }

@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
 )
 
 // TestMain checks that everything that a service started ends with it.
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(keepertest.Suite{M: m}) }

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,6 +24,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
 )
 
 // storeImages is the real image store behind our port.
@@ -65,16 +65,6 @@ func (s storeImages) Usage(ctx context.Context, key string) (Usage, error) {
 }
 
 func (s storeImages) Keys(ctx context.Context) ([]string, error) { return s.RootFSKeys(ctx) }
-
-// command runs a tool of the build and fails loudly.
-func command(t testing.TB, dir, name string, args ...string) {
-	t.Helper()
-	cmd := exec.Command(name, args...)
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-	}
-}
 
 // runDir is a short-named folder on the tmpfs where the product has its own.
 func runDir(t testing.TB) string {
@@ -131,16 +121,15 @@ func removeCgroups(t testing.TB, name string) {
 // realKeeper is a real keeper.
 type realKeeper struct {
 	t        testing.TB
-	bin, run string
+	programs keepertest.Programs
+	run      string
 	*keeper.Client
 }
 
 // startKeeper builds the real keeper and runs it, for the time of the test.
 func startKeeper(t testing.TB, run string) *realKeeper {
 	t.Helper()
-	k := &realKeeper{t: t, bin: t.TempDir(), run: run}
-	command(t, "../../..", "go", "build", "-tags", "seccomp", "-o", filepath.Join(k.bin, "proa-keeper"), "./cmd/proa-keeper")
-	command(t, "../../..", "internal/runtime/pause/build.sh", filepath.Join(k.bin, "pause"))
+	k := &realKeeper{t: t, programs: keepertest.Build(t), run: run}
 	k.Client = k.launch()
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -158,7 +147,8 @@ func (k *realKeeper) launch() *keeper.Client {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	client, err := keeper.Launch(ctx, keeper.LaunchConfig{
-		Program: filepath.Join(k.bin, "proa-keeper"), Pause: filepath.Join(k.bin, "pause"), Run: k.run, Pool: 1, Log: os.Stderr,
+		Program: k.programs.Keeper, Pause: k.programs.Pause, Run: k.run, Pool: 1, Log: os.Stderr,
+		Libcontainer: keepertest.Libcontainer(),
 	})
 	must(k.t, err)
 	return client
@@ -245,6 +235,11 @@ func TestConformanceOverRealProcesses(t *testing.T) {
 		Restart: func(testing.TB) { f.restart() },
 	})
 	f.wantNothingLeft()
+}
+
+func TestConformanceWithLibcontainer(t *testing.T) {
+	t.Setenv(keepertest.LibcontainerEnv, "1")
+	TestConformanceOverRealProcesses(t)
 }
 
 // TestKeeperIsReplaced checks that the keeper may be killed: containers go on, and the service finds the next keeper by

@@ -142,6 +142,9 @@ func (s *Service) keeperSandbox(sb *sandbox) keeper.Sandbox {
 		Sysctls:     sysctls(config),
 		Cgroup:      filepath.Join(s.cgroupParent(config), sb.id),
 	}
+	if sc := config.GetLinux().GetSecurityContext(); sc.GetRunAsUser() != nil {
+		out.User = &keeper.User{UID: uint32(sc.RunAsUser.Value), GID: uint32(sc.GetRunAsGroup().GetValue())}
+	}
 	if u := ns.GetUsernsOptions(); u.GetMode() == runtimeapi.NamespaceMode_POD && u != nil {
 		out.UIDMappings, out.GIDMappings = spec.IDMappings(u.Uids), spec.IDMappings(u.Gids)
 	}

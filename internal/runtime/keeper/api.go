@@ -17,6 +17,8 @@ type Sandbox struct {
 	HostNetwork, HostIPC, HostPID bool
 	// SharePID gives all containers of the pod one PID namespace, with pause as PID 1.
 	SharePID bool
+	// User is the user of the pause process in a shared PID namespace; nil = an unprivileged default.
+	User *User `json:",omitempty"`
 	// Mappings of the pod's user namespace (hostUsers: false); empty = the host's.
 	UIDMappings, GIDMappings []specs.LinuxIDMapping
 	Sysctls                  map[string]string
@@ -26,6 +28,9 @@ type Sandbox struct {
 	// Meta is returned in the status, for the caller's own use.
 	Meta json.RawMessage
 }
+
+// User is a user and group in a pod's user namespace.
+type User struct{ UID, GID uint32 }
 
 // SandboxStatus is the status of a sandbox.
 type SandboxStatus struct {
@@ -55,8 +60,10 @@ type Container struct {
 	Stdin     bool
 	StdinOnce bool // close the container's stdin when the first attach client goes
 	TTY       bool
-	// Runtime is the command of the OCI runtime that runs the container, with its global options; empty = libcontainer.
+	// Runtime is the command of the OCI runtime that runs the container, with its global options; empty = the built-in one.
 	Runtime []string `json:",omitempty"`
+	// Libcontainer makes the built-in runtime start the container with libcontainer, not with its faster launcher.
+	Libcontainer bool `json:",omitempty"`
 	// Meta is returned in the status, for the caller's own use.
 	Meta json.RawMessage
 }

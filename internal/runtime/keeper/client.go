@@ -24,7 +24,8 @@ const maxIdleConns = 4
 // Client is a Keeper that is reached through its socket. It can be used over restarts of the keeper: a call without an
 // open connection makes a new one.
 type Client struct {
-	socket string
+	socket       string
+	libcontainer bool // LaunchConfig.Libcontainer
 
 	mu     sync.Mutex
 	idle   []*wire.Conn
@@ -204,6 +205,7 @@ func (c *Client) Sandboxes(ctx context.Context) (all []SandboxStatus, err error)
 
 // Create creates a container; see [Keeper].
 func (c *Client) Create(ctx context.Context, r Container) (st ContainerStatus, err error) {
+	r.Libcontainer = r.Libcontainer || c.libcontainer
 	return st, c.call(ctx, MethodCreate, r, &st)
 }
 
@@ -214,6 +216,7 @@ func (c *Client) Start(ctx context.Context, id string) (st ContainerStatus, err 
 
 // Run creates and starts a container; see [Keeper].
 func (c *Client) Run(ctx context.Context, r Container) (st ContainerStatus, err error) {
+	r.Libcontainer = r.Libcontainer || c.libcontainer
 	return st, c.call(ctx, MethodRun, r, &st)
 }
 

@@ -23,7 +23,7 @@ type LaunchConfig struct {
 	Cgroup string
 	// ExitLogOnly makes the keeper learn exit codes as on kernels before 6.15, for tests.
 	ExitLogOnly bool
-	// Libcontainer makes libcontainer start all containers, for tests.
+	// Libcontainer sets Container.Libcontainer in every request of the client, so it also applies to a running keeper.
 	Libcontainer bool
 	// NoReaper starts the keeper without a reaper, as earlier versions did, for tests. An upgrade adds one.
 	NoReaper bool
@@ -40,13 +40,17 @@ func Socket(run string) string { return filepath.Join(run, "keeper.sock") }
 // Launch connects to the keeper of a run folder, and starts one if none runs. The keeper outlives the caller.
 func Launch(ctx context.Context, cfg LaunchConfig) (*Client, error) {
 	c, err := Dial(ctx, Socket(cfg.Run))
-	if err == nil || !errors.Is(err, ErrUnavailable) {
-		return c, err
+	if errors.Is(err, ErrUnavailable) {
+		if err := startKeeper(ctx, cfg); err != nil {
+			return nil, fmt.Errorf("start keeper: %w", err)
+		}
+		c, err = Dial(ctx, Socket(cfg.Run))
 	}
-	if err := startKeeper(ctx, cfg); err != nil {
-		return nil, fmt.Errorf("start keeper: %w", err)
+	if err != nil {
+		return nil, err
 	}
-	return Dial(ctx, Socket(cfg.Run))
+	c.libcontainer = cfg.Libcontainer
+	return c, nil
 }
 
 // startKeeper starts a keeper and returns when it serves its socket. The keeper then writes a byte to a pipe; if it ends
@@ -98,9 +102,6 @@ func (cfg *LaunchConfig) command() *exec.Cmd {
 	}
 	if cfg.ExitLogOnly {
 		cmd.Args = append(cmd.Args, "-exit-log-only")
-	}
-	if cfg.Libcontainer {
-		cmd.Args = append(cmd.Args, "-libcontainer")
 	}
 	if cfg.NoReaper {
 		cmd.Args = append(cmd.Args, "-no-reaper")

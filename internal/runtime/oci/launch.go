@@ -1,7 +1,7 @@
 package oci
 
 import (
-	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,37 +25,9 @@ func canLaunch() bool {
 	return !errors.Is(unix.MountSetattr(-1, "", unix.AT_EMPTY_PATH, &unix.MountAttr{}), unix.ENOSYS) && !userns.RunningInUserNS()
 }
 
-// newLauncher makes a Launcher with a sealed copy of the pause program, because a container can open the program that its
-// process was started from, as /proc/1/exe.
-func newLauncher(pause string) (*launch.Launcher, error) {
-	program, err := os.ReadFile(pause)
-	if err != nil {
-		return nil, fmt.Errorf("pause program: %w", err)
-	}
-	// One of an older release would take its arguments for those of the reaper.
-	if !bytes.Contains(program, []byte(launch.Name)) {
-		return nil, fmt.Errorf("%s is of an older release", pause)
-	}
-	copied, err := sealed(launch.Name, program)
-	if err != nil {
-		return nil, err
-	}
-	defer copied.Close()
-	// A high number, because os.StartProcess overwrites descriptors with low numbers before it executes the program
-	// (go.dev/issue/61751).
-	fd, err := unix.FcntlInt(copied.Fd(), unix.F_DUPFD_CLOEXEC, 100)
-	if err != nil {
-		return nil, fmt.Errorf("pause program: %w", err)
-	}
-	return launch.New(os.NewFile(uintptr(fd), pause)), nil
-}
-
 // launch starts a container without libcontainer's init process, and leaves the same state as libcontainer. filter is the
 // compiled seccomp profile. After an error libcontainer can start the container.
-func (r *Runtime) launch(id string, config *configs.Config, process *libcontainer.Process, io Stdio, filter []byte) (pid int, err error) {
-	if io.TTY || r.launcher == nil {
-		return 0, launch.ErrUnsupported
-	}
+func (r *Runtime) launch(ctx context.Context, id string, config *configs.Config, process *libcontainer.Process, io Stdio, filter []byte) (pid int, err error) {
 	fifo := r.fifo(id)
 	if err := unix.Mkfifo(fifo, 0o622); err != nil {
 		return 0, fmt.Errorf("make %s: %w", fifo, err)
@@ -72,7 +44,7 @@ func (r *Runtime) launch(id string, config *configs.Config, process *libcontaine
 	if err != nil {
 		return 0, err
 	}
-	pid, err = r.launcher.Start(&launch.Container{
+	pid, err = r.launcher.Start(ctx, &launch.Container{
 		ID: id, Config: config, Process: process, Streams: io.streams(), Filter: filter, Cgroups: cgroups,
 	}, fifo)
 	if err != nil {

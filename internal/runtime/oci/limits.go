@@ -3,9 +3,9 @@ package oci
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/moby/sys/userns"
 	"github.com/opencontainers/runtime-spec/specs-go"
@@ -20,27 +20,6 @@ var rlimits = map[string]int{
 	"RLIMIT_AS": unix.RLIMIT_AS, "RLIMIT_LOCKS": unix.RLIMIT_LOCKS, "RLIMIT_SIGPENDING": unix.RLIMIT_SIGPENDING,
 	"RLIMIT_MSGQUEUE": unix.RLIMIT_MSGQUEUE, "RLIMIT_NICE": unix.RLIMIT_NICE, "RLIMIT_RTPRIO": unix.RLIMIT_RTPRIO,
 	"RLIMIT_RTTIME": unix.RLIMIT_RTTIME,
-}
-
-// serverLimits are the resource limits of containers whose spec has none. containerd's service has the same.
-var serverLimits = map[int]uint64{
-	unix.RLIMIT_NOFILE: 1 << 20, unix.RLIMIT_NPROC: unix.RLIM_INFINITY, unix.RLIMIT_CORE: unix.RLIM_INFINITY,
-}
-
-// RaiseLimits raises the resource limits of this process to serverLimits, as far as it may. Containers inherit them;
-// without this they would have those of the shell that started proa, for example 1024 open files. Call it before New.
-func RaiseLimits() {
-	for number, want := range serverLimits {
-		var now syscall.Rlimit
-		if err := syscall.Getrlimit(number, &now); err != nil {
-			continue
-		}
-		// With package syscall, which then passes the limit on to child processes.
-		most := max(now.Max, want)
-		if syscall.Setrlimit(number, &syscall.Rlimit{Cur: most, Max: most}) != nil {
-			_ = syscall.Setrlimit(number, &syscall.Rlimit{Cur: now.Max, Max: now.Max})
-		}
-	}
 }
 
 // limits is what this process may give to containers. Without CAP_SYS_RESOURCE, inside another container for example, the
@@ -79,7 +58,21 @@ func currentLimits() (limits, error) {
 }
 
 // ClampProcess returns p with values that this process may give to containers. It does not change p.
-func (r *Runtime) ClampProcess(p *specs.Process) *specs.Process { return r.limits.clampProcess(p) }
+func (r *Runtime) ClampProcess(p *specs.Process) *specs.Process {
+	return r.limits.clampProcess(r.limits.withMemlock(p))
+}
+
+// withMemlock returns p with an explicit limit on locked memory. Containers cannot inherit that limit: on cgroup v2,
+// loading a device filter makes it unlimited for this whole process.
+func (l limits) withMemlock(p *specs.Process) *specs.Process {
+	const name = "RLIMIT_MEMLOCK"
+	if p == nil || slices.ContainsFunc(p.Rlimits, func(r specs.POSIXRlimit) bool { return r.Type == name }) {
+		return p
+	}
+	limited := *p
+	limited.Rlimits = append(slices.Clone(p.Rlimits), specs.POSIXRlimit{Type: name, Soft: l.hard[name], Hard: l.hard[name]})
+	return &limited
+}
 
 // clampProcess returns p with values that this process may give, and always with an OOM score, because the keeper's is not
 // for containers. It does not change p.

@@ -1,6 +1,8 @@
 package oci
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -9,6 +11,8 @@ import (
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/mountns"
 )
 
 // newProcess turns p into libcontainer's type, without streams.
@@ -46,7 +50,11 @@ func newProcess(p *specs.Process) (*libcontainer.Process, error) {
 }
 
 // start starts the process and returns when it runs its command, or when an init process waits for Runtime.Start.
-func start(c *libcontainer.Container, p *libcontainer.Process, io Stdio) (pid int, terminal *os.File, err error) {
+// Cancelling ctx before then kills the process.
+func start(ctx context.Context, c *libcontainer.Container, p *libcontainer.Process, io Stdio) (pid int, terminal *os.File, err error) {
+	if err := ctx.Err(); err != nil {
+		return 0, nil, err
+	}
 	var console, consoleChild *os.File
 	if io.TTY {
 		if console, consoleChild, err = socketpair(); err != nil {
@@ -55,18 +63,21 @@ func start(c *libcontainer.Container, p *libcontainer.Process, io Stdio) (pid in
 		defer console.Close()
 		defer consoleChild.Close()
 		p.ConsoleSocket = consoleChild
-	} else {
-		// A nil *os.File in an interface is not nil.
-		if io.Stdin != nil {
-			p.Stdin = io.Stdin
-		}
-		if io.Stdout != nil {
-			p.Stdout = io.Stdout
-		}
-		if io.Stderr != nil {
-			p.Stderr = io.Stderr
-		}
 	}
+	null, err := mountns.OpenNull()
+	if err != nil {
+		return 0, nil, err
+	}
+	defer null.Close()
+	p.Stdin, p.Stdout, p.Stderr = null, null, null
+	if !io.TTY {
+		p.Stdin, p.Stdout, p.Stderr = cmp.Or(io.Stdin, null), cmp.Or(io.Stdout, null), cmp.Or(io.Stderr, null)
+	}
+	stop, err := killOnCancel(ctx, p)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer stop()
 	if err := c.Start(p); err != nil {
 		return 0, nil, err
 	}
@@ -75,7 +86,7 @@ func start(c *libcontainer.Container, p *libcontainer.Process, io Stdio) (pid in
 	}
 	if io.TTY {
 		// The process sent it before it was ready, so this does not block.
-		if terminal, err = receiveFile(console); err != nil {
+		if terminal, err = receiveFile(console, unix.MSG_DONTWAIT); err != nil {
 			_ = unix.Kill(pid, unix.SIGKILL)
 			_, _ = p.Wait()
 			return 0, nil, fmt.Errorf("receive the terminal: %w", err)
@@ -84,18 +95,43 @@ func start(c *libcontainer.Container, p *libcontainer.Process, io Stdio) (pid in
 	return pid, terminal, nil
 }
 
+// killOnCancel kills a process that libcontainer is starting if ctx is cancelled before stop is called. A container can make
+// the start block forever, for example with a FIFO at /etc/passwd, and libcontainer reveals the PID only afterwards.
+func killOnCancel(ctx context.Context, p *libcontainer.Process) (stop func(), err error) {
+	parent, child, err := socketpair()
+	if err != nil {
+		return nil, err
+	}
+	p.PidfdSocket = child
+	killed := make(chan struct{})
+	cancel := context.AfterFunc(ctx, func() {
+		defer close(killed)
+		if pidfd, err := receiveFile(parent, 0); err == nil {
+			_ = unix.PidfdSendSignal(int(pidfd.Fd()), unix.SIGKILL, nil, 0) // fails if it has exited
+			_ = pidfd.Close()
+		}
+	})
+	return func() {
+		if !cancel() {
+			_ = unix.Shutdown(int(parent.Fd()), unix.SHUT_RD) // no pidfd may ever come
+			<-killed
+		}
+		_, _ = parent.Close(), child.Close()
+	}, nil
+}
+
 func socketpair() (parent, child *os.File, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("console socket: %w", err)
+		return nil, nil, fmt.Errorf("socketpair: %w", err)
 	}
-	return os.NewFile(uintptr(fds[0]), "console"), os.NewFile(uintptr(fds[1]), "console child"), nil
+	return os.NewFile(uintptr(fds[0]), "parent"), os.NewFile(uintptr(fds[1]), "child"), nil
 }
 
 // receiveFile receives one descriptor from a socket.
-func receiveFile(socket *os.File) (*os.File, error) {
+func receiveFile(socket *os.File, flags int) (*os.File, error) {
 	buf, oob := make([]byte, 4096), make([]byte, unix.CmsgSpace(4))
-	_, n, _, _, err := unix.Recvmsg(int(socket.Fd()), buf, oob, unix.MSG_CMSG_CLOEXEC|unix.MSG_DONTWAIT)
+	_, n, _, _, err := unix.Recvmsg(int(socket.Fd()), buf, oob, unix.MSG_CMSG_CLOEXEC|flags)
 	if err != nil {
 		return nil, err
 	}
@@ -114,5 +150,5 @@ func receiveFile(socket *os.File) (*os.File, error) {
 		return nil, fmt.Errorf("%d descriptors in the message", len(fds))
 	}
 	_ = unix.SetNonblock(fds[0], true) // so that the Go poller serves it
-	return os.NewFile(uintptr(fds[0]), "terminal"), nil
+	return os.NewFile(uintptr(fds[0]), "received"), nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"github.com/opencontainers/runc/libcontainer/specconv"
 	"github.com/opencontainers/runtime-spec/specs-go"
-	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/runtime/oci/launch"
 )
@@ -37,8 +36,8 @@ type Runtime struct {
 	selfContained map[string]bool
 }
 
-// New makes a Runtime that keeps libcontainer's state below root. pause is the path of the pause program, which starts
-// containers; without it libcontainer does.
+// New makes a Runtime that keeps libcontainer's state below root. pause is the path of the pause program, which
+// package launch runs.
 func New(root, pause string, log *slog.Logger) (*Runtime, error) {
 	if err := os.MkdirAll(root, 0o700); err != nil {
 		return nil, fmt.Errorf("state of containers: %w", err)
@@ -53,8 +52,8 @@ func New(root, pause string, log *slog.Logger) (*Runtime, error) {
 		return nil, err
 	}
 	r := &Runtime{root: root, log: log, limits: l, x32: hasX32(), seccomp: newSeccompPrograms(), prepared: map[string]func() error{}, selfContained: map[string]bool{}}
-	if pause != "" && canLaunch() {
-		if r.launcher, err = newLauncher(pause); err != nil {
+	if canLaunch() {
+		if r.launcher, err = launch.New(pause); err != nil {
 			log.Warn("Starting containers with libcontainer alone", "reason", err)
 		}
 	}
@@ -68,16 +67,23 @@ type Stdio struct {
 }
 
 // Prepare makes the container and its init process, which then waits for Start. With TTY it returns the master end of the
-// terminal. The process is a child of this one, and the caller waits for it by its PID.
-func (r *Runtime) Prepare(id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
+// terminal. The process is a child of this one, and the caller waits for it by its PID. Cancelling ctx before Prepare
+// returns kills the process.
+func (r *Runtime) Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
+	return r.prepare(ctx, id, spec, io, r.launcher != nil && !io.TTY)
+}
+
+// PrepareWithLibcontainer is Prepare without package launch.
+func (r *Runtime) PrepareWithLibcontainer(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
+	return r.prepare(ctx, id, spec, io, false)
+}
+
+func (r *Runtime) prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio, tryLauncher bool) (pid int, terminal *os.File, err error) {
 	config, err := r.config(id, spec)
 	if err != nil {
 		return 0, nil, err
 	}
-	if err := chownStdio(config, io); err != nil {
-		return 0, nil, err
-	}
-	process, err := newProcess(spec.Process)
+	process, err := newProcess(r.ClampProcess(spec.Process))
 	if err != nil {
 		return 0, nil, err
 	}
@@ -88,15 +94,19 @@ func (r *Runtime) Prepare(id string, spec *specs.Spec, io Stdio) (pid int, termi
 	if err != nil {
 		return 0, nil, fmt.Errorf("create container: %w", err)
 	}
-	run := c.Exec
-	if pid, err = r.launch(id, config, process, io, filter.filter); err == nil {
-		run = func() error { return release(r.fifo(id), pid) }
-	} else {
-		reason := err
-		if pid, terminal, err = start(c, process, io); err != nil {
+	var launchErr error
+	if tryLauncher {
+		pid, launchErr = r.launch(ctx, id, config, process, io, filter.filter)
+	}
+	run := func() error { return release(r.fifo(id), pid) }
+	if !tryLauncher || launchErr != nil {
+		if pid, terminal, err = start(ctx, c, process, io); err != nil {
 			return 0, nil, errors.Join(err, r.discard(c))
 		}
-		r.logFallback(id, reason)
+		run = c.Exec
+	}
+	if launchErr != nil {
+		r.logFallback(id, launchErr)
 	}
 	r.mu.Lock()
 	r.prepared[id] = run
@@ -138,7 +148,7 @@ func (r *Runtime) Start(id string) error {
 
 // Exec starts another process in a running container. It never uses the launcher: the container controls everything that
 // the new process finds there (ADR 9).
-func (r *Runtime) Exec(id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error) {
+func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error) {
 	process, err := newProcess(r.ClampProcess(p))
 	if err != nil {
 		return 0, nil, err
@@ -149,7 +159,7 @@ func (r *Runtime) Exec(id string, p *specs.Process, io Stdio) (pid int, terminal
 	}
 	config := c.Config()
 	process.ExtraFiles = r.seccomp.get(config.Seccomp).record
-	return start(c, process, io)
+	return start(ctx, c, process, io)
 }
 
 // logFallback logs why libcontainer has started a process in a container. If it could not either, the caller gets its error.
@@ -219,28 +229,4 @@ func withoutX32(l *specs.Linux) *specs.Linux {
 	profile.Architectures = slices.DeleteFunc(slices.Clone(profile.Architectures), func(a specs.Arch) bool { return a == specs.ArchX32 })
 	linux.Seccomp = &profile
 	return &linux
-}
-
-// chownStdio makes the root user of a user namespace the owner of the streams. It could not open /dev/stdout otherwise.
-func chownStdio(config *configs.Config, io Stdio) error {
-	uid, err := config.HostRootUID()
-	if err != nil {
-		return fmt.Errorf("user of the container's root: %w", err)
-	}
-	gid, err := config.HostRootGID()
-	if err != nil {
-		return fmt.Errorf("group of the container's root: %w", err)
-	}
-	if uid == 0 && gid == 0 {
-		return nil
-	}
-	for _, f := range []*os.File{io.Stdin, io.Stdout, io.Stderr} {
-		if f == nil {
-			continue
-		}
-		if err := unix.Fchown(int(f.Fd()), uid, gid); err != nil {
-			return fmt.Errorf("chown %s: %w", f.Name(), err)
-		}
-	}
-	return nil
 }

@@ -14,12 +14,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"runtime"
 	"unsafe"
 
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"github.com/opencontainers/runc/libcontainer/seccomp"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/memfile"
 )
 
 // passedFD is the first descriptor after the standard ones in a process that libcontainer starts. It is the compiled program
@@ -29,7 +30,7 @@ const passedFD = 3
 // useCompiledSeccomp makes libseccomp return the program that the keeper has passed. It ignores any other descriptor.
 func useCompiledSeccomp() {
 	seals, err := unix.FcntlInt(passedFD, unix.F_GET_SEALS, 0)
-	if err != nil || seals&programSeals != programSeals {
+	if err != nil || seals&memfile.Seals != memfile.Seals {
 		return
 	}
 	var st unix.Stat_t
@@ -59,7 +60,7 @@ func compileSeccomp() error {
 	if err := json.NewDecoder(os.Stdin).Decode(&profile); err != nil {
 		return err
 	}
-	runtime.LockOSThread()
+	// The caller runs during package initialization, and so stays on the main thread.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}

@@ -14,16 +14,13 @@ import (
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"github.com/opencontainers/runc/libcontainer/specconv"
 	"github.com/opencontainers/runtime-spec/specs-go"
-	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/sys/lowpriority"
+	"github.com/proa-project/proa/internal/sys/memfile"
 )
 
 // compileArg is the argument with which this program compiles a seccomp profile and exits.
 const compileArg = "compile-seccomp"
-
-// programSeals forbid every change of a memory file.
-const programSeals = unix.F_SEAL_SEAL | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_WRITE
 
 // maxSeccompPrograms is how many programs are kept, of about 20 KB each. The pods of a node have a few profiles.
 const maxSeccompPrograms = 32
@@ -101,7 +98,7 @@ func compile(text []byte, profile *configs.Seccomp) seccompProgram {
 	if len(record) == 0 {
 		return seccompProgram{}
 	}
-	file, err := sealed("proa-seccomp", record)
+	file, err := memfile.Sealed("proa-seccomp", record)
 	if err != nil {
 		return seccompProgram{}
 	}
@@ -110,21 +107,4 @@ func compile(text []byte, profile *configs.Seccomp) seccompProgram {
 		filter = nil // libcontainer starts these containers
 	}
 	return seccompProgram{[]*os.File{file}, filter}
-}
-
-// sealed returns a memory file that can't be changed any more.
-func sealed(name string, content []byte) (*os.File, error) {
-	fd, err := unix.MemfdCreate(name, unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
-	if err != nil {
-		return nil, fmt.Errorf("memfd_create: %w", err)
-	}
-	f := os.NewFile(uintptr(fd), name)
-	if _, err = f.Write(content); err == nil {
-		_, err = unix.FcntlInt(f.Fd(), unix.F_ADD_SEALS, programSeals)
-	}
-	if err != nil {
-		_ = f.Close()
-		return nil, fmt.Errorf("seal %s: %w", name, err)
-	}
-	return f, nil
 }

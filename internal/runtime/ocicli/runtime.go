@@ -2,6 +2,7 @@ package ocicli
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (r Runtime) bundle(id string) string { return filepath.Join(r.Root, id) }
 
 // Prepare makes the container and its init process, which then waits for Start. With TTY it returns the master end of
 // the terminal.
-func (r Runtime) Prepare(id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
+func (r Runtime) Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
 	dir := r.bundle(id)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return 0, nil, fmt.Errorf("bundle: %w", err)
@@ -51,7 +52,7 @@ func (r Runtime) Prepare(id string, spec *specs.Spec, io Stdio) (pid int, termin
 		return 0, nil, err
 	}
 	pidFile := filepath.Join(dir, "pid")
-	pid, terminal, err = r.startProcess(id, io, pidFile, "create", "--bundle", dir, "--pid-file", pidFile)
+	pid, terminal, err = r.startProcess(ctx, id, io, pidFile, "create", "--bundle", dir, "--pid-file", pidFile)
 	if err != nil {
 		return 0, nil, errors.Join(err, r.Delete(id))
 	}
@@ -81,7 +82,7 @@ func (r Runtime) FinishStart(id string, _ int) (running bool, err error) {
 }
 
 // Exec starts another process in a running container.
-func (r Runtime) Exec(id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error) {
+func (r Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error) {
 	dir, err := os.MkdirTemp(r.bundle(id), "exec-")
 	if err != nil {
 		return 0, nil, fmt.Errorf("exec: %w", err)
@@ -93,7 +94,7 @@ func (r Runtime) Exec(id string, p *specs.Process, io Stdio) (pid int, terminal 
 		return 0, nil, err
 	}
 	pidFile := filepath.Join(dir, "pid")
-	return r.startProcess(id, io, pidFile, "exec", "--detach", "--process", filepath.Join(dir, "process.json"), "--pid-file", pidFile)
+	return r.startProcess(ctx, id, io, pidFile, "exec", "--detach", "--process", filepath.Join(dir, "process.json"), "--pid-file", pidFile)
 }
 
 // Update changes the limits of a running container. Limits that res does not set stay as they are.
@@ -122,7 +123,7 @@ func (r Runtime) Delete(id string) error {
 }
 
 // startProcess runs a command that starts a process in the container with these streams.
-func (r Runtime) startProcess(id string, io Stdio, pidFile string, args ...string) (pid int, terminal *os.File, err error) {
+func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile string, args ...string) (pid int, terminal *os.File, err error) {
 	var console *console
 	if io.TTY {
 		if console, err = listenConsole(r.Root); err != nil {
@@ -131,7 +132,7 @@ func (r Runtime) startProcess(id string, io Stdio, pidFile string, args ...strin
 		defer console.close()
 		args = append(args, "--console-socket", console.path)
 	}
-	cmd := r.command(id, append(args, id)...)
+	cmd := r.commandContext(ctx, id, append(args, id)...)
 	if !io.TTY {
 		// A nil *os.File in an interface is not nil.
 		if io.Stdin != nil {
@@ -172,9 +173,13 @@ func comm(program string) string {
 func (r Runtime) logFile(id string) string { return filepath.Join(r.bundle(id), "log.json") }
 
 func (r Runtime) command(id string, args ...string) *exec.Cmd {
+	return r.commandContext(context.Background(), id, args...)
+}
+
+func (r Runtime) commandContext(ctx context.Context, id string, args ...string) *exec.Cmd {
 	options := []string{"--root", filepath.Join(r.Root, "state"), "--log", r.logFile(id), "--log-format", "json"}
 	all := append(append(append([]string{}, r.Command[1:]...), options...), args...)
-	return exec.Command(r.Command[0], all...)
+	return exec.CommandContext(ctx, r.Command[0], all...)
 }
 
 // run runs a command. If it fails, the error is the last one in the runtime's log, since standard error may be the

@@ -6,11 +6,13 @@
  * with these descriptors: 3 and 4 are the two ends of a socket whose queue is the
  * sandbox's descriptor store (package sandbox); pause only keeps them open. On 5 it
  * reports that it is ready (a zero byte), or the letter of the step that failed and
- * its errno. On 6 the keeper says that it has a record of this process: until then
- * pause ends with the keeper, since the next one would not know it.
+ * its errno. On 6 the keeper sends struct options, and later a byte once it has a
+ * record of this process: until then pause exits with the keeper, since the next one
+ * would not know it.
  *
  * It moves into an empty read-only root and drops all privileges, because with a
- * shared PID namespace a container can access it through /proc/1.
+ * shared PID namespace a container can access it through /proc/1. A container of the
+ * same user can even trace it, so it then also denies itself nearly all system calls.
  *
  * With arguments the program is the keeper's parent instead (reaper.c), or becomes a
  * container (launch.c). It is one program so that there are fewer files to install.
@@ -19,7 +21,12 @@
 #include "sys.h"
 
 enum { MS_RDONLY = 1, MS_NOSUID = 2, MS_NODEV = 4, MS_NOEXEC = 8, MS_REC = 16384, MS_PRIVATE = 1 << 18, MNT_DETACH = 2,
-       SIG_IGN = 1, READY_FD = 5, RECORDED_FD = 6, NOBODY = 65535 };
+       READY_FD = 5, KEEPER_FD = 6, NOBODY = 65535 };
+
+struct options {
+	unsigned shared_pid_namespace;
+	unsigned has_user, uid, gid; /* the pod's runAsUser and runAsGroup */
+};
 
 __attribute__((noreturn)) void reap(char **argv, char **envp); /* reaper.c */
 __attribute__((noreturn)) void launch(void);                   /* launch.c */
@@ -31,6 +38,7 @@ static void try(char step, long result)
 	unsigned char report[2] = { (unsigned char)step, (unsigned char)-result };
 	sys(SYS_write, READY_FD, (long)report, 2, 0, 0);
 	sys(SYS_exit, 1, 0, 0, 0, 0);
+	__builtin_trap();
 }
 
 /* A small user namespace may not have the user that pause usually gets. */
@@ -39,8 +47,58 @@ static long become(long call)
 	static const unsigned ids[] = { NOBODY, NOBODY - 1, 1000, 1 };
 	long r = -1;
 	for (int i = 0; i < 4 && r < 0; i++)
-		r = sys(call, ids[i], ids[i], ids[i], 0, 0);
+		r = sys(call, ids[i], 0, 0, 0, 0);
 	return r;
+}
+
+static void drop_privileges(const struct options *o)
+{
+	try('n', sys(SYS_prctl, PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0));
+	long cap = 0, r;
+	while ((r = sys(SYS_prctl, PR_CAPBSET_DROP, cap, 0, 0, 0)) == 0)
+		cap++;
+	try('b', r == -EINVAL && cap > 0 ? 0 : r); /* EINVAL: past the kernel's last capability */
+	try('g', sys(SYS_setgroups, 0, 0, 0, 0, 0));
+	try('G', o->has_user ? sys(SYS_setgid, o->gid, 0, 0, 0, 0) : become(SYS_setgid));
+	try('U', o->has_user ? sys(SYS_setuid, o->uid, 0, 0, 0, 0) : become(SYS_setuid));
+	try('C', capset(0, 0, 0));
+	/* The pod's user may open /proc/1/fd/1, as with upstream's pause. */
+	try('D', sys(SYS_prctl, PR_SET_DUMPABLE, o->has_user, 0, 0, 0));
+}
+
+/* confine allows only the system calls that remain to be made. */
+static void confine(void)
+{
+	enum { LOAD = 0x20, JUMP_IF_EQUAL = 0x15, RETURN = 0x06, ALLOW = 0x7fff0000, DENY = 0x00050000 | EPERM };
+	static const struct { unsigned short code; unsigned char yes, no; unsigned value; } filter[] = {
+		{ LOAD, 0, 0, 4 }, /* seccomp_data.arch */
+		{ JUMP_IF_EQUAL, 0, 6, AUDIT_ARCH },
+		{ LOAD, 0, 0, 0 }, /* seccomp_data.nr */
+		{ JUMP_IF_EQUAL, 5, 0, SYS_sleep },
+		{ JUMP_IF_EQUAL, 4, 0, SYS_read },
+		{ JUMP_IF_EQUAL, 3, 0, SYS_write },
+		{ JUMP_IF_EQUAL, 2, 0, SYS_close },
+		{ JUMP_IF_EQUAL, 1, 0, SYS_exit },
+		{ RETURN, 0, 0, DENY },
+		{ RETURN, 0, 0, ALLOW },
+	};
+	struct { unsigned short length; const void *filter; } program = { sizeof(filter) / sizeof(filter[0]), filter };
+	try('f', sys(SYS_seccomp, SECCOMP_SET_MODE_FILTER, 0, (long)&program, 0, 0));
+}
+
+static void leave_keyring(void)
+{
+	long ring = sys(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, 0, 0, 0, 0);
+	try('k', ring == -ENOSYS ? 0 : ring);
+}
+
+static long receive(void *message, long size)
+{
+	long n;
+	do
+		n = sys(SYS_read, KEEPER_FD, (long)message, size, 0, 0);
+	while (n == -EINTR);
+	return n == size ? 0 : -EPIPE;
 }
 
 __attribute__((noreturn, used)) void run(long *stack)
@@ -53,6 +111,8 @@ __attribute__((noreturn, used)) void run(long *stack)
 		reap(argv + 2, argv + stack[0] + 1);
 	}
 	sys(SYS_prctl, PR_SET_NAME, (long)"pause", 0, 0, 0);
+	struct options options;
+	try('o', receive(&options, sizeof(options)));
 
 	/* Mounts here and outside do not affect each other. */
 	try('p', sys(SYS_mount, (long)"none", (long)"/", 0, MS_REC | MS_PRIVATE, 0));
@@ -65,36 +125,22 @@ __attribute__((noreturn, used)) void run(long *stack)
 	try('u', sys(SYS_umount2, (long)".", MNT_DETACH, 0, 0, 0));
 	try('d', sys(SYS_chdir, (long)"/", 0, 0, 0, 0));
 
-	try('n', sys(SYS_prctl, PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0));
-	for (long cap = 0; sys(SYS_prctl, PR_CAPBSET_DROP, cap, 0, 0, 0) == 0; cap++)
-		;
-	try('g', sys(SYS_setgroups, 0, 0, 0, 0, 0));
-	try('G', become(SYS_setresgid));
-	try('U', become(SYS_setresuid)); /* and with it every capability */
-
 	/* With SIGCHLD ignored the kernel reaps the orphans of a shared PID namespace. */
-	struct { ulong handler, flags, restorer, mask; } action = { SIG_IGN, 0, 0, 0 };
-	try('s', sys(SYS_rt_sigaction, SIGCHLD, (long)&action, 0, sizeof(action.mask), 0));
+	try('s', set_signal_handler(SIGCHLD, SIG_IGN));
+	if (options.shared_pid_namespace)
+		leave_keyring();
+	drop_privileges(&options);
+	if (options.shared_pid_namespace)
+		confine();
 
-	unsigned char ready = 0;
+	unsigned char ready = 0, recorded;
 	try('w', sys(SYS_write, READY_FD, (long)&ready, 1, 0, 0));
-	sys(SYS_close, READY_FD, 0, 0, 0, 0);
-	for (int fd = 0; fd < 3; fd++)
-		sys(SYS_close, fd, 0, 0, 0, 0);
-	unsigned char recorded;
-	long n;
-	do
-		n = sys(SYS_read, RECORDED_FD, (long)&recorded, 1, 0, 0);
-	while (n == -EINTR);
-	if (n != 1)
+	try('w', sys(SYS_close, READY_FD, 0, 0, 0, 0));
+	if (receive(&recorded, 1) < 0)
 		sys(SYS_exit, 0, 0, 0, 0, 0);
-	sys(SYS_close, RECORDED_FD, 0, 0, 0, 0);
+	try('w', sys(SYS_close, KEEPER_FD, 0, 0, 0, 0));
 	for (;;)
-#if defined(__x86_64__)
-		sys(SYS_pause, 0, 0, 0, 0, 0);
-#else
-		sys(SYS_ppoll, 0, 0, 0, 0, 0);
-#endif
+		sys(SYS_sleep, 0, 0, 0, 0, 0);
 }
 
 #if defined(__x86_64__)

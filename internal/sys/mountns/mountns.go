@@ -20,12 +20,12 @@ const Spare = "/spare"
 // JoinBare moves the calling thread into the bare namespace, in which it must not mount anything: the thread or its
 // child makes a copy first. The thread must end afterwards, as those of osthread.Do do.
 func JoinBare() error {
-	namespace, err := bare()
+	b, err := bare()
 	if err == nil {
 		err = unix.Unshare(unix.CLONE_FS)
 	}
 	if err == nil {
-		err = unix.Setns(namespace, unix.CLONE_NEWNS)
+		err = unix.Setns(b.namespace, unix.CLONE_NEWNS)
 	}
 	if err != nil {
 		return fmt.Errorf("bare mount namespace: %w", err)
@@ -33,15 +33,36 @@ func JoinBare() error {
 	return nil
 }
 
-// bare returns a descriptor of the namespace, which lasts as long as the process.
-var bare = sync.OnceValues(func() (fd int, err error) {
+// OpenNull opens the null device through a read-only mount. A container that inherits the file can read and write it, but
+// cannot change the mode or owner of the host's /dev/null.
+func OpenNull() (*os.File, error) {
+	b, err := bare()
+	if err != nil {
+		return nil, fmt.Errorf("bare mount namespace: %w", err)
+	}
+	fd, err := unix.Openat(b.dev, "null", unix.O_RDWR|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: os.DevNull, Err: err}
+	}
+	return os.NewFile(uintptr(fd), os.DevNull), nil
+}
+
+// descriptors refer to the bare namespace and to its /dev.
+type descriptors struct{ namespace, dev int }
+
+// bare creates the namespace, which lasts as long as the process.
+var bare = sync.OnceValues(func() (b descriptors, err error) {
 	err = osthread.Do(func() (err error) {
-		if err = makeBare(); err == nil {
-			fd, err = unix.Open("/proc/thread-self/ns/mnt", unix.O_RDONLY|unix.O_CLOEXEC, 0)
+		if err := makeBare(); err != nil {
+			return err
 		}
+		if b.dev, err = unix.Open("/dev", unix.O_PATH|unix.O_CLOEXEC, 0); err != nil {
+			return err
+		}
+		b.namespace, err = unix.Open("/proc/thread-self/ns/mnt", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 		return err
 	})
-	return fd, err
+	return b, err
 })
 
 // makeBare gives the calling thread a new namespace, with a file system in memory as its root.
@@ -55,6 +76,7 @@ func makeBare() error {
 		{"stop propagation", func() error { return unix.Mount("", "/", "", unix.MS_PRIVATE|unix.MS_REC, "") }},
 		{"mount the root", func() error { return unix.Mount("none", root, "tmpfs", 0, "mode=755") }},
 		{"fill the root", func() error { return fill(root) }},
+		{"protect /dev/null", func() error { return makeReadOnly(root + os.DevNull) }},
 		{"enter the root", func() error { return unix.Chdir(root) }},
 		{"pivot_root", func() error { return unix.PivotRoot(".", ".") }},
 		{"unmount the host's root", func() error { return unix.Unmount(".", unix.MNT_DETACH) }},
@@ -81,4 +103,14 @@ func fill(root string) error {
 		}
 	}
 	return nil
+}
+
+// makeReadOnly remounts a bind mount read-only. It keeps the other flags, which a user namespace may not clear.
+func makeReadOnly(path string) error {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(path, &fs); err != nil {
+		return err
+	}
+	kept := uintptr(fs.Flags) & (unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC)
+	return unix.Mount("", path, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|kept, "")
 }

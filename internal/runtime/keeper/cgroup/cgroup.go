@@ -6,7 +6,6 @@
 package cgroup
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"github.com/moby/sys/userns"
 	"golang.org/x/sys/unix"
 )
@@ -42,30 +42,21 @@ func Detect() (Hierarchies, error) {
 		h.Unified = "/sys/fs/cgroup"
 		return h, nil
 	}
-	f, err := os.Open("/proc/self/mountinfo")
+	mounts, err := mountinfo.GetMounts(mountinfo.FSTypeFilter("cgroup", "cgroup2"))
 	if err != nil {
-		return h, err
+		return h, fmt.Errorf("read mountinfo: %w", err)
 	}
-	defer f.Close()
 	h.V1 = map[string]string{}
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		before, after, ok := strings.Cut(lines.Text(), " - ")
-		fields, super := strings.Fields(before), strings.Fields(after)
-		if ok && len(fields) > 4 && len(super) > 0 && super[0] == "cgroup2" {
-			h.V1["unified"] = fields[4]
-		}
-		if !ok || len(fields) < 5 || len(super) < 3 || super[0] != "cgroup" {
+	for _, m := range mounts {
+		if m.FSType == "cgroup2" {
+			h.V1["unified"] = m.Mountpoint
 			continue
 		}
-		for option := range strings.SplitSeq(super[2], ",") {
+		for option := range strings.SplitSeq(m.VFSOptions, ",") {
 			if option != "rw" && option != "ro" && h.V1[option] == "" {
-				h.V1[option] = fields[4]
+				h.V1[option] = m.Mountpoint
 			}
 		}
-	}
-	if err := lines.Err(); err != nil {
-		return h, fmt.Errorf("read mountinfo: %w", err)
 	}
 	if len(h.V1) == 0 || len(h.V1) == 1 && h.V1["unified"] != "" {
 		return h, errors.New("no cgroup hierarchy is mounted")

@@ -3,10 +3,10 @@ package cgroup
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -22,11 +22,11 @@ var mountFlags = []string{
 // some 10 ms for an RCU grace period, in every hierarchy, which used to be half of a pod's start. Earlier kernels never
 // waited. The setting is the machine's, as it was then, and lasts until it restarts. Without cgroup v2 nothing happens.
 func AvoidDelays() error {
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	mounts, err := mountinfo.GetMounts(nil)
 	if err != nil {
 		return err
 	}
-	flags, err := flagsWithoutDelays(string(mounts))
+	flags, err := flagsWithoutDelays(mounts)
 	if flags == nil || err != nil {
 		return err
 	}
@@ -56,17 +56,15 @@ func AvoidDelays() error {
 
 // flagsWithoutDelays returns the flags that cgroup v2 is mounted with, and favorDynmods. It returns nil if that is set
 // already or if cgroup v2 is not mounted, and an error for a flag that it does not know and that would therefore be lost.
-func flagsWithoutDelays(mountinfo string) (flags []string, err error) {
-	for line := range strings.Lines(mountinfo) {
-		_, fileSystem, _ := strings.Cut(line, " - ")
-		fields := strings.Fields(fileSystem)
-		if len(fields) < 3 || fields[0] != "cgroup2" {
+func flagsWithoutDelays(mounts []*mountinfo.Info) (flags []string, err error) {
+	for _, m := range mounts {
+		if m.FSType != "cgroup2" {
 			continue
 		}
 		if flags == nil {
 			flags = []string{favorDynmods}
 		}
-		for option := range strings.SplitSeq(fields[2], ",") {
+		for option := range strings.SplitSeq(m.VFSOptions, ",") {
 			switch {
 			case option == favorDynmods:
 				return nil, nil

@@ -2,7 +2,10 @@ package cgroup
 
 import (
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/moby/sys/mountinfo"
 )
 
 // The flags of a machine's administrator must survive.
@@ -20,7 +23,11 @@ func TestFlagsWithoutDelays(t *testing.T) {
 		{"set already", "30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw,nsdelegate,favordynmods\n", nil, false},
 		{"an unknown flag", "30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw,of_a_later_kernel\n", nil, true},
 	} {
-		got, err := flagsWithoutDelays(c.mounts)
+		mounts, err := mountinfo.GetMountsFromReader(strings.NewReader(c.mounts), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := flagsWithoutDelays(mounts)
 		if !slices.Equal(got, c.want) || (err != nil) != c.fails {
 			t.Errorf("%s: got %v, %v", c.name, got, err)
 		}

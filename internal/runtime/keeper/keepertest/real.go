@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/containerd/containerd/v2/contrib/seccomp"
+	"github.com/moby/sys/mountinfo"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
@@ -25,6 +27,12 @@ type Programs struct{ Keeper, Pause string }
 // building them: one with the race detector, say.
 const programsEnv = "PROA_KEEPER_PROGRAMS"
 
+// LibcontainerEnv, if set, makes tests start all containers with libcontainer unless they choose themselves.
+const LibcontainerEnv = "PROA_TEST_LIBCONTAINER"
+
+// Libcontainer reports whether LibcontainerEnv is set.
+func Libcontainer() bool { return os.Getenv(LibcontainerEnv) != "" }
+
 var build = sync.OnceValues(func() (Programs, error) {
 	if dir := os.Getenv(programsEnv); dir != "" {
 		return Programs{filepath.Join(dir, "proa-keeper"), filepath.Join(dir, "pause")}, nil
@@ -38,6 +46,7 @@ var build = sync.OnceValues(func() (Programs, error) {
 	if err != nil {
 		return Programs{}, err
 	}
+	buildDir.Store(&dir)
 	if out, err := exec.Command(script, dir, "test").CombinedOutput(); err != nil {
 		return Programs{}, errors.New(err.Error() + "\n" + string(out))
 	}
@@ -45,13 +54,22 @@ var build = sync.OnceValues(func() (Programs, error) {
 })
 
 // Main is for TestMain: it runs the tests and removes what Build made.
-func Main(m *testing.M) {
-	code := m.Run()
-	if p, err := build(); err == nil && os.Getenv(programsEnv) == "" {
-		_ = os.RemoveAll(filepath.Dir(p.Keeper))
+func Main(m *testing.M) { os.Exit(Suite{m}.Run()) }
+
+// Suite is Main for a TestMain that wraps the run, for example with goleak.
+type Suite struct{ *testing.M }
+
+// Run runs the tests, removes what Build made and returns the exit code.
+func (s Suite) Run() int {
+	code := s.M.Run()
+	if dir := buildDir.Load(); dir != nil {
+		_ = os.RemoveAll(*dir)
 	}
-	os.Exit(code)
+	return code
 }
+
+// buildDir is the temporary directory of Build, once it has one.
+var buildDir atomic.Pointer[string]
 
 // Build builds the programs, once a test binary. Use Main with it.
 func Build(t testing.TB) Programs {
@@ -91,7 +109,7 @@ func Start(t testing.TB, config ...func(*keeper.LaunchConfig)) *Real {
 // Launch starts the keeper, or connects to it.
 func (r *Real) Launch(t testing.TB) {
 	t.Helper()
-	config := keeper.LaunchConfig{Program: r.Programs.Keeper, Pause: r.Programs.Pause, Run: r.RunDir, Log: r.log}
+	config := keeper.LaunchConfig{Program: r.Programs.Keeper, Pause: r.Programs.Pause, Run: r.RunDir, Log: r.log, Libcontainer: Libcontainer()}
 	for _, change := range r.config {
 		change(&config)
 	}
@@ -178,12 +196,9 @@ func (r *Real) CgroupDirs(t testing.TB) []string {
 // Mounts are those below the keeper's run folder.
 func (r *Real) Mounts(t testing.TB) []string {
 	t.Helper()
-	text := must[[]byte](t)(os.ReadFile("/proc/self/mountinfo"))
 	var all []string
-	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) > 4 && strings.HasPrefix(f[4], r.RunDir+"/") {
-			all = append(all, f[4])
-		}
+	for _, m := range must[[]*mountinfo.Info](t)(mountinfo.GetMounts(mountinfo.PrefixFilter(r.RunDir))) {
+		all = append(all, m.Mountpoint)
 	}
 	return all
 }

@@ -74,67 +74,74 @@ func (s *FDStore) put(name string, fd int) error {
 
 // Drop removes all descriptors whose names begin with prefix.
 func (s *FDStore) Drop(prefix string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	stored, err := s.takeAll()
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, f := range stored {
-		if !strings.HasPrefix(f.name, prefix) {
-			errs = append(errs, s.put(f.name, f.fd))
-		}
-		_ = unix.Close(f.fd)
-	}
-	return errors.Join(errs...)
+	return s.rotate(func(name string, _ int) bool { return !strings.HasPrefix(name, prefix) })
 }
 
-// Files returns copies of all stored descriptors, by name.
+// Files returns copies of all stored descriptors, by name. A container that can trace the pause process can add
+// descriptors with any name.
 func (s *FDStore) Files() (map[string]*os.File, error) {
+	files := map[string]*os.File{}
+	var errs []error
+	err := s.rotate(func(name string, fd int) bool {
+		if files[name] != nil {
+			return false // left by a keeper that was killed in rotate
+		}
+		copied, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+		if err == nil {
+			err = unix.SetNonblock(copied, true)
+			files[name] = os.NewFile(uintptr(copied), name)
+		}
+		errs = append(errs, err)
+		return true
+	})
+	return files, errors.Join(append(errs, err)...)
+}
+
+// rotate calls keep once for each stored descriptor and removes those for which it returns false. A kept descriptor is queued
+// again before it is dequeued, so that it is not lost if the keeper is killed: containers would get SIGPIPE.
+func (s *FDStore) rotate(keep func(name string, fd int) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stored, err := s.takeAll()
-	if err != nil {
-		return nil, err
-	}
-	files := make(map[string]*os.File, len(stored))
-	var errs []error
-	for _, f := range stored {
-		errs = append(errs, s.put(f.name, f.fd))
-		_ = unix.SetNonblock(f.fd, true)
-		files[f.name] = os.NewFile(uintptr(f.fd), f.name)
-	}
-	return files, errors.Join(errs...)
-}
-
-type storedFile struct {
-	name string
-	fd   int
-}
-
-func (s *FDStore) takeAll() ([]storedFile, error) {
 	if s.closed {
-		return nil, fmt.Errorf("descriptor store: %w", os.ErrClosed)
+		return fmt.Errorf("descriptor store: %w", os.ErrClosed)
 	}
-	var all []storedFile
+	left, err := unix.IoctlGetInt(int(s.receive.Fd()), unix.SIOCINQ) // the total length of all names
+	for err == nil && left > 0 {
+		var n int
+		n, err = s.rotateFirst(keep)
+		left -= max(n, 1)
+	}
+	if err != nil {
+		return fmt.Errorf("descriptor store: %w", err)
+	}
+	return nil
+}
+
+// rotateFirst handles the first message in the queue and returns its length.
+func (s *FDStore) rotateFirst(keep func(name string, fd int) bool) (int, error) {
+	socket := int(s.receive.Fd())
 	buf, oob := make([]byte, 512), make([]byte, unix.CmsgSpace(4))
-	for {
-		n, oobn, _, _, err := unix.Recvmsg(int(s.receive.Fd()), buf, oob, unix.MSG_DONTWAIT|unix.MSG_CMSG_CLOEXEC)
-		if err == unix.EAGAIN || err == nil && n == 0 {
-			return all, nil
-		}
-		if err != nil {
-			return all, fmt.Errorf("descriptor store: %w", err)
-		}
-		messages, err := unix.ParseSocketControlMessage(oob[:oobn])
-		if err != nil || len(messages) == 0 {
-			continue
-		}
-		fds, err := unix.ParseUnixRights(&messages[0])
-		if err != nil || len(fds) == 0 {
-			continue
-		}
-		all = append(all, storedFile{string(buf[:n]), fds[0]})
+	n, oobn, flags, _, err := unix.Recvmsg(socket, buf, oob, unix.MSG_PEEK|unix.MSG_DONTWAIT|unix.MSG_CMSG_CLOEXEC)
+	if err != nil {
+		return 0, err
 	}
+	var fds []int
+	if messages, err := unix.ParseSocketControlMessage(oob[:oobn]); err == nil && len(messages) > 0 {
+		fds, _ = unix.ParseUnixRights(&messages[0]) // a message without descriptors is dropped
+	}
+	for _, fd := range fds {
+		defer unix.Close(fd)
+	}
+	if len(fds) == 0 && flags&unix.MSG_CTRUNC != 0 {
+		return 0, unix.EMFILE // the descriptor stays in the store
+	}
+	name := string(buf[:n])
+	queueFull := len(fds) > 0 && keep(name, fds[0]) && s.put(name, fds[0]) != nil
+	if _, _, err := unix.Recvfrom(socket, buf, unix.MSG_DONTWAIT); err != nil {
+		return 0, err
+	}
+	if queueFull {
+		return n, s.put(name, fds[0])
+	}
+	return n, nil
 }

@@ -1,16 +1,20 @@
 package sandbox
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/sys/memfile"
 	"github.com/proa-project/proa/internal/sys/mountns"
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
@@ -27,12 +31,29 @@ func (ns Namespaces) AreDefault() bool {
 	return ns.Net && ns.IPC && ns.UTS && !ns.PID && len(ns.UIDMappings) == 0
 }
 
+// Root returns the host IDs of root in the sandbox's user namespace; mapped is false if there is no such user.
+func (ns Namespaces) Root() (uid, gid int, mapped bool) {
+	isRoot := func(m specs.LinuxIDMapping) bool { return m.ContainerID == 0 }
+	user, group := slices.IndexFunc(ns.UIDMappings, isRoot), slices.IndexFunc(ns.GIDMappings, isRoot)
+	if user < 0 || group < 0 {
+		return 0, 0, false
+	}
+	return int(ns.UIDMappings[user].HostID), int(ns.GIDMappings[group].HostID), true
+}
+
 // Program is the pause binary. It is executed through an open descriptor, because its path may not be
 // reachable from a user namespace.
-type Program struct{ file *os.File }
+type Program struct {
+	file    *os.File
+	content []byte
+}
 
 // OpenProgram opens the pause binary.
 func OpenProgram(path string) (*Program, error) {
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("pause program: %w", err)
+	}
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("pause program %s: %w", path, err)
@@ -44,7 +65,7 @@ func OpenProgram(path string) (*Program, error) {
 	if err != nil {
 		return nil, fmt.Errorf("pause program %s: %w", path, err)
 	}
-	return &Program{os.NewFile(uintptr(high), path)}, nil
+	return &Program{os.NewFile(uintptr(high), path), content}, nil
 }
 
 // Close closes the descriptor.
@@ -73,8 +94,36 @@ func (p *Pause) Close() error {
 	return p.FDs.Close()
 }
 
-// Start starts a pause process in new namespaces and returns when it has dropped its privileges.
-func (p *Program) Start(ns Namespaces) (_ *Pause, err error) {
+// Start starts a pause process in new namespaces and returns when it has dropped its privileges. In a shared PID namespace
+// it runs as user, unless that is nil.
+func (p *Program) Start(ns Namespaces, user *keeper.User) (_ *Pause, err error) {
+	program, opts := p.file, options{}
+	if ns.PID {
+		opts.SharedPIDNamespace = 1
+		// Containers can open /proc/1/exe, so it must not be the host's file. Where vm.memfd_noexec forbids a copy, pause
+		// keeps its default user, which hides the file from containers without CAP_SYS_PTRACE.
+		private, err := memfile.Executable("pause", p.content)
+		if err == nil {
+			defer private.Close()
+			program = private
+			opts.setUser(user)
+		} else if !errors.Is(err, unix.EACCES) {
+			return nil, fmt.Errorf("start pause: %w", err)
+		}
+	}
+	return start(program, ns, opts)
+}
+
+// options is struct options of pause.c.
+type options struct{ SharedPIDNamespace, HasUser, UID, GID uint32 }
+
+func (o *options) setUser(user *keeper.User) {
+	if user != nil {
+		o.HasUser, o.UID, o.GID = 1, user.UID, user.GID
+	}
+}
+
+func start(program *os.File, ns Namespaces, opts options) (_ *Pause, err error) {
 	fds, err := newFDStore()
 	if err != nil {
 		return nil, err
@@ -99,7 +148,10 @@ func (p *Program) Start(ns Namespaces) (_ *Pause, err error) {
 			_ = recorded.Close()
 		}
 	}()
-	process, err := p.execute(ns, []*os.File{nil, nil, nil, fds.send, fds.receive, report, wait})
+	var process *os.Process
+	if err = binary.Write(recorded, binary.NativeEndian, opts); err == nil {
+		process, err = execute(program, ns, fds.send, fds.receive, report, wait)
+	}
 	_, _ = report.Close(), wait.Close()
 	if err != nil {
 		return nil, fmt.Errorf("start pause: %w", err)
@@ -115,11 +167,19 @@ func (p *Program) Start(ns Namespaces) (_ *Pause, err error) {
 }
 
 // execute starts the process, with a mount namespace that it empties itself.
-func (p *Program) execute(ns Namespaces, files []*os.File) (process *os.Process, err error) {
+// The files follow the standard streams, which are /dev/null.
+func execute(program *os.File, ns Namespaces, files ...*os.File) (process *os.Process, err error) {
+	null, err := mountns.OpenNull()
+	if err != nil {
+		return nil, err
+	}
+	defer null.Close()
 	err = osthread.Do(func() (err error) {
-		_ = mountns.JoinBare() // a copy of the host's namespace does too, and only takes longer
-		process, err = os.StartProcess(fmt.Sprintf("/proc/self/fd/%d", p.file.Fd()), []string{"/pause"}, &os.ProcAttr{
-			Env: []string{}, Dir: "/", Files: files, Sys: ns.attributes(),
+		if err := mountns.JoinBare(); err != nil {
+			return err
+		}
+		process, err = os.StartProcess(fmt.Sprintf("/proc/self/fd/%d", program.Fd()), []string{"/pause"}, &os.ProcAttr{
+			Env: []string{}, Dir: "/", Files: append([]*os.File{null, null, null}, files...), Sys: ns.attributes(),
 		})
 		return err
 	})

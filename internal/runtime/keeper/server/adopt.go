@@ -2,9 +2,9 @@ package server
 
 import (
 	"errors"
-	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
@@ -18,19 +18,26 @@ func (s *Server) adopt(h *Handover) {
 	if err != nil {
 		s.cfg.Log.Error("Failed to read state of sandboxes", "err", err)
 	}
+	containers, err := s.store.containers()
+	if err != nil {
+		s.cfg.Log.Error("Failed to read state of containers", "err", err)
+	}
 	stored := map[string]*os.File{}
 	for id, record := range sandboxes {
-		maps.Copy(stored, s.adoptSandbox(id, record))
+		for name, f := range s.adoptSandbox(id, record) {
+			// A pod can add to its own store, and must not supply the streams of another pod's containers.
+			if container, _, _ := strings.Cut(name, "/"); containers[container].Status.SandboxID == id {
+				stored[name] = f
+			} else {
+				_ = f.Close()
+			}
+		}
 	}
 	for name, fd := range h.files() {
 		if old := stored[name]; old != nil {
 			_ = old.Close()
 		}
 		stored[name] = os.NewFile(uintptr(fd), name)
-	}
-	containers, err := s.store.containers()
-	if err != nil {
-		s.cfg.Log.Error("Failed to read state of containers", "err", err)
 	}
 	for id, record := range containers {
 		s.adoptContainer(id, record, stored)
@@ -94,7 +101,7 @@ func (s *Server) adoptSandbox(id string, record sandboxRecord) map[string]*os.Fi
 }
 
 func (s *Server) adoptContainer(id string, record containerRecord, stored map[string]*os.File) {
-	c := &containerEntry{id: id, record: record, prepared: make(chan struct{}), exited: make(chan struct{})}
+	c := newContainerEntry(id, record)
 	close(c.prepared)
 	s.containers[id] = c
 	if record.Status.State == keeper.Exited {

@@ -2,9 +2,11 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
@@ -14,6 +16,9 @@ import (
 // container_start.go and container_exit.go; this file looks containers up.
 type containerEntry struct {
 	id string
+	// ctx is cancelled when the container exits or is killed. That aborts the starts of processes in it.
+	ctx    context.Context
+	cancel context.CancelFunc
 
 	// op is held by whoever changes the container. Its record is read under the server's mutex as
 	// well, by those who don't hold op.
@@ -35,6 +40,16 @@ type containerEntry struct {
 	// streamMu guards streams against their end, for those who don't hold op.
 	streamMu sync.Mutex
 }
+
+func newContainerEntry(id string, record containerRecord) *containerEntry {
+	c := &containerEntry{id: id, record: record, prepared: make(chan struct{}), exited: make(chan struct{})}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// processStartTimeout bounds the start of a process, which a container can delay forever. It is the kubelet's timeout for
+// runtime requests.
+const processStartTimeout = 2 * time.Minute
 
 // containerRecordOf returns a container's record to callers that do not hold its op.
 func (s *Server) containerRecordOf(c *containerEntry) containerRecord {

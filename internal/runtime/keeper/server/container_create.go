@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -33,7 +34,7 @@ func (s *Server) createContainer(r keeper.Container) (*containerEntry, error) {
 	if !st.Running {
 		return nil, fmt.Errorf("sandbox %s: %w", r.SandboxID, keeper.ErrNotRunning)
 	}
-	c := &containerEntry{id: r.ID, record: newContainerRecord(r), prepared: make(chan struct{}), exited: make(chan struct{})}
+	c := newContainerEntry(r.ID, newContainerRecord(r))
 	s.mu.Lock()
 	_, taken := s.containers[r.ID]
 	if !taken {
@@ -62,7 +63,7 @@ func (s *Server) createContainer(r keeper.Container) (*containerEntry, error) {
 }
 
 func newContainerRecord(r keeper.Container) containerRecord {
-	record := containerRecord{Runtime: r.Runtime, Status: keeper.ContainerStatus{
+	record := containerRecord{Runtime: r.Runtime, Libcontainer: r.Libcontainer, Status: keeper.ContainerStatus{
 		ID: r.ID, SandboxID: r.SandboxID, State: keeper.Created, CreatedAt: time.Now(), LogPath: r.LogPath,
 		Cgroup: r.Spec.Linux.CgroupsPath, TTY: r.TTY, Stdin: r.Stdin, StdinOnce: r.StdinOnce, Meta: r.Meta,
 	}}
@@ -106,17 +107,10 @@ func (s *Server) prepare(c *containerEntry, spec *specs.Spec, sb *sandboxEntry) 
 		return
 	}
 	c.streams = streams
-	if netns := s.sandboxRecordOf(sb).Status.NetNS; netns != "" && slices.ContainsFunc(spec.Mounts, isWritableSysfs) {
-		if sysfs, err := sandbox.HoldWritableSysfs(netns); err != nil {
-			s.cfg.Log.Warn("The container's /sys may be read-only", "container", c.id, "err", err)
-		} else {
-			defer sysfs.Close()
-		}
-	}
-	pid, terminal, err := s.runtimeOf(c.record).Prepare(c.id, spec, child)
+	pid, terminal, err := s.startInit(c, spec, s.sandboxRecordOf(sb), child)
 	child.close()
 	if err != nil {
-		c.prepareErr = err
+		c.prepareErr = blameMemoryLimit(err)
 		return
 	}
 	streams.terminal = terminal
@@ -127,6 +121,30 @@ func (s *Server) prepare(c *containerEntry, spec *specs.Spec, sb *sandboxEntry) 
 		c.prepareErr = errors.Join(c.prepareErr, s.runtimeOf(c.record).Delete(c.id))
 		c.proc = nil
 	}
+}
+
+func (s *Server) startInit(c *containerEntry, spec *specs.Spec, sb sandboxRecord, io Stdio) (pid int, terminal *os.File, err error) {
+	if err := io.chownToRoot(sb.Namespaces); err != nil {
+		return 0, nil, err
+	}
+	if netns := sb.Status.NetNS; netns != "" && slices.ContainsFunc(spec.Mounts, isWritableSysfs) {
+		if sysfs, err := sandbox.HoldWritableSysfs(netns); err != nil {
+			s.cfg.Log.Warn("The container's /sys may be read-only", "container", c.id, "err", err)
+		} else {
+			defer sysfs.Close()
+		}
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, processStartTimeout)
+	defer cancel()
+	return s.runtimeOf(c.record).Prepare(ctx, c.id, spec, io)
+}
+
+// blameMemoryLimit explains ENOMEM from setting up a cgroup: the kernel charges a new cgroup to the pod's.
+func blameMemoryLimit(err error) error {
+	if !errors.Is(err, syscall.ENOMEM) {
+		return err
+	}
+	return fmt.Errorf("the pod's memory limit is probably too low (a limit without a suffix such as Mi is in bytes): %w", err)
 }
 
 func isWritableSysfs(m specs.Mount) bool {
@@ -173,8 +191,8 @@ func (s *Server) storeDescriptors(c *containerEntry, sb *sandboxEntry) {
 	}
 	put(storedStdin(c.id), c.streams.stdin)
 	put(storedTerminal(c.id), c.streams.terminal)
-	// The next keeper opens these FIFOs by their path. The stored descriptors keep unread output in
-	// them when the container exits while no keeper runs.
+	// The next keeper opens these FIFOs by their path. While no keeper runs, the stored descriptors
+	// protect the container from SIGPIPE and keep its unread output.
 	put(storedStdout(c.id), c.streams.stdout)
 	put(storedStderr(c.id), c.streams.stderr)
 	err := c.proc.Descriptor(func(fd int) {

@@ -20,6 +20,7 @@ const killTimeout = 30 * time.Second
 // first the container's other processes are killed and all output is logged, then the status changes,
 // then the event is sent.
 func (s *Server) containerExited(c *containerEntry, exit process.Exit) {
+	c.cancel()
 	c.op.Lock()
 	defer c.op.Unlock()
 	record := c.record
@@ -102,21 +103,21 @@ func (s *Server) releaseDescriptors(c *containerEntry) {
 
 // killContainer kills the container, whatever its state, and returns when it has exited.
 func (s *Server) killContainer(ctx context.Context, c *containerEntry) error {
+	c.cancel()
 	select {
 	case <-c.prepared:
 	case <-ctx.Done():
 		return fmt.Errorf("kill container %s: %w", c.id, ctx.Err())
 	}
-	c.op.Lock()
-	if c.record.Status.State == keeper.Created && c.proc == nil {
-		s.killUnstarted(c)
-	}
-	proc := c.proc
-	c.op.Unlock()
-	if proc != nil {
-		if err := proc.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, process.ErrGone) {
-			return fmt.Errorf("kill container %s: %w", c.id, err)
+	// c.proc does not change any more. It is signalled without c.op, which a start holds while it waits for a stopped process.
+	if c.proc == nil {
+		c.op.Lock()
+		if c.record.Status.State == keeper.Created {
+			s.killUnstarted(c)
 		}
+		c.op.Unlock()
+	} else if err := c.proc.Signal(syscall.SIGKILL); err != nil && !errors.Is(err, process.ErrGone) {
+		return fmt.Errorf("kill container %s: %w", c.id, err)
 	}
 	select {
 	case <-c.exited:

@@ -1,12 +1,15 @@
 package server
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"syscall"
+	"time"
 
+	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
@@ -50,10 +53,10 @@ func (s *Server) startExec(r keeper.ExecRequest, files []*os.File, alive func() 
 		return nil, nil, err
 	}
 	kills := s.cgroups.OOMKills(s.containerRecordOf(c).Status.Cgroup)
-	pid, terminal, err := s.runtimeOf(s.containerRecordOf(c)).Exec(c.id, r.Process, io)
+	pid, terminal, err := s.enter(c, r.Process, io, alive)
 	if err != nil {
 		select {
-		case <-c.exited:
+		case <-c.ctx.Done():
 			return nil, nil, fmt.Errorf("container %s: %w", c.id, keeper.ErrNotRunning)
 		default:
 		}
@@ -68,6 +71,31 @@ func (s *Server) startExec(r keeper.ExecRequest, files []*os.File, alive func() 
 		return nil, nil, err
 	}
 	return e, terminal, nil
+}
+
+// clientCheckInterval is how often a slow exec start checks whether its client still waits.
+const clientCheckInterval = 250 * time.Millisecond
+
+// enter starts a process in a container. It gives up when the container exits or the client disconnects.
+func (s *Server) enter(c *containerEntry, p *specs.Process, io Stdio, alive func() bool) (pid int, terminal *os.File, err error) {
+	record := s.containerRecordOf(c)
+	if sb := s.findSandbox(record.Status.SandboxID); sb != nil {
+		if err := io.chownToRoot(s.sandboxRecordOf(sb).Namespaces); err != nil {
+			return 0, nil, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, processStartTimeout)
+	defer cancel()
+	go func() {
+		defer cancel()
+		for ctx.Err() == nil && alive() {
+			select {
+			case <-ctx.Done():
+			case <-time.After(clientCheckInterval):
+			}
+		}
+	}()
+	return s.runtimeOf(record).Exec(ctx, c.id, p, io)
 }
 
 func (s *Server) watchExec(e *execSession, startTime uint64) error {

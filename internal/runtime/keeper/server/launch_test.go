@@ -30,9 +30,12 @@ stat -c '%a %u %g %F' / /proc /sys /dev /dev/pts /dev/shm /dev/null /sys/fs/cgro
 env; pwd; id; umask; ls /proc/self/fd
 `
 
+// withLauncher overrides keepertest.Libcontainer.
+func withLauncher(c *keeper.LaunchConfig) { c.Libcontainer = false }
+
 // TestLaunchIsLikeLibcontainer compares what containers see that the two ways of starting one have made.
 func TestLaunchIsLikeLibcontainer(t *testing.T) {
-	launched := keepertest.Start(t)
+	launched := keepertest.Start(t, withLauncher)
 	reference := keepertest.Start(t, func(c *keeper.LaunchConfig) { c.Libcontainer = true })
 	for name, change := range map[string]func(*specs.Spec){
 		"ordinary": func(*specs.Spec) {},
@@ -57,6 +60,16 @@ func TestLaunchIsLikeLibcontainer(t *testing.T) {
 			s.Root.Readonly = true
 			s.Process.Rlimits = []specs.POSIXRlimit{{Type: "RLIMIT_NOFILE", Soft: 100, Hard: 200}}
 			s.Linux.MaskedPaths = append([]string{"/proc/acpi", "/proc/scsi", "/no/such/path", "/sys/firmware/"}, s.Linux.MaskedPaths...)
+		},
+		"no capabilities": func(s *specs.Spec) { s.Process.Capabilities = &specs.LinuxCapabilities{} },
+		"ambient but not inheritable": func(s *specs.Spec) {
+			s.Process.User.UID = 1000
+			s.Process.Capabilities = &specs.LinuxCapabilities{Bounding: capabilities, Permitted: capabilities, Ambient: capabilities}
+		},
+		"read-only dev with redundant devices": func(s *specs.Spec) {
+			s.Mounts[1].Options = append(s.Mounts[1].Options, "ro")
+			s.Linux.Devices = []specs.LinuxDevice{{Path: "/dev/tty", Type: "c", Major: 5}, {Path: "/dev/ptmx", Type: "c", Major: 5, Minor: 2}}
+			s.Process.Env = append(s.Process.Env, "LINES=one\ntwo")
 		},
 		"processes of the host": func(s *specs.Spec) {
 			s.Linux.Namespaces = slices.DeleteFunc(slices.Clone(s.Linux.Namespaces), func(n specs.LinuxNamespace) bool { return n.Type == specs.PIDNamespace })
@@ -85,7 +98,11 @@ func TestLaunchIsLikeLibcontainer(t *testing.T) {
 
 // TestMountsDoNotReachTheHost nests one volume in another whose source is a shared mount, as all are under systemd.
 func TestMountsDoNotReachTheHost(t *testing.T) {
-	k, shared := keepertest.Start(t), t.TempDir()
+	bothWays(t, testMountsDoNotReachTheHost)
+}
+
+func testMountsDoNotReachTheHost(t *testing.T, k *keepertest.Real) {
+	shared := t.TempDir()
 	if err := unix.Mount("none", shared, "tmpfs", 0, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +176,7 @@ func difference(ours, theirs string) string {
 
 // TestLaunchHasTheFilterOfLibcontainer compares the decisions of the seccomp filters for every system call.
 func TestLaunchHasTheFilterOfLibcontainer(t *testing.T) {
-	launched, reference := filterOf(t, keepertest.Start(t)), filterOf(t, keepertest.Start(t, func(c *keeper.LaunchConfig) { c.Libcontainer = true }))
+	launched, reference := filterOf(t, keepertest.Start(t, withLauncher)), filterOf(t, keepertest.Start(t, func(c *keeper.LaunchConfig) { c.Libcontainer = true }))
 	decisions := map[int]int{}
 	for _, arch := range []uint32{unix.AUDIT_ARCH_X86_64, unix.AUDIT_ARCH_I386, unix.AUDIT_ARCH_AARCH64} {
 		for number := range 1000 {

@@ -68,7 +68,7 @@ func (s *Server) startSandbox(r keeper.Sandbox) (keeper.SandboxStatus, error) {
 func (s *Server) createSandbox(e *sandboxEntry, r keeper.Sandbox) (err error) {
 	ns := namespacesOf(&r)
 	paths := sandbox.PathsOf(s.cfg.Run, r.ID, ns)
-	spare, err := s.pool.get(ns)
+	spare, err := s.pool.get(ns, r.User)
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (s *Server) createSandbox(e *sandboxEntry, r keeper.Sandbox) (err error) {
 	}
 	if err != nil {
 		spare.kill()
-		return errors.Join(err, s.deleteSandbox(record))
+		return errors.Join(blameMemoryLimit(err), s.deleteSandbox(record))
 	}
 	s.setSandboxRecord(e, record)
 	s.sandboxEvent(r.ID, keeper.EventStarted) // before watch can send EventExited

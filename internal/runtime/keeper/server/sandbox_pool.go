@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
 )
@@ -36,8 +37,9 @@ type sandboxPool struct {
 
 func newSandboxPool(s *Server) *sandboxPool { return &sandboxPool{s: s} }
 
-// get returns a spare sandbox with these namespaces, and makes one if there is none.
-func (p *sandboxPool) get(ns sandbox.Namespaces) (*spareSandbox, error) {
+// get returns a spare sandbox with these namespaces, and makes one if there is none. The user matters only in a shared
+// PID namespace, which no spare has.
+func (p *sandboxPool) get(ns sandbox.Namespaces, user *keeper.User) (*spareSandbox, error) {
 	if ns.AreDefault() {
 		p.mu.Lock()
 		if n := len(p.spares); n > 0 {
@@ -48,11 +50,11 @@ func (p *sandboxPool) get(ns sandbox.Namespaces) (*spareSandbox, error) {
 		}
 		p.mu.Unlock()
 	}
-	return p.s.startPause(ns)
+	return p.s.startPause(ns, user)
 }
 
-func (s *Server) startPause(ns sandbox.Namespaces) (*spareSandbox, error) {
-	pause, err := s.pause.Start(ns)
+func (s *Server) startPause(ns sandbox.Namespaces, user *keeper.User) (*spareSandbox, error) {
+	pause, err := s.pause.Start(ns, user)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +97,7 @@ func (p *sandboxPool) refill() {
 		if full {
 			return
 		}
-		spare, err := p.s.startPause(sandbox.Namespaces{Net: true, IPC: true, UTS: true})
+		spare, err := p.s.startPause(sandbox.Namespaces{Net: true, IPC: true, UTS: true}, nil)
 		if err != nil {
 			p.s.cfg.Log.Warn("Failed to make a spare sandbox", "err", err)
 			return

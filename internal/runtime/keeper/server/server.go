@@ -28,15 +28,16 @@ type Stdio struct {
 }
 
 // Runtime starts processes in containers. They are children of the keeper, which waits for them by PID.
+// Prepare and Exec give up when their context is cancelled; it has no effect after they return.
 type Runtime interface {
 	// Prepare makes the container and its init process, which waits for Start to run the command. With
 	// TTY it returns the terminal's master end.
-	Prepare(id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error)
+	Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error)
 	Start(id string) error
 	// FinishStart completes a Start that was interrupted by the end of an earlier keeper. running is
 	// false when the process has exited; its exit code is InitFailed if the command never ran.
 	FinishStart(id string, pid int) (running bool, err error)
-	Exec(id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error)
+	Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error)
 	Update(id string, r *specs.LinuxResources) error
 	// PrepareSeccomp compiles a profile ahead, where that saves time when a container starts.
 	PrepareSeccomp(profile *specs.LinuxSeccomp) error
@@ -59,6 +60,8 @@ type Config struct {
 	// ExitLogOnly makes the keeper learn exit codes as on kernels before 6.15, for tests.
 	ExitLogOnly bool
 	Runtime     Runtime
+	// Libcontainer is Runtime for containers with keeper.Container.Libcontainer.
+	Libcontainer Runtime
 	// OtherRuntime returns the Runtime for keeper.Container.Runtime.
 	OtherRuntime func(command []string) Runtime
 	Log          *slog.Logger
@@ -152,10 +155,13 @@ func New(cfg Config) (*Server, error) {
 
 // runtimeOf returns the Runtime that runs a container.
 func (s *Server) runtimeOf(record containerRecord) Runtime {
-	if len(record.Runtime) == 0 {
-		return s.cfg.Runtime
+	switch {
+	case len(record.Runtime) > 0:
+		return s.cfg.OtherRuntime(record.Runtime)
+	case record.Libcontainer:
+		return s.cfg.Libcontainer
 	}
-	return s.cfg.OtherRuntime(record.Runtime)
+	return s.cfg.Runtime
 }
 
 // ExitLogOf returns the log in which the reapers of a run folder's keepers record exit statuses.

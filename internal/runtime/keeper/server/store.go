@@ -23,14 +23,15 @@ type sandboxRecord struct {
 
 // containerRecord is the state of a container on disk. Keepers of later versions read it.
 type containerRecord struct {
-	Status    keeper.ContainerStatus
-	PID       int      // of the init process, once it is prepared
-	StartTime uint64   // of the init process
-	Starting  bool     // the init process is being told to run the container's command
-	Runtime   []string `json:",omitempty"` // keeper.Container.Runtime
-	Quota     int64    // CPU limit, which is set just before the command runs
-	Period    uint64
-	Burst     uint64
+	Status       keeper.ContainerStatus
+	PID          int      // of the init process, once it is prepared
+	StartTime    uint64   // of the init process
+	Starting     bool     // the init process is being told to run the container's command
+	Runtime      []string `json:",omitempty"` // keeper.Container.Runtime
+	Libcontainer bool     `json:",omitempty"` // keeper.Container.Libcontainer
+	Quota        int64    // CPU limit, which is set just before the command runs
+	Period       uint64
+	Burst        uint64
 }
 
 // store keeps the records as JSON files.

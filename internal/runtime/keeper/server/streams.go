@@ -11,13 +11,14 @@ import (
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/crilog"
+	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
 )
 
 // streams holds the keeper's ends of a container's stdin, stdout and stderr.
 //
-// stdout and stderr are FIFOs. The container's process has them open for reading as well: without a
-// keeper it blocks when the FIFO is full, and never receives SIGPIPE. Copies of all the keeper's ends are
-// in the sandbox's descriptor store (sandbox.FDStore), for the next keeper.
+// stdout and stderr are FIFOs, which the container has open for writing only. Copies of all the keeper's ends are in the
+// sandbox's descriptor store (sandbox.FDStore), for the next keeper. They also count as readers: without a keeper the
+// container blocks when a FIFO is full, and does not receive SIGPIPE.
 type streams struct {
 	file           *crilog.File
 	stdin          *os.File // nil without Stdin, with TTY, and once it is closed
@@ -81,10 +82,10 @@ func newStreams(dir string, st keeper.ContainerStatus, mountLabel string) (s *st
 				return s, child, fmt.Errorf("label %s: %w", f.name, err)
 			}
 		}
-		if *f.theirs, err = openFIFO(dir, f.name, unix.O_RDWR); err != nil {
+		if *f.ours, err = openFIFO(dir, f.name, unix.O_RDONLY|unix.O_NONBLOCK); err != nil {
 			return s, child, err
 		}
-		if *f.ours, err = openFIFO(dir, f.name, unix.O_RDONLY|unix.O_NONBLOCK); err != nil {
+		if *f.theirs, err = openFIFO(dir, f.name, unix.O_WRONLY); err != nil {
 			return s, child, err
 		}
 	}
@@ -197,4 +198,19 @@ func (io Stdio) close() {
 			_ = f.Close()
 		}
 	}
+}
+
+// chownToRoot gives the streams to the root user of the pod's user namespace, if it has one. The runtime, which runs as that
+// user, can then pass them on to the process's user, who could not open /dev/stdout otherwise.
+func (io Stdio) chownToRoot(ns sandbox.Namespaces) error {
+	uid, gid, mapped := ns.Root()
+	for _, f := range []*os.File{io.Stdin, io.Stdout, io.Stderr} {
+		if f == nil || !mapped {
+			continue
+		}
+		if err := f.Chown(uid, gid); err != nil {
+			return err
+		}
+	}
+	return nil
 }

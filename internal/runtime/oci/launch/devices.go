@@ -25,7 +25,7 @@ func (r *rootfs) makeDevices(all []*devices.Device) error {
 			return fmt.Errorf("device %s: %w", d.Path, err)
 		}
 	}
-	dev, err := r.folder("/dev", 0)
+	dev, err := r.deviceDirectory("/dev")
 	if err != nil {
 		return err
 	}
@@ -38,6 +38,8 @@ func (r *rootfs) makeDevices(all []*devices.Device) error {
 	}
 	if _, err := os.Stat("/proc/kcore"); err == nil {
 		links["/dev/core"] = "/proc/kcore"
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return err
 	}
 	for path, to := range links {
 		if err := r.link(path, to); err != nil {
@@ -45,6 +47,23 @@ func (r *rootfs) makeDevices(all []*devices.Device) error {
 		}
 	}
 	return nil
+}
+
+// deviceDirectory opens or creates a directory for device files. It must be on the container's own /dev, which no other
+// process can change yet. In a volume, another container could replace a file between two system calls.
+func (r *rootfs) deviceDirectory(path string) (int, error) {
+	dir, err := r.directory(path, unix.RESOLVE_NO_SYMLINKS)
+	if err != nil {
+		return -1, err
+	}
+	var own, found unix.Stat_t
+	if err := errors.Join(unix.Fstat(r.dev, &own), unix.Fstat(dir, &found)); err != nil {
+		return -1, err
+	}
+	if own.Dev != found.Dev {
+		return -1, unsupported("device files in a volume at " + path)
+	}
+	return dir, nil
 }
 
 func (r *rootfs) makeDevice(d *devices.Device) error {
@@ -56,7 +75,7 @@ func (r *rootfs) makeDevice(d *devices.Device) error {
 	if err != nil {
 		return err
 	}
-	dir, err := r.folder(filepath.Dir(d.Path), 0)
+	dir, err := r.deviceDirectory(filepath.Dir(d.Path))
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,8 @@
 package launch
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,18 +15,31 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/sys/mountns"
+	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
 // Name is the name of a process until it executes its command.
 const Name = "proa-init"
 
-// Launcher starts processes in containers.
+// protocol is a string in pause binaries whose launch.c matches this package.
+const protocol = "proa-launch-2"
+
+// Launcher starts containers.
 type Launcher struct {
-	program *os.File // a sealed copy of the pause program
+	pause []byte // the binary; every container runs a private copy, which it can open as /proc/1/exe
 }
 
-// New makes a Launcher that runs a program. The program can't be changed through its descriptor: containers may get one.
-func New(program *os.File) *Launcher { return &Launcher{program} }
+// New returns a Launcher that runs the pause binary at path.
+func New(path string) (*Launcher, error) {
+	pause, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("pause binary: %w", err)
+	}
+	if !bytes.Contains(pause, []byte(protocol)) {
+		return nil, fmt.Errorf("%s belongs to another release", path)
+	}
+	return &Launcher{pause}, nil
+}
 
 // Container is a container with a process to start in it.
 type Container struct {
@@ -36,88 +51,146 @@ type Container struct {
 	Cgroups cgroups.Manager
 }
 
-// Start makes a container. Its process, which is a child of this one, runs the command when a FIFO is opened for reading.
-func (l *Launcher) Start(c *Container, fifo string) (pid int, err error) {
+// Start creates a container. Its process, a child of the caller, runs the command when the FIFO is opened for reading.
+// Cancelling ctx aborts a start whose process does not respond, for example because another container has stopped it.
+func (l *Launcher) Start(ctx context.Context, c *Container, fifo string) (pid int, err error) {
+	err = osthread.Do(func() (err error) {
+		pid, err = l.start(ctx, c, fifo)
+		return err
+	})
+	return pid, err
+}
+
+// start is Start on a thread that exits afterwards, because it enters the container's namespaces.
+func (l *Launcher) start(ctx context.Context, c *Container, fifo string) (pid int, err error) {
 	if err := errors.Join(c.supported(), supportedNamespaces(c.Config.Namespaces), supportedMounts(c.Config.Mounts), supportedPropagation(c.Config.RootPropagation)); err != nil {
 		return 0, err
 	}
-	t := newThread()
-	defer t.end()
-	files, err := openFiles(fifo, c.Config.Namespaces.PathOf(configs.NEWPID), "")
-	if err != nil {
-		return 0, err
-	}
-	defer closeAll(files)
-	var p *process
-	err = t.do(func() (err error) { p, err = l.startIn(c, files); return err })
-	if err != nil {
-		return 0, err
-	}
+	p, r := &process{}, &rootfs{}
 	defer p.close()
-	r := &rootfs{}
 	defer r.close()
-	if err := c.run(t, p, r); err != nil {
+	if err = l.spawn(c, p, fifo); err == nil {
+		defer context.AfterFunc(ctx, p.interrupt)()
+		err = c.setUp(p, r)
+	}
+	if err != nil {
 		p.kill()
 		return 0, err
 	}
-	return p.Pid, nil
+	return p.pid, nil
 }
 
-// run builds the container around its process.
-func (c *Container) run(t *thread, p *process, r *rootfs) error {
-	if err := c.Cgroups.Apply(p.Pid); err != nil {
-		return fmt.Errorf("enter cgroup: %w", err)
-	}
-	if err := c.Cgroups.Set(c.Config.Cgroups.Resources); err != nil {
-		return fmt.Errorf("set up cgroup: %w", err)
-	}
-	if err := c.limit(p.Pid); err != nil {
+// onHost runs f in the keeper's namespaces, which every other goroutine is in.
+func onHost(f func() error) error {
+	done := make(chan error)
+	go func() { done <- f() }()
+	return <-done
+}
+
+// spawn enters the container's namespaces and starts its process there.
+func (l *Launcher) spawn(c *Container, p *process, fifo string) (err error) {
+	files := inherited{streams: c.Streams}
+	if err := c.chownStreams(); err != nil {
 		return err
 	}
-	mounts, links, err := c.mounts(p.Pid)
+	if files.fifo, err = open(fifo, unix.O_PATH); err != nil {
+		return err
+	}
+	defer files.fifo.Close()
+	var flags uintptr
+	if path := c.Config.Namespaces.PathOf(configs.NEWPID); path != "" {
+		if files.pidNamespace, err = open(path, unix.O_RDONLY); err != nil {
+			return err
+		}
+		defer files.pidNamespace.Close()
+	} else if c.Config.Namespaces.Contains(configs.NEWPID) {
+		flags = unix.CLONE_NEWPID
+	}
+	if err := c.enterNamespaces(); err != nil {
+		return err
+	}
+	return p.start(l.pause, files, flags)
+}
+
+// chownStreams gives the standard streams to the container's user, who could not open /dev/stdout otherwise.
+func (c *Container) chownStreams() error {
+	for _, f := range c.Streams {
+		if f == nil {
+			continue
+		}
+		if err := f.Chown(c.Process.UID, -1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// enterNamespaces moves the calling thread into the pod's namespaces, other than the PID namespace, and into a new mount
+// namespace.
+func (c *Container) enterNamespaces() error {
+	for _, ns := range c.Config.Namespaces {
+		if ns.Type == configs.NEWPID || ns.Path == "" {
+			continue
+		}
+		if err := join(ns.Path, ns.Syscall()); err != nil {
+			return err
+		}
+	}
+	if err := mountns.JoinBare(); err != nil {
+		return err
+	}
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		return fmt.Errorf("new mount namespace: %w", err)
+	}
+	// Only this thread's umask: files get the modes that they are created with. unix.Umask would hide an error.
+	if _, _, errno := unix.RawSyscall(unix.SYS_UMASK, 0, 0, 0); errno != 0 {
+		return fmt.Errorf("umask: %w", errno)
+	}
+	return nil
+}
+
+// setUp builds the container around its process.
+func (c *Container) setUp(p *process, r *rootfs) error {
+	var mounts []*configs.Mount
+	var links map[string]string
+	err := onHost(func() (err error) {
+		if err := c.Cgroups.Apply(p.pid); err != nil {
+			return fmt.Errorf("enter cgroup: %w", err)
+		}
+		if err := c.Cgroups.Set(c.Config.Cgroups.Resources); err != nil {
+			return fmt.Errorf("set up cgroup: %w", err)
+		}
+		mounts, links, err = c.mounts(p.pid)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	if err := t.do(func() error { return c.build(r, p, mounts, links) }); err != nil {
+	if err := c.limit(p.pid); err != nil {
 		return err
 	}
-	image, err := c.image(r.dir, true)
+	if err := c.build(r, p, mounts, links); err != nil {
+		return err
+	}
+	var image []byte
+	err = onHost(func() (err error) {
+		image, err = c.image(fmt.Sprintf("/proc/self/fd/%d", r.dir))
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	return p.run(image)
 }
 
-// startIn enters the container's namespaces and starts its process there.
-func (l *Launcher) startIn(c *Container, files []*os.File) (*process, error) {
-	var flags uintptr
-	for _, ns := range c.Config.Namespaces {
-		switch {
-		case ns.Type == configs.NEWPID && ns.Path == "":
-			flags = unix.CLONE_NEWPID
-		case ns.Type != configs.NEWPID && ns.Path != "":
-			if err := join(ns.Path); err != nil {
-				return nil, err
-			}
-		}
-	}
-	if err := mountns.JoinBare(); err != nil {
-		return nil, err
-	}
-	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		return nil, fmt.Errorf("new mount namespace: %w", err)
-	}
-	unix.Umask(0) // of this thread alone: the modes of files are as they are given
-	return l.start(c.Streams, files, flags)
-}
-
-func join(path string) error {
+// join enters the namespace at path, which must be of the kind that the clone(2) flag names.
+func join(path string, kind int) error {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return &os.PathError{Op: "open namespace", Path: path, Err: err}
 	}
 	defer unix.Close(fd)
-	if err := unix.Setns(fd, 0); err != nil {
+	if err := unix.Setns(fd, kind); err != nil {
 		return &os.PathError{Op: "join namespace", Path: path, Err: err}
 	}
 	return nil
@@ -128,7 +201,9 @@ func (c *Container) limit(pid int) error {
 	// The keeper's affinity is not for containers. The kernel takes the CPUs of the cgroup from these.
 	var cpus unix.CPUSet
 	cpus.Fill()
-	_ = unix.SchedSetaffinity(pid, &cpus)
+	if err := unix.SchedSetaffinity(pid, &cpus); err != nil {
+		return fmt.Errorf("reset CPU affinity: %w", err)
+	}
 	if score := c.Config.OomScoreAdj; score != nil {
 		if err := os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid), []byte(strconv.Itoa(*score)), 0); err != nil {
 			return err
@@ -174,7 +249,7 @@ func (c *Container) build(r *rootfs, p *process, mounts []*configs.Mount, links 
 	}
 	r.open = append(r.open, proc)
 	if c.Config.Namespaces.Contains(configs.NEWCGROUP) { // the process is in its own one now
-		if err := join(fmt.Sprintf("/proc/%d/ns/cgroup", p.Pid)); err != nil {
+		if err := join(fmt.Sprintf("/proc/%d/ns/cgroup", p.pid), unix.CLONE_NEWCGROUP); err != nil {
 			return err
 		}
 	}
@@ -191,7 +266,7 @@ func (c *Container) build(r *rootfs, p *process, mounts []*configs.Mount, links 
 	if err := r.makeDevices(c.Config.Devices); err != nil {
 		return err
 	}
-	if _, err := r.folder(filepath.Clean("/"+c.Process.Cwd), 0); err != nil {
+	if _, err := r.directory(filepath.Clean("/"+c.Process.Cwd), 0); err != nil {
 		return fmt.Errorf("working directory %s: %w", c.Process.Cwd, err)
 	}
 	if err := r.pivot(c.Config); err != nil {
@@ -204,17 +279,17 @@ func (c *Container) build(r *rootfs, p *process, mounts []*configs.Mount, links 
 func (c *Container) takeProc(p *process) (int, error) {
 	var r request
 	if c.Config.Namespaces.PathOf(configs.NEWPID) != "" {
-		r.JoinProcesses = 1
+		r.JoinPIDNamespace = 1
 	}
 	if c.Config.Namespaces.Contains(configs.NEWCGROUP) {
-		r.OwnCgroups = 1
+		r.NewCgroupNamespace = 1
 	}
 	for _, m := range c.Config.Mounts {
 		if m.Device == "proc" {
 			r.ProcAttributes = uint32(attributes(m.Flags))
 		}
 	}
-	if err := p.ask(r); err != nil {
+	if err := p.send(r); err != nil {
 		return -1, err
 	}
 	number, err := p.report()

@@ -39,6 +39,9 @@ func (r *rootfs) mount(m *configs.Mount, proc int) error {
 	if err := unix.MoveMount(tree, "", at, "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH); err != nil {
 		return fmt.Errorf("attach: %w", err)
 	}
+	if isDev(m) {
+		r.dev = tree
+	}
 	if m.Flags&unix.MS_RDONLY != 0 && writableFirst(m) {
 		r.readOnly = append(r.readOnly, tree)
 	}
@@ -90,9 +93,9 @@ func (r *rootfs) bind(m *configs.Mount) (tree int, isFile bool, err error) {
 }
 
 // writableFirst reports whether something is made in a new file system before it becomes read-only.
-func writableFirst(m *configs.Mount) bool {
-	return m.Device == "tmpfs" || filepath.Clean(m.Destination) == "/dev"
-}
+func writableFirst(m *configs.Mount) bool { return m.Device == "tmpfs" }
+
+func isDev(m *configs.Mount) bool { return filepath.Clean("/"+m.Destination) == "/dev" }
 
 // fileSystem returns a new mount of a file system of the kernel.
 func fileSystem(m *configs.Mount) (int, error) {

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,6 +18,8 @@ import (
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
 // planAddress is where the container's process maps the plan.
@@ -26,15 +28,15 @@ const planAddress = 0x1000000000
 // plan is struct plan of pause/launch.c: what the container's process does before it executes the command. Pointers are
 // addresses in the process.
 type plan struct {
-	Size                                                 uint64
-	Keyring, AppArmor, Directory                         uint64
-	Programs                                             uint64
-	Arguments, Environment                               uint64
-	Filter, FilterFlags                                  uint64
-	Groups, GroupCount, User, Group                      uint64
-	NoNewPrivileges, Waits, NullStreams                  uint64
-	Bounding, Effective, Permitted, Inheritable, Ambient uint64
-	Errors, ErrorCount                                   uint64
+	Size                                                uint64
+	Keyring, AppArmor, Directory                        uint64
+	Programs                                            uint64
+	Arguments, Environment                              uint64
+	Filter, FilterFlags                                 uint64
+	Groups, GroupCount, User, Group                     uint64
+	NoNewPrivileges                                     uint64
+	Dropped, Effective, Permitted, Inheritable, Ambient uint64
+	Errors, ErrorCount                                  uint64
 }
 
 // image is the memory that the process maps: a plan, and what it points to.
@@ -58,9 +60,8 @@ func (i *image) texts(all []string) uint64 {
 	return i.add(append(addresses, make([]byte, 8)...))
 }
 
-// image returns the plan in memory. root is the container's root folder; waits says whether the command waits for the
-// container's start.
-func (c *Container) image(root int, waits bool) ([]byte, error) {
+// image returns the plan in memory. root is a path to the container's root directory.
+func (c *Container) image(root string) ([]byte, error) {
 	p, config := c.Process, c.Config
 	env, err := environment(p.Env, root, p.UID)
 	if err != nil {
@@ -80,9 +81,6 @@ func (c *Container) image(root int, waits bool) ([]byte, error) {
 		Environment: out.texts(env), User: uint64(p.UID), Group: uint64(p.GID), GroupCount: uint64(len(p.AdditionalGroups)),
 		ErrorCount: uint64(len(errorTexts())), Errors: out.texts(errorTexts()),
 	}
-	if waits {
-		plan.Waits = 1
-	}
 	var groups []byte
 	for _, g := range p.AdditionalGroups {
 		groups = binary.NativeEndian.AppendUint32(groups, uint32(g))
@@ -99,11 +97,6 @@ func (c *Container) image(root int, waits bool) ([]byte, error) {
 		plan.Filter = out.add(binary.NativeEndian.AppendUint64(program, out.add(c.Filter)))
 		for _, f := range config.Seccomp.Flags {
 			plan.FilterFlags |= filterFlags[f]
-		}
-	}
-	for fd, f := range c.Streams {
-		if f == nil {
-			plan.NullStreams |= 1 << fd
 		}
 	}
 	if err := plan.setCapabilities(p.Capabilities, config.Capabilities); err != nil {
@@ -147,16 +140,25 @@ func (p *plan) setCapabilities(own, config *configs.Capabilities) error {
 	if err != nil {
 		return err
 	}
+	last, err := capability.LastCap()
+	if err != nil {
+		return err
+	}
+	var bounding uint64
 	for _, each := range []struct {
 		names []string
 		set   *uint64
-	}{{own.Bounding, &p.Bounding}, {own.Effective, &p.Effective}, {own.Permitted, &p.Permitted}, {own.Inheritable, &p.Inheritable}, {own.Ambient, &p.Ambient}} {
+	}{{own.Bounding, &bounding}, {own.Effective, &p.Effective}, {own.Permitted, &p.Permitted}, {own.Inheritable, &p.Inheritable}, {own.Ambient, &p.Ambient}} {
 		for _, name := range each.names {
 			if n, known := numbers[name]; known {
 				*each.set |= 1 << n
 			}
 		}
 	}
+	// Includes capabilities that the kernel has and that have no name here yet.
+	p.Dropped = (1<<(last+1) - 1) &^ bounding
+	// The kernel raises no others, and libcontainer skips them.
+	p.Ambient &= p.Permitted & p.Inheritable
 	return nil
 }
 
@@ -171,7 +173,7 @@ var errorTexts = sync.OnceValue(func() []string {
 
 // environment returns the variables of a process: the last one of each name, and HOME from the container's /etc/passwd if it
 // is not set.
-func environment(env []string, root, uid int) ([]string, error) {
+func environment(env []string, root string, uid int) ([]string, error) {
 	out := make([]string, 0, len(env)+1)
 	seen := make(map[string]bool, len(env))
 	for _, variable := range slices.Backward(env) {
@@ -199,31 +201,16 @@ func environment(env []string, root, uid int) ([]string, error) {
 // maxPasswd is the largest /etc/passwd that is read.
 const maxPasswd = 1 << 20
 
-func homeOf(root, uid int) (string, error) {
-	// Without O_NONBLOCK a FIFO in the image would stop the keeper's thread.
-	fd, err := unix.Openat2(root, "/etc/passwd", &unix.OpenHow{
-		Flags: unix.O_RDONLY | unix.O_NONBLOCK | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS,
-	})
-	if errors.Is(err, unix.ENOENT) {
+// homeOf returns a user's home directory, or "/" if /etc/passwd has none or is not a regular file.
+func homeOf(root string, uid int) (string, error) {
+	text, err := safeopen.ReadFile(root, "/etc/passwd", maxPasswd)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, safeopen.ErrNotRegular) {
 		return "/", nil
 	}
 	if err != nil {
-		return "", &os.PathError{Op: "open", Path: "/etc/passwd", Err: err}
-	}
-	defer unix.Close(fd)
-	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
 		return "", err
 	}
-	if st.Mode&unix.S_IFMT != unix.S_IFREG || st.Size > maxPasswd {
-		return "", unsupported("unusual /etc/passwd")
-	}
-	text := make([]byte, st.Size)
-	n, err := unix.Read(fd, text)
-	if err != nil {
-		return "", err
-	}
-	found, err := user.ParsePasswdFilter(bytes.NewReader(text[:n]), func(u user.User) bool { return u.Uid == uid })
+	found, err := user.ParsePasswdFilter(bytes.NewReader(text), func(u user.User) bool { return u.Uid == uid })
 	if err != nil {
 		return "", err
 	}
@@ -249,7 +236,7 @@ func candidates(args, env []string) ([]string, error) {
 		}
 		for _, dir := range filepath.SplitList(path) {
 			if !filepath.IsAbs(dir) {
-				return nil, unsupported(fmt.Sprintf("folder %q in PATH", dir))
+				return nil, unsupported(fmt.Sprintf("directory %q in PATH", dir))
 			}
 			all = append(all, filepath.Join(dir, args[0]))
 		}

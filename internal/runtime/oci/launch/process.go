@@ -9,83 +9,77 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/memfile"
+	"github.com/proa-project/proa/internal/sys/mountns"
 )
 
-// process runs the program (pause/launch.c) until it executes the command. It is a child of this process.
+// process is a child that runs pause/launch.c until it executes the command.
 type process struct {
-	Pid    int
+	pid    int // 0 when there is no child to kill
 	socket *os.File
-	plan   *os.File // memory that the process reads
+	plan   *os.File // memory that the process maps
 }
 
 // request is struct request of pause/launch.c.
 type request struct {
-	JoinProcesses, JoinFiles, OwnCgroups int32
+	JoinPIDNamespace, NewCgroupNamespace int32
 	ProcAttributes                       uint32
 }
 
-// openFiles opens a FIFO, without becoming its reader or writer, and other files; /dev/null for an empty path.
-func openFiles(fifo string, others ...string) (files []*os.File, err error) {
-	flags := unix.O_PATH
-	for _, path := range append([]string{fifo}, others...) {
-		if path == "" {
-			path = os.DevNull
-		}
-		fd, err := unix.Open(path, flags|unix.O_CLOEXEC, 0)
-		if err != nil {
-			closeAll(files)
-			return nil, &os.PathError{Op: "open", Path: path, Err: err}
-		}
-		files = append(files, os.NewFile(uintptr(fd), path))
-		flags = unix.O_RDONLY
-	}
-	return files, nil
+// inherited holds the files that the process starts with, other than those that start creates.
+type inherited struct {
+	streams      [3]*os.File
+	fifo         *os.File // O_PATH: neither a reader nor a writer
+	pidNamespace *os.File // nil unless the process joins one
 }
 
-func closeAll(files []*os.File) {
-	for _, f := range files {
-		_ = f.Close()
+func open(path string, flags int) (*os.File, error) {
+	fd, err := unix.Open(path, flags|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
+	return os.NewFile(uintptr(fd), path), nil
 }
 
-// start starts a process. files are the FIFO and the namespaces of launch.c, flags those of clone(2).
-func (l *Launcher) start(streams [3]*os.File, files []*os.File, flags uintptr) (_ *process, err error) {
+// start starts the process in the calling thread's namespaces and in new ones for the clone(2) flags.
+func (p *process) start(pause []byte, files inherited, flags uintptr) error {
+	program, err := memfile.Executable(Name, pause)
+	if err != nil {
+		return err
+	}
+	defer program.Close()
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil, fmt.Errorf("socketpair: %w", err)
+		return fmt.Errorf("socketpair: %w", err)
 	}
-	p := &process{socket: os.NewFile(uintptr(fds[0]), "process")}
+	p.socket = os.NewFile(uintptr(fds[0]), "process")
 	other := os.NewFile(uintptr(fds[1]), "keeper")
 	defer other.Close()
-	defer func() {
-		if err != nil {
-			p.close()
-		}
-	}()
 	plan, err := unix.MemfdCreate("proa-plan", unix.MFD_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("memfd_create: %w", err)
+		return fmt.Errorf("memfd_create: %w", err)
 	}
 	p.plan = os.NewFile(uintptr(plan), "plan")
-	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
+	null, err := mountns.OpenNull()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer null.Close()
-	passed := append(append(streams[:], other, p.plan), files...)
+	passed := append(files.streams[:], other, files.fifo, p.plan, files.pidNamespace)
 	for i, f := range passed {
 		if f == nil {
 			passed[i] = null
 		}
 	}
-	started, err := os.StartProcess(fmt.Sprintf("/proc/self/fd/%d", l.program.Fd()), []string{Name, "launch"}, &os.ProcAttr{
+	started, err := os.StartProcess(fmt.Sprintf("/proc/self/fd/%d", program.Fd()), []string{Name, "launch"}, &os.ProcAttr{
 		Env: []string{}, Dir: "/", Files: passed, Sys: &syscall.SysProcAttr{Setsid: true, Cloneflags: flags},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("start process: %w", err)
+		return fmt.Errorf("start process: %w", err)
 	}
-	p.Pid = started.Pid
-	return p, started.Release()
+	p.pid = started.Pid
+	return started.Release()
 }
 
 func (p *process) close() {
@@ -93,42 +87,60 @@ func (p *process) close() {
 	_ = p.plan.Close()
 }
 
-func (p *process) kill() {
-	_ = unix.Kill(p.Pid, unix.SIGKILL)
-	p.wait()
-}
-
-func (p *process) wait() {
-	for {
-		if _, err := unix.Wait4(p.Pid, nil, 0, nil); err != unix.EINTR {
-			return
-		}
+// interrupt makes a pending or later exchange with the process fail. It may be called concurrently with other methods.
+func (p *process) interrupt() {
+	if raw, err := p.socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.Shutdown(int(fd), unix.SHUT_RDWR) })
 	}
 }
 
-// ask sends a request. A process that joins a PID namespace continues in a child, which has another number.
-func (p *process) ask(r request) error {
+func (p *process) kill() {
+	if p.pid != 0 {
+		_ = unix.Kill(p.pid, unix.SIGKILL)
+		_, _ = p.wait()
+	}
+}
+
+func (p *process) wait() (status unix.WaitStatus, err error) {
+	for err = unix.EINTR; errors.Is(err, unix.EINTR); {
+		_, err = unix.Wait4(p.pid, &status, 0, nil)
+	}
+	p.pid = 0
+	return status, err
+}
+
+// send sends the request. A process that joins a PID namespace continues in a child, whose PID replaces p.pid.
+func (p *process) send(r request) error {
 	if err := binary.Write(p.socket, binary.NativeEndian, r); err != nil {
 		return err
 	}
-	if r.JoinProcesses == 0 {
+	if r.JoinPIDNamespace == 0 {
 		return nil
 	}
-	child, err := p.report()
+	status, err := p.wait()
+	if err != nil || status != 0 {
+		p.interrupt() // a child may hold the socket open, and no report may come
+	}
 	if err != nil {
+		return fmt.Errorf("wait for process: %w", err)
+	}
+	if p.pid, err = p.report(); err != nil {
 		return err
 	}
-	p.wait()
-	p.Pid = child
-	return nil
+	return p.proceed()
 }
 
-// report reads what the process says: a value, or the letter of the step that failed and its error.
+func (p *process) proceed() error {
+	_, err := p.socket.Write([]byte{0})
+	return err
+}
+
+// report reads the process's next message: a value, or the letter of the step that failed and its errno.
 func (p *process) report() (int, error) {
 	var report struct{ Step, Value int32 }
 	if err := binary.Read(p.socket, binary.NativeEndian, &report); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-			return 0, errors.New("the process has ended")
+			return 0, errors.New("the process has exited")
 		}
 		return 0, err
 	}
@@ -140,7 +152,7 @@ func (p *process) report() (int, error) {
 
 // take returns a copy of one of the process's descriptors.
 func (p *process) take(number int) (int, error) {
-	pidfd, err := unix.PidfdOpen(p.Pid, 0)
+	pidfd, err := unix.PidfdOpen(p.pid, 0)
 	if err != nil {
 		return -1, fmt.Errorf("pidfd_open: %w", err)
 	}
@@ -152,12 +164,12 @@ func (p *process) take(number int) (int, error) {
 	return fd, nil
 }
 
-// run gives the process its plan, and returns when it is about to execute the command.
+// run gives the process its plan, and returns when it waits for the container's start.
 func (p *process) run(image []byte) error {
 	if _, err := p.plan.Write(image); err != nil {
 		return err
 	}
-	if _, err := p.socket.Write([]byte{0}); err != nil {
+	if err := p.proceed(); err != nil {
 		return err
 	}
 	_, err := p.report()

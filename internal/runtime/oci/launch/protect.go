@@ -12,7 +12,7 @@ import (
 // protect makes paths read-only and hides others. It runs after pivot.
 func (r *rootfs) protect(config *configs.Config) error {
 	for _, path := range config.ReadonlyPaths {
-		at, err := r.keep(unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0))
+		at, err := r.find(path, 0)
 		if errors.Is(err, unix.ENOENT) {
 			continue
 		}
@@ -38,12 +38,10 @@ func (r *rootfs) copyMount(fd int, recursive uint) (int, error) {
 	return r.keep(unix.OpenTree(fd, "", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_EMPTY_PATH|recursive))
 }
 
-// hide covers files with /dev/null and folders with an empty one.
+// hide covers files with /dev/null and directorys with an empty one. It fails if /dev/null is anything but the null
+// device, even without paths.
 func (r *rootfs) hide(paths []string) error {
-	if len(paths) == 0 {
-		return nil
-	}
-	null, err := r.keep(unix.Open("/dev/null", unix.O_PATH|unix.O_CLOEXEC, 0))
+	null, err := r.find("/dev/null", unix.RESOLVE_NO_SYMLINKS)
 	if err != nil {
 		return err
 	}
@@ -52,7 +50,7 @@ func (r *rootfs) hide(paths []string) error {
 		return err
 	}
 	if st.Mode&unix.S_IFMT != unix.S_IFCHR || st.Rdev != unix.Mkdev(1, 3) {
-		return errors.New("the container's /dev/null is no null device")
+		return errors.New("the container's /dev/null is not the null device")
 	}
 	empty := -1
 	hidden := map[string]bool{}
@@ -62,7 +60,7 @@ func (r *rootfs) hide(paths []string) error {
 		} else {
 			hidden[clean] = true
 		}
-		at, err := r.keep(unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0))
+		at, err := r.find(path, 0)
 		if errors.Is(err, unix.ENOENT) {
 			continue
 		}
@@ -70,14 +68,14 @@ func (r *rootfs) hide(paths []string) error {
 			err = unix.Fstat(at, &st)
 		}
 		var cover int
-		switch isFolder := st.Mode&unix.S_IFMT == unix.S_IFDIR; {
+		switch isDirectory := st.Mode&unix.S_IFMT == unix.S_IFDIR; {
 		case err != nil:
-		case !isFolder:
+		case !isDirectory:
 			cover, err = r.copyMount(null, 0)
 		case empty >= 0:
 			cover, err = r.copyMount(empty, 0)
 		default:
-			empty, err = r.keep(emptyFolder())
+			empty, err = r.keep(emptyDirectory())
 			cover = empty
 		}
 		if err == nil {
@@ -90,7 +88,7 @@ func (r *rootfs) hide(paths []string) error {
 	return nil
 }
 
-func emptyFolder() (int, error) {
+func emptyDirectory() (int, error) {
 	context, err := unix.Fsopen("tmpfs", unix.FSOPEN_CLOEXEC)
 	if err != nil {
 		return -1, err

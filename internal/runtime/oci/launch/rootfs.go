@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync"
 
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"golang.org/x/sys/unix"
@@ -16,7 +15,8 @@ import (
 // rootfs is a container's root file system while it is being built. Its methods run on a thread in the container's mount
 // namespace. Paths are resolved inside of it: a symbolic link of the image leads nowhere else.
 type rootfs struct {
-	dir  int   // the root folder
+	dir  int   // the root directory
+	dev  int   // the tmpfs that was mounted at /dev
 	open []int // descriptors that close closes
 	// readOnly has the mounts that become read-only when everything in them has been made.
 	readOnly []int
@@ -43,9 +43,10 @@ func (r *rootfs) hostMount(path string, flags int, propagation uint64) (tree int
 	if flags&unix.MS_REC != 0 {
 		how |= unix.AT_RECURSIVE
 	}
-	var onHost sync.WaitGroup // any other goroutine is in the host's mount namespace
-	onHost.Go(func() { tree, err = r.keep(unix.OpenTree(unix.AT_FDCWD, path, how)) })
-	onHost.Wait()
+	err = onHost(func() (err error) {
+		tree, err = r.keep(unix.OpenTree(unix.AT_FDCWD, path, how))
+		return err
+	})
 	if err == nil {
 		err = setAttributes(tree, unix.MS_REC, &unix.MountAttr{Propagation: propagation})
 	}
@@ -82,13 +83,13 @@ func (r *rootfs) find(path string, resolve uint64) (fd int, err error) {
 	return r.keep(fd, err)
 }
 
-// folder opens a folder, and makes it and its parents if they don't exist.
-func (r *rootfs) folder(path string, resolve uint64) (int, error) {
+// directory opens a directory, and makes it and its parents if they don't exist.
+func (r *rootfs) directory(path string, resolve uint64) (int, error) {
 	fd, err := r.find(path, resolve)
 	if !errors.Is(err, unix.ENOENT) {
 		return fd, err
 	}
-	parent, err := r.folder(filepath.Dir(path), resolve)
+	parent, err := r.directory(filepath.Dir(path), resolve)
 	if err != nil {
 		return -1, err
 	}
@@ -100,7 +101,7 @@ func (r *rootfs) folder(path string, resolve uint64) (int, error) {
 
 // link makes a symbolic link, unless there is something in its place.
 func (r *rootfs) link(path, to string) error {
-	dir, err := r.folder(filepath.Dir(path), 0)
+	dir, err := r.directory(filepath.Dir(path), 0)
 	if err != nil {
 		return err
 	}
@@ -110,20 +111,20 @@ func (r *rootfs) link(path, to string) error {
 	return nil
 }
 
-// target opens the place of a mount. A missing one is made: a file for the mount of a file, else a folder.
+// target opens the place of a mount. A missing one is made: a file for the mount of a file, else a directory.
 func (r *rootfs) target(m *configs.Mount, isFile bool) (int, error) {
 	var resolve uint64
-	if m.Device == "proc" || m.Device == "sysfs" {
-		resolve = unix.RESOLVE_NO_SYMLINKS // security modules look for them at their usual places
+	if m.Device == "proc" || m.Device == "sysfs" || isDev(m) {
+		resolve = unix.RESOLVE_NO_SYMLINKS // masked paths and security modules expect them at their usual places
 	}
 	if !isFile {
-		return r.folder(m.Destination, resolve)
+		return r.directory(m.Destination, resolve)
 	}
 	fd, err := r.find(m.Destination, resolve)
 	if !errors.Is(err, unix.ENOENT) {
 		return fd, err
 	}
-	parent, err := r.folder(filepath.Dir(m.Destination), resolve)
+	parent, err := r.directory(filepath.Dir(m.Destination), resolve)
 	if err != nil {
 		return -1, err
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/opencontainers/cgroups"
 	"github.com/opencontainers/runc/libcontainer/configs"
 	"github.com/opencontainers/selinux/go-selinux"
 	"golang.org/x/sys/unix"
@@ -21,7 +22,7 @@ func unsupported(what string) error { return fmt.Errorf("%s: %w", what, ErrUnsup
 // supported reports whether this package knows all that a configuration asks for. The lists of namespaces and mounts have
 // functions of their own.
 func (c *Container) supported() error {
-	// What is known is removed from a copy. What is left over, also fields of later versions of libcontainer, is not.
+	// Zero the supported fields in a copy; anything left, including fields of later libcontainer versions, is unsupported.
 	rest := *c.Config
 	rest.Rootfs, rest.RootPropagation, rest.Readonlyfs = "", 0, false
 	rest.Mounts, rest.Devices, rest.MaskPaths, rest.ReadonlyPaths = nil, nil, nil, nil
@@ -36,6 +37,9 @@ func (c *Container) supported() error {
 	}
 	if process := c.Process; process.ConsoleSocket != nil || process.Label != "" || process.Scheduler != nil || process.IOPriority != nil || process.CPUAffinity != nil {
 		return unsupported("terminal or scheduling")
+	}
+	if strings.Contains(strings.Join(c.Process.Args, "")+c.Process.Cwd+c.Process.AppArmorProfile+c.Config.AppArmorProfile, "\x00") {
+		return unsupported("NUL byte") // it would end the C string early
 	}
 	if selinux.GetEnabled() {
 		return unsupported("SELinux")
@@ -64,8 +68,8 @@ func supportedNamespaces(all configs.Namespaces) error {
 		switch ns.Type {
 		case configs.NEWNS, configs.NEWPID:
 		case configs.NEWCGROUP:
-			if ns.Path != "" {
-				return unsupported("cgroup namespace of another process")
+			if ns.Path != "" || !cgroups.IsCgroup2UnifiedMode() {
+				return unsupported("cgroup namespace of another process, or with cgroup v1")
 			}
 		case configs.NEWNET, configs.NEWIPC, configs.NEWUTS:
 			if ns.Path == "" {
@@ -87,27 +91,26 @@ func supportedPropagation(root int) error {
 }
 
 func supportedMounts(all []*configs.Mount) error {
-	hasProc := false
-	for _, m := range all {
+	// mayMount protects /proc only from the mounts that follow it.
+	if len(all) == 0 || all[0].Device != "proc" || !slices.ContainsFunc(all, isDev) {
+		return unsupported("no /proc as the first mount, or no /dev")
+	}
+	for i, m := range all {
 		at := filepath.Clean("/" + m.Destination)
 		switch {
 		case m.Flags&^knownFlags != 0 || m.Extensions != 0 || m.IDMapping != nil:
 			return unsupported("options of the mount at " + at)
-		case at == "/" || strings.HasPrefix(at, "/proc/") || m.Device == "bind" && at == "/dev":
+		case at == "/" || strings.HasPrefix(at, "/proc/") || isDev(m) && m.Device != "tmpfs":
 			return unsupported("mount at " + at)
 		case m.Device == "proc":
-			if at != "/proc" || m.Data != "" || hasProc {
+			if at != "/proc" || m.Data != "" || i > 0 {
 				return unsupported("unusual /proc")
 			}
-			hasProc = true
 		case m.Device == "tmpfs" && !strings.Contains(m.Data, "mode="):
 			return unsupported("tmpfs with the mode of its mount point")
 		case !slices.Contains([]string{"bind", "tmpfs", "devpts", "mqueue", "sysfs", "cgroup"}, m.Device):
 			return unsupported("file system " + m.Device)
 		}
-	}
-	if !hasProc {
-		return unsupported("no /proc")
 	}
 	return nil
 }

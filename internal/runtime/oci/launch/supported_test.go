@@ -49,6 +49,7 @@ func TestOtherFieldsAreRefused(t *testing.T) {
 
 func TestMountsAreRefused(t *testing.T) {
 	proc := &configs.Mount{Device: "proc", Destination: "/proc"}
+	dev := &configs.Mount{Device: "tmpfs", Destination: "/dev", Data: "mode=755"}
 	for name, c := range map[string]struct {
 		mount *configs.Mount
 		want  bool
@@ -63,11 +64,13 @@ func TestMountsAreRefused(t *testing.T) {
 		"mapped":              {&configs.Mount{Device: "bind", Destination: "/data", IDMapping: &configs.MountIDMapping{}}, false},
 		"mode of mount point": {&configs.Mount{Device: "tmpfs", Destination: "/data"}, false},
 	} {
-		if err := supportedMounts([]*configs.Mount{proc, c.mount}); (err == nil) != c.want {
+		if err := supportedMounts([]*configs.Mount{proc, dev, c.mount}); (err == nil) != c.want {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := supportedMounts(nil); err == nil {
-		t.Error("a container without /proc")
+	for name, mounts := range map[string][]*configs.Mount{"no mounts": nil, "no /proc": {dev}, "no /dev": {proc}, "late /proc": {dev, proc}} {
+		if err := supportedMounts(mounts); err == nil {
+			t.Errorf("%s: supported", name)
+		}
 	}
 }
