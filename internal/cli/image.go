@@ -15,6 +15,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 func newImageCommand(findCluster clusterFinder) *cobra.Command {
@@ -215,10 +216,10 @@ func printImages(w io.Writer, all []listedImage, now time.Time) error {
 		}
 		for _, name := range names {
 			if img.Node != "" {
-				fmt.Fprint(t, img.Node, "\t")
+				fmt.Fprint(t, printable.Line(img.Node), "\t")
 			}
 			repo, tag := splitTag(name)
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", repo, tag, shortImageID(img.ID), img.Platform, duration.HumanDuration(now.Sub(img.Created)), megabytes(img.Size))
+			printRow(t, repo, tag, shortImageID(img.ID), img.Platform, duration.HumanDuration(now.Sub(img.Created)), megabytes(img.Size))
 		}
 	}
 	return t.Flush()

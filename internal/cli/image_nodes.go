@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 // imageStores are the stores that an image command works on: this host's, or those of the selected nodes.
@@ -64,7 +65,7 @@ func (s *imageStores) run(cmd *cobra.Command, local localStore, what string, do 
 	})
 	line.end()
 	for _, l := range lines {
-		fmt.Fprintln(cmd.OutOrStdout(), l)
+		fmt.Fprintln(cmd.OutOrStdout(), printable.Line(l))
 	}
 	return err
 }

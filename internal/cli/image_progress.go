@@ -8,6 +8,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/startup"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 // progressLine shows the progress of a pull or an import on one terminal line that is
@@ -37,7 +38,7 @@ func (l *progressLine) show(p images.Progress) {
 		return
 	}
 	l.shown = true
-	fmt.Fprintf(l.w, "\r\033[K%s: %s", l.what, progressText(p))
+	fmt.Fprintf(l.w, "\r\033[K%s: %s", printable.Line(l.what), printable.Line(progressText(p)))
 }
 
 func (l *progressLine) end() {

@@ -3,10 +3,14 @@ package cli
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 // output is the value of --output: text for people, or JSON for binaries.
@@ -36,4 +40,13 @@ func writeJSON(w io.Writer, value any) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(value)
+}
+
+// printRow writes one row of a tabwriter's table. Cells may come from images and from other nodes.
+func printRow(table io.Writer, cells ...string) {
+	escaped := make([]string, len(cells))
+	for i, cell := range cells {
+		escaped[i] = printable.Line(cell)
+	}
+	fmt.Fprintln(table, strings.Join(escaped, "\t"))
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 	"github.com/proa-project/proa/internal/diagnose/why"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -146,7 +147,7 @@ func explainFailure(ctx context.Context, w io.Writer, l layout.Layout) {
 		answers, err = why.Pod(ctx, access, metav1.NamespaceDefault, quickstart.Pod)
 	}
 	if err != nil {
-		fmt.Fprintf(w, "The pod can't be explained: %v\n", err)
+		fmt.Fprintf(w, "The pod can't be explained: %s\n", printable.Block(err.Error()))
 	}
 	for _, a := range answers {
 		a.Why(w, terminalStyle(), time.Now(), recentDecisions)

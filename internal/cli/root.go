@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -44,7 +45,7 @@ func Main(args []string, servers Servers) int {
 	case errors.As(err, &exit):
 		return int(exit)
 	case !errors.Is(err, process.ErrReported):
-		fmt.Fprintln(os.Stderr, "error:", err)
+		fmt.Fprintln(os.Stderr, "error:", printable.Block(err.Error())) // it may quote a registry, a node or a pod
 	}
 	return 1
 }

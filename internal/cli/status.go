@@ -11,6 +11,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -61,7 +62,7 @@ func printStatus(w io.Writer, s control.Status, format output) error {
 		if line[1] == "" {
 			continue
 		}
-		if _, err := fmt.Fprintf(w, "%-11s %s\n", line[0], line[1]); err != nil {
+		if _, err := fmt.Fprintf(w, "%-11s %s\n", line[0], printable.Line(line[1])); err != nil {
 			return err
 		}
 	}

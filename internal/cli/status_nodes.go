@@ -50,7 +50,7 @@ func printStatusTable(w io.Writer, all []control.Status) error {
 		if s.Kubeconfig != "" {
 			role = "server"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", s.Node, stateOf(s), role, s.Version, s.Problem)
+		printRow(t, s.Node, stateOf(s), role, s.Version, s.Problem)
 	}
 	return t.Flush()
 }
