@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -37,7 +38,7 @@ func newStreamServer(s *Service, addr string) (*streamServer, error) {
 		ln.Close()
 		return nil, err
 	}
-	out := &streamServer{Server: srv, web: &http.Server{Handler: srv}, done: make(chan struct{})}
+	out := &streamServer{Server: srv, web: &http.Server{Handler: srv, ReadHeaderTimeout: 30 * time.Second, IdleTimeout: 90 * time.Second}, done: make(chan struct{})}
 	go func() {
 		defer close(out.done)
 		if err := out.web.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
