@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/network/packetfilter"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // cleanupGracePeriod is the time between SIGTERM and SIGKILL for containers that Run stops.
@@ -76,8 +77,8 @@ func removeData(l layout.Layout) error {
 	if len(unknown) > 0 {
 		return fmt.Errorf("%s is no cluster's folder (it holds %s): nothing of it is removed", l.Data, strings.Join(unknown, ", "))
 	}
-	if err := os.RemoveAll(l.Data); err != nil && !errors.Is(err, unix.EBUSY) {
-		return fmt.Errorf("remove data folder: %w", err)
+	if err := tree.Purge(l.Data); err != nil {
+		return err
 	}
 	if !isEphemeral(l.Data) {
 		return nil

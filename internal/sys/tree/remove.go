@@ -12,14 +12,14 @@ import (
 // Remove removes dir and everything in it. It never enters another mount: what is mounted at or
 // below dir stays untouched, and the error is EXDEV or EBUSY. A missing dir is no error.
 func Remove(dir string) error {
-	return removeWith(walker{visit: unlink, reportMounts: true}, dir)
+	return removeWith(walker{visit: unlink, removes: true}, dir)
 }
 
 // Purge is like Remove, but also empties the file systems that are mounted at or below dir. Their
 // mount points and the directories that lead to them stay, which is no error.
 func Purge(dir string) error {
 	mountStays := false
-	return removeWith(walker{enterMounts: true, visit: func(e Entry) error {
+	return removeWith(walker{removes: true, enterMounts: true, visit: func(e Entry) error {
 		err := unlink(e)
 		if errors.Is(err, unix.EBUSY) || mountStays && errors.Is(err, unix.ENOTEMPTY) {
 			mountStays = true

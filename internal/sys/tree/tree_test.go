@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -119,5 +120,17 @@ func TestMakePrivateClosesAnExistingDirectory(t *testing.T) {
 	must(t, MakePrivate(dir))
 	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("got %v, %v", info, err)
+	}
+}
+
+// overlayfs leaves such a directory, and a rootless cluster's user must be able to purge it. Needs root.
+func TestAnUnreadableEmptyDirectoryIsRemoved(t *testing.T) {
+	runtime.LockOSThread() // the thread exits with the test, and its user with it
+	must(t, unix.Setfsuid(65534))
+	root, err := os.MkdirTemp("/tmp", "tree")
+	must(t, err)
+	must(t, os.Mkdir(filepath.Join(root, "work"), 0))
+	if err := Purge(root); err != nil || exists(root) {
+		t.Errorf("the tree remains: %v", err)
 	}
 }

@@ -55,8 +55,9 @@ type walker struct {
 	visit func(Entry) error
 	// enterRootMount allows root to be a mount point, enterMounts everything below it.
 	enterRootMount, enterMounts bool
-	// reportMounts makes a mount that is not entered an error, EXDEV.
-	reportMounts bool
+	// removes makes a mount that is not entered an error, EXDEV, and visits a directory that cannot be
+	// read, since an empty one can still be removed.
+	removes bool
 
 	stack []level // stack[0] is the parent of root
 	err   error   // the first one
@@ -139,7 +140,9 @@ func (w *walker) openOrVisit(name string) *os.File {
 		return os.NewFile(uintptr(fd), name)
 	case errors.Is(err, unix.ENOTDIR), errors.Is(err, unix.ELOOP):
 		w.fail(w.visit(Entry{Name: name, parent: parent}))
-	case !errors.Is(err, unix.EXDEV) || w.reportMounts:
+	case errors.Is(err, unix.EACCES) && w.removes:
+		w.fail(w.visit(Entry{Name: name, parent: parent, isDir: true}))
+	case !errors.Is(err, unix.EXDEV) || w.removes:
 		w.fail(&fs.PathError{Op: "open", Path: name, Err: err})
 	}
 	return nil
