@@ -26,7 +26,7 @@ func (c *Cluster) SetPodRanges(own []netip.Prefix) {
 	}
 }
 
-// NodeAddrs returns the node's InternalIPs, the primary one first. They are on a link of its own,
+// NodeAddrs returns the node's InternalIPs, the primary one first. They are on a dedicated link,
 // so they stay when the host's addresses change.
 func (c Cluster) NodeAddrs() (addrs []netip.Addr) {
 	for _, r := range c.PodRanges() {

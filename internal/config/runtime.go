@@ -25,7 +25,7 @@ func RuntimeSocket(named ...string) string {
 	}
 }
 
-// pluginDirs are the usual directories of CNI plugins; the second is Debian's.
+// pluginDirs are the default directories of CNI plugins; the second is Debian's.
 var pluginDirs = []string{"/opt/cni/bin", "/usr/lib/cni"}
 
 // ResolveCNI returns the CNI plugins to use: those that flags name, or those used at the last

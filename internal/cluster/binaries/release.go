@@ -13,13 +13,13 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// payload is laid out by hack/release.sh before the build.
+// payload is written by hack/release.sh before the build.
 //
 //go:embed payload/proa-keeper payload/pause
 var payload embed.FS
 
-// Dir lays out the binaries that proa starts in the data directory. One that
-// is there already and the same is left alone: it may be running.
+// Dir extracts the embedded binaries into the data directory and returns their directory. An
+// identical file is left alone, because it may be running.
 func Dir(l layout.Layout) (string, error) {
 	dir := filepath.Join(l.Data, "bin")
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -115,10 +115,10 @@ type nodeProxy struct {
 	base *url.URL
 }
 
-// maxErrorBytes is how much of an answer other than 200 is read.
+// maxErrorBytes is how much of an error response is read.
 const maxErrorBytes = 64 << 10
 
-// RoundTrip returns the API server's refusals as errors, so that they aren't taken for answers of the node.
+// RoundTrip returns the API server's rejections as errors, so that they are not mistaken for the node's responses.
 func (p nodeProxy) RoundTrip(req *http.Request) (*http.Response, error) {
 	to := p.base.JoinPath(req.URL.Path)
 	to.RawQuery = req.URL.RawQuery

@@ -24,7 +24,7 @@ func Forget(l layout.Layout) error { return forgetCluster(clustersDir, l) }
 // cluster's ID. A new cluster does not choose the addresses of one that is stopped.
 const clustersDir = "/var/lib/proa-clusters"
 
-// openCluster loads or makes the cluster of a data directory and adds it to the host's list. Other
+// openCluster loads or creates the cluster of a data directory and adds it to the host's list. Other
 // processes wait meanwhile, so that two new clusters don't choose the same addresses.
 func openCluster(list string, c config.Config) (config.Cluster, error) {
 	if c.APIOnly { // it has no network
@@ -47,7 +47,7 @@ func openCluster(list string, c config.Config) (config.Cluster, error) {
 	return loaded, nil
 }
 
-// lockList makes the directory, and waits until no other process has locked it.
+// lockList creates the directory and locks it.
 func lockList(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err

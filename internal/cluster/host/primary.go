@@ -28,7 +28,7 @@ func ClaimPrimary(l layout.Layout, log *slog.Logger) bool {
 }
 
 // primaryCluster is the name of two files about the host's primary cluster: the first one, which
-// provides what other binaries expect of a host with a kubelet (port 10250, the static pods of
+// provides what other software expects of a host with a kubelet (port 10250, the static pods of
 // the default path, /var/lib/kubelet, /var/log/pods). In the run directory of the primary cluster it
 // shows the other clusters that there is one. In every data directory it keeps the primary cluster
 // over a reboot. Both contain the primary cluster's data directory.
@@ -81,7 +81,7 @@ func writePrimary(file, dir string) error {
 	return atomicfile.Overwrite(file, []byte(dir+"\n"))
 }
 
-// Dirs returns the cluster's directories that other binaries expect at fixed paths.
+// Dirs returns the cluster's directories that other software expects at fixed paths.
 func Dirs(l layout.Layout) hostdirs.Dirs {
 	return hostdirs.Dirs{
 		Pods: l.Pods(), Plugins: l.Plugins(), Registry: l.PluginsRegistry(),

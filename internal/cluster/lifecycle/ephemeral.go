@@ -108,7 +108,7 @@ func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, ru
 	})
 }
 
-// closeOutput ends standard output for its reader. The descriptor stays in use, so that no
+// closeOutput signals EOF to the reader of standard output. The descriptor stays in use, so that no
 // other file gets it.
 func closeOutput() error {
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
@@ -119,7 +119,7 @@ func closeOutput() error {
 	return unix.Dup3(int(null.Fd()), int(os.Stdout.Fd()), 0)
 }
 
-// runEphemeral runs a server until its parent ends, and deletes the cluster.
+// runEphemeral runs a server until its parent exits, and deletes the cluster.
 func runEphemeral(ctx context.Context, c config.Config, run RunFunc) (err error) {
 	ctx, cancel, err := process.UntilExit(ctx, c.Parent)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// RestoreConfig says what `proa restore` restores and where.
+// RestoreConfig specifies what `proa restore` restores and where.
 type RestoreConfig struct {
 	Layout       layout.Layout
 	File         string

@@ -41,12 +41,12 @@ func unusedFlags(running, args []string) []string {
 	return unused
 }
 
-// stopCommand returns what ends a running server and leaves its pods running.
+// stopCommand returns the shell command that stops the server and leaves its pods running.
 func stopCommand(ctx context.Context, l layout.Layout, pid int) string {
 	return cmp.Or(service.Command(ctx, l, "stop"), fmt.Sprintf("kill %d", pid))
 }
 
-// restartCommand returns what restarts a running server with the binary of today.
+// restartCommand returns the shell command that restarts the server with the current binary.
 func restartCommand(ctx context.Context, l layout.Layout, pid int) string {
 	return cmp.Or(service.Command(ctx, l, "restart"), fmt.Sprintf("kill %d, then %s up%s", pid, process.CommandName(), datadir.Flag(l.Data)))
 }

@@ -90,7 +90,7 @@ func checkHost(w io.Writer, c config.Config) error {
 	return err
 }
 
-// startDetached starts the server as a background process in a session of its own, and
+// startDetached starts the server as a background process in a new session, and
 // returns when the node is Ready or the start has failed.
 func startDetached(ctx context.Context, progress io.Writer, c config.Config, args []string) error {
 	if err := c.Layout.Make(); err != nil {

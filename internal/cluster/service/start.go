@@ -98,7 +98,7 @@ func followSocket(ctx context.Context, progress io.Writer, conn net.Conn) error 
 	return startup.Follow(progress, conn)
 }
 
-// Stop ends the cluster's unit, if there is one.
+// Stop stops and removes the cluster's unit, if there is one.
 func Stop(ctx context.Context, l layout.Layout) error {
 	if s, known := Lookup(ctx, l); known {
 		return s.remove(ctx)

@@ -11,7 +11,7 @@ import (
 const (
 	// renewalAge is the age at which certificates are renewed.
 	renewalAge = pki.CertValidity / 2
-	// renewalInterval is how often their age is checked. A clock that is put right may make
+	// renewalInterval is how often their age is checked. A clock correction may make
 	// them years older.
 	renewalInterval = time.Minute
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/network/policy"
 )
 
-// cutPort separates the end of a connection from its port, if it has one.
+// cutPort separates an endpoint from its port, if it has one.
 func cutPort(to string) (end, port string) {
 	if _, err := netip.ParseAddr(to); err == nil { // IPv6 addresses have colons too
 		return to, ""
@@ -51,7 +51,7 @@ func findEndpoint(ctx context.Context, api kubernetes.Interface, namespace, name
 	return endpoint{policy.PeerOf(pod, ns.Labels), namespace + "/" + name}, nil
 }
 
-// findAddress returns the end with an address. That of a service is nobody's: policies look at the
+// findAddress returns the endpoint with an address. A Service IP is rejected, because policies apply to the
 // pod behind it.
 func findAddress(ctx context.Context, api kubernetes.Interface, addr netip.Addr) (endpoint, error) {
 	services, err := api.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})

@@ -37,7 +37,7 @@ func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*exp
 }
 
 // collect gathers what the API, the scheduler and the nodes know about the pods of a name: the existing one, and deleted ones
-// of the last hour. Other nodes that don't answer, or that the user may not ask, are left out.
+// of the last hour. Other nodes that don't respond, or that the user may not ask, are left out.
 func collect(ctx context.Context, a *connect.Cluster, namespace, name string) ([]*explain.Answer, error) {
 	pod, err := getPod(ctx, a, namespace, name)
 	if err != nil {
@@ -90,7 +90,7 @@ func otherNodes(ctx context.Context, a *connect.Cluster, pod *v1.Pod) (names []s
 	return slices.DeleteFunc(names, func(n string) bool { return n == a.LocalStatus.Node })
 }
 
-// rejectingNodes asks the scheduler on which nodes an unscheduled pod does not fit, and why. Without its answer, the pod's
+// rejectingNodes asks the scheduler on which nodes an unscheduled pod does not fit, and why. Without a response, the pod's
 // condition still has the sum of the reasons.
 func rejectingNodes(ctx context.Context, a *connect.Cluster, namespace, name string) (nodes []explain.Node) {
 	lease, err := a.API.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, schedulerLease, metav1.GetOptions{})

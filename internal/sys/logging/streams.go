@@ -34,7 +34,7 @@ func (h streamLog) WithAttrs(attrs []slog.Attr) slog.Handler {
 // WithGroup implements slog.Handler.
 func (h streamLog) WithGroup(name string) slog.Handler { return streamLog{h.Handler.WithGroup(name)} }
 
-// ordinaryStreamEnd reports whether the record tells of the end of a stream that is no fault of the server.
+// ordinaryStreamEnd reports whether the record is about a stream that ended without a server error.
 func ordinaryStreamEnd(record slog.Record) bool {
 	var err error
 	record.Attrs(func(a slog.Attr) bool {

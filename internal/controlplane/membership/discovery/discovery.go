@@ -84,7 +84,7 @@ func Follow(ctx context.Context, shared informer.Factory, components *errgroup.G
 }
 
 // serverAddrs returns where hosts reach the API servers on the given nodes. A server that
-// has always been alone does not say where it is.
+// has always been alone does not publish its address.
 func serverAddrs(nodes []*v1.Node, port string) (addrs []string) {
 	for _, n := range nodes {
 		_, isServer := n.Labels[controlPlaneRole]

@@ -43,7 +43,7 @@ func Open(ctx context.Context, l layout.Layout, binaries string) (*keeper.Client
 
 func keeperPath(binaries string) string { return filepath.Join(binaries, "proa-keeper") }
 
-// launch connects to the cluster's keeper and starts one if none runs. The keeper gets a cgroup of its own,
+// launch connects to the cluster's keeper and starts one if none runs. The keeper gets a dedicated cgroup,
 // so that a service manager that kills proa's does not kill it.
 func launch(ctx context.Context, l layout.Layout, binaries string) (*keeper.Client, error) {
 	log, err := os.OpenFile(l.KeeperLog(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
@@ -62,7 +62,7 @@ func launch(ctx context.Context, l layout.Layout, binaries string) (*keeper.Clie
 }
 
 // enableCgroupNesting lets proa set limits for pods in a container without an init system, like that of a CI job.
-// Where systemd runs it manages the cgroup tree, and no other binary may change it.
+// Where systemd runs it manages the cgroup tree, and no other process may change it.
 func enableCgroupNesting() error {
 	if _, err := os.Stat("/run/systemd/system"); err == nil { // sd_booted(3)
 		return nil
