@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"errors"
 
 	hostapparmor "github.com/containerd/containerd/v2/pkg/apparmor"
 	"golang.org/x/sync/errgroup"
@@ -9,6 +10,7 @@ import (
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 
 	"github.com/proa-project/proa/internal/node/admission"
+	"github.com/proa-project/proa/internal/node/cgroup"
 	"github.com/proa-project/proa/internal/node/evict"
 	"github.com/proa-project/proa/internal/node/imagegc"
 	"github.com/proa-project/proa/internal/node/logrotate"
@@ -32,7 +34,11 @@ func (p *nodeAgent) startReclaim(ctx context.Context, components *errgroup.Group
 	if err != nil {
 		return err
 	}
-	evictor, err := evict.New(p.evictionConfig(collector))
+	cgroups, err := p.enforceAllocatable()
+	if err != nil {
+		return err
+	}
+	evictor, err := evict.New(p.evictionConfig(collector, cgroups))
 	if err != nil {
 		return err
 	}
@@ -42,19 +48,45 @@ func (p *nodeAgent) startReclaim(ctx context.Context, components *errgroup.Group
 	return nil
 }
 
-func (p *nodeAgent) evictionConfig(images *imagegc.Collector) evict.Config {
+// enforceAllocatable keeps pods from using the resources that are reserved for the system, and
+// returns the cgroups that it has limited.
+func (p *nodeAgent) enforceAllocatable() (*cgroup.Tree, error) {
+	cgroups, err := cgroup.Open("/sys/fs/cgroup", p.layout.Cgroup()+"/kubepods")
+	if err != nil {
+		return nil, err
+	}
+	milliCPU, memory := p.registrar.PodsLimit()
+	if !p.node.settings.EnforceAllocatable {
+		memory = 0
+	}
+	if err := cgroups.LimitAll(milliCPU, memory); err != nil { // cgroup v1 rejects a limit below the usage
+		p.log.Warn("Pods are not limited to the node's allocatable resources", "err", err)
+	}
+	return cgroups, nil
+}
+
+func (p *nodeAgent) evictionConfig(images *imagegc.Collector, cgroups *cgroup.Tree) evict.Config {
 	c := p.node.settings.Eviction
 	c.Node = p.stats.Node
 	c.Summary = func(ctx context.Context) (*statsapi.Summary, error) { return p.stats.Summary(ctx, false) }
 	c.Pods = p.agent.Pods
+	c.PodsMemory = func() (evict.Observation, bool) {
+		limit, used, ok := cgroups.AllMemory()
+		return evict.Observation{Capacity: limit, Available: limit - used}, ok
+	}
 	c.Evict = func(pod *v1.Pod, e evict.Eviction) {
-		p.recorder.Event(pod, v1.EventTypeWarning, evict.Reason, e.Message)
+		p.recorder.AnnotatedEventf(pod, e.Annotations, v1.EventTypeWarning, evict.Reason, "%s", e.Message)
 		p.metrics.PodEvicted(string(e.Signal))
-		p.agent.Evict(e.UID, evict.Reason, e.Message, e.Grace)
+		stop := p.agent.Evict
+		if e.Signal == "" {
+			stop = p.agent.EvictOverLimit
+		}
+		stop(e.UID, evict.Reason, e.Message, e.Grace)
 	}
 	c.Reclaim = func(ctx context.Context) error {
+		containersErr := p.agent.RemoveDeadContainers(ctx) // first, since they keep their images in use
 		_, err := images.RemoveUnused(ctx)
-		return err
+		return errors.Join(containersErr, err)
 	}
 	c.Pressure = func(pressure map[v1.NodeConditionType]bool) {
 		p.pressure.Store(&pressure)

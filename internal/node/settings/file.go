@@ -22,7 +22,7 @@ const (
 // supportedFields are the fields of a KubeletConfiguration that have an effect.
 var supportedFields = []string{
 	"allowedUnsafeSysctls", "clusterDNS", "clusterDomain", "containerLogMaxFiles", "containerLogMaxSize", "containerLogMonitorInterval",
-	"containerRuntimeEndpoint", "cpuCFSQuota", "crashLoopBackOff", "enableSystemLogHandler", "enableSystemLogQuery", "evictionHard", "evictionMaxPodGracePeriod", "evictionMinimumReclaim",
+	"containerRuntimeEndpoint", "cpuCFSQuota", "crashLoopBackOff", "enableSystemLogHandler", "enableSystemLogQuery", "enforceNodeAllocatable", "evictionHard", "evictionMaxPodGracePeriod", "evictionMinimumReclaim",
 	"evictionPressureTransitionPeriod", "evictionSoft", "evictionSoftGracePeriod", "fileCheckFrequency", "httpCheckFrequency",
 	"imageGCHighThresholdPercent", "imageGCLowThresholdPercent", "imageMaximumGCAge", "imageMinimumGCAge", "imagePullCredentialsVerificationPolicy", "kubeReserved", "maxPods",
 	"memorySwap", "mergeDefaultEvictionSettings", "podPidsLimit", "port", "providerID", "registerWithTaints", "resolvConf", "seccompDefault",

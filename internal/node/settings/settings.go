@@ -55,6 +55,8 @@ type Settings struct {
 	LogFiles      bool   // serve the node's log directory
 	LogQueries    bool   // serve the logs of the machine's services too
 	ShareImages   bool   // let pods use private images that others have pulled
+	// EnforceAllocatable limits all pods together to what is not reserved for the system.
+	EnforceAllocatable bool
 	// Configuration is what the settings were made from.
 	Configuration *kubelet.KubeletConfiguration
 }
@@ -62,6 +64,7 @@ type Settings struct {
 // New makes settings from a configuration. Fields that are not set have their defaults.
 // separateImageFS says that images are on a file system of their own.
 func New(c kubelet.KubeletConfiguration, separateImageFS bool) (*Settings, error) {
+	c.APIVersion, c.Kind = apiVersion, kind // for /configz, also without a file
 	s := &Settings{Configuration: &c, Policy: podlife.DefaultPolicy()}
 	var errs field.ErrorList
 	for _, part := range []func(*kubelet.KubeletConfiguration) field.ErrorList{
@@ -261,6 +264,7 @@ func (s *Settings) register(c *kubelet.KubeletConfiguration) (errs field.ErrorLi
 		errs = append(errs, addReserved(field.NewPath(name), wanted, reserved)...)
 	}
 	s.Register.Reserve.Resources = reserved
+	s.EnforceAllocatable = c.EnforceNodeAllocatable == nil || slices.Contains(c.EnforceNodeAllocatable, "pods")
 	return errs
 }
 

@@ -1,0 +1,27 @@
+package e2e
+
+import (
+	"fmt"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// Reserved memory is out of the pods' reach, even if they have no limits of their own.
+func TestPodsCannotUseReservedMemory(t *testing.T) {
+	t.Parallel()
+	var host unix.Sysinfo_t
+	if err := unix.Sysinfo(&host); err != nil {
+		t.Fatal(err)
+	}
+	s := alone(t, fmt.Sprintf(`
+apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+systemReserved: {memory: "%d"}
+evictionHard: {memory.available: 1Mi}
+`, host.Totalram*uint64(host.Unit)-128<<20))
+	s.apply(busybox("greedy", "dd if=/dev/zero of=/dev/null bs=256M count=1", "  restartPolicy: Never"))
+	if end := s.ended("greedy").Status.ContainerStatuses[0].State.Terminated; end == nil || end.ExitCode != 137 {
+		t.Errorf("a container that needs twice the allocatable memory ended as %v", end)
+	}
+}
