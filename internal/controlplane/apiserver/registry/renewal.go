@@ -125,8 +125,13 @@ func (r *renewedCache) takeUnused(now time.Time) (unused *watchCache) {
 	return unused
 }
 
-// Watch begins a watch in the cache that has the history for it.
+// Watch begins a watch that survives bursts of events.
 func (r *renewedCache) Watch(ctx context.Context, key string, o storage.ListOptions) (watch.Interface, error) {
+	return newBufferedWatch(ctx, func(ctx context.Context, o storage.ListOptions) (watch.Interface, error) { return r.watch(ctx, key, o) }, o)
+}
+
+// watch begins a watch in the cache that has the history for it.
+func (r *renewedCache) watch(ctx context.Context, key string, o storage.ListOptions) (watch.Interface, error) {
 	from, _ := r.Versioner().ParseResourceVersion(o.ResourceVersion) // the cache reports the error
 	r.mu.Lock()
 	c := r.current.Load()

@@ -1,0 +1,143 @@
+package registry
+
+import (
+	"context"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/apiserver/pkg/storage"
+	"k8s.io/utils/ptr"
+)
+
+// The library's watch cache buffers as few as 20 events per watcher. When they are full it waits 100 ms at most, out of a budget
+// that all watchers of the resource share and that refills by 50 ms per second, and then closes the watch. A burst of writes
+// exceeds that while the client is reading promptly, and none of these numbers is configurable.
+const (
+	// maxBacklog is the number of events that are queued for a client. The objects are shared with the cache's history.
+	maxBacklog = 1000
+	// stallTimeout closes the watch of a client that reads nothing while events are queued.
+	stallTimeout = 30 * time.Second
+	// maxFruitlessResumes limits how often in a row a watch is resumed without receiving an event.
+	maxFruitlessResumes = 3
+	// resultBuffer lets the handler see that more events follow, and flush less often.
+	resultBuffer = 8
+)
+
+// bufferedWatch drains a watch of the cache into a queue. If the cache closes the watch anyway, because the queue was full or this
+// process was starved of CPU, it resumes after the last event from the cache's history.
+type bufferedWatch struct {
+	result chan watch.Event
+	cancel context.CancelFunc
+	done   chan struct{}
+}
+
+func (w bufferedWatch) ResultChan() <-chan watch.Event { return w.result }
+
+// Stop returns when the cache's watch has been stopped.
+func (w bufferedWatch) Stop() {
+	w.cancel()
+	<-w.done
+}
+
+type openWatch func(context.Context, storage.ListOptions) (watch.Interface, error)
+
+func newBufferedWatch(ctx context.Context, open openWatch, o storage.ListOptions) (watch.Interface, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	first, err := open(ctx, o)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	s := &watchSource{open: open, options: o, current: first}
+	if o.ResourceVersion != "0" && !ptr.Deref(o.SendInitialEvents, false) {
+		s.position = o.ResourceVersion
+	}
+	w := bufferedWatch{make(chan watch.Event, resultBuffer), cancel, make(chan struct{})}
+	go w.forward(ctx, s)
+	return w, nil
+}
+
+func (w bufferedWatch) forward(ctx context.Context, source *watchSource) {
+	defer close(w.done)
+	defer close(w.result)
+	defer source.close()
+	defer w.cancel()
+	stalled := time.NewTimer(stallTimeout)
+	defer stalled.Stop()
+	var backlog []watch.Event
+	for source.current != nil || len(backlog) > 0 {
+		var (
+			in      <-chan watch.Event
+			out     chan<- watch.Event
+			next    watch.Event
+			timeout <-chan time.Time
+		)
+		if source.current != nil && len(backlog) < maxBacklog {
+			in = source.current.ResultChan()
+		}
+		if len(backlog) > 0 {
+			out, next, timeout = w.result, backlog[0], stalled.C
+		}
+		select {
+		case event, ok := <-in:
+			if !ok {
+				source.resume(ctx)
+				continue
+			}
+			if len(backlog) == 0 {
+				stalled.Reset(stallTimeout)
+			}
+			source.observe(event)
+			backlog = append(backlog, event)
+		case out <- next:
+			backlog[0], backlog = watch.Event{}, backlog[1:]
+			stalled.Reset(stallTimeout)
+		case <-timeout:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// watchSource is a sequence of watches that continue one another.
+type watchSource struct {
+	open    openWatch
+	options storage.ListOptions
+	current watch.Interface // nil after the last one
+	// position is the resource version to resume from. It is empty after an error, and until the first bookmark if the watch begins
+	// with the existing objects, which are not ordered by version.
+	position  string
+	fruitless int
+}
+
+func (s *watchSource) observe(event watch.Event) {
+	s.fruitless = 0
+	switch object, err := meta.Accessor(event.Object); {
+	case err != nil || event.Type == watch.Error:
+		s.position = ""
+	case s.position != "" || event.Type == watch.Bookmark:
+		s.position = object.GetResourceVersion()
+	}
+}
+
+// resume replaces the closed watch if that loses no event. A cache that has stopped or is reloading rejects the new watch.
+func (s *watchSource) resume(ctx context.Context) {
+	s.close()
+	if s.fruitless++; s.position == "" || s.position == "0" || s.fruitless > maxFruitlessResumes || ctx.Err() != nil {
+		return
+	}
+	o := s.options
+	o.ResourceVersion, o.ResourceVersionMatch, o.SendInitialEvents = s.position, "", nil
+	if next, err := s.open(ctx, o); err == nil {
+		s.current = next
+	}
+}
+
+func (s *watchSource) close() {
+	if s.current != nil {
+		s.current.Stop()
+		s.current = nil
+	}
+}
