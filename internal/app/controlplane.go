@@ -67,6 +67,8 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 		AdvertiseAddress:   s.cluster.AdvertisedAddr(),
 		ServerAddresses:    s.serverAddresses,
 		ServiceCIDRs:       s.cluster.Ranges.Services(),
+		PodCIDRs:           s.cluster.Ranges.Clusters(),
+		ReservedPodCIDRs:   s.cluster.PodRanges(),
 		Kubelet: &tls.Config{
 			Certificates: []tls.Certificate{creds.KubeletClient},
 			RootCAs:      creds.Authority.Pool(),

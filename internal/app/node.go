@@ -252,7 +252,7 @@ func (p *nodeAgent) staticPodConfig() static.Config {
 // makeStorage creates the provisioner of the built-in storage class.
 func (p *nodeAgent) makeStorage() (err error) {
 	p.storage, err = localpath.New(localpath.Config{
-		Node: p.cluster.Node, Root: p.layout.Storage(), Client: p.kube.services, Informers: p.kube.informers,
+		Node: p.cluster.Node, Root: p.layout.Storage(), Client: p.kube.client, Informers: p.kube.informers,
 		Recorder: p.kube.recorder(provisioner.Provisioner, p.cluster.Node), InUse: p.volumes.InUse, Log: p.log,
 	})
 	return err

@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"context"
+	"io"
 	"slices"
 	"time"
 
@@ -77,12 +78,16 @@ func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error)
 		admit.ProtectClaimsInUse(),
 		admit.ProtectVolumesInUse(),
 		admit.ProtectVolumeAttributesClassesInUse(),
+		admit.DeclaredFeatures(getter[*corev1.Node](s, "nodes"), newEffectiveVersion().BinaryVersion()),
 		admit.PodResize(getter[*corev1.Node](s, "nodes")),
 		admit.NewPodTopologyLabels(s.informedNode()),
 		admit.RuntimeClass(getter[*nodev1.RuntimeClass](s, "runtimeclasses.node.k8s.io")),
 		admit.ClaimAdminAccess(latestNamespace),
 		admit.ClaimTemplateAdminAccess(latestNamespace),
+		admit.AllocationAdminAccess(latestNamespace),
 		admit.ClaimStatus(a),
+		admit.PolicyParams{Authorizer: a, Policy: s.storedPolicy, Resource: s.resourceOfKind},
+		admit.PodCertificateSigning(a),
 		admit.CertificateApproval(a),
 		admit.CertificateSigning(a),
 		admit.ClusterTrustBundleAttest(a),
@@ -90,10 +95,23 @@ func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error)
 		admit.DefaultIngressClass(lister[*networkingv1.IngressClass](s, "ingressclasses.networking.k8s.io")),
 		admit.DefaultStorageClass(lister[*storagev1.StorageClass](s, "storageclasses.storage.k8s.io")),
 	}, policies...), quotas)
-	return admission.NewChainHandler(slices.DeleteFunc(chain, func(p admission.Interface) bool {
+	return withReinvocation(admission.NewChainHandler(slices.DeleteFunc(chain, func(p admission.Interface) bool {
 		named, ok := p.(interface{ PluginName() string })
 		return ok && slices.Contains(s.config.DisabledAdmission, named.PluginName())
-	})...), nil
+	})...))
+}
+
+// withReinvocation has the library run the mutating plugins a second time after a webhook or policy has changed the object, so
+// that an injected container gets its token and limits too. The library offers that only for registered plugins.
+func withReinvocation(chain admission.Interface) (admission.Interface, error) {
+	const name = "chain"
+	plugins := admission.NewPlugins()
+	plugins.Register(name, func(io.Reader) (admission.Interface, error) { return chain, nil })
+	noConfig, err := admission.ReadAdmissionConfiguration(nil, "", nil)
+	if err != nil {
+		return nil, err
+	}
+	return plugins.NewFromPlugins([]string{name}, noConfig, admission.PluginInitializers{}, nil)
 }
 
 // informedNode returns a getter that finds a node as the scheduler has seen it, which is cheaper than a read of the store.

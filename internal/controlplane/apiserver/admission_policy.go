@@ -3,8 +3,11 @@ package apiserver
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	admissionregistrationv1 "k8s.io/api/admissionregistration/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/admission/initializer"
 	policymutating "k8s.io/apiserver/pkg/admission/plugin/policy/mutating"
@@ -21,6 +24,8 @@ import (
 	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/component-base/tracing"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
 
 // policyPlugins returns the library's plugins by which users decide on requests: CEL
@@ -61,6 +66,24 @@ func (s *Server) policyPlugins(a authorizer.Authorizer) ([]admission.Interface, 
 		out = append(out, skipWithout(s.informer(admissionregistrationv1.SchemeGroupVersion.WithResource(p.resource)), plugin))
 	}
 	return out, nil
+}
+
+func (s *Server) storedPolicy(ctx context.Context, resource schema.GroupResource, name string) (runtime.Object, error) {
+	return objects.GetLatest[runtime.Object](ctx, s.stores[resource.String()], "", name)
+}
+
+// resourceOfKind asks discovery each time: the cache of s.mapper lacks custom resources that were defined after its first use.
+func (s *Server) resourceOfKind(kind schema.GroupVersionKind) (string, error) {
+	served, err := s.client.Discovery().ServerResourcesForGroupVersion(kind.GroupVersion().String())
+	if err != nil {
+		return "", err
+	}
+	for _, r := range served.APIResources {
+		if r.Kind == kind.Kind && !strings.Contains(r.Name, "/") {
+			return r.Name, nil
+		}
+	}
+	return "", fmt.Errorf("%s is not served", kind)
 }
 
 // skipWithout returns a plugin that is called only while there are objects that configure it. Without any, the

@@ -39,6 +39,10 @@ type Config struct {
 	ServiceCIDRs    []netip.Prefix // one, or one for each IP family; default 10.43.0.0/16
 	NodePorts       PortRange      // default 30000-32767
 
+	// PodCIDRs are the ranges from which the cluster allocates pod CIDRs to nodes; nil if nodes bring their own. No node may
+	// claim addresses in ReservedPodCIDRs, which belong to this server's node.
+	PodCIDRs, ReservedPodCIDRs []netip.Prefix
+
 	// Proxy is the identity with which requests are forwarded to aggregated API servers.
 	// Its holder may send requests here on behalf of users too. Empty: no forwarding.
 	Proxy Proxy

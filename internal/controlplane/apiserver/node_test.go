@@ -3,7 +3,6 @@ package apiserver_test
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
+	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
 // nodeAgent answers as a node does: logs as the request that came, exec as an echo.
@@ -53,11 +53,12 @@ func (nodeAgent) ExecInContainer(_ context.Context, _, _, _ string, cmd []string
 // startNode serves an agent and registers its node, with a pod "web" on it.
 func startNode(t *testing.T) (*apitest.Server, kubectl) {
 	t.Helper()
-	agent := httptest.NewTLSServer(nodeAgent{})
+	ca := must(pki.Open(t.TempDir()))(t)
+	agent := httptest.NewUnstartedServer(nodeAgent{})
+	agent.TLS = &tls.Config{Certificates: []tls.Certificate{must(ca.Serving("system:node:n", nil, []net.IP{net.IPv4(127, 0, 0, 1)}))(t)}}
+	agent.StartTLS()
 	t.Cleanup(agent.Close)
-	pool := x509.NewCertPool()
-	pool.AddCert(agent.Certificate())
-	s := apitest.Start(t, func(c *apiserver.Config) { c.Kubelet = &tls.Config{RootCAs: pool, ServerName: "example.com"} })
+	s := apitest.Start(t, func(c *apiserver.Config) { c.Kubelet = &tls.Config{RootCAs: ca.Pool()} })
 	makeDefaultAccount(t, s)
 	host, port, err := net.SplitHostPort(agent.Listener.Addr().String())
 	if err != nil {
@@ -94,7 +95,7 @@ func TestWhatANodeAnswers(t *testing.T) {
 	s, k := startNode(t)
 	contains(t, k.run("logs", "web", "--tail=3", "--timestamps"), "/containerLogs/default/web/c", "tailLines=3", "timestamps=true")
 	contains(t, k.stdin("hello", "exec", "-i", "web", "--", "echo", "a b"), "[echo a b]", "hello")
-	contains(t, k.run("get", "--raw", "/api/v1/nodes/n/proxy/stats"), "node /stats")
+	contains(t, k.fails("", "get", "--raw", "/api/v1/nodes/n/proxy/stats"), "address not allowed") // it is a loopback address
 	contains(t, k.fails("", "logs", "web", "-c", "nope"), "container nope is not valid for pod web")
 
 	err := s.Client.CoreV1().Pods("default").Bind(t.Context(), &corev1.Binding{

@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"context"
+	"slices"
 
 	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +20,7 @@ import (
 // nodeRelations returns what the node authorizer looks up in the server's own storage.
 func (s *Server) nodeRelations() authz.NodeRelations {
 	return authz.NodeRelations{
+		Node:         getter[*corev1.Node](s, "nodes"),
 		Pods:         s.podsOnNode,
 		Claim:        namespaced[*corev1.PersistentVolumeClaim](s, "persistentvolumeclaims"),
 		Volume:       getter[*corev1.PersistentVolume](s, "persistentvolumes"),
@@ -42,5 +44,8 @@ func (s *Server) nodeObjects(a authorizer.UnconditionalAuthorizer) admit.NodeObj
 		Driver:     getter[*storagev1.CSIDriver](s, "csidrivers.storage.k8s.io"),
 		Account:    namespaced[*corev1.ServiceAccount](s, "serviceaccounts"),
 		Authorizer: a,
+		Nodes:      lister[*corev1.Node](s, "nodes"),
+		OwnsVolume: s.nodeRelations().OwnsVolume,
+		Ranges:     admit.AddressRanges{Pods: s.config.PodCIDRs, Reserved: slices.Concat(s.config.ServiceCIDRs, s.config.ReservedPodCIDRs)},
 	}
 }

@@ -631,6 +631,11 @@ func TestSecretsGetTheTokenOfTheirAccount(t *testing.T) {
 		c.must(early, err)
 		return len(early.Data) == 3
 	})
+	c.eventually("a token in the Secret that came last", func() bool {
+		late, err = core.Secrets(ns).Get(ctx, late.Name, metav1.GetOptions{})
+		c.must(late, err)
+		return len(late.Data) == 3
+	})
 	for _, s := range []*v1.Secret{early, late} {
 		review, err := c.Client.AuthenticationV1().TokenReviews().Create(ctx, &authenticationv1.TokenReview{
 			Spec: authenticationv1.TokenReviewSpec{Token: string(s.Data[v1.ServiceAccountTokenKey])}}, metav1.CreateOptions{})
@@ -652,6 +657,10 @@ func TestTokensGoWithTheirAccount(t *testing.T) {
 	for _, name := range []string{"a", "default"} {
 		c.must(core.Secrets(ns).Create(ctx, &v1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{v1.ServiceAccountNameKey: name}}, Type: v1.SecretTypeServiceAccountToken}, metav1.CreateOptions{}))
 	}
+	c.eventually("the token is issued", func() bool {
+		secret, err := core.Secrets(ns).Get(ctx, "a", metav1.GetOptions{})
+		return err == nil && len(secret.Data) == 3
+	})
 	c.must(nil, core.ServiceAccounts(ns).Delete(ctx, "a", metav1.DeleteOptions{}))
 	c.eventually("its secret is gone", func() bool {
 		_, err := core.Secrets(ns).Get(ctx, "a", metav1.GetOptions{})

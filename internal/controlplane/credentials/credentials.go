@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,7 +18,9 @@ import (
 // the CAs of the data directory.
 type Set struct {
 	Authority     *pki.Authority
-	frontProxyCA  *pki.Authority  // the front proxy's CA
+	frontProxyCA  *pki.Authority // the front proxy's CA
+	nodeCA        *pki.Authority // for the serving certificates of joined nodes
+	nodeRanges    []netip.Prefix
 	KubeletClient tls.Certificate // client certificate of the API server for nodes
 
 	names []string // DNS names and addresses of the API server
@@ -58,7 +62,7 @@ func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
 		return nil, err
 	}
 	creds := &Set{
-		Authority: authority, node: c.Node,
+		Authority: authority, node: c.Node, nodeRanges: c.Ranges.Clusters(),
 		names: []string{"kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local", "localhost", c.Node},
 		addrs: append(hostIPs(), c.ServiceAddr().AsSlice()),
 	}
@@ -68,11 +72,32 @@ func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
 	if creds.frontProxyCA, err = pki.OpenFrontProxy(dir); err != nil {
 		return nil, err
 	}
-	if creds.KubeletClient, err = authority.InternalClient("kube-apiserver-kubelet-client", "system:masters"); err != nil {
+	if creds.nodeCA, err = authority.NodeServingCA(slices.Concat(c.Ranges.Services(), asPrefixes(creds.addrs))); err != nil {
+		return nil, err
+	}
+	if creds.KubeletClient, err = authority.InternalClient(pki.KubeletClientUser); err != nil {
 		return nil, err
 	}
 	return creds, creds.issueServing()
 }
+
+func asPrefixes(ips []net.IP) (prefixes []netip.Prefix) {
+	for _, ip := range ips {
+		if a, ok := netip.AddrFromSlice(ip); ok {
+			prefixes = append(prefixes, netip.PrefixFrom(a.Unmap(), a.Unmap().BitLen()))
+		}
+	}
+	return prefixes
+}
+
+// ClusterCA returns the CA that clients trust.
+func (c *Set) ClusterCA() *pki.Authority { return c.Authority }
+
+// NodeServingCA returns the CA of joined nodes' serving certificates. It excludes the API server's names and addresses.
+func (c *Set) NodeServingCA() *pki.Authority { return c.nodeCA }
+
+// NodeRanges returns the cluster's pod ranges, from which nodes have their addresses.
+func (c *Set) NodeRanges() []netip.Prefix { return c.nodeRanges }
 
 // issueServing issues new serving certificates.
 func (c *Set) issueServing() error {

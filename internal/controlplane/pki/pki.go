@@ -176,7 +176,7 @@ func (a *Authority) issue(template *x509.Certificate) (tls.Certificate, error) {
 	if template.NotAfter.IsZero() {
 		template.NotAfter = time.Now().Add(CertValidity)
 	}
-	template.KeyUsage = x509.KeyUsageDigitalSignature
+	template.KeyUsage |= x509.KeyUsageDigitalSignature
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("sign certificate for %s: %w", template.Subject.CommonName, err)

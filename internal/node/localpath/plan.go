@@ -7,18 +7,11 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
 	"github.com/proa-project/proa/internal/kube/localpath"
 )
-
-// mustProvision reports whether this node must make a volume for the claim.
-func mustProvision(claim *v1.PersistentVolumeClaim, node string) bool {
-	return claim.Annotations[storagehelpers.AnnStorageProvisioner] == localpath.Provisioner && claim.Spec.VolumeName == "" &&
-		claim.DeletionTimestamp == nil && claim.Annotations[storagehelpers.AnnSelectedNode] == node
-}
 
 // unsupported returns an error if a folder can't be what the claim asks for.
 func unsupported(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) error {
@@ -37,8 +30,6 @@ func unsupported(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass)
 	return nil
 }
 
-func volumeName(claim *v1.PersistentVolumeClaim) string { return "pvc-" + string(claim.UID) }
-
 // newVolume returns a PersistentVolume for the folder, bound to the claim.
 func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, node *v1.Node, folder string) *v1.PersistentVolume {
 	mode, policy := v1.PersistentVolumeFilesystem, v1.PersistentVolumeReclaimDelete
@@ -47,7 +38,7 @@ func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 	}
 	volume := &v1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{
-			Name:        volumeName(claim),
+			Name:        localpath.VolumeName(claim),
 			Annotations: map[string]string{storagehelpers.AnnDynamicallyProvisioned: localpath.Provisioner},
 		},
 		Spec: v1.PersistentVolumeSpec{
@@ -58,7 +49,7 @@ func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 			VolumeAttributesClassName:     claim.Spec.VolumeAttributesClassName,
 			VolumeMode:                    &mode,
 			PersistentVolumeSource:        v1.PersistentVolumeSource{Local: &v1.LocalVolumeSource{Path: folder}},
-			NodeAffinity:                  affinity(node),
+			NodeAffinity:                  localpath.Affinity(node),
 			ClaimRef: &v1.ObjectReference{
 				APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID, ResourceVersion: claim.ResourceVersion,
 			},
@@ -67,21 +58,10 @@ func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 	return withFinalizer(volume)
 }
 
-// affinity restricts the volume to the node, by the hostname label.
-func affinity(node *v1.Node) *v1.VolumeNodeAffinity {
-	host := node.Labels[v1.LabelHostname]
-	if host == "" {
-		host = node.Name
-	}
-	return &v1.VolumeNodeAffinity{Required: &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{{
-		MatchExpressions: []v1.NodeSelectorRequirement{{Key: v1.LabelHostname, Operator: v1.NodeSelectorOpIn, Values: []string{host}}},
-	}}}}
-}
-
 // folderOf returns the folder of a volume that the node has provisioned, or "" for all others, also
 // for those of other nodes. root is the folder in which the node keeps them.
 func folderOf(volume *v1.PersistentVolume, node *v1.Node, root string) string {
-	if !equality.Semantic.DeepEqual(volume.Spec.NodeAffinity, affinity(node)) {
+	if !localpath.IsOnNode(volume, node) {
 		return ""
 	}
 	return localpath.Folder(volume, root)

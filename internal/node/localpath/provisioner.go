@@ -153,7 +153,7 @@ func (p *Provisioner) reconcile(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	if mustProvision(claim, p.Node) {
+	if localpath.AwaitsVolume(claim, p.Node) {
 		return p.provision(ctx, claim)
 	}
 	return p.resize(ctx, claim)
@@ -173,7 +173,7 @@ func (p *Provisioner) provision(ctx context.Context, claim *v1.PersistentVolumeC
 	if err != nil {
 		return err
 	}
-	name := volumeName(claim)
+	name := localpath.VolumeName(claim)
 	if _, err := p.volumes.Get(name); err == nil {
 		return nil
 	}
@@ -284,7 +284,7 @@ func (p *Provisioner) reconcileVolume(ctx context.Context, volume *v1.Persistent
 			bare.Finalizers = append(bare.Finalizers, f)
 		}
 	}
-	if _, err := volumes.Update(ctx, bare, metav1.UpdateOptions{}); err != nil {
+	if _, err := volumes.Update(ctx, bare, metav1.UpdateOptions{}); err != nil || volume.DeletionTimestamp != nil {
 		return err
 	}
 	return volumes.Delete(ctx, volume.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(volume.UID))})

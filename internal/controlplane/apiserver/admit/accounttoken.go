@@ -3,12 +3,13 @@ package admit
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/admission"
-	"k8s.io/apiserver/pkg/storage/names"
+	"k8s.io/apiserver/pkg/authentication/user"
 )
 
 // TokenSecrets is what ServiceAccountToken fills Secrets with.
@@ -19,13 +20,16 @@ type TokenSecrets struct {
 }
 
 // ServiceAccountToken puts the token of a service account into each Secret of type kubernetes.io/service-account-token
-// that has none. Upstream a controller does that later. A Secret whose service account does not exist yet stays as it is:
-// the controller accounttoken writes it again when there is one.
+// that has none, when the accounttoken controller writes it. Other clients' requests are left alone: the response would reveal the
+// token to a user who may only create Secrets.
 func ServiceAccountToken(t TokenSecrets) admission.Interface {
-	return Plugin[*corev1.Secret]{Name: "ServiceAccountToken", Resource: schema.GroupResource{Resource: "secrets"}, Operations: onWrite, Mutate: t.fill}
+	return Plugin[*corev1.Secret]{Name: "ServiceAccountToken", Resource: schema.GroupResource{Resource: "secrets"}, Operations: onUpdate, Mutate: t.fill}
 }
 
 func (t TokenSecrets) fill(ctx context.Context, r Request[*corev1.Secret]) error {
+	if u := r.GetUserInfo(); u.GetName() != user.APIServerUser || !slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup) {
+		return nil
+	}
 	s := r.Object
 	name := s.Annotations[corev1.ServiceAccountNameKey]
 	if s.Type != corev1.SecretTypeServiceAccountToken || name == "" || len(s.Data[corev1.ServiceAccountTokenKey]) > 0 {
@@ -40,9 +44,6 @@ func (t TokenSecrets) fill(ctx context.Context, r Request[*corev1.Secret]) error
 	}
 	if uid := s.Annotations[corev1.ServiceAccountUIDKey]; uid != "" && uid != string(account.UID) {
 		return nil // of a deleted account with the same name
-	}
-	if s.Name == "" && s.GenerateName != "" {
-		s.Name = names.SimpleNameGenerator.GenerateName(s.GenerateName) // the token names its Secret
 	}
 	signed, err := t.Sign(account, s)
 	if err != nil {

@@ -3,13 +3,14 @@ package admit
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	resourceapi "k8s.io/api/resource/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/apiserver/pkg/admission"
+	"k8s.io/utils/ptr"
 )
 
 // Claims with admin access use devices beside the pods that have them. Only namespaces with the label
@@ -33,21 +34,44 @@ func ClaimTemplateAdminAccess(namespace namespaceGetter) admission.Interface {
 		}}
 }
 
-func checkAdminAccess(ctx context.Context, a admission.Attributes, requests []resourceapi.DeviceRequest, namespace namespaceGetter) error {
-	for i, request := range requests {
-		if request.Exactly == nil || request.Exactly.AdminAccess == nil || !*request.Exactly.AdminAccess {
-			continue
-		}
-		ns, err := namespace(ctx, a.GetNamespace())
-		if err != nil {
-			return apierrors.NewInternalError(fmt.Errorf("look up the namespace of a claim with admin access: %w", err))
-		}
-		if ns.Labels[resourceapi.DRAAdminNamespaceLabelKey] == "true" {
-			return nil
-		}
-		return apierrors.NewInvalid(schema.GroupKind{Group: resourceapi.GroupName, Kind: a.GetKind().Kind}, a.GetName(), field.ErrorList{field.Forbidden(
-			field.NewPath("spec", "devices", "requests").Index(i).Child("adminAccess"),
-			fmt.Sprintf("admin access to devices requires the `%s: true` label on the containing namespace", resourceapi.DRAAdminNamespaceLabelKey))})
+// AllocationAdminAccess rejects allocations with admin access in all other namespaces. An allocation is immutable once set.
+func AllocationAdminAccess(namespace namespaceGetter) admission.Interface {
+	return Plugin[*resourceapi.ResourceClaim]{Name: "DRAAdminAccess", Resource: resourceapi.Resource("resourceclaims"), Subresources: []string{"status"}, Operations: onUpdate,
+		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaim]) error {
+			i := firstAdminResult(r.Object)
+			if i < 0 || firstAdminResult(r.Old) >= 0 {
+				return nil
+			}
+			return requireAdminNamespace(ctx, r, field.NewPath("status", "allocation", "devices", "results").Index(i), namespace)
+		}}
+}
+
+// firstAdminResult returns the index of the first device that is allocated with admin access, or -1.
+func firstAdminResult(claim *resourceapi.ResourceClaim) int {
+	if claim.Status.Allocation == nil {
+		return -1
 	}
-	return nil
+	return slices.IndexFunc(claim.Status.Allocation.Devices.Results, func(r resourceapi.DeviceRequestAllocationResult) bool { return ptr.Deref(r.AdminAccess, false) })
+}
+
+func checkAdminAccess(ctx context.Context, a admission.Attributes, requests []resourceapi.DeviceRequest, namespace namespaceGetter) error {
+	i := slices.IndexFunc(requests, func(r resourceapi.DeviceRequest) bool {
+		return r.Exactly != nil && ptr.Deref(r.Exactly.AdminAccess, false)
+	})
+	if i < 0 {
+		return nil
+	}
+	return requireAdminNamespace(ctx, a, field.NewPath("spec", "devices", "requests").Index(i), namespace)
+}
+
+func requireAdminNamespace(ctx context.Context, a admission.Attributes, path *field.Path, namespace namespaceGetter) error {
+	ns, err := namespace(ctx, a.GetNamespace())
+	if err != nil {
+		return apierrors.NewInternalError(fmt.Errorf("look up the namespace of a claim with admin access: %w", err))
+	}
+	if ns.Labels[resourceapi.DRAAdminNamespaceLabelKey] == "true" {
+		return nil
+	}
+	return forbidField(a, path.Child("adminAccess"),
+		fmt.Sprintf("admin access to devices requires the `%s: true` label on the containing namespace", resourceapi.DRAAdminNamespaceLabelKey))
 }

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
@@ -46,6 +47,19 @@ func CertificateSigning(a authorizer.UnconditionalAuthorizer) admission.Interfac
 		}
 		return fmt.Errorf("user not permitted to sign requests with signerName %q", r.Old.Spec.SignerName)
 	})
+}
+
+// PodCertificateSigning requires the permission "sign" on the signer from whoever changes the status of a PodCertificateRequest.
+func PodCertificateSigning(a authorizer.UnconditionalAuthorizer) admission.Interface {
+	return Plugin[*certificatesv1.PodCertificateRequest]{Name: "PodCertificateSigning", Resource: certificatesv1.Resource("podcertificaterequests"),
+		Subresources: []string{"status"}, Operations: onUpdate,
+		Check: func(ctx context.Context, r Request[*certificatesv1.PodCertificateRequest]) error {
+			signer := r.Old.Spec.SignerName
+			if equality.Semantic.DeepEqual(r.Old.Status, r.Object.Status) || isAuthorizedForSigner(ctx, a, r.GetUserInfo(), "sign", signer) {
+				return nil
+			}
+			return forbidField(r, field.NewPath("spec", "signerName"), fmt.Sprintf(`User %q is not permitted to "sign" for signer %q`, r.GetUserInfo().GetName(), signer))
+		}}
 }
 
 // subresource returns a plugin for updates of one subresource of
@@ -117,10 +131,7 @@ func isMetadataOnly[T interface {
 func isAuthorizedForSigner(ctx context.Context, a authorizer.UnconditionalAuthorizer, u user.Info, verb, signer string) bool {
 	domain, _, _ := strings.Cut(signer, "/")
 	for _, name := range []string{signer, domain + "/*"} {
-		decision, _, _ := a.Authorize(ctx, authorizer.AttributesRecord{
-			User: u, Verb: verb, APIGroup: certificatesv1.GroupName, APIVersion: "*", Resource: "signers", Name: name, ResourceRequest: true,
-		})
-		if decision == authorizer.DecisionAllow {
+		if isAllowed(ctx, a, authorizer.AttributesRecord{User: u, Verb: verb, APIGroup: certificatesv1.GroupName, APIVersion: "*", Resource: "signers", Name: name}) {
 			return true
 		}
 	}

@@ -2,7 +2,6 @@ package admit
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
+	"k8s.io/utils/ptr"
 
 	podkit "github.com/proa-project/proa/internal/kube/pods"
 )
@@ -32,8 +32,12 @@ type NodeObjects struct {
 	Volume  func(ctx context.Context, name string) (*corev1.PersistentVolume, error)
 	Driver  func(ctx context.Context, name string) (*storagev1.CSIDriver, error)
 	Account func(ctx context.Context, namespace, name string) (*corev1.ServiceAccount, error)
-	// Authorizer decides on tokens for audiences other than the API server.
+	Nodes   func(ctx context.Context) ([]*corev1.Node, error)
+	// OwnsVolume reports whether a volume is one of the built-in provisioner on the node.
+	OwnsVolume func(ctx context.Context, node string, volume *corev1.PersistentVolume) bool
+	// Authorizer decides on token audiences and certificate signers that a pod does not name.
 	Authorizer authorizer.UnconditionalAuthorizer
+	Ranges     AddressRanges
 }
 
 // NodeRestriction limits node agents to their own Node and pods. It checks what the
@@ -61,7 +65,7 @@ func (n NodeRestriction) Admit(ctx context.Context, a admission.Attributes, _ ad
 		return nil
 	}
 	err := rule(ctx, n.objects, node, a)
-	if err == nil || apierrors.IsNotFound(err) {
+	if err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return err
 	}
 	return admission.NewForbidden(a, err)
@@ -71,8 +75,9 @@ var nodeRestrictions = map[string]func(ctx context.Context, o NodeObjects, node 
 	"pods":                           restrictPods,
 	"nodes":                          restrictNodes,
 	"persistentvolumeclaims":         restrictClaims,
+	"persistentvolumes":              restrictVolumes,
 	"serviceaccounts":                restrictTokens,
-	"leases.coordination.k8s.io":     restrictName("node lease", func(o *coordinationv1.Lease) string { return o.Name }),
+	"leases.coordination.k8s.io":     restrictLeases,
 	"csinodes.storage.k8s.io":        restrictName("CSINode", func(o *storagev1.CSINode) string { return o.Name }),
 	"resourceslices.resource.k8s.io": restrictSlices,
 	"certificatesigningrequests.certificates.k8s.io": restrictCertificates,
@@ -163,7 +168,7 @@ func restrictPodStatus(node string, a admission.Attributes) error {
 	return nil
 }
 
-func restrictNodes(_ context.Context, _ NodeObjects, node string, a admission.Attributes) error {
+func restrictNodes(ctx context.Context, o NodeObjects, node string, a admission.Attributes) error {
 	if a.GetName() != node {
 		return fmt.Errorf("node %q is not allowed to modify node %q", node, a.GetName())
 	}
@@ -178,7 +183,7 @@ func restrictNodes(_ context.Context, _ NodeObjects, node string, a admission.At
 		if bad := forbiddenLabels(now.Labels, nil); len(bad) > 0 {
 			return fmt.Errorf("node %q is not allowed to set the following labels: %s", node, strings.Join(bad, ", "))
 		}
-		return nil
+		return restrictNodeIdentity(ctx, o, now, &corev1.Node{})
 	}
 	old, ok := a.GetOldObject().(*corev1.Node)
 	if !ok {
@@ -195,7 +200,7 @@ func restrictNodes(_ context.Context, _ NodeObjects, node string, a admission.At
 	if bad := forbiddenLabels(now.Labels, old.Labels); len(bad) > 0 {
 		return fmt.Errorf("is not allowed to modify labels: %s", strings.Join(bad, ", "))
 	}
-	return nil
+	return restrictNodeIdentity(ctx, o, now, old)
 }
 
 // Labels in Kubernetes' domains that a node may set on itself. All others are refused,
@@ -235,27 +240,11 @@ func nodeMayLabel(key string) bool {
 	return slices.ContainsFunc(nodeLabelDomains, of)
 }
 
-// restrictClaims lets a node change only the progress of an expansion in a claim's
-// status.
-func restrictClaims(_ context.Context, _ NodeObjects, node string, a admission.Attributes) error {
-	if a.GetSubresource() != "status" || a.GetOperation() != admission.Update {
-		return errors.New("may only update PVC status")
+func restrictLeases(ctx context.Context, o NodeObjects, node string, a admission.Attributes) error {
+	if a.GetNamespace() != corev1.NamespaceNodeLease {
+		return fmt.Errorf("can only access leases in the %q system namespace", corev1.NamespaceNodeLease)
 	}
-	claim, ok := a.GetObject().(*corev1.PersistentVolumeClaim)
-	old, had := a.GetOldObject().(*corev1.PersistentVolumeClaim)
-	if !ok || !had {
-		return fmt.Errorf("unexpected type %T", a.GetObject())
-	}
-	rest := func(c *corev1.PersistentVolumeClaim) *corev1.PersistentVolumeClaim {
-		c = c.DeepCopy()
-		c.ResourceVersion, c.ManagedFields = "", nil
-		c.Status.Capacity, c.Status.Conditions, c.Status.AllocatedResources, c.Status.AllocatedResourceStatuses = nil, nil, nil, nil
-		return c
-	}
-	if !equality.Semantic.DeepEqual(rest(claim), rest(old)) {
-		return fmt.Errorf("node %q is not allowed to update fields other than status.quantity and status.conditions", node)
-	}
-	return nil
+	return restrictName("node lease", func(l *coordinationv1.Lease) string { return l.Name })(ctx, o, node, a)
 }
 
 // restrictName requires that an object that belongs to the node has the node's name.
@@ -273,12 +262,12 @@ func restrictName[T any](what string, name func(T) string) func(context.Context,
 }
 
 func restrictSlices(_ context.Context, _ NodeObjects, node string, a admission.Attributes) error {
-	slice, ok := a.GetObject().(*resourcev1.ResourceSlice)
-	if a.GetOperation() != admission.Create || !ok {
-		return nil
+	object := a.GetOldObject()
+	if a.GetOperation() == admission.Create {
+		object = a.GetObject()
 	}
-	if slice.Spec.NodeName == nil || *slice.Spec.NodeName != node {
-		return errors.New("can only create ResourceSlice with the same NodeName as the requesting node")
+	if slice, ok := object.(*resourcev1.ResourceSlice); !ok || ptr.Deref(slice.Spec.NodeName, "") != node {
+		return fmt.Errorf("can only %s ResourceSlice with the same NodeName as the requesting node", strings.ToLower(string(a.GetOperation())))
 	}
 	return nil
 }

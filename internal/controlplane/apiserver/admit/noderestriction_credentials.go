@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
 	certificatesv1 "k8s.io/api/certificates/v1"
@@ -159,5 +160,24 @@ func restrictPodCertificates(ctx context.Context, o NodeObjects, node string, a 
 	case account.UID != s.ServiceAccountUID:
 		return fmt.Errorf("PodCertificateRequest for pod %q names service account UID %q, which differs from the running service account (%q)", full, s.ServiceAccountUID, account.UID)
 	}
-	return nil
+	return restrictSigner(ctx, o, pod, s.SignerName, a)
+}
+
+// restrictSigner requires that the pod mounts a certificate of the signer, or that the node is authorized to ask it anyway.
+func restrictSigner(ctx context.Context, o NodeObjects, pod *corev1.Pod, signer string, a admission.Attributes) error {
+	isOfSigner := func(s corev1.VolumeProjection) bool {
+		return s.PodCertificate != nil && s.PodCertificate.SignerName == signer
+	}
+	for i := range pod.Spec.Volumes {
+		if p := pod.Spec.Volumes[i].Projected; p != nil && slices.ContainsFunc(p.Sources, isOfSigner) {
+			return nil
+		}
+	}
+	if isAllowed(ctx, o.Authorizer, authorizer.AttributesRecord{
+		User: a.GetUserInfo(), Verb: "request-serviceaccounts-podcertificate-signer", APIGroup: certificatesv1.GroupName, APIVersion: a.GetResource().Version,
+		Resource: strings.ReplaceAll(signer, "/", ":"), Namespace: a.GetNamespace(), Name: pod.Spec.ServiceAccountName,
+	}) {
+		return nil
+	}
+	return fmt.Errorf("pod %q does not mount a podCertificate projected volume for signer %q", pod.Namespace+"/"+pod.Name, signer)
 }

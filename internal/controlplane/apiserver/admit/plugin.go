@@ -7,7 +7,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/apiserver/pkg/admission"
+	"k8s.io/apiserver/pkg/authorization/authorizer"
 )
 
 // Plugin is an admission plugin for one kind. Mutate and Validate may be nil.
@@ -54,6 +56,18 @@ func (p Plugin[T]) call(ctx context.Context, a admission.Attributes, f func(cont
 	r.Object, _ = a.GetObject().(T)
 	r.Old, _ = a.GetOldObject().(T)
 	return f(ctx, r)
+}
+
+// isAllowed reports whether the authorizer allows a request for a resource.
+func isAllowed(ctx context.Context, a authorizer.UnconditionalAuthorizer, request authorizer.AttributesRecord) bool {
+	request.ResourceRequest = true
+	decision, _, _ := a.Authorize(ctx, request)
+	return decision == authorizer.DecisionAllow
+}
+
+// forbidField denies a request with a validation error, as upstream does for checks that are part of a resource's strategy.
+func forbidField(a admission.Attributes, path *field.Path, detail string) error {
+	return apierrors.NewInvalid(a.GetKind().GroupKind(), a.GetName(), field.ErrorList{field.Forbidden(path, detail)})
 }
 
 // notFound reports whether a lookup failed because there is no such object. Storage answers "bad request" for a name that no object

@@ -8,6 +8,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/kube/clusterrole"
 )
 
@@ -173,17 +174,15 @@ var defaultRoles = []defaultRole{
 		`list watch | networking.k8s.io | servicecidrs`,
 		`list watch | discovery.k8s.io | endpointslices`}},
 	// The identity of a joined node's service proxy, DNS server, network and volume provisioner
-	// (docs/adr/0006-second-nodes.md).
+	// (docs/adr/0006-second-nodes.md). All nodes share it, so it must stay read-only.
 	{nodeServices, "", []string{
 		read + ` | "" | services nodes namespaces pods`,
 		read + ` | discovery.k8s.io | endpointslices`,
 		read + ` | networking.k8s.io | servicecidrs networkpolicies`,
-		`get list watch create update delete | "" | persistentvolumes`,
-		`get list watch update | "" | persistentvolumeclaims`,
-		`update patch | "" | persistentvolumeclaims/status`,
-		read + ` | storage.k8s.io | storageclasses`,
-		eventRule}},
+		read + ` | "" | persistentvolumes persistentvolumeclaims`,
+		read + ` | storage.k8s.io | storageclasses`}},
 	{"proa:node", "", []string{`impersonate | "" | users | ` + nodeServices}},
+	{"proa:kubelet-client", "", []string{`* | "" | nodes/proxy nodes/metrics nodes/stats nodes/log nodes/configz nodes/statusz`}},
 }
 
 const nodeServices = "proa:node-services"
@@ -206,6 +205,7 @@ var defaultBindings = []struct{ role, subjects string }{
 	{"system:certificates.k8s.io:certificatesigningrequests:selfnodeclient", "g:system:nodes"},
 	{"proa:node", "g:system:nodes"},
 	{nodeServices, "u:" + nodeServices},
+	{"proa:kubelet-client", "u:" + pki.KubeletClientUser},
 	{"system:kube-controller-manager", "u:system:kube-controller-manager"},
 	{"system:kube-dns", "s:kube-system/kube-dns"},
 	{"system:kube-scheduler", "u:system:kube-scheduler"},

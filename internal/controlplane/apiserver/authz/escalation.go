@@ -120,15 +120,32 @@ func (g EscalationGuard) isAllowed(ctx context.Context, u user.Info, verb, resou
 
 var everything = parseRules([]string{`* | * | *`, `* | *`})
 
+// maxPermissions bounds the escalation check, which expands each rule to the product of its lists.
+const maxPermissions = 100_000
+
+func countPermissions(rules []rbacv1.PolicyRule) (n float64) { // cannot overflow
+	for _, r := range rules {
+		resources := float64(len(r.APIGroups)) * float64(len(r.Resources)) * float64(max(1, len(r.ResourceNames)))
+		n += float64(max(1, len(r.Verbs))) * (resources + float64(len(r.NonResourceURLs)))
+	}
+	return n
+}
+
+// maxReported limits the missing permissions that an error lists.
+const maxReported = 1000
+
 // checkCovered returns an error that lists the rules whose permissions u does not have.
 func (g EscalationGuard) checkCovered(u user.Info, namespace string, rules []rbacv1.PolicyRule) error {
+	if countPermissions(rules) > maxPermissions {
+		return fmt.Errorf(`the role has more than %d combinations of verb, API group, resource and name; granting it requires the "escalate" or "bind" verb`, maxPermissions)
+	}
 	own, err := g.RBAC.Rules(u, namespace)
 	ok, missing := validation.Covers(own, rules)
 	if ok {
 		return nil
 	}
 	text := fmt.Sprintf("user %q (groups=%q) is attempting to grant RBAC permissions not currently held:\n%s",
-		u.GetName(), u.GetGroups(), strings.Join(compactRules(missing), "\n"))
+		u.GetName(), u.GetGroups(), strings.Join(compactRules(missing[:min(len(missing), maxReported)]), "\n"))
 	if err != nil {
 		text += fmt.Sprintf("; resolution errors: %v", err)
 	}

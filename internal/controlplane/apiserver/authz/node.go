@@ -89,7 +89,7 @@ var nodeRules = map[string]nodeRule{
 	"/secrets":                                   readRelatedRule,
 	"/configmaps":                                readRelatedRule,
 	"/persistentvolumeclaims":                    claimsRule,
-	"/persistentvolumes":                         getRelatedRule,
+	"/persistentvolumes":                         volumesRule,
 	"resource.k8s.io/resourceclaims":             getRelatedRule,
 	"storage.k8s.io/volumeattachments":           getRelatedRule,
 	"/serviceaccounts":                           serviceAccountsRule,
@@ -141,12 +141,29 @@ func readRelatedRule(ctx context.Context, n *Node, node string, a authorizer.Att
 	return relatedRule(ctx, n, node, a)
 }
 
+// volumesRule allows a node to read the volumes of its pods, and to provision local volumes. Admission checks what it writes.
+func volumesRule(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {
+	if a.GetSubresource() == "" {
+		if verb := a.GetVerb(); verb == "create" || verbIs("update", "delete")(verb) && n.Related.hasLocalVolume(ctx, node, a.GetName()) {
+			return ""
+		}
+	}
+	return getRelatedRule(ctx, n, node, a)
+}
+
+// claimsRule allows access to the claims of the node's pods, and to those whose local volume it provisions or resizes.
 func claimsRule(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {
+	if a.GetSubresource() == "" && a.GetVerb() == "update" && n.Related.provisions(ctx, node, a.GetNamespace(), a.GetName()) {
+		return ""
+	}
 	if a.GetSubresource() != "status" {
 		return getRelatedRule(ctx, n, node, a)
 	}
 	if !verbIs("update", "patch")(a.GetVerb()) {
 		return "can only get/update/patch this type"
+	}
+	if n.Related.hasLocalClaim(ctx, node, a.GetNamespace(), a.GetName()) {
+		return ""
 	}
 	return relatedRule(ctx, n, node, a)
 }

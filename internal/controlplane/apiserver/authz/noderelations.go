@@ -8,13 +8,17 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
 
+	"github.com/proa-project/proa/internal/kube/localpath"
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // NodeRelations finds the pods of a node and what they refer to. It keeps no index,
 // because the objects are few and in memory.
 type NodeRelations struct {
+	Node         func(ctx context.Context, name string) (*corev1.Node, error)
 	Pods         func(ctx context.Context, node string) ([]*corev1.Pod, error)
 	Claim        func(ctx context.Context, namespace, name string) (*corev1.PersistentVolumeClaim, error)
 	Volume       func(ctx context.Context, name string) (*corev1.PersistentVolume, error)
@@ -75,22 +79,56 @@ func (r NodeRelations) refersTo(ctx context.Context, p *corev1.Pod, resource, na
 		}
 	}
 	for _, claim := range pods.ClaimNames(p) {
-		c, err := r.Claim(ctx, p.Namespace, claim)
-		if err != nil || c.Spec.VolumeName == "" {
-			continue
-		}
-		if resource == "persistentvolumes" {
-			if c.Spec.VolumeName == name {
-				return true
-			}
-			continue
-		}
-		v, err := r.Volume(ctx, c.Spec.VolumeName)
-		if err == nil && v.Spec.ClaimRef != nil && v.Spec.ClaimRef.Namespace == p.Namespace && v.Spec.ClaimRef.Name == claim && slices.Contains(secretsOfVolume(v), secret{namespace, name}) {
+		switch v := r.boundVolume(ctx, p.Namespace, claim); {
+		case v == nil:
+		case resource == "persistentvolumes" && v.Name == name, resource == "secrets" && slices.Contains(secretsOfVolume(v), secret{namespace, name}):
 			return true
 		}
 	}
 	return false
+}
+
+// boundVolume returns the volume of a claim, or nil. The volume must refer back to the claim, because whoever creates a claim can
+// name any volume in it.
+func (r NodeRelations) boundVolume(ctx context.Context, namespace, name string) *corev1.PersistentVolume {
+	claim, err := r.Claim(ctx, namespace, name)
+	if err != nil || claim.Spec.VolumeName == "" {
+		return nil
+	}
+	volume, err := r.Volume(ctx, claim.Spec.VolumeName)
+	if err != nil || !storagehelpers.IsVolumeBoundToClaim(volume, claim) {
+		return nil
+	}
+	return volume
+}
+
+// OwnsVolume reports whether the volume is one of the built-in provisioner on the node.
+func (r NodeRelations) OwnsVolume(ctx context.Context, node string, volume *corev1.PersistentVolume) bool {
+	object, err := r.Node(ctx, node)
+	if err != nil || !localpath.IsOnNode(volume, object) {
+		return false
+	}
+	// A node sets its hostname label itself, and may have set it before the node of that name joined.
+	if hostname := localpath.Hostname(object); hostname != node {
+		_, err := r.Node(ctx, hostname)
+		return apierrors.IsNotFound(err)
+	}
+	return true
+}
+
+func (r NodeRelations) hasLocalVolume(ctx context.Context, node, name string) bool {
+	volume, err := r.Volume(ctx, name)
+	return err == nil && r.OwnsVolume(ctx, node, volume)
+}
+
+func (r NodeRelations) hasLocalClaim(ctx context.Context, node, namespace, name string) bool {
+	volume := r.boundVolume(ctx, namespace, name)
+	return volume != nil && r.OwnsVolume(ctx, node, volume)
+}
+
+func (r NodeRelations) provisions(ctx context.Context, node, namespace, name string) bool {
+	claim, err := r.Claim(ctx, namespace, name)
+	return err == nil && localpath.AwaitsVolume(claim, node)
 }
 
 func resourceClaimsOf(p *corev1.Pod) (names []string) {

@@ -94,9 +94,16 @@ type refusedSession struct {
 	hijacked bool
 }
 
-func (r *refusedSession) Header() http.Header         { return r.header }
-func (r *refusedSession) WriteHeader(status int)      { r.status = status }
-func (r *refusedSession) Write(p []byte) (int, error) { return r.text.Write(p) }
+func (r *refusedSession) Header() http.Header    { return r.header }
+func (r *refusedSession) WriteHeader(status int) { r.status = status }
+
+// maxReason limits how much of a node's response is kept.
+const maxReason = 32 << 10
+
+func (r *refusedSession) Write(p []byte) (int, error) {
+	r.text.Write(p[:min(len(p), maxReason-r.text.Len())])
+	return len(p), nil
+}
 
 func (r *refusedSession) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, buffered, err := http.NewResponseController(r.ResponseWriter).Hijack()

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -14,45 +15,72 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apiserver/pkg/registry/rest"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
+	"k8s.io/utils/lru"
 )
 
 // Kubelet connects to node agents over TLS.
 type Kubelet struct {
-	nodes     rest.Getter
-	transport *http.Transport
-	insecure  *http.Transport // for logs with insecureSkipTLSVerifyBackend
-	inProcess InProcess
+	nodes      rest.Getter
+	tls        *tls.Config
+	dial       utilnet.DialFunc
+	transports *lru.Cache // by peer
+	inProcess  InProcess
+}
+
+// peer identifies a transport. Nodes share no connections, because a node chooses the address that it reports.
+type peer struct {
+	node     string
+	insecure bool // for logs with insecureSkipTLSVerifyBackend
 }
 
 // InProcess returns the HTTP API of the named node's agent if that runs in this process, else
 // nil. It serves requests without further authorization.
 type InProcess func(node string) http.Handler
 
-const defaultKubeletPort = 10250
+const (
+	defaultKubeletPort = 10250
+	maxTransports      = 10_000
+	// maxSummaryBytes limits what is read from a node; a summary of 1,000 pods has about 1 MiB.
+	maxSummaryBytes = 16 << 20
+)
+
+var dialer = &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}
 
 // NewKubelet returns a client with the TLS configuration c. With nil no node can be
 // reached. inProcess may be nil.
 func NewKubelet(nodes rest.Getter, c *tls.Config, inProcess InProcess) *Kubelet {
-	k := &Kubelet{nodes: nodes, inProcess: inProcess}
 	if inProcess == nil {
-		k.inProcess = func(string) http.Handler { return nil }
+		inProcess = func(string) http.Handler { return nil }
 	}
-	if c == nil {
-		return k
+	closeIdle := func(_ lru.Key, transport any) { transport.(*http.Transport).CloseIdleConnections() }
+	return &Kubelet{nodes: nodes, tls: c, dial: dialer.DialContext, transports: lru.NewWithEvictionFunc(maxTransports, closeIdle), inProcess: inProcess}
+}
+
+// transport returns a transport that accepts only the serving certificate of that node. urlAt must have succeeded.
+func (k *Kubelet) transport(to peer) *http.Transport {
+	if cached, ok := k.transports.Get(to); ok {
+		return cached.(*http.Transport)
 	}
-	k.transport = transportWith(c)
-	insecure := c.Clone()
-	insecure.InsecureSkipVerify = true
-	insecure.RootCAs = nil
-	k.insecure = transportWith(insecure)
-	return k
+	c := k.tls.Clone()
+	c.InsecureSkipVerify = to.insecure
+	c.VerifyConnection = func(s tls.ConnectionState) error {
+		if name := s.PeerCertificates[0].Subject.CommonName; name != "system:node:"+to.node && !to.insecure {
+			return fmt.Errorf("the address of node %q is served by %q", to.node, name)
+		}
+		return nil
+	}
+	transport := transportWith(c)
+	transport.DialContext = k.dial
+	k.transports.Add(to, transport)
+	return transport
 }
 
 func transportWith(c *tls.Config) *http.Transport {
 	return &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}).DialContext,
+		DialContext:         dialer.DialContext,
 		TLSClientConfig:     c,
 		TLSHandshakeTimeout: 10 * time.Second,
 		IdleConnTimeout:     time.Minute,
@@ -60,12 +88,7 @@ func transportWith(c *tls.Config) *http.Transport {
 }
 
 // Close closes idle connections.
-func (k *Kubelet) Close() {
-	if k.transport != nil {
-		k.transport.CloseIdleConnections()
-		k.insecure.CloseIdleConnections()
-	}
-}
+func (k *Kubelet) Close() { k.transports.Clear() }
 
 // Summary reads a node's resource usage and that of its pods.
 func (k *Kubelet) Summary(ctx context.Context, node string) (*statsapi.Summary, error) {
@@ -77,7 +100,7 @@ func (k *Kubelet) Summary(ctx context.Context, node string) (*statsapi.Summary, 
 	if err != nil {
 		return nil, err
 	}
-	response, err := k.transport.RoundTrip(r)
+	response, err := k.transport(peer{node: node}).RoundTrip(r)
 	if err != nil {
 		return nil, fmt.Errorf("ask node %s: %w", node, err)
 	}
@@ -86,7 +109,7 @@ func (k *Kubelet) Summary(ctx context.Context, node string) (*statsapi.Summary, 
 		return nil, fmt.Errorf("ask node %s: %s", node, response.Status)
 	}
 	summary := &statsapi.Summary{}
-	if err := json.NewDecoder(response.Body).Decode(summary); err != nil {
+	if err := json.NewDecoder(io.LimitReader(response.Body, maxSummaryBytes)).Decode(summary); err != nil {
 		return nil, fmt.Errorf("ask node %s: %w", node, err)
 	}
 	return summary, nil
@@ -94,7 +117,7 @@ func (k *Kubelet) Summary(ctx context.Context, node string) (*statsapi.Summary, 
 
 // urlAt returns path with the scheme and address of the node's agent.
 func (k *Kubelet) urlAt(ctx context.Context, node string, path *url.URL) (*url.URL, error) {
-	if k.transport == nil {
+	if k.tls == nil {
 		return nil, apierrors.NewServiceUnavailable("this server has no credentials for nodes")
 	}
 	obj, err := k.nodes.Get(ctx, node, &metav1.GetOptions{})

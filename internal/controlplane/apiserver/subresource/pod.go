@@ -82,10 +82,7 @@ func (l Log) Get(ctx context.Context, name string, opts runtime.Object) (runtime
 	if streamer.Location, err = l.Kubelet.urlAt(ctx, pod.Spec.NodeName, path); err != nil {
 		return nil, err
 	}
-	streamer.Transport = l.Kubelet.transport
-	if o.InsecureSkipTLSVerifyBackend {
-		streamer.Transport = l.Kubelet.insecure
-	}
+	streamer.Transport = l.Kubelet.transport(peer{pod.Spec.NodeName, o.InsecureSkipTLSVerifyBackend})
 	if node := l.Kubelet.inProcess(pod.Spec.NodeName); node != nil {
 		streamer.Transport = &inprocess.Transport{Handler: node}
 	}
@@ -180,7 +177,7 @@ func (s stream) Connect(ctx context.Context, name string, opts runtime.Object, r
 		return nil, err
 	}
 	c := connection{
-		location: location, local: s.Kubelet.inProcess(pod.Spec.NodeName), kubelet: s.Kubelet.transport,
+		location: location, local: s.Kubelet.inProcess(pod.Spec.NodeName), kubelet: s.Kubelet.transport(peer{node: pod.Spec.NodeName}),
 		errors: proxy.NewErrorResponder(responder), streams: sessionStreams(opts),
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(c, w, r) }), nil

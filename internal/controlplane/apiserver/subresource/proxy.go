@@ -70,12 +70,34 @@ func NodeProxy(k *Kubelet) rest.Storage {
 				return nil, nil, apierrors.NewBadRequest(fmt.Sprintf("invalid node request %q", id))
 			}
 			u, err := k.urlAt(ctx, name, &url.URL{})
-			if err != nil || port == "" || port == u.Port() {
-				return u, k.transport, err
+			if err != nil {
+				return nil, nil, err
 			}
-			return &url.URL{Scheme: scheme, Host: net.JoinHostPort(u.Hostname(), port)}, plain, nil
+			ip, err := resolveProxyable(ctx, u.Hostname())
+			if err != nil {
+				return nil, nil, err
+			}
+			if port == "" || port == u.Port() {
+				return u, k.transport(peer{node: name}), nil
+			}
+			// No certificate is verified here, so the name must not be resolved a second time.
+			return &url.URL{Scheme: scheme, Host: net.JoinHostPort(ip, port)}, plain, nil
 		},
 	}
+}
+
+// resolveProxyable returns an address of host, unless checkProxyable rejects any of them.
+func resolveProxyable(ctx context.Context, host string) (string, error) {
+	addresses, err := net.DefaultResolver.LookupHost(ctx, host)
+	if err != nil {
+		return "", apierrors.NewBadRequest(err.Error())
+	}
+	for _, address := range addresses {
+		if err := checkProxyable(address); err != nil {
+			return "", err
+		}
+	}
+	return addresses[0], nil
 }
 
 // PodProxy serves pods/proxy.
@@ -159,7 +181,7 @@ func ServiceProxy(services, pods rest.Getter, slices rest.Lister) rest.Storage {
 			candidates := endpoints(list.(*discoveryv1.EndpointSliceList).Items, portName, request.NamespaceValue(ctx))
 			rand.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
 			for _, c := range candidates {
-				if isAddressOf(ctx, pods, c) {
+				if checkProxyable(c.address) == nil && isAddressOf(ctx, pods, c) {
 					return &url.URL{Scheme: scheme, Host: c.host}, plain, nil
 				}
 			}

@@ -1,75 +1,70 @@
 // Package accounttoken deletes the token Secrets of deleted service accounts, and writes those again that have no token yet:
-// the API server puts it in once their service account exists. It does not cache Secrets. It lists them when a service
-// account is created or deleted, and once at the start.
+// the API server adds it to this controller's update once their service account exists. It watches only Secrets of the token type.
 package accounttoken
 
 import (
 	"context"
 	"errors"
-	"strings"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
 	listers "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// allNamespaces is the key that checks all namespaces at the start. All other keys are namespaces.
-const allNamespaces = "*"
-
 type controller struct {
 	client   kubernetes.Interface
 	accounts listers.ServiceAccountLister
+	secrets  listers.SecretLister
 }
 
-// New returns a controller that watches service accounts.
+// New returns a controller that watches service accounts and their token Secrets.
 func New(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
 	accounts := informer.ServiceAccounts(factory)
-	c := &controller{client: client, accounts: accounts.Lister()}
-	loop := reconcile.New("accounttoken", 1, c.reconcile)
-	loop.Add(allNamespaces)
-	began := time.Now().Add(-time.Second) // what is older is covered by allNamespaces; the API's times are whole seconds
-	return loop, loop.WatchChanges(accounts.Informer(), func(old, current any) []string {
-		before, was := old.(*v1.ServiceAccount)
-		now, is := current.(*v1.ServiceAccount)
-		switch {
-		case was && !is:
-			return []string{before.Namespace}
-		case is && !was && now.CreationTimestamp.After(began):
-			return []string{now.Namespace}
-		}
-		return nil
-	})
+	secrets := coreinformers.NewFilteredSecretInformer(client, metav1.NamespaceAll, 0, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc},
+		func(o *metav1.ListOptions) { o.FieldSelector = "type=" + string(v1.SecretTypeServiceAccountToken) })
+	c := &controller{client: client, accounts: accounts.Lister(), secrets: listers.NewSecretLister(secrets.GetIndexer())}
+	loop := reconcile.New("accounttoken", 1, reconcile.ForEach(func(namespace, name string) (*v1.Secret, error) {
+		return c.secrets.Secrets(namespace).Get(name)
+	}, c.reconcile))
+	loop.RunAlongside(secrets.RunWithContext)
+	return loop, errors.Join(loop.Watch(secrets, nil), loop.Watch(accounts.Informer(), c.secretsOf))
 }
 
-func (c *controller) reconcile(ctx context.Context, key string) error {
-	namespace := strings.TrimPrefix(key, allNamespaces)
-	secrets, err := c.client.CoreV1().Secrets(namespace).List(ctx, metav1.ListOptions{FieldSelector: "type=" + string(v1.SecretTypeServiceAccountToken)})
-	if err != nil {
-		return err
-	}
-	var failed []error
-	for i := range secrets.Items {
-		s := &secrets.Items[i]
-		lost, err := c.isOrphaned(ctx, s)
-		switch {
-		case err != nil:
-		case lost:
-			err = c.client.CoreV1().Secrets(s.Namespace).Delete(ctx, s.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(s.UID))})
-		case len(s.Data[v1.ServiceAccountTokenKey]) == 0 && !ptr.Deref(s.Immutable, false):
-			_, err = c.client.CoreV1().Secrets(s.Namespace).Update(ctx, s, metav1.UpdateOptions{})
-		}
-		if err != nil && !apierrors.IsNotFound(err) {
-			failed = append(failed, err)
+// secretsOf returns the keys of a service account's token Secrets.
+func (c *controller) secretsOf(object any) (keys []string) {
+	account := object.(*v1.ServiceAccount)
+	secrets, _ := c.secrets.Secrets(account.Namespace).List(labels.Everything()) // a lister in memory has no errors
+	for _, s := range secrets {
+		if s.Annotations[v1.ServiceAccountNameKey] == account.Name {
+			keys = append(keys, reconcile.KeyOf(s))
 		}
 	}
-	return errors.Join(failed...)
+	return keys
+}
+
+func (c *controller) reconcile(ctx context.Context, s *v1.Secret) error {
+	secrets := c.client.CoreV1().Secrets(s.Namespace)
+	orphaned, err := c.isOrphaned(ctx, s)
+	switch {
+	case err != nil:
+	case orphaned:
+		err = secrets.Delete(ctx, s.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(s.UID))})
+	case len(s.Data[v1.ServiceAccountTokenKey]) == 0 && !ptr.Deref(s.Immutable, false):
+		_, err = secrets.Update(ctx, s.DeepCopy(), metav1.UpdateOptions{})
+	}
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
 }
 
 // isOrphaned reports whether the service account of a token was deleted, according to the API server. A Secret without the

@@ -7,10 +7,12 @@
 package certificates
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"net/netip"
 	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -24,6 +26,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
+	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
@@ -32,6 +35,15 @@ const (
 	keepFinished = time.Hour
 	keepPending  = 24 * time.Hour
 )
+
+// Authority provides the CAs of the built-in signers.
+type Authority interface {
+	ClusterCA() *pki.Authority
+	// NodeServingCA signs for kubernetes.io/kubelet-serving, and cannot vouch for the API server (docs/adr/0010-node-serving-ca.md).
+	NodeServingCA() *pki.Authority
+	// NodeRanges contain the addresses that the cluster gives to nodes. No other address is approved automatically.
+	NodeRanges() []netip.Prefix
+}
 
 type controller struct {
 	client    kubernetes.Interface
@@ -119,11 +131,16 @@ func (c *controller) sign(ctx context.Context, r *certificatesv1.CertificateSign
 	if !ours {
 		return nil
 	}
+	ca := c.authority.ClusterCA()
+	if r.Spec.SignerName == certificatesv1.KubeletServingSignerName {
+		ca = c.authority.NodeServingCA()
+		problem = cmp.Or(problem, checkNotReserved(request, ca.Certificate()))
+	}
 	if problem != nil {
 		r.Status.Conditions = append(r.Status.Conditions, certificatesv1.CertificateSigningRequestCondition{
 			Type: certificatesv1.CertificateFailed, Status: v1.ConditionTrue, Reason: "SignerValidationFailure", Message: problem.Error(), LastUpdateTime: metav1.NewTime(c.clock.Now()),
 		})
-	} else if r.Status.Certificate, err = sign(c.authority, request, r.Spec.Usages, r.Spec.ExpirationSeconds, c.clock.Now()); err != nil {
+	} else if r.Status.Certificate, err = sign(ca, request, r.Spec.Usages, r.Spec.ExpirationSeconds, c.clock.Now()); err != nil {
 		return fmt.Errorf("csr %q: %w", r.Name, err)
 	}
 	_, err = c.client.CertificatesV1().CertificateSigningRequests().UpdateStatus(ctx, r, metav1.UpdateOptions{})
@@ -195,7 +212,7 @@ func (c *controller) approveServing(ctx context.Context, r *certificatesv1.Certi
 	if err != nil {
 		return err
 	}
-	if !hasOwnNames(request, nodes) {
+	if !hasOwnNames(request, nodes) || !hasAddressesIn(request, c.authority.NodeRanges()) || checkNotReserved(request, c.authority.NodeServingCA().Certificate()) != nil {
 		return nil
 	}
 	return c.decide(ctx, r, certificatesv1.CertificateApproved, autoApproved, "Auto approving kubelet serving certificate for the node's own name and address.")

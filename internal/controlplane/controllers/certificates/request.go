@@ -12,6 +12,8 @@ import (
 
 	certificatesv1 "k8s.io/api/certificates/v1"
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
 // legacyUnknown is the signer name of requests from before signer names were introduced.
@@ -94,6 +96,30 @@ func checkKubeletServing(r *x509.CertificateRequest, usages []certificatesv1.Key
 		return errors.New("DNS or IP subjectAltName is required")
 	}
 	return checkNode(r, usages, certificatesv1.UsageServerAuth)
+}
+
+// checkNotReserved rejects the names and addresses of the API server, which the CA's constraints exclude.
+func checkNotReserved(r *x509.CertificateRequest, ca *x509.Certificate) error {
+	if i := slices.IndexFunc(r.DNSNames, pki.IsReservedName); i >= 0 {
+		return fmt.Errorf("a node cannot serve the reserved name %s", r.DNSNames[i])
+	}
+	for _, excluded := range ca.ExcludedIPRanges {
+		if i := slices.IndexFunc(r.IPAddresses, excluded.Contains); i >= 0 {
+			return fmt.Errorf("a node cannot serve the reserved address %s", r.IPAddresses[i])
+		}
+	}
+	return nil
+}
+
+// hasAddressesIn reports whether all requested addresses are in the ranges.
+func hasAddressesIn(r *x509.CertificateRequest, ranges []netip.Prefix) bool {
+	for _, ip := range r.IPAddresses {
+		address, _ := netip.AddrFromSlice(ip)
+		if !slices.ContainsFunc(ranges, func(p netip.Prefix) bool { return p.Contains(address.Unmap()) }) {
+			return false
+		}
+	}
+	return true
 }
 
 func nodeOf(r *x509.CertificateRequest) string {

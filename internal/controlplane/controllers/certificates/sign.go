@@ -1,15 +1,17 @@
 package certificates
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"math/big"
 	"time"
 
 	certificatesv1 "k8s.io/api/certificates/v1"
+
+	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
 // Validity of certificates. They are backdated for clients whose clocks are slow.
@@ -21,8 +23,8 @@ const (
 	shortLifetime = 8 * time.Hour
 )
 
-// Authority signs certificates.
-type Authority interface {
+// issuer is a CA with its key.
+type issuer interface {
 	Certificate() *x509.Certificate
 	Key() crypto.Signer
 }
@@ -80,8 +82,8 @@ func lifetime(seconds *int32) time.Duration {
 	return min(maxLifetime, max(minLifetime, time.Duration(*seconds)*time.Second))
 }
 
-// sign returns the certificate as PEM.
-func sign(a Authority, request *x509.CertificateRequest, usages []certificatesv1.KeyUsage, seconds *int32, now time.Time) ([]byte, error) {
+// sign returns the certificate as PEM, followed by that of the CA if it is an intermediate one.
+func sign(a issuer, request *x509.CertificateRequest, usages []certificatesv1.KeyUsage, seconds *int32, now time.Time) ([]byte, error) {
 	t, err := newTemplate(request, usages, seconds, a.Certificate().NotAfter, now)
 	if err != nil {
 		return nil, err
@@ -96,5 +98,9 @@ func sign(a Authority, request *x509.CertificateRequest, usages []certificatesv1
 	if err != nil {
 		return nil, fmt.Errorf("sign certificate: %w", err)
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
+	chain := pki.CertPEM(der)
+	if ca := a.Certificate(); !bytes.Equal(ca.RawIssuer, ca.RawSubject) {
+		chain = append(chain, pki.CertPEM(ca.Raw)...)
+	}
+	return chain, nil
 }

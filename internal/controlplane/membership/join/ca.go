@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
+
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
@@ -38,9 +41,21 @@ func fetchCA(ctx context.Context, server *url.URL, caHash string) (*x509.Certifi
 		if _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, DNSName: ServerName}); err != nil {
 			return nil, fmt.Errorf("certificate of %s: %w", server, err)
 		}
+		if err := pki.RejectNode(chain[0]); err != nil {
+			return nil, fmt.Errorf("certificate of %s: %w", server, err)
+		}
 		return ca, nil
 	}
 	return nil, fmt.Errorf("the server at %s belongs to another cluster: no certificate in its chain has the hash %s", server, caHash)
+}
+
+// rejectNodes makes a transport fail its TLS handshake with a node that poses as the API server. The transport must not be shared;
+// client-go shares none that has its own dialer.
+func rejectNodes(transport http.RoundTripper) http.RoundTripper {
+	if config, err := utilnet.TLSClientConfig(transport); err == nil && config != nil {
+		config.VerifyConnection = func(s tls.ConnectionState) error { return pki.RejectNode(s.PeerCertificates[0]) }
+	}
+	return transport
 }
 
 // parseServer parses the URL of an API server; it must be https.

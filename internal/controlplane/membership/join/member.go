@@ -14,12 +14,14 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	certificatesv1 "k8s.io/api/certificates/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/transport"
 	"k8s.io/client-go/util/cert"
 	"k8s.io/client-go/util/certificate"
 	"k8s.io/client-go/util/certificate/csr"
@@ -35,7 +37,7 @@ const (
 	// clientQPS and clientBurst are the kubelet's defaults.
 	clientQPS, clientBurst = 50, 100
 	// servicesUser is the user that a node impersonates for its service proxy, DNS server
-	// and volume provisioner, which need more than the node authorizer allows.
+	// and volume provisioner, which read more than the node authorizer allows.
 	servicesUser = "proa:node-services"
 )
 
@@ -185,7 +187,7 @@ func (m *Member) clientTemplate() *x509.CertificateRequest {
 // baseConfig is a client configuration without credentials.
 func (m *Member) baseConfig() *rest.Config {
 	c := ServerConfig(m.config.Server, m.caPEM)
-	c.Dial, c.WrapTransport = m.servers.dial, m.servers.observe
+	c.Dial, c.WrapTransport = m.servers.dial, transport.Wrappers(rejectNodes, m.servers.observe)
 	return c
 }
 
@@ -287,10 +289,11 @@ func (m *Member) StartRotation(ctx context.Context, nodeAddr netip.Addr) error {
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
+	names := slices.DeleteFunc([]string{m.config.Node}, pki.IsReservedName)
 	m.serving, err = certificate.NewManager(&certificate.Config{
 		Ctx: &ctx, Name: "node's serving certificate", ClientsetFn: clients, CertificateStore: serving,
 		SignerName: certificatesv1.KubeletServingSignerName, Usages: servingUsages,
-		Template: &x509.CertificateRequest{Subject: m.subject(), DNSNames: []string{m.config.Node}, IPAddresses: []net.IP{nodeAddr.AsSlice()}},
+		Template: &x509.CertificateRequest{Subject: m.subject(), DNSNames: names, IPAddresses: []net.IP{nodeAddr.AsSlice()}},
 	})
 	if err != nil {
 		return fmt.Errorf("join: %w", err)

@@ -1,0 +1,115 @@
+package admit
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+)
+
+// AddressRanges limits the addresses that nodes claim for themselves.
+type AddressRanges struct {
+	Pods     []netip.Prefix // of the whole cluster; nil if nodes bring their own pod CIDRs
+	Reserved []netip.Prefix // services and the server's own pods
+}
+
+// restrictNodeIdentity keeps a node from claiming the hostname, addresses or pod CIDR of another. Certificates, routes, load
+// balancers and local volumes rely on them. Only changes are checked, so a heartbeat never fails.
+func restrictNodeIdentity(ctx context.Context, o NodeObjects, now, old *corev1.Node) error {
+	hostnames := hostnamesOf(now).Difference(hostnamesOf(old)).Delete(now.Name)
+	addresses := addressesOf(now).Difference(addressesOf(old))
+	setsCIDRs := len(old.Spec.PodCIDRs) == 0 && len(now.Spec.PodCIDRs) > 0 // validation rejects later changes
+	if len(hostnames) == 0 && len(addresses) == 0 && !setsCIDRs {
+		return nil
+	}
+	nodes, err := o.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(nodes, func(n *corev1.Node) bool { return n.Name == now.Name })
+	for _, other := range others {
+		if taken := hostnames.Intersection(hostnamesOf(other).Insert(other.Name)); len(taken) > 0 {
+			return fmt.Errorf("node %q cannot use the hostname %q of node %q", now.Name, sets.List(taken)[0], other.Name)
+		}
+	}
+	if setsCIDRs && o.Ranges.Pods != nil {
+		if err := o.Ranges.checkPodCIDRs(now, others); err != nil {
+			return err
+		}
+	}
+	return o.Ranges.checkAddresses(now, addresses, others)
+}
+
+// checkPodCIDRs accepts only ranges that the cluster could allocate now. A new node names none. One whose Node object was deleted, or
+// is missing from a restored snapshot, registers with the ranges that its pods still use.
+func (r AddressRanges) checkPodCIDRs(node *corev1.Node, others []*corev1.Node) error {
+	for _, text := range node.Spec.PodCIDRs {
+		cidr, err := netip.ParsePrefix(text)
+		inCluster := func(p netip.Prefix) bool { return p.Bits() < cidr.Bits() && p.Contains(cidr.Addr()) }
+		if err != nil || cidr != cidr.Masked() || !slices.ContainsFunc(r.Pods, inCluster) || slices.ContainsFunc(r.Reserved, cidr.Overlaps) {
+			return fmt.Errorf("node %q cannot use the pod CIDR %s, which the cluster does not allocate to nodes", node.Name, text)
+		}
+		for _, other := range others {
+			if slices.ContainsFunc(podCIDRsOf(other), cidr.Overlaps) {
+				return fmt.Errorf("node %q cannot use the pod CIDR %s, which overlaps that of node %q: run `proa down --purge` on it and join it again",
+					node.Name, text, other.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// checkAddresses accepts addresses in the node's own pod CIDRs, and others that belong neither to the cluster nor to another node.
+func (r AddressRanges) checkAddresses(node *corev1.Node, addresses sets.Set[netip.Addr], others []*corev1.Node) error {
+	owners := map[netip.Addr]string{}
+	for _, other := range others {
+		for address := range addressesOf(other) {
+			owners[address] = other.Name
+		}
+	}
+	own, cluster := podCIDRsOf(node), slices.Concat(r.Pods, r.Reserved)
+	for address := range addresses {
+		contains := func(p netip.Prefix) bool { return p.Contains(address) }
+		switch {
+		case r.Pods != nil && slices.ContainsFunc(own, contains):
+		case owners[address] != "":
+			return fmt.Errorf("node %q cannot use the address %s of node %q", node.Name, address, owners[address])
+		case slices.ContainsFunc(cluster, contains):
+			return fmt.Errorf("node %q cannot use the address %s, which belongs to the cluster and is outside its pod CIDR", node.Name, address)
+		}
+	}
+	return nil
+}
+
+func hostnamesOf(node *corev1.Node) sets.Set[string] {
+	names := sets.New(node.Labels[corev1.LabelHostname])
+	for _, a := range node.Status.Addresses {
+		if a.Type == corev1.NodeHostName {
+			names.Insert(a.Address)
+		}
+	}
+	return names.Delete("")
+}
+
+func addressesOf(node *corev1.Node) sets.Set[netip.Addr] {
+	addresses := sets.New[netip.Addr]()
+	for _, a := range node.Status.Addresses {
+		// A node may be named after its host's address, which is then only a name.
+		if address, err := netip.ParseAddr(a.Address); err == nil && a.Type != corev1.NodeHostName {
+			addresses.Insert(address.WithZone("").Unmap())
+		}
+	}
+	return addresses
+}
+
+func podCIDRsOf(node *corev1.Node) (cidrs []netip.Prefix) {
+	for _, text := range node.Spec.PodCIDRs {
+		if cidr, err := netip.ParsePrefix(text); err == nil {
+			cidrs = append(cidrs, cidr)
+		}
+	}
+	return cidrs
+}

@@ -1,0 +1,117 @@
+package admit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/admission"
+	genericregistry "k8s.io/apiserver/pkg/registry/generic/registry"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/proa-project/proa/internal/kube/localpath"
+)
+
+// restrictClaims lets a node report the progress of an expansion, and return a claim that it cannot provision to the scheduler.
+func restrictClaims(_ context.Context, _ NodeObjects, node string, a admission.Attributes) error {
+	old, isUpdate := a.GetOldObject().(*corev1.PersistentVolumeClaim)
+	switch {
+	case !isUpdate || a.GetOperation() != admission.Update:
+	case a.GetSubresource() == "status":
+		denial := fmt.Errorf("node %q is not allowed to update fields other than status.quantity and status.conditions", node)
+		return changesOnly(a, denial, func(c *corev1.PersistentVolumeClaim) {
+			c.Status.Capacity, c.Status.Conditions, c.Status.AllocatedResources, c.Status.AllocatedResourceStatuses = nil, nil, nil, nil
+		})
+	case localpath.AwaitsVolume(old, node):
+		denial := fmt.Errorf("node %q can only remove the annotation %s", node, storagehelpers.AnnSelectedNode)
+		return changesOnly(a, denial, func(c *corev1.PersistentVolumeClaim) {
+			if c.Annotations[storagehelpers.AnnSelectedNode] == node {
+				delete(c.Annotations, storagehelpers.AnnSelectedNode)
+			}
+		})
+	}
+	return errors.New("may only update PVC status")
+}
+
+// restrictVolumes limits a node to what the built-in provisioner does: it creates, resizes and deletes directories on that node.
+func restrictVolumes(ctx context.Context, o NodeObjects, node string, a admission.Attributes) error {
+	object := a.GetOldObject()
+	if a.GetOperation() == admission.Create {
+		object = a.GetObject()
+	}
+	volume, ok := object.(*corev1.PersistentVolume)
+	if !ok || a.GetSubresource() != "" || !o.OwnsVolume(ctx, node, volume) {
+		return fmt.Errorf("node %q can only write its own %s volumes", node, localpath.Provisioner)
+	}
+	switch a.GetOperation() {
+	case admission.Create:
+		return restrictNewVolume(ctx, o, node, volume)
+	case admission.Update:
+		return changesOnly(a, fmt.Errorf("node %q can only update the capacity and its finalizer", node), func(v *corev1.PersistentVolume) {
+			v.Spec.Capacity = nil
+			v.Finalizers = slices.DeleteFunc(v.Finalizers, func(f string) bool { return f == localpath.Finalizer })
+		})
+	}
+	if volume.Status.Phase == corev1.VolumeBound || volume.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimDelete {
+		return fmt.Errorf("node %q cannot delete a volume that is bound or retained", node)
+	}
+	return nil
+}
+
+// restrictNewVolume requires that the volume is reserved for a claim that waits for this node, so that it captures no other.
+func restrictNewVolume(ctx context.Context, o NodeObjects, node string, volume *corev1.PersistentVolume) error {
+	denial := fmt.Errorf("node %q can only create the volume of a claim for which it was selected", node)
+	ref := volume.Spec.ClaimRef
+	if ref == nil {
+		return denial
+	}
+	claim, err := o.Claim(ctx, ref.Namespace, ref.Name)
+	if err != nil {
+		return err
+	}
+	if !localpath.AwaitsVolume(claim, node) || ref.UID != claim.UID || volume.Name != localpath.VolumeName(claim) ||
+		volume.Spec.StorageClassName != storagehelpers.GetPersistentVolumeClaimClass(claim) {
+		return denial
+	}
+	// Other annotations and labels are instructions to controllers, and the Recycle policy would have one run a pod.
+	if path.Base(volume.Spec.Local.Path) != volume.Name || len(volume.Spec.MountOptions) > 0 ||
+		len(volume.Annotations) > 1 || len(volume.Labels) > 0 || len(volume.OwnerReferences) > 0 ||
+		volume.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRecycle {
+		return fmt.Errorf("node %q can only create a volume that is a plain directory with the volume's name", node)
+	}
+	return nil
+}
+
+// changesOnly returns denial if an update changes anything but the fields that erase clears. An update of an outdated object is a
+// conflict instead, since it differs in fields that the client did not change.
+func changesOnly[T interface {
+	runtime.Object
+	metav1.Object
+}](a admission.Attributes, denial error, erase func(T)) error {
+	now, ok := a.GetObject().DeepCopyObject().(T)
+	old, had := a.GetOldObject().DeepCopyObject().(T)
+	if !ok || !had {
+		return fmt.Errorf("unexpected type %T", a.GetObject())
+	}
+	if version := now.GetResourceVersion(); version != "" && version != old.GetResourceVersion() {
+		return apierrors.NewConflict(a.GetResource().GroupResource(), a.GetName(), errors.New(genericregistry.OptimisticLockErrorMsg))
+	}
+	for _, object := range []T{now, old} {
+		object.SetResourceVersion("")
+		object.SetManagedFields(nil)
+		object.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
+		erase(object)
+	}
+	if !equality.Semantic.DeepEqual(now, old) {
+		return denial
+	}
+	return nil
+}
