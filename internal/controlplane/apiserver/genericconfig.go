@@ -14,6 +14,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authn"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authz"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/quantities"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/token"
 	"github.com/proa-project/proa/internal/sys/memory"
 )
@@ -56,6 +57,7 @@ func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	}
 	g.RuleResolver = s.rbac
 	g.BuildHandlerChainFunc = func(api http.Handler, c *genericserver.Config) http.Handler {
+		api = quantities.Patches{TypeOf: s.typeOf, MaxBytes: c.MaxRequestBodyBytes, Codecs: s.scheme.Codecs}.Wrap(api)
 		api = refuseInShortage(s.withAggregatedAPIs(api), memory.Short, c.LongRunningFunc, s.scheme.Codecs)
 		return withoutLocalCompression(genericserver.DefaultBuildHandlerChain(api, c))
 	}

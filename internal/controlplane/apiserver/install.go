@@ -2,6 +2,8 @@ package apiserver
 
 import (
 	"fmt"
+	"path"
+	"reflect"
 	"time"
 
 	apidiscoveryv2 "k8s.io/api/apidiscovery/v2"
@@ -12,9 +14,11 @@ import (
 	"k8s.io/apiserver/pkg/endpoints"
 	"k8s.io/apiserver/pkg/endpoints/discovery"
 	"k8s.io/apiserver/pkg/endpoints/discovery/aggregated"
+	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/apiserver/pkg/registry/rest"
 	genericserver "k8s.io/apiserver/pkg/server"
 
+	"github.com/proa-project/proa/internal/controlplane/apiserver/quantities"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
 	"github.com/proa-project/proa/internal/sys/stack"
 )
@@ -29,6 +33,7 @@ func (s *Server) installGroups(c *genericserver.Config) error {
 	if err != nil {
 		return err
 	}
+	s.storages, s.requestCodecs = all, quantities.NewCodecs(s.scheme.Codecs, s.scheme.Scheme)
 	for i, group := range groups {
 		if err := s.installGroup(c, group, all, groupPriorityBase+len(groups)-i); err != nil {
 			return fmt.Errorf("API group %q: %w", group.Name, err)
@@ -90,9 +95,9 @@ func (s *Server) installDiscovery(group metav1.APIGroup) {
 func (s *Server) groupVersion(c *genericserver.Config, gv schema.GroupVersion, all map[schema.GroupVersion]storageByPath) *endpoints.APIGroupVersion {
 	served := map[string][]string{}
 	for other, resources := range all {
-		for path := range resources {
+		for name := range resources {
 			if other.Group == gv.Group {
-				served[path] = append(served[path], other.String())
+				served[name] = append(served[name], other.String())
 			}
 		}
 	}
@@ -101,7 +106,7 @@ func (s *Server) groupVersion(c *genericserver.Config, gv schema.GroupVersion, a
 		GroupVersion:                gv,
 		AllServedVersionsByResource: served,
 		OptionsExternalVersion:      &schema.GroupVersion{Version: "v1"},
-		Serializer:                  s.scheme.Codecs,
+		Serializer:                  s.requestCodecs,
 		ParameterCodec:              s.scheme.Parameter,
 		Typer:                       s.scheme,
 		Creater:                     roomyCreater{s.scheme},
@@ -117,6 +122,15 @@ func (s *Server) groupVersion(c *genericserver.Config, gv schema.GroupVersion, a
 		MinRequestTimeout:           time.Duration(c.MinRequestTimeout) * time.Second,
 		MaxRequestBodyBytes:         c.MaxRequestBodyBytes,
 	}
+}
+
+// typeOf returns the Go type of a request's built-in resource or subresource, or nil.
+func (s *Server) typeOf(info *request.RequestInfo) reflect.Type {
+	storage := s.storages[schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}][path.Join(info.Resource, info.Subresource)]
+	if storage == nil {
+		return nil
+	}
+	return reflect.TypeOf(storage.New()).Elem()
 }
 
 // roomyCreater is what the library calls first in the goroutine that creates an object.

@@ -24,6 +24,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authz"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/inprocess"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/openapi"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/quantities"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/routing"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/token"
@@ -53,6 +54,8 @@ type Server struct {
 	router    routing.Router
 	serving   servingCert
 
+	storages           storageByVersion // read-only once New has returned
+	requestCodecs      quantities.Codecs
 	groups             *groupList                               // groups that are added and removed at run time
 	builtinVersions    map[schema.GroupVersion]publishedVersion // built-in group versions; read-only once New has returned
 	aggregator         *aggregation.Aggregator

@@ -3,7 +3,7 @@ package cni
 import (
 	"math"
 
-	"k8s.io/apimachinery/pkg/api/resource"
+	"github.com/proa-project/proa/internal/kube/quantity"
 )
 
 // bandwidth is the value of the capability of that name, in bits and bits per second.
@@ -18,7 +18,7 @@ type bandwidth struct {
 // kubernetes.io/egress-bandwidth ask for; nil without them.
 func bandwidthOf(annotations map[string]string) *bandwidth {
 	rate := func(name string) uint64 {
-		q, err := resource.ParseQuantity(annotations["kubernetes.io/"+name+"-bandwidth"])
+		q, err := quantity.Parse(annotations["kubernetes.io/"+name+"-bandwidth"])
 		if err != nil || q.Sign() <= 0 {
 			return 0
 		}

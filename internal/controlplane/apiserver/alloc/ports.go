@@ -29,24 +29,34 @@ func (e errPortRange) Error() string {
 	return fmt.Sprintf("provided port is not in the valid range. The range of valid ports is %d-%d", e.first, e.last)
 }
 
-// Allocate reserves port for owner, or any free port if port is 0.
-func (p *Ports) Allocate(ctx context.Context, port int, owner string, dry bool) (int, error) {
-	if port != 0 && (port < p.First || port > p.Last) {
-		return 0, errPortRange{p.First, p.Last}
-	}
-	taken := 0
-	err := p.update(ctx, dry, func(used map[int]string) (bool, error) {
-		if taken = port; port == 0 {
-			if taken = p.randomFree(used); taken == 0 {
-				return false, errPortsFull
+// allocator reserves a port, or any free port for 0.
+type allocator func(port int) (int, error)
+
+// Allocate reserves the ports that choose asks for with a single write, and returns them. It reserves none if choose fails, and calls
+// choose again after a conflict.
+func (p *Ports) Allocate(ctx context.Context, owner string, dry bool, choose func(allocator) error) (taken []int, err error) {
+	err = p.update(ctx, dry, func(used map[int]string) (bool, error) {
+		taken = nil
+		err := choose(func(port int) (int, error) {
+			switch _, inUse := used[port]; {
+			case port == 0:
+				if port = p.randomFree(used); port == 0 {
+					return 0, errPortsFull
+				}
+			case port < p.First || port > p.Last:
+				return 0, errPortRange{p.First, p.Last}
+			case inUse:
+				return 0, errPortTaken
 			}
-		} else if _, ok := used[port]; ok {
-			return false, errPortTaken
-		}
-		used[taken] = owner
-		return true, nil
+			used[port], taken = owner, append(taken, port)
+			return port, nil
+		})
+		return len(taken) > 0, err
 	})
-	return taken, err
+	if err != nil {
+		return nil, err
+	}
+	return taken, nil
 }
 
 // randomFree returns a random unused port, 0 if there is none.

@@ -15,11 +15,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	genericregistry "k8s.io/apiserver/pkg/registry/generic/registry"
 	"k8s.io/apiserver/pkg/util/dryrun"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/core"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
 // Services allocates and releases around the writing of Service objects.
@@ -116,12 +118,10 @@ func (t *transaction) allocate(ctx context.Context, s, old *corev1.Service, dry 
 	if err := t.allocateAddresses(ctx, s, old, dry); err != nil {
 		return err
 	}
-	if core.NeedsNodePorts(s) {
-		if err := t.allocatePorts(ctx, s, old, dry); err != nil {
-			return err
-		}
+	if !core.NeedsNodePorts(s) && !core.NeedsHealthPort(s) {
+		return nil
 	}
-	return t.allocateHealthPort(ctx, s, old, dry)
+	return t.allocatePorts(ctx, s, old, dry)
 }
 
 func (t *transaction) allocateAddresses(ctx context.Context, s, old *corev1.Service, dry bool) error {
@@ -184,60 +184,68 @@ func (t *transaction) recordAllocated(ip string, dry bool) {
 	}
 }
 
-// allocatePorts allocates node ports. Two ports of a service with different protocols
-// may share one.
+// allocatePorts allocates the node ports and the health check port.
 func (t *transaction) allocatePorts(ctx context.Context, s, old *corev1.Service, dry bool) error {
-	have := map[int]bool{}
-	if old != nil {
-		for _, p := range portsOf(old) {
-			have[p] = true
+	requested := s.Spec.DeepCopy()
+	taken, err := t.a.Ports.Allocate(ctx, s.Namespace+"/"+s.Name, dry, func(allocate allocator) error {
+		copy(s.Spec.Ports, requested.Ports)
+		s.Spec.HealthCheckNodePort = requested.HealthCheckNodePort
+		if core.NeedsNodePorts(s) {
+			if err := chooseNodePorts(s, old, allocate); err != nil {
+				return err
+			}
 		}
+		return chooseHealthPort(s, old, allocate)
+	})
+	if !dry {
+		t.taken.ports = taken
 	}
-	byPort := map[int32]int32{} // service port → node port, to share it across protocols
+	return err
+}
+
+// chooseNodePorts sets the node ports. Two ports of a service with different protocols may share one.
+func chooseNodePorts(s, old *corev1.Service, allocate allocator) error {
+	have := sets.Set[int]{}
+	if old != nil {
+		have.Insert(portsOf(old)...)
+	}
+	byPort := map[int32]int32{}            // service port → node port, to share it across protocols
+	used := sets.Set[corev1.ServicePort]{} // protocol and node port only
 	for i := range s.Spec.Ports {
 		p := &s.Spec.Ports[i]
 		switch shared := byPort[p.Port]; {
 		case p.NodePort == 0 && !core.WantsNodePorts(s):
 			continue
-		case p.NodePort == 0 && shared != 0 && !usesProtocol(s.Spec.Ports[:i], p.Protocol, shared):
+		case p.NodePort == 0 && shared != 0 && !used.Has(corev1.ServicePort{Protocol: p.Protocol, NodePort: shared}):
 			p.NodePort = shared
-		case have[int(p.NodePort)]:
+		case have.Has(int(p.NodePort)):
 		default:
-			port, err := t.a.Ports.Allocate(ctx, int(p.NodePort), s.Namespace+"/"+s.Name, dry)
+			port, err := allocate(int(p.NodePort))
 			if err != nil && p.NodePort != 0 {
 				return invalid(s, field.ErrorList{field.Invalid(field.NewPath("spec", "ports").Index(i).Child("nodePort"), p.NodePort, err.Error())})
 			}
 			if err != nil {
 				return apierrors.NewInternalError(fmt.Errorf("failed to allocate a nodePort: %w", err))
 			}
-			if !dry {
-				t.taken.ports = append(t.taken.ports, port)
-			}
-			have[port] = true
+			have.Insert(port)
 			p.NodePort = int32(port)
 		}
 		byPort[p.Port] = p.NodePort
+		used.Insert(corev1.ServicePort{Protocol: p.Protocol, NodePort: p.NodePort})
 	}
 	return nil
 }
 
-func usesProtocol(ports []corev1.ServicePort, protocol corev1.Protocol, nodePort int32) bool {
-	return slices.ContainsFunc(ports, func(p corev1.ServicePort) bool { return p.NodePort == nodePort && p.Protocol == protocol })
-}
-
-func (t *transaction) allocateHealthPort(ctx context.Context, s, old *corev1.Service, dry bool) error {
+func chooseHealthPort(s, old *corev1.Service, allocate allocator) error {
 	if !core.NeedsHealthPort(s) {
 		return nil
 	}
 	if old != nil && core.NeedsHealthPort(old) && old.Spec.HealthCheckNodePort == s.Spec.HealthCheckNodePort {
 		return nil
 	}
-	port, err := t.a.Ports.Allocate(ctx, int(s.Spec.HealthCheckNodePort), s.Namespace+"/"+s.Name, dry)
+	port, err := allocate(int(s.Spec.HealthCheckNodePort))
 	if err != nil {
 		return apierrors.NewInternalError(fmt.Errorf("failed to allocate requested HealthCheck NodePort %v: %w", s.Spec.HealthCheckNodePort, err))
-	}
-	if !dry {
-		t.taken.ports = append(t.taken.ports, port)
 	}
 	s.Spec.HealthCheckNodePort = int32(port)
 	return nil
@@ -257,8 +265,9 @@ func addressesOf(s *corev1.Service) (ips []string) {
 
 func portsOf(s *corev1.Service) (ports []int) {
 	if core.NeedsNodePorts(s) {
+		seen := meta.Seen[int]{}
 		for _, p := range s.Spec.Ports {
-			if n := int(p.NodePort); n != 0 && !slices.Contains(ports, n) {
+			if n := int(p.NodePort); n != 0 && !seen.Again(n) {
 				ports = append(ports, n)
 			}
 		}

@@ -116,10 +116,11 @@ func checkStatefulSetUpdate(s, old *appsv1.StatefulSet) field.ErrorList {
 	if len(errs) > 0 && len(checkStatefulSpec(old, old)) > 0 {
 		lenient := s.DeepCopy()
 		lenient.Spec.Template = old.Spec.Template
-		known := checkStatefulSpec(lenient, old)
-		errs = slices.DeleteFunc(errs, func(e *field.Error) bool {
-			return slices.ContainsFunc(known, func(k *field.Error) bool { return k.Error() == e.Error() })
-		})
+		known := map[string]bool{}
+		for _, e := range checkStatefulSpec(lenient, old) {
+			known[e.Error()] = true
+		}
+		errs = slices.DeleteFunc(errs, func(e *field.Error) bool { return known[e.Error()] })
 	}
 	path := field.NewPath("spec")
 	return meta.Join(errs,

@@ -80,11 +80,12 @@ func checkExitCodes(path *field.Path, r *batchv1.PodFailurePolicyOnExitCodesRequ
 	} else if len(r.Values) > mostExitCodes {
 		errs = append(errs, field.TooMany(path, len(r.Values), mostExitCodes))
 	}
+	seen := meta.Seen[int32]{}
 	for i, code := range r.Values {
 		if code == 0 && r.Operator == batchv1.PodFailurePolicyOnExitCodesOpIn {
 			errs = append(errs, field.Invalid(path.Index(i), code, "must not be 0 for the In operator"))
 		}
-		if slices.Contains(r.Values[:i], code) {
+		if seen.Again(code) {
 			errs = append(errs, field.Duplicate(path.Index(i), code))
 		}
 	}

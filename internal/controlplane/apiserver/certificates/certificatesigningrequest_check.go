@@ -82,8 +82,9 @@ func checkUsages(path *field.Path, list []certificatesv1.KeyUsage, old *certific
 	for i, usage := range list {
 		errs = append(errs, meta.Supported(path.Index(i), usage, usages...)...)
 	}
+	seen := meta.Seen[certificatesv1.KeyUsage]{}
 	for i, usage := range list {
-		if slices.Contains(list[:i], usage) {
+		if seen.Again(usage) {
 			errs = append(errs, field.Duplicate(path.Index(i), usage))
 		}
 	}

@@ -3,12 +3,15 @@ package convert
 import (
 	"encoding/json"
 	"maps"
+	"reflect"
 
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/quantities"
 )
 
 // Annotations in which autoscaling/v1 carries what it has no fields for. The names are upstream's.
@@ -142,7 +145,8 @@ func hpaFromHub(in *autoscalingv2.HorizontalPodAutoscaler, out *autoscalingv1.Ho
 func fromAnnotation[T any](annotations map[string]string, key string) (value T, ok bool) {
 	text, found := annotations[key]
 	delete(annotations, key)
-	return value, found && json.Unmarshal([]byte(text), &value) == nil
+	ok = found && quantities.CheckJSON([]byte(text), reflect.TypeFor[T]()) == nil && json.Unmarshal([]byte(text), &value) == nil
+	return value, ok
 }
 
 // toAnnotation writes v to an annotation, if present.

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -16,10 +15,13 @@ import (
 // the pod.
 func checkClaimStatuses(pod *v1.Pod, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
-	seen := sets.Set[string]{}
+	seen, declared := sets.Set[string]{}, sets.Set[string]{}
+	for _, c := range pod.Spec.ResourceClaims {
+		declared.Insert(c.Name)
+	}
 	for i, s := range pod.Status.ResourceClaimStatuses {
 		at := path.Index(i)
-		if !slices.ContainsFunc(pod.Spec.ResourceClaims, func(c v1.PodResourceClaim) bool { return c.Name == s.Name }) {
+		if !declared.Has(s.Name) {
 			errs = append(errs, field.Invalid(at.Child("name"), s.Name, "must match the name of an entry in `spec.resourceClaims`"))
 		}
 		if seen.Has(s.Name) {
@@ -81,12 +83,15 @@ func findContainer(spec *v1.PodSpec, name string) *v1.Container {
 // Containers that the spec lacks are ignored, because statuses may be older.
 func checkDevicesStatus(pod *v1.Pod, statuses []v1.ContainerStatus, containers []v1.Container, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
+	byName := map[string]*v1.Container{}
+	for i := range containers {
+		byName[containers[i].Name] = &containers[i]
+	}
 	for i := range statuses {
 		at := path.Index(i).Child("allocatedResourcesStatus")
-		found := slices.IndexFunc(containers, func(c v1.Container) bool { return c.Name == statuses[i].Name })
 		for j, s := range statuses[i].AllocatedResourcesStatus {
-			if found >= 0 {
-				errs = append(errs, checkDeviceName(s.Name, &containers[found], pod, at.Index(j).Child("name"))...)
+			if c := byName[statuses[i].Name]; c != nil {
+				errs = append(errs, checkDeviceName(s.Name, c, pod, at.Index(j).Child("name"))...)
 			}
 			errs = append(errs, checkDeviceHealth(s.Resources, at.Index(j).Child("resources"))...)
 		}

@@ -3,12 +3,12 @@ package core
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/util/diff"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
@@ -112,12 +112,13 @@ func checkDeadlineUpdate(deadline, old *int64, at *field.Path) (errs field.Error
 
 // checkTolerationsUpdate allows tolerations to be added and their time to change.
 func checkTolerationsUpdate(tolerations, old []v1.Toleration, at *field.Path) field.ErrorList {
+	kept := sets.Set[v1.Toleration]{}
+	for _, t := range tolerations {
+		t.TolerationSeconds = nil
+		kept.Insert(t)
+	}
 	for _, o := range old {
-		kept := slices.ContainsFunc(tolerations, func(t v1.Toleration) bool {
-			t.TolerationSeconds = o.TolerationSeconds
-			return equality.Semantic.DeepEqual(t, o)
-		})
-		if !kept {
+		if o.TolerationSeconds = nil; !kept.Has(o) {
 			return field.ErrorList{field.Forbidden(at, "existing toleration can not be modified except its tolerationSeconds")}
 		}
 	}
@@ -127,8 +128,9 @@ func checkTolerationsUpdate(tolerations, old []v1.Toleration, at *field.Path) fi
 // checkGatesUpdate allows scheduling gates to be removed, not added.
 func checkGatesUpdate(gates, old []v1.PodSchedulingGate, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
+	existing := sets.New(old...)
 	for i, gate := range gates {
-		if !slices.Contains(old, gate) {
+		if !existing.Has(gate) {
 			errs = append(errs, field.Forbidden(at.Index(i).Child("name"), fmt.Sprintf("only deletion is allowed, but found new scheduling gate '%s'", gate.Name)))
 		}
 	}

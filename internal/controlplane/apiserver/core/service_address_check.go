@@ -66,9 +66,10 @@ var ipFamilies = []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol}
 func checkFamilies(spec *corev1.ServiceSpec) field.ErrorList {
 	var errs field.ErrorList
 	path := field.NewPath("spec", "ipFamilies")
+	seen := meta.Seen[corev1.IPFamily]{}
 	for i, family := range spec.IPFamilies {
 		errs = append(errs, meta.Supported(path.Index(i), family, ipFamilies...)...)
-		if slices.Contains(spec.IPFamilies[:i], family) {
+		if seen.Again(family) {
 			errs = append(errs, field.Duplicate(path.Index(i), family))
 		}
 	}

@@ -214,3 +214,13 @@ func Sorted[K cmp.Ordered, V any](m map[K]V) []K {
 func Join(lists ...field.ErrorList) field.ErrorList {
 	return slices.Concat(lists...)
 }
+
+// Seen is a set for finding duplicates in linear time.
+type Seen[T comparable] map[T]bool
+
+// Again adds value, and reports whether it was added before.
+func (s Seen[T]) Again(value T) bool {
+	again := s[value]
+	s[value] = true
+	return again
+}

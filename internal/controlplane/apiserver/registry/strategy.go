@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -159,13 +160,23 @@ func (s strategy) checkFinalizers(obj runtime.Object) field.ErrorList {
 	return checks.Finalizers(field.NewPath("metadata", "finalizers"), accessor(obj).GetFinalizers())
 }
 
+// The errors of one request are limited, because the library joins them in quadratic time.
+const (
+	maxErrors     = 1000
+	maxErrorBytes = 256 << 10
+)
+
 // ValidateDeclaratively gets the errors of Validate or ValidateUpdate and the library's own, and removes repeated ones: of an
 // update the library validates most of the metadata twice.
 func (strategy) ValidateDeclaratively(_ context.Context, _, _ runtime.Object, errs field.ErrorList, _ operation.Type, _ rest.DeclarativeValidationConfig) field.ErrorList {
 	var unique field.ErrorList
-	seen := map[string]bool{}
-	for _, err := range errs {
-		if text := err.Error(); !seen[text] {
+	seen, size := map[string]bool{}, 0
+	for i, err := range errs {
+		if i == maxErrors || size > maxErrorBytes {
+			return append(unique, field.Invalid(field.NewPath("..."), field.OmitValueType{}, fmt.Sprintf("%d more errors are not shown", len(errs)-i)))
+		}
+		text := err.Error()
+		if size += len(text); !seen[text] {
 			seen[text] = true
 			unique = append(unique, err)
 		}
@@ -211,9 +222,13 @@ func (s strategy) DefaultGarbageCollectionPolicy(context.Context) rest.GarbageCo
 	return rest.DeleteDependents
 }
 
+// maxGraceSeconds is 100 years. The library converts the period to a time.Duration, which overflows to the past at 292 years.
+const maxGraceSeconds = 100 * 365 * 24 * 60 * 60
+
 func (g graceful) CheckGracefulDelete(_ context.Context, obj runtime.Object, o *metav1.DeleteOptions) bool {
 	grace, ok := g.r.Delete(obj, o.GracePeriodSeconds)
 	if ok {
+		grace = min(grace, maxGraceSeconds)
 		o.GracePeriodSeconds = &grace
 	}
 	return ok

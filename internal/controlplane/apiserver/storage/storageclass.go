@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -120,7 +119,7 @@ func size(m map[string]string) int {
 // checkTopologies refuses empty terms and terms that are equal except for their order.
 func checkTopologies(path *field.Path, terms []corev1.TopologySelectorTerm) field.ErrorList {
 	var errs field.ErrorList
-	var seen []map[string][]string
+	seen := meta.Seen[string]{}
 	for i, term := range terms {
 		at := path.Index(i).Child("matchLabelExpressions")
 		values := map[string][]string{}
@@ -131,10 +130,9 @@ func checkTopologies(path *field.Path, terms []corev1.TopologySelectorTerm) fiel
 			}
 			values[r.Key] = slices.Compact(slices.Sorted(slices.Values(r.Values)))
 		}
-		if len(values) == 0 || slices.ContainsFunc(seen, func(other map[string][]string) bool { return equality.Semantic.DeepEqual(values, other) }) {
+		if len(values) == 0 || seen.Again(fmt.Sprintf("%q", values)) { // prints the keys in order
 			errs = append(errs, field.Duplicate(at, ""))
 		}
-		seen = append(seen, values)
 	}
 	return errs
 }
@@ -144,8 +142,9 @@ func checkTopology(path *field.Path, r corev1.TopologySelectorLabelRequirement) 
 	if len(r.Values) == 0 {
 		errs = append(errs, field.Required(path.Child("values"), ""))
 	}
+	seen := meta.Seen[string]{}
 	for i, value := range r.Values {
-		if slices.Contains(r.Values[:i], value) {
+		if seen.Again(value) {
 			errs = append(errs, field.Duplicate(path.Child("values").Index(i), value))
 		}
 	}

@@ -4,8 +4,9 @@ import (
 	"maps"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/proa-project/proa/internal/kube/quantity"
 )
 
 // Annotations for which the Kubernetes libraries have no constants.
@@ -79,7 +80,7 @@ func copyToClaimStatus(c *v1.PersistentVolumeClaim, v *v1.PersistentVolume) {
 	c.Status.Phase = v1.ClaimBound
 	c.Status.Capacity = maps.Clone(v.Spec.Capacity)
 	if before, growing := v.Annotations[preResize]; growing {
-		if size, err := resource.ParseQuantity(before); err == nil {
+		if size, err := quantity.Parse(before); err == nil {
 			c.Status.Capacity[v1.ResourceStorage] = size
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
@@ -69,6 +70,7 @@ func checkClaimSource(claim v1.PodResourceClaim, at *field.Path) field.ErrorList
 func checkClaimNames(uses []v1.ResourceClaim, known sets.Set[string], path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	used := sets.Set[string]{} // "claim" or "claim/request"
+	partlyUsed := sets.Set[string]{}
 	for i, use := range uses {
 		at := path.Index(i)
 		if use.Name == "" {
@@ -82,15 +84,12 @@ func checkClaimNames(uses []v1.ResourceClaim, known sets.Set[string], path *fiel
 			if use.Request != "" {
 				errs = append(errs, meta.DNSLabel(at.Child("request"), use.Request)...)
 				key += "/" + use.Request
+				partlyUsed.Insert(use.Name)
 			}
 			if used.Has(key) {
 				errs = append(errs, field.Duplicate(at, key))
-			} else if use.Request == "" {
-				for other := range used {
-					if claim, _, part := strings.Cut(other, "/"); part && claim == use.Name {
-						errs = append(errs, field.Duplicate(at, use.Name))
-					}
-				}
+			} else if use.Request == "" && partlyUsed.Has(use.Name) {
+				errs = append(errs, field.Duplicate(at, use.Name))
 			}
 			used.Insert(key)
 		}
@@ -101,13 +100,25 @@ func checkClaimNames(uses []v1.ResourceClaim, known sets.Set[string], path *fiel
 	return errs
 }
 
+// maxListedClaims keeps the errors of many unknown claims from repeating a long list.
+const maxListedClaims = 16
+
+// listClaims shortens names that are too long to be valid.
+func listClaims(known sets.Set[string]) string {
+	names := sets.List(known)
+	for i, name := range names {
+		names[i] = name[:min(len(name), validation.DNS1123LabelMaxLength)]
+	}
+	return strings.Join(names, ", ")
+}
+
 func unknownClaim(name string, known sets.Set[string], at *field.Path) *field.Error {
 	err := field.NotFound(at, name)
 	err.Detail = "must be one of the names in pod.spec.resourceClaims"
 	if len(known) == 0 {
 		err.Detail += " which is empty"
-	} else {
-		err.Detail += ": " + strings.Join(sets.List(known), ", ")
+	} else if len(known) <= maxListedClaims {
+		err.Detail += ": " + listClaims(known)
 	}
 	return err
 }

@@ -1,9 +1,8 @@
 package podspec
 
 import (
-	"slices"
-
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // DropDisabledFields clears the fields of features that are off by default in v1.37, as
@@ -42,9 +41,11 @@ func DropDisabledFields(spec *v1.PodSpec, annotations map[string]string) {
 // dropUnusableStopSignals clears the stop signals of pods that don't name their operating system, and of containers that can't have a
 // lifecycle.
 func dropUnusableStopSignals(spec *v1.PodSpec) {
-	longRunning := func(c *v1.Container) bool {
-		return IsSidecar(c) || slices.ContainsFunc(spec.Containers, func(other v1.Container) bool { return other.Name == c.Name })
+	regular := sets.Set[string]{}
+	for i := range spec.Containers {
+		regular.Insert(spec.Containers[i].Name)
 	}
+	longRunning := func(c *v1.Container) bool { return IsSidecar(c) || regular.Has(c.Name) }
 	for c := range All(spec) {
 		if c.Lifecycle == nil || c.Lifecycle.StopSignal == nil || spec.OS != nil && longRunning(c) {
 			continue

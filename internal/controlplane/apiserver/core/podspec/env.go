@@ -91,6 +91,10 @@ func checkFileKeyRef(ref *v1.FileKeySelector, at *field.Path) field.ErrorList {
 // checkEnvFiles validates that files with variables are read from emptyDir volumes.
 func (s *scope) checkEnvFiles() field.ErrorList {
 	var errs field.ErrorList
+	isEmptyDir := map[string]bool{}
+	for i := len(s.spec.Volumes) - 1; i >= 0; i-- { // the first of duplicates counts
+		isEmptyDir[s.spec.Volumes[i].Name] = s.spec.Volumes[i].EmptyDir != nil
+	}
 	for c, at := range AllAt(s.spec, s.path) {
 		for i, v := range c.Env {
 			if v.ValueFrom == nil || v.ValueFrom.FileKeyRef == nil {
@@ -98,10 +102,9 @@ func (s *scope) checkEnvFiles() field.ErrorList {
 			}
 			name := v.ValueFrom.FileKeyRef.VolumeName
 			path := at.Child("env").Index(i).Child("valueFrom", "fileKeyRef", "volumeName")
-			volume := slices.IndexFunc(s.spec.Volumes, func(v v1.Volume) bool { return v.Name == name })
-			if volume < 0 {
+			if is, found := isEmptyDir[name]; !found {
 				errs = append(errs, field.NotFound(path, name))
-			} else if s.spec.Volumes[volume].EmptyDir == nil {
+			} else if !is {
 				errs = append(errs, field.Invalid(path, name, "referenced volume must be of type emptyDir"))
 			}
 		}

@@ -2,7 +2,6 @@ package podspec
 
 import (
 	"fmt"
-	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,6 +14,13 @@ import (
 
 func checkTopologySpread(constraints []v1.TopologySpreadConstraint, path *field.Path, opts Options) field.ErrorList {
 	var errs field.ErrorList
+	identity := func(c *v1.TopologySpreadConstraint) [2]string {
+		return [2]string{c.TopologyKey, string(c.WhenUnsatisfiable)}
+	}
+	last := map[[2]string]int{}
+	for i := range constraints {
+		last[identity(&constraints[i])] = i
+	}
 	for i := range constraints {
 		c, at := &constraints[i], path.Index(i)
 		errs = append(errs, positive(at.Child("maxSkew"), c.MaxSkew)...)
@@ -22,9 +28,7 @@ func checkTopologySpread(constraints []v1.TopologySpreadConstraint, path *field.
 			errs = append(errs, field.Required(at.Child("topologyKey"), "can not be empty"))
 		}
 		errs = append(errs, meta.Supported(at.Child("whenUnsatisfiable"), c.WhenUnsatisfiable, v1.DoNotSchedule, v1.ScheduleAnyway)...)
-		if slices.ContainsFunc(constraints[i+1:], func(other v1.TopologySpreadConstraint) bool {
-			return other.TopologyKey == c.TopologyKey && other.WhenUnsatisfiable == c.WhenUnsatisfiable
-		}) {
+		if last[identity(c)] > i {
 			errs = append(errs, field.Duplicate(at.Child("{topologyKey, whenUnsatisfiable}"), fmt.Sprintf("{%v, %v}", c.TopologyKey, c.WhenUnsatisfiable)))
 		}
 		errs = append(errs, meta.Join(
@@ -129,8 +133,9 @@ func checkMatchLabelKeys(match, mismatch []string, selector *metav1.LabelSelecto
 			seen.Insert(e.Key)
 		}
 	}
+	mismatched := sets.New(mismatch...)
 	for i, key := range match {
-		if slices.Contains(mismatch, key) {
+		if mismatched.Has(key) {
 			errs = append(errs, field.Invalid(at.Child("matchLabelKeys").Index(i), key, "exists in both matchLabelKeys and mismatchLabelKeys"))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 // warner collects warnings. at is the path of the object with metadata and spec: nil
 // for a pod, "spec.template" for a Deployment.
 type warner struct {
+	comparisons int // see mayCompare
 	at          *field.Path
 	annotations map[string]string
 	spec        *v1.PodSpec
@@ -231,6 +232,17 @@ func (w *warner) env(vars []v1.EnvVar, at *field.Path) {
 	}
 }
 
+// Checks that compare all pairs of a list stop at these limits. Their warnings are advice, and few of them reach the client anyway.
+const (
+	maxComparisons  = 100_000
+	maxPairWarnings = 256
+)
+
+func (w *warner) mayCompare() bool {
+	w.comparisons++
+	return w.comparisons <= maxComparisons && len(w.warnings) < maxPairWarnings
+}
+
 func (w *warner) ports() {
 	type place struct {
 		at   *field.Path
@@ -245,6 +257,9 @@ func (w *warner) ports() {
 			}
 			key := fmt.Sprintf("%d/%s", p.ContainerPort, p.Protocol)
 			for _, other := range taken[key] {
+				if !w.mayCompare() {
+					return
+				}
 				switch o := other.port; {
 				case p.HostIP == o.HostIP && p.HostPort == o.HostPort:
 					w.add(at, "duplicate port definition with %s", other.at)

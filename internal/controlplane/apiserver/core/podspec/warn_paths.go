@@ -19,7 +19,10 @@ func (f file) String() string {
 }
 
 // inside reports whether f is other or lies below it.
-func (f file) inside(other file) bool { return strings.HasPrefix(f.path+"/", other.path+"/") }
+func (f file) inside(other file) bool {
+	rest, ok := strings.CutPrefix(f.path, other.path)
+	return ok && (rest == "" || rest[0] == '/')
+}
 
 func keyFiles(items []v1.KeyToPath, of string) []file {
 	files := make([]file, len(items))
@@ -115,6 +118,9 @@ func (w *warner) overlaps(volume, kind string, files []file) {
 			continue
 		}
 		for _, other := range files[:i] {
+			if !w.mayCompare() {
+				return
+			}
 			if other.path != "" && (f.inside(other) || other.inside(*f)) {
 				w.warnings = append(w.warnings, fmt.Sprintf("volume %q (%s): overlapping paths: %s with %s", volume, kind, f, other))
 			}

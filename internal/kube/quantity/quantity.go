@@ -1,0 +1,46 @@
+// Package quantity bounds the text of resource quantities. The library computes with all digits of a quantity, so that parsing,
+// comparing or formatting "1e999999999" takes hours.
+package quantity
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+)
+
+const (
+	// maxMagnitude limits the power of ten; it admits every float64. It applies to the value rather than the exponent, so that the
+	// canonical form of an accepted quantity is accepted too.
+	maxMagnitude = 400
+	maxLength    = 512
+)
+
+// ErrOutOfRange is returned for a quantity that is too expensive to compute with.
+var ErrOutOfRange = fmt.Errorf("quantities must have at most %d characters and a magnitude between 1e-%d and 1e%[2]d", maxLength, maxMagnitude)
+
+// Check returns ErrOutOfRange if text must not be parsed as a quantity. It does not validate the syntax.
+func Check(text string) error {
+	if len(text) > maxLength {
+		return ErrOutOfRange
+	}
+	number := strings.TrimLeft(strings.TrimSpace(text), "+-0")
+	magnitude := len(number) - len(strings.TrimLeft(number, "0123456789"))
+	if i := strings.LastIndexAny(number, "eE"); i >= 0 {
+		exponent, _ := strconv.ParseInt(number[i+1:], 10, 16) // saturates; 0 for the suffixes E and Ei
+		magnitude += int(exponent)
+	}
+	if magnitude > maxMagnitude || magnitude < -maxMagnitude {
+		return ErrOutOfRange
+	}
+	return nil
+}
+
+// Parse is resource.ParseQuantity for text that a user controls, such as an annotation.
+func Parse(text string) (resource.Quantity, error) {
+	if err := Check(text); err != nil {
+		return resource.Quantity{}, err
+	}
+	return resource.ParseQuantity(text)
+}
