@@ -1,12 +1,15 @@
 // Command compare sends the same requests to the official kube-apiserver and to proa's API server, and shows where the answers
 // differ. The requests create and update objects of every built-in kind in which one field has been changed, thousands a kind, as
-// dry runs.
+// dry runs. Further requests are sent as other identities; the command fails if proa allows one that the official server denies.
 //
 //	objects.yaml   the objects to begin with
 //	change.go      an object and the kind's published schema → changed objects
 //	server.go      both servers, on this machine and without nodes or controllers
 //	answer.go      two answers → what differs
 //	report.go      differences → text, the same ones together
+//	access.yaml    identities, their objects and requests, and the accepted differences
+//	access.go      those requests → what only proa allows
+//	matrix.go      access reviews of every verb on every resource → what only proa allows
 package main
 
 import (
@@ -39,7 +42,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	f := flag.NewFlagSet("compare", flag.ContinueOnError)
 	root := f.String("root", filepath.Join("..", ".."), "folder of proa's source, with bin/proa in it")
-	kinds := f.String("kinds", "", "compare only the kinds that match this regular expression, like ^apps/v1/ or /Pod$")
+	kinds := f.String("kinds", "", "compare only the kinds that match this regular expression, like ^apps/v1/ or /Pod$; identities selects the comparison of access")
 	out := f.String("out", filepath.Join(".cache", "compare.txt"), "file for the differences, in the source")
 	if err := f.Parse(args); err != nil {
 		return err
@@ -66,5 +69,8 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	fmt.Printf("%d of %d answers differ; %s shows where\n", report.different, report.requests, path)
+	if selected.MatchString("identities") {
+		return compareAccess(ctx, servers, os.Stdout)
+	}
 	return nil
 }

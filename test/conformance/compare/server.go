@@ -32,6 +32,7 @@ const services = "10.198.0.0/16"
 type server struct {
 	url    string
 	client *http.Client
+	as     identity // impersonated, unless it is zero
 }
 
 // pair has both servers.
@@ -68,7 +69,7 @@ func start(ctx context.Context, programs assets.APIServer, proa string) (_ pair,
 	}
 	var both pair
 	if both.official, err = startOfficial(ctx, programs, dir, launch); err != nil {
-		return both, nil, fmt.Errorf("kube-apiserver: %w", err)
+		return both, stop, fmt.Errorf("kube-apiserver: %w", err)
 	}
 	both.own, err = startOwn(ctx, proa)
 	return both, stop, err
@@ -144,7 +145,7 @@ func connect(ctx context.Context, config *rest.Config) (*server, error) {
 		return nil, err
 	}
 	client.Timeout = 30 * time.Second
-	s := &server{config.Host, client}
+	s := &server{url: config.Host, client: client}
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		if a, err := s.send(ctx, http.MethodGet, "/readyz", nil); err == nil && a.Code == http.StatusOK {
 			return s, nil
@@ -154,7 +155,7 @@ func connect(ctx context.Context, config *rest.Config) (*server, error) {
 	}
 }
 
-// send sends an object as JSON. body may be nil.
+// send sends an object as JSON, which for PATCH is a merge patch. body may be nil.
 func (s *server) send(ctx context.Context, method, path string, body any) (answer, error) {
 	data, err := json.Marshal(body)
 	if err != nil {
@@ -169,6 +170,12 @@ func (s *server) send(ctx context.Context, method, path string, body any) (answe
 	}
 	request.Header.Set("Accept", "application/json")
 	request.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
+	if s.as.User != "" {
+		request.Header["Impersonate-User"], request.Header["Impersonate-Group"] = []string{s.as.User}, s.as.Groups
+	}
 	response, err := s.client.Do(request)
 	if err != nil {
 		return answer{}, err
