@@ -30,7 +30,7 @@ func (s *system) makePolicies(ctx context.Context, clients *kubeClients, compone
 	}
 	err = s.network.policies.fill(policy.New(policy.Config{
 		ClusterID: s.layout.ID, Node: s.cluster.Node, Informers: clients.informers, Pods: pods, Filter: s.network.filter.get(), Log: s.log,
-		DNS: s.resolvers(),
+		DNS: s.resolvers(), Recorder: clients.recorder("network-policy", s.cluster.Node),
 	}))
 	if err == nil && s.role == RoleAgent {
 		components.Go(func() error { pods.RunWithContext(ctx); return nil })

@@ -34,15 +34,6 @@ func Key(parts ...any) string {
 	return string(b)
 }
 
-// Range returns the elements of an interval set for the addresses from first to last.
-func Range(first, last netip.Addr) []Element {
-	elements := []Element{{Key: Key(first)}}
-	if next := last.Next(); next.IsValid() { // a range to the last address there is has no end
-		elements = append(elements, Element{Key: Key(next), End: true})
-	}
-	return elements
-}
-
 func (s *Set) print(b *strings.Builder, elements map[string]*Element) {
 	kind, types := "set", typeNames(s.Key)
 	switch {

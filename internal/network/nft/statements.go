@@ -211,3 +211,40 @@ func (f *Family) Reject(why Unreachable) Statement {
 func ResetTCP() Statement {
 	return Statement{"reject with tcp reset", []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}}
 }
+
+// NoReversePath matches packets that arrive by another link than the one that their source address is routed to. It is
+// valid on the prerouting hook.
+func NoReversePath() Statement {
+	return Statement{"fib saddr . iif oif 0", []expr.Any{
+		&expr.Fib{Register: firstRegister, FlagSADDR: true, FlagIIF: true, ResultOIF: true},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: firstRegister, Data: make([]byte, 4)},
+	}}
+}
+
+// VXLANNetwork matches UDP packets whose payload is a VXLAN header with this network identifier (RFC 7348).
+func VXLANNetwork(vni uint32) Statement {
+	return Statement{fmt.Sprintf("@th,96,24 %#x", vni), []expr.Any{
+		&expr.Payload{DestRegister: firstRegister, Base: expr.PayloadBaseTransportHeader, Offset: 12, Len: 3},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: firstRegister, Data: binaryutil.BigEndian.PutUint32(vni)[1:]},
+	}}
+}
+
+// TCPSyn matches the first segment in each direction of a TCP connection.
+func TCPSyn() Statement {
+	const flagsAt, syn = 13, 0x02
+	return Statement{"tcp flags syn", append(Protocol.Is(unix.IPPROTO_TCP).Exprs,
+		&expr.Payload{DestRegister: firstRegister, Base: expr.PayloadBaseTransportHeader, Offset: flagsAt, Len: 1},
+		&expr.Bitwise{SourceRegister: firstRegister, DestRegister: firstRegister, Len: 1, Mask: []byte{syn}, Xor: []byte{0}},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: firstRegister, Data: []byte{0}},
+	)}
+}
+
+// ClampMSS lowers the maximum segment size of a SYN to what the routes in both directions can carry. It never raises it.
+func ClampMSS() Statement {
+	const maxSegment = 2 // the kind of the TCP option
+	return Statement{"tcp option maxseg size set rt mtu", []expr.Any{
+		&expr.Rt{Register: firstRegister, Key: expr.RtTCPMSS},
+		&expr.Byteorder{SourceRegister: firstRegister, DestRegister: firstRegister, Op: expr.ByteorderHton, Len: 2, Size: 2},
+		&expr.Exthdr{SourceRegister: firstRegister, Op: expr.ExthdrOpTcpopt, Type: maxSegment, Offset: 2, Len: 2},
+	}}
+}

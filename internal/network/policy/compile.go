@@ -1,16 +1,18 @@
 package policy
 
 import (
+	"encoding/json"
 	"fmt"
-	"hash/fnv"
 	"slices"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
@@ -24,14 +26,22 @@ const (
 
 var directions = []direction{egress, ingress}
 
+// Limits of one policy. Addresses and single ports are set elements, and bounded by the size of an API object alone.
+const (
+	maxRules     = 20_000 // nftables rules: a packet is compared with each
+	maxSets      = 2_000  // the kernel finds a set by linear search
+	maxSelectors = 10_000 // of peers: every change of a pod is compared with each
+)
+
 // policy is a NetworkPolicy as rules.
 type policy struct {
 	name    string // namespace/name
-	applies map[direction]bool
+	object  *networking.NetworkPolicy
+	cost    cost
 	selects selector
-	chains  map[direction]nft.Chain
-	sets    []filledSet // of this policy alone
-	podSets []podSet    // that its rules look up
+	chains  map[direction]nft.Chain // for the directions that it isolates
+	sets    map[string]filledSet    // of this policy alone
+	podSets map[string]podSet       // that its rules look up
 }
 
 type filledSet struct {
@@ -39,93 +49,88 @@ type filledSet struct {
 	elements []nft.Element
 }
 
-// podSet holds the addresses of the pods that a selector picks, or their ports with a
-// certain name.
-type podSet struct {
-	name     string
-	selector selector
-	port     string // "" = a set of addresses
-	protocol uint8
-}
-
-func addressesOf(s selector) podSet {
-	return podSet{name: "pods-" + hash(s), selector: s}
-}
-
-func portsOf(s selector, port string, protocol uint8) podSet {
-	return podSet{name: "ports-" + hash(s, port, protocol), selector: s, port: port, protocol: protocol}
-}
-
-// elements that a pod adds to the set, if the selector picks it.
-func (s podSet) elements(p *Pod, f *nft.Family) (all []nft.Element) {
-	for _, addr := range p.Addrs {
-		if !f.Has(addr) {
-			continue
-		}
-		if s.port == "" {
-			all = append(all, nft.Element{Key: nft.Key(addr)})
-			continue
-		}
-		for _, port := range p.Ports {
-			if port.Name == s.port && port.Protocol == s.protocol {
-				all = append(all, nft.Element{Key: nft.Key(addr, port.Protocol, port.Number)})
-			}
-		}
-	}
-	return all
-}
-
-func (s podSet) set(f *nft.Family) nft.Set {
-	if s.port == "" {
-		return nft.Set{Name: s.name, Key: []nftables.SetDatatype{f.Address}}
-	}
-	return nft.Set{Name: s.name, Key: []nftables.SetDatatype{f.Address, nftables.TypeInetProto, nftables.TypeInetService}}
-}
-
-func hash(values ...any) string {
-	h := fnv.New64a()
-	fmt.Fprintln(h, values...)
-	return fmt.Sprintf("%016x", h.Sum64())
-}
-
 // compiler of one policy.
 type compiler struct {
 	*policy
 	family *nft.Family
-	object *networking.NetworkPolicy
 }
 
-// compile returns the rules of a policy in one family.
+// compile returns the rules of a policy in one family, in time and space proportional to its size. It fails closed:
+// with an error, it returns a policy that isolates the same pods and allows nothing.
 func compile(o *networking.NetworkPolicy, f *nft.Family, dns Resolver) (*policy, error) {
-	selects, err := inNamespace(o.Namespace, &o.Spec.PodSelector)
+	c := compiler{policy: denyAll(o), family: f}
+	err := contain.Run("networkpolicy", c.name, func() error {
+		if _, err := inNamespace(o.Namespace, &o.Spec.PodSelector); err != nil {
+			return err
+		}
+		for d, chain := range c.chains {
+			for _, r := range rulesOf(o, d) {
+				allowed, err := c.allow(d, r)
+				if err != nil {
+					return err
+				}
+				chain.Rules = append(chain.Rules, allowed...)
+			}
+			if d == egress {
+				chain.Rules = append(chain.Rules, c.resolverRules(dns)...)
+			}
+			c.chains[d] = chain
+		}
+		return nil
+	})
 	if err != nil {
-		return nil, err
+		return denyAll(o), err
 	}
-	p := &policy{name: o.Namespace + "/" + o.Name, selects: selects, applies: map[direction]bool{}, chains: map[direction]nft.Chain{}}
-	c := compiler{p, f, o}
-	if appliesTo(o, ingress) {
-		var rules []nft.Rule
+	c.cost.sets = len(c.sets) + len(c.podSets)
+	return c.policy, nil
+}
+
+// denyAll returns the policy without its rules. If its selector is invalid, it selects the whole namespace.
+func denyAll(o *networking.NetworkPolicy) *policy {
+	p := &policy{name: o.Namespace + "/" + o.Name, object: o, chains: map[direction]nft.Chain{}, sets: map[string]filledSet{}, podSets: map[string]podSet{}}
+	var err error
+	if p.selects, err = inNamespace(o.Namespace, &o.Spec.PodSelector); err != nil {
+		p.selects.pods = labels.Everything()
+	}
+	for _, d := range directions {
+		if appliesTo(o, d) {
+			p.chains[d] = nft.Chain{Name: chainName(d, p.name)}
+		}
+	}
+	return p
+}
+
+// rule is an ingress or egress rule. Without peers or without ports, it allows all of them.
+type rule struct {
+	peers []networking.NetworkPolicyPeer
+	ports []networking.NetworkPolicyPort
+}
+
+// rulesOf returns the rules of one direction. Rules with the same ports are combined, so that they share their sets.
+func rulesOf(o *networking.NetworkPolicy, d direction) (rules []rule) {
+	byPorts := map[string]int{}
+	add := func(peers []networking.NetworkPolicyPeer, ports []networking.NetworkPolicyPort) {
+		key, _ := json.Marshal(ports) // plain data
+		switch i, ok := byPorts[string(key)]; {
+		case !ok:
+			byPorts[string(key)] = len(rules)
+			rules = append(rules, rule{slices.Clone(peers), ports})
+		case len(peers) == 0:
+			rules[i].peers = nil
+		case len(rules[i].peers) > 0:
+			rules[i].peers = append(rules[i].peers, peers...)
+		}
+	}
+	if d == ingress {
 		for _, r := range o.Spec.Ingress {
-			allowed, err := c.allow(ingress, r.From, r.Ports)
-			if err != nil {
-				return nil, err
-			}
-			rules = append(rules, allowed...)
+			add(r.From, r.Ports)
 		}
-		c.addChain(ingress, rules)
+		return rules
 	}
-	if appliesTo(o, egress) {
-		var rules []nft.Rule
-		for _, r := range o.Spec.Egress {
-			allowed, err := c.allow(egress, r.To, r.Ports)
-			if err != nil {
-				return nil, err
-			}
-			rules = append(rules, allowed...)
-		}
-		c.addChain(egress, append(rules, c.resolverRules(dns)...))
+	for _, r := range o.Spec.Egress {
+		add(r.To, r.Ports)
 	}
-	return p, nil
+	return rules
 }
 
 // appliesTo follows the API's default: ingress always, egress if there are rules for it.
@@ -137,88 +142,100 @@ func appliesTo(o *networking.NetworkPolicy, d direction) bool {
 	return slices.Contains(o.Spec.PolicyTypes, kind)
 }
 
-func (c compiler) addChain(d direction, rules []nft.Rule) {
-	c.applies[d] = true
-	c.chains[d] = nft.Chain{Name: chainName(d, c.name), Rules: rules}
-}
-
 // maxChainName is NFT_CHAIN_MAXNAMELEN without the zero at its end.
 const maxChainName = 255
 
 func chainName(d direction, policy string) string {
 	name := string(d) + "-" + policy
 	if len(name) > maxChainName {
-		return name[:maxChainName-17] + "-" + hash(policy)
+		return name[:maxChainName-17] + "-" + nft.Hash(policy)
 	}
 	return name
 }
 
-// allow compiles one rule: a connection passes if a peer and a port match. A rule
-// without peers or without ports allows all of them.
-func (c compiler) allow(d direction, peers []networking.NetworkPolicyPeer, ports []networking.NetworkPolicyPort) (rules []nft.Rule, err error) {
-	matches, err := c.peers(d, peers)
+// allow compiles one rule: a connection passes if a peer and a port match.
+func (c *compiler) allow(d direction, r rule) (rules []nft.Rule, err error) {
+	peers, err := c.peers(d, r.peers)
+	if err != nil || len(peers) == 0 {
+		return nil, err
+	}
+	destination := everyPod // the peer's match narrows it down
+	if d == ingress {
+		destination = c.selects
+	}
+	ports, err := c.ports(r.ports, destination)
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range matches {
-		destination := m.pods
-		if d == ingress {
-			destination = c.selects
-		}
-		if len(ports) == 0 {
-			rules = append(rules, append(m.match, nft.Accept.Do()))
-		}
-		for _, port := range c.ports(ports, destination) {
-			rules = append(rules, slices.Concat(m.match, port, nft.Rule{nft.Accept.Do()}))
+	c.cost.rules += len(peers) * len(ports)
+	if err := c.checkLimits(); err != nil {
+		return nil, err
+	}
+	for _, peer := range peers {
+		for _, port := range ports {
+			rules = append(rules, slices.Concat(peer, port, nft.Rule{nft.Accept.Do()}))
 		}
 	}
 	return rules, nil
 }
 
-// peer is how one end of a connection is recognised.
-type peer struct {
-	match nft.Rule
-	pods  selector // those that may be behind the match: named ports are looked up there
+func (c *compiler) checkLimits() error {
+	switch {
+	case c.cost.rules > maxRules:
+		return fmt.Errorf("it needs more than %d packet filter rules; use fewer port ranges", maxRules)
+	case len(c.sets)+len(c.podSets) > maxSets:
+		return fmt.Errorf("it needs more than %d packet filter sets; use fewer rules with different ports, and fewer named ports", maxSets)
+	case c.cost.selectors > maxSelectors:
+		return fmt.Errorf("it has more than %d peers with selectors", maxSelectors)
+	}
+	return nil
 }
 
-func (c compiler) peers(d direction, peers []networking.NetworkPolicyPeer) (all []peer, err error) {
+// peers returns at most two matches: one for all ipBlocks, and one for all selectors.
+func (c *compiler) peers(d direction, peers []networking.NetworkPolicyPeer) (matches []nft.Rule, err error) {
 	if len(peers) == 0 {
-		return []peer{{pods: everyPod}}, nil
+		return []nft.Rule{nil}, nil
 	}
-	address := c.family.Saddr()
-	if d == egress {
-		address = c.family.Daddr()
-	}
+	var ranges []nft.AddrRange
+	var selectors []selector
 	for _, p := range peers {
 		if p.IPBlock != nil {
-			if ranges := rangesOf(p.IPBlock, c.family); len(ranges) > 0 {
-				all = append(all, peer{nft.Rule{nft.InSet(c.addRanges(ranges), address)}, everyPod})
+			more, err := rangesOf(p.IPBlock, c.family)
+			if err != nil {
+				return nil, err
 			}
+			ranges = append(ranges, more...)
 			continue
 		}
 		s, err := selectorOf(p, c.object.Namespace)
 		if err != nil {
 			return nil, err
 		}
-		set := addressesOf(s)
-		c.podSets = append(c.podSets, set)
-		all = append(all, peer{nft.Rule{nft.InSet(set.name, address)}, s})
+		selectors = append(selectors, s)
 	}
-	return all, nil
-}
-
-func (c compiler) addRanges(ranges []addressRange) (name string) {
-	set := filledSet{Set: nft.Set{Name: "block-" + hash(c.name, ranges), Key: []nftables.SetDatatype{c.family.Address}, Interval: true}}
-	for _, r := range ranges {
-		set.elements = append(set.elements, nft.Range(r.first, r.last)...)
+	address := c.family.Saddr()
+	if d == egress {
+		address = c.family.Daddr()
 	}
-	c.policy.sets = append(c.policy.sets, set)
-	return set.Name
+	if len(ranges) > 0 {
+		set, elements := c.family.RangeSet("block-"+nft.Hash(c.name)+"-", ranges)
+		c.sets[set.Name] = filledSet{set, elements}
+		matches = append(matches, nft.Rule{nft.InSet(set.Name, address)})
+	}
+	if c.cost.selectors += len(selectors); len(selectors) > 0 {
+		set := addressesOf(selectors)
+		c.podSets[set.name] = set
+		matches = append(matches, nft.Rule{nft.InSet(set.name, address)})
+	}
+	return matches, nil
 }
 
 // ports returns one match for all single ports together, and one for each of the others.
 // Names are looked up among the pods at the destination.
-func (c compiler) ports(ports []networking.NetworkPolicyPort, destination selector) (all []nft.Rule) {
+func (c *compiler) ports(ports []networking.NetworkPolicyPort, destination selector) (all []nft.Rule, err error) {
+	if len(ports) == 0 {
+		return []nft.Rule{nil}, nil
+	}
 	var single []Port
 	for _, p := range ports {
 		protocol := protocolNumber(p.Protocol)
@@ -227,26 +244,29 @@ func (c compiler) ports(ports []networking.NetworkPolicyPort, destination select
 			all = append(all, nft.Rule{nft.Protocol.Is(protocol)})
 		case p.Port.Type == intstr.String:
 			set := portsOf(destination, p.Port.StrVal, protocol)
-			c.podSets = append(c.podSets, set)
+			c.podSets[set.name] = set
 			all = append(all, nft.Rule{nft.InSet(set.name, c.family.Daddr(), nft.Protocol, nft.Dport)})
 		case p.EndPort != nil:
 			all = append(all, nft.Rule{nft.Protocol.Is(protocol), nft.Dport.Between(uint16(p.Port.IntVal), uint16(*p.EndPort))})
 		default:
 			single = append(single, Port{protocol, uint16(p.Port.IntVal)})
 		}
+		if err := c.checkLimits(); err != nil {
+			return nil, err
+		}
 	}
 	if len(single) > 0 {
 		all = append(all, nft.Rule{nft.InSet(c.addPorts(single), nft.Protocol, nft.Dport)})
 	}
-	return all
+	return all, nil
 }
 
-func (c compiler) addPorts(ports []Port) (name string) {
-	set := filledSet{Set: nft.Set{Name: "ports-" + hash(c.name, ports), Key: []nftables.SetDatatype{nftables.TypeInetProto, nftables.TypeInetService}}}
+func (c *compiler) addPorts(ports []Port) (name string) {
+	set := filledSet{Set: nft.Set{Name: "ports-" + nft.Hash(c.name, ports), Key: []nftables.SetDatatype{nftables.TypeInetProto, nftables.TypeInetService}}}
 	for _, p := range ports {
 		set.elements = append(set.elements, nft.Element{Key: nft.Key(p.Protocol, p.Number)})
 	}
-	c.policy.sets = append(c.policy.sets, set)
+	c.sets[set.Name] = set
 	return set.Name
 }
 

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +11,11 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/network/nft"
 )
@@ -29,6 +33,7 @@ type Config struct {
 	Pods      cache.SharedIndexInformer // of all nodes
 	DNS       []Resolver                // one for each IP family of the cluster
 	Filter    PacketFilter
+	Recorder  record.EventRecorder
 	Log       *slog.Logger
 }
 
@@ -46,7 +51,7 @@ type Controller struct {
 
 // New registers with the informers. Nothing is enforced before Run.
 func New(c Config) (*Controller, error) {
-	if c.ClusterID == "" || c.Node == "" || c.Informers == nil || c.Pods == nil || len(c.DNS) == 0 || c.Filter == nil || c.Log == nil {
+	if c.ClusterID == "" || c.Node == "" || c.Informers == nil || c.Pods == nil || len(c.DNS) == 0 || c.Filter == nil || c.Recorder == nil || c.Log == nil {
 		return nil, errors.New("networkpolicy: all fields of Config are required")
 	}
 	p := &Controller{config: c, changed: make(chan struct{}, 1), ready: make(chan struct{}), attached: map[string]Attachment{}}
@@ -55,26 +60,17 @@ func New(c Config) (*Controller, error) {
 		p.models = append(p.models, NewModel(nft.TableID{Family: family.Table, Name: "proa-policy-" + c.ClusterID}, family, dns))
 	}
 	return p, errors.Join(
-		watch(p, informer.Namespaces(c.Informers).Informer(), func(o *v1.Namespace, exists bool) {
-			if !exists {
-				o = &v1.Namespace{ObjectMeta: o.ObjectMeta}
-				o.Labels = nil
-			}
-			for _, m := range p.models {
-				m.SetNamespace(o.Name, o.Labels)
-			}
-		}),
+		watch(p, informer.Namespaces(c.Informers).Informer(), p.setNamespace),
 		watch(p, c.Pods, p.setPod),
 		watch(p, informer.NetworkPolicies(c.Informers).Informer(), p.setPolicy),
 	)
 }
 
-// watch calls set, under the lock, for every object that is new, changed or gone.
-func watch[T any](p *Controller, informer cache.SharedIndexInformer, set func(o T, exists bool)) error {
+// watch calls set for every object that is new, changed or gone.
+func watch[T metav1.Object](p *Controller, informer cache.SharedIndexInformer, set func(o T, exists bool)) error {
 	update := func(o any, exists bool) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		set(o.(T), exists)
+		object := o.(T)
+		contain.Do("networkpolicy", cache.MetaObjectToName(object).String(), func() { set(object, exists) })
 		select {
 		case p.changed <- struct{}{}:
 		default:
@@ -100,6 +96,8 @@ func watch[T any](p *Controller, informer cache.SharedIndexInformer, set func(o 
 // attachments: the API learns them later, and may name one that another pod has by now. A
 // pod that is attached counts until its network is gone, also after its deletion.
 func (p *Controller) setPod(o *v1.Pod, exists bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	id := idOf(o)
 	var pod *Pod
 	if exists {
@@ -123,16 +121,42 @@ func (p *Controller) setModels(id string, pod *Pod) {
 	}
 }
 
-func (p *Controller) setPolicy(o *networking.NetworkPolicy, exists bool) {
-	namespace, name := o.Namespace, o.Name
-	if !exists {
-		o = nil
+func (p *Controller) setNamespace(o *v1.Namespace, exists bool) {
+	var labels map[string]string
+	if exists {
+		labels = o.Labels
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for _, m := range p.models {
-		if err := m.SetPolicy(namespace, name, o); err != nil {
-			p.config.Log.Error("A network policy is not enforced", "namespace", namespace, "name", name, "err", err)
+		m.SetNamespace(o.Name, labels)
+	}
+}
+
+// setPolicy compiles before it takes the lock, so that a large policy does not delay the start of pods.
+func (p *Controller) setPolicy(o *networking.NetworkPolicy, exists bool) {
+	compiled := make([]*policy, len(p.models))
+	var failure error
+	for i, m := range p.models {
+		if exists {
+			var err error
+			compiled[i], err = m.compile(o)
+			failure = cmp.Or(failure, err)
 		}
 	}
+	if failure != nil {
+		p.reject(o, failure)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, m := range p.models {
+		m.setCompiled(o.Namespace, o.Name, compiled[i])
+	}
+}
+
+func (p *Controller) reject(o *networking.NetworkPolicy, reason error) {
+	p.config.Log.Warn("A network policy allows no connections", "namespace", o.Namespace, "name", o.Name, "err", reason)
+	p.config.Recorder.Eventf(o, v1.EventTypeWarning, "RulesRejected", "The policy isolates its pods and allows no connections: %v", reason)
 }
 
 // Run enforces the policies until ctx ends. The table stays.
@@ -158,16 +182,15 @@ func (p *Controller) Run(ctx context.Context) error {
 	}
 }
 
-// apply hands over what changed in the models, in one transaction. The caller holds the lock.
+// apply hands over what changed in the models, in one transaction. It does so even if nothing has changed, so that it
+// fails while an earlier change is not in force. The caller holds the lock.
 func (p *Controller) apply() error {
-	var changes []*nft.Change
-	for _, m := range p.models {
-		if c := m.Changes(); !c.Empty() {
-			changes = append(changes, c)
+	changes := make([]*nft.Change, len(p.models))
+	for i, m := range p.models {
+		changes[i] = m.Changes()
+		for _, o := range m.takeOverBudget() {
+			p.reject(o, errOverBudget)
 		}
-	}
-	if len(changes) == 0 {
-		return nil
 	}
 	return p.config.Filter.Apply(changes...)
 }
@@ -213,13 +236,14 @@ func (p *Controller) Attach(ctx context.Context, a Attachment) error {
 }
 
 func (p *Controller) attach(a Attachment) {
-	pod := Pod{ID: a.ID, Namespace: a.Namespace, Name: a.Name, Labels: a.Labels}
-	if known := p.models[0].pods[a.ID]; known != nil {
+	id := podID(a.Namespace, a.Name, a.ID)
+	pod := Pod{ID: id, Namespace: a.Namespace, Name: a.Name, Labels: a.Labels}
+	if known := p.models[0].pods[id]; known != nil {
 		pod = *known
 	}
 	pod.Local, pod.Addrs = true, a.Addrs
-	p.attached[a.ID] = a
-	p.setModels(a.ID, &pod)
+	p.attached[id] = a
+	p.setModels(id, &pod)
 }
 
 // Detach must be called before the network of a sandbox is removed.

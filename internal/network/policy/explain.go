@@ -9,6 +9,8 @@ import (
 	networking "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/proa-project/proa/internal/network/nft"
 )
 
 // Connection is what policies are asked about.
@@ -67,18 +69,23 @@ func decide(policies []*networking.NetworkPolicy, c Connection, d direction) Dec
 		return decision
 	}
 	for _, o := range policies {
-		selects, err := inNamespace(o.Namespace, &o.Spec.PodSelector)
-		if err != nil || !appliesTo(o, d) || !selects.matches(subject.Pod, subject.Namespace) {
+		if !appliesTo(o, d) || !denyAll(o).selects.matches(subject.Pod, subject.Namespace) {
 			continue
 		}
 		name := o.Namespace + "/" + o.Name
 		decision.Policies = append(decision.Policies, name)
-		if decision.AllowedBy == "" && allows(o, d, other, c) {
+		if decision.AllowedBy == "" && allows(o, d, other, c) && compiles(o, other.Addr) {
 			decision.AllowedBy = name
 		}
 	}
 	slices.Sort(decision.Policies)
 	return decision
+}
+
+// compiles reports whether the rules of a policy take effect for connections in the IP family of an address.
+func compiles(o *networking.NetworkPolicy, a netip.Addr) bool {
+	_, err := compile(o, nft.FamilyOf(a), Resolver{})
+	return err == nil
 }
 
 func allows(o *networking.NetworkPolicy, d direction, other Peer, c Connection) bool {

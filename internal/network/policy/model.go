@@ -20,7 +20,9 @@ type Model struct {
 	dns        Resolver
 	namespaces map[string]labels.Set
 	pods       map[string]*Pod               // by ID
-	policies   map[string]map[string]*policy // by namespace and name
+	compiled   map[string]map[string]*policy // by namespace and name
+	policies   map[string]map[string]*policy // the same as they take effect; see admit
+	overBudget []*networking.NetworkPolicy
 	change     *nft.Change
 
 	isolated map[string]map[direction][]*policy // by pod: the policies that apply to it here
@@ -28,6 +30,7 @@ type Model struct {
 	podSets  map[string]*members                // by name
 	unused   map[string]bool                    // podSets that go with the next change unless a policy looks them up again
 	chains   map[string]int                     // users of the chains that pods have in common
+	stale    map[string]bool                    // namespaces whose policies have changed since their pods were isolated
 	owners   map[string]string                  // by address: the pod that has it
 }
 
@@ -49,6 +52,7 @@ func NewModel(table nft.TableID, f *nft.Family, dns Resolver) *Model {
 	m := &Model{
 		family: f, dns: dns, namespaces: map[string]labels.Set{}, pods: map[string]*Pod{}, policies: map[string]map[string]*policy{}, change: nft.NewChange(table),
 		isolated: map[string]map[direction][]*policy{}, users: map[*policy]int{}, podSets: map[string]*members{}, unused: map[string]bool{}, chains: map[string]int{}, owners: map[string]string{},
+		stale: map[string]bool{}, compiled: map[string]map[string]*policy{},
 	}
 	m.change.PutSet(nft.Set{Name: selfSet, Key: []nftables.SetDatatype{f.Address, f.Address}})
 	for i, d := range directions {
@@ -74,6 +78,17 @@ func NewModel(table nft.TableID, f *nft.Family, dns Resolver) *Model {
 
 // Changes returns what has changed since the last call.
 func (m *Model) Changes() *nft.Change {
+	for namespace := range m.stale {
+		m.admit(namespace)
+	}
+	if len(m.stale) > 0 {
+		for id, pod := range m.pods {
+			if pod.Local && m.stale[pod.Namespace] {
+				m.isolate(id, pod)
+			}
+		}
+		clear(m.stale)
+	}
 	for name := range m.unused {
 		if m.podSets[name].users == 0 {
 			delete(m.podSets, name)
@@ -95,7 +110,7 @@ func (m *Model) SetNamespace(name string, l map[string]string) {
 		delete(m.namespaces, name)
 	}
 	for _, s := range m.podSets {
-		if s.selector.namespaces == nil {
+		if !s.dependsOnNamespaceLabels() {
 			continue
 		}
 		for _, p := range m.pods {
@@ -122,29 +137,30 @@ func (m *Model) SetPod(id string, p *Pod) {
 	m.isolate(id, p)
 }
 
-// SetPolicy adds or replaces a policy; nil removes it.
+// SetPolicy adds or replaces a policy; nil removes it. A policy that cannot be compiled allows nothing, and the error
+// says why.
 func (m *Model) SetPolicy(namespace, name string, o *networking.NetworkPolicy) error {
-	var p *policy
-	if o != nil {
-		var err error
-		if p, err = compile(o, m.family, m.dns); err != nil {
-			return err
-		}
+	p, err := m.compile(o)
+	m.setCompiled(namespace, name, p)
+	return err
+}
+
+// compile returns nil for nil. Unlike the other methods, it is safe for concurrent use.
+func (m *Model) compile(o *networking.NetworkPolicy) (*policy, error) {
+	if o == nil {
+		return nil, nil
 	}
-	inNamespace := m.policies[namespace]
-	if inNamespace == nil {
-		inNamespace = map[string]*policy{}
-		m.policies[namespace] = inNamespace
+	return compile(o, m.family, m.dns)
+}
+
+func (m *Model) setCompiled(namespace, name string, p *policy) {
+	if m.compiled[namespace] == nil {
+		m.compiled[namespace] = map[string]*policy{}
 	}
-	if inNamespace[name] = p; p == nil {
-		delete(inNamespace, name)
+	if m.compiled[namespace][name] = p; p == nil {
+		delete(m.compiled[namespace], name)
 	}
-	for id, pod := range m.pods {
-		if pod.Namespace == namespace && pod.Local {
-			m.isolate(id, pod)
-		}
-	}
-	return nil
+	m.stale[namespace] = true
 }
 
 // isolate has the policies that select a pod of this node apply to it.
@@ -155,7 +171,7 @@ func (m *Model) isolate(id string, p *Pod) {
 			if !policy.selects.matches(p, nil) {
 				continue
 			}
-			for d := range policy.applies {
+			for d := range policy.chains {
 				now[d] = append(now[d], policy)
 			}
 		}
@@ -184,7 +200,7 @@ func sharedChain(policies []*policy, d direction) string {
 	for i, p := range policies {
 		names[i] = p.name
 	}
-	return "isolated-" + string(d) + "-" + hash(names)
+	return "isolated-" + string(d) + "-" + nft.Hash(names)
 }
 
 // use counts one more pod to which these policies apply.
@@ -243,13 +259,13 @@ func (m *Model) uninstall(p *policy) {
 		successor = &policy{}
 	}
 	for d, c := range p.chains {
-		if !successor.applies[d] {
+		if _, kept := successor.chains[d]; !kept {
 			m.change.DeleteChain(c.Name)
 		}
 	}
-	for _, s := range p.sets {
-		if !slices.ContainsFunc(successor.sets, func(o filledSet) bool { return o.Name == s.Name }) {
-			m.change.DeleteSet(s.Name)
+	for name := range p.sets {
+		if _, kept := successor.sets[name]; !kept {
+			m.change.DeleteSet(name)
 		}
 	}
 	for _, s := range p.podSets {
@@ -280,7 +296,7 @@ func (m *Model) releasePodSet(s podSet) {
 // updateMember puts what a pod adds to a set in place of what it added before.
 func (m *Model) updateMember(s *members, id string, p *Pod) {
 	var now []nft.Element
-	if p != nil && s.selector.matches(p, m.namespaces[p.Namespace]) {
+	if p != nil && s.matches(p, m.namespaces[p.Namespace]) {
 		now = s.elements(p, m.family)
 	}
 	old := s.byPod[id]

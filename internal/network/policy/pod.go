@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"net/netip"
 
 	v1 "k8s.io/api/core/v1"
@@ -32,14 +33,13 @@ type Port struct {
 	Number   uint16
 }
 
-// idOf a pod: its UID, or that of the static pod that it mirrors, which is the one the
-// container runtime knows.
+// idOf returns the ID of a pod. A mirror pod has the ID of its static pod, whose UID is the one that the runtime knows.
 func idOf(p *v1.Pod) string {
-	if mirrored := p.Annotations[v1.MirrorPodAnnotationKey]; mirrored != "" {
-		return mirrored
-	}
-	return string(p.UID)
+	return podID(p.Namespace, p.Name, cmp.Or(p.Annotations[v1.MirrorPodAnnotationKey], string(p.UID)))
 }
+
+// podID includes the namespace and name because any author of a pod can put any UID into the mirror annotation.
+func podID(namespace, name, uid string) string { return namespace + "/" + name + "/" + uid }
 
 // podOf returns nil for a pod that has no network of its own, or has ended: its address
 // may be another pod's by now.

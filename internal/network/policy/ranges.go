@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -9,45 +10,39 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// addressRange includes both its ends.
-type addressRange struct{ first, last netip.Addr }
-
-func (r addressRange) String() string { return r.first.String() + "-" + r.last.String() }
-
-func rangeOf(p netip.Prefix) addressRange {
-	first := p.Masked().Addr()
-	last := first.AsSlice()
-	for bit := p.Bits(); bit < p.Addr().BitLen(); bit++ {
-		last[bit/8] |= 0x80 >> (bit % 8)
+// rangesOf returns the addresses of an ipBlock in one family: its CIDR without the exceptions.
+func rangesOf(b *networking.IPBlock, f *nft.Family) ([]nft.AddrRange, error) {
+	cidr, err := netip.ParsePrefix(b.CIDR)
+	if err != nil {
+		return nil, fmt.Errorf("ipBlock: %w", err)
 	}
-	addr, _ := netip.AddrFromSlice(last)
-	return addressRange{first, addr}
+	var excepted []nft.AddrRange
+	for _, text := range b.Except {
+		p, err := netip.ParsePrefix(text)
+		if err != nil || p.Addr().Is4() != cidr.Addr().Is4() {
+			return nil, fmt.Errorf("ipBlock %s: invalid exception %q", cidr, text) // ignoring it would allow more
+		}
+		if p.Overlaps(cidr) {
+			excepted = append(excepted, nft.RangeOf(p))
+		}
+	}
+	if !f.Has(cidr.Addr()) {
+		return nil, nil
+	}
+	return without(nft.RangeOf(cidr), excepted), nil
 }
 
-// rangesOf an ipBlock: its CIDR without the exceptions, in order, none touching another.
-func rangesOf(b *networking.IPBlock, f *nft.Family) []addressRange {
-	cidr, err := netip.ParsePrefix(b.CIDR)
-	if err != nil || !f.Has(cidr.Addr()) {
-		return nil
-	}
-	var excepted []addressRange
-	for _, text := range b.Except {
-		if p, err := netip.ParsePrefix(text); err == nil && p.Overlaps(cidr) {
-			excepted = append(excepted, rangeOf(p))
-		}
-	}
-	slices.SortFunc(excepted, func(a, b addressRange) int { return a.first.Compare(b.first) })
-	rest := rangeOf(cidr)
-	var ranges []addressRange
+func without(rest nft.AddrRange, excepted []nft.AddrRange) (ranges []nft.AddrRange) {
+	slices.SortFunc(excepted, func(a, b nft.AddrRange) int { return a.First.Compare(b.First) })
 	for _, e := range excepted {
-		if rest.first.Less(e.first) {
-			ranges = append(ranges, addressRange{rest.first, e.first.Prev()})
+		if rest.First.Less(e.First) {
+			ranges = append(ranges, nft.AddrRange{First: rest.First, Last: e.First.Prev()})
 		}
-		if !e.last.Less(rest.last) {
+		if !e.Last.Less(rest.Last) {
 			return ranges
 		}
-		if !e.last.Less(rest.first) {
-			rest.first = e.last.Next()
+		if !e.Last.Less(rest.First) {
+			rest.First = e.Last.Next()
 		}
 	}
 	return append(ranges, rest)

@@ -29,8 +29,8 @@ func (r Resolver) Peer() Peer {
 }
 
 // resolverRules accept DNS queries if the policy's egress rules allow them.
-func (c compiler) resolverRules(r Resolver) (rules []nft.Rule) {
-	if !c.family.Has(r.Addr) {
+func (c *compiler) resolverRules(r Resolver) (rules []nft.Rule) {
+	if !r.Addr.IsValid() || !c.family.Has(r.Addr) {
 		return nil
 	}
 	to := r.Peer()

@@ -1,0 +1,123 @@
+package policy
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// memoryFilter keeps the table in memory. Like the real one, it keeps changes that fail.
+type memoryFilter struct {
+	*nft.Table
+	err error
+}
+
+func (f *memoryFilter) Apply(changes ...*nft.Change) error {
+	for _, c := range changes {
+		f.Table.Apply(c)
+	}
+	return f.err
+}
+
+var server = Attachment{Sandbox: "s", ID: "server-uid", Namespace: "shop", Name: "server", Addrs: []netip.Addr{netip.MustParseAddr("10.42.0.2")}}
+
+// testController returns one that is ready and has server attached. Tests call its event handlers themselves.
+func testController(t *testing.T) (*Controller, *memoryFilter, *record.FakeRecorder) {
+	t.Helper()
+	factory, filter, events := informer.New(fake.NewClientset()), &memoryFilter{Table: nft.NewTable(testTable)}, record.NewFakeRecorder(10)
+	c, err := New(Config{
+		ClusterID: "test", Node: "here", Informers: factory, Pods: informer.Pods(factory).Informer(), DNS: []Resolver{testDNS},
+		Filter: filter, Recorder: events, Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	close(c.ready)
+	if err := c.Attach(t.Context(), server); err != nil {
+		t.Fatal(err)
+	}
+	return c, filter, events
+}
+
+func serverIsIsolated(t *testing.T, c *Controller, f *memoryFilter) bool {
+	t.Helper()
+	if err := errors.Join(c.apply(), f.Check()); err != nil {
+		t.Fatal(err)
+	}
+	return f.Elements[string(ingress)+podMap][nft.Key(server.Addrs[0])] != nil
+}
+
+func TestAMirrorPodSpeaksOnlyForTheStaticPodOfItsName(t *testing.T) {
+	c, filter, _ := testController(t)
+	closed := policyWith()
+	closed.Spec.PodSelector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: "open", Operator: metav1.LabelSelectorOpDoesNotExist}}
+	c.setPolicy(closed, true)
+	for _, mirror := range []struct {
+		namespace, name string
+		isolated        bool
+	}{{"tenant", "server", true}, {"shop", "other", true}, {"shop", "server", false}} {
+		c.setPod(&v1.Pod{
+			ObjectMeta: metav1.ObjectMeta{
+				Namespace: mirror.namespace, Name: mirror.name, UID: "mirror-uid", Labels: map[string]string{"open": ""},
+				Annotations: map[string]string{v1.MirrorPodAnnotationKey: server.ID},
+			},
+			Spec: v1.PodSpec{NodeName: "here"},
+		}, true)
+		if got := serverIsIsolated(t, c, filter); got != mirror.isolated {
+			t.Errorf("after mirror pod %s/%s: isolated %t", mirror.namespace, mirror.name, got)
+		}
+	}
+}
+
+func TestAnUnenforceablePolicyAllowsNothingAndSaysSo(t *testing.T) {
+	for name, o := range unenforceable() {
+		c, filter, events := testController(t)
+		c.setPolicy(policyWith(networking.NetworkPolicyIngressRule{}), true) // its previous version allowed everything
+		serverIsIsolated(t, c, filter)
+		c.setPolicy(o, true)
+		if !serverIsIsolated(t, c, filter) || len(filter.Chains["ingress-shop/big"].Rules) > 0 {
+			t.Errorf("%s: connections are allowed", name)
+		}
+		if len(events.Events) != 1 || !strings.Contains(<-events.Events, "RulesRejected") {
+			t.Errorf("%s: no event", name)
+		}
+	}
+}
+
+func TestNoPodIsAttachedWhileTheRulesAreNotInForce(t *testing.T) {
+	c, filter, _ := testController(t)
+	filter.err = errors.New("rejected by the kernel")
+	if err := c.Attach(t.Context(), server); !errors.Is(err, filter.err) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestPoliciesBeyondTheBudgetOfTheirNamespaceAllowNothing(t *testing.T) {
+	c, filter, events := testController(t)
+	var all []*networking.NetworkPolicy
+	for i := range namespaceBudget + 1 {
+		all = append(all, policyWith(networking.NetworkPolicyIngressRule{From: selectors(maxSelectors)}))
+		all[i].Name = fmt.Sprint(i)
+		c.setPolicy(all[i], true)
+	}
+	last := fmt.Sprint("ingress-shop/", namespaceBudget)
+	if !serverIsIsolated(t, c, filter) || len(filter.Chains[last].Rules) > 0 || len(filter.Chains["ingress-shop/0"].Rules) == 0 || len(events.Events) != 1 {
+		t.Errorf("%d events, and the last policy has the rules %v", len(events.Events), filter.Chains[last].Rules)
+	}
+	c.setPolicy(all[0], false)
+	if !serverIsIsolated(t, c, filter) || len(filter.Chains[last].Rules) == 0 {
+		t.Error("the last policy stays rejected although it fits now")
+	}
+}

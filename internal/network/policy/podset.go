@@ -1,0 +1,60 @@
+package policy
+
+import (
+	"slices"
+
+	"github.com/google/nftables"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// podSet holds the addresses of the pods that any of its selectors matches, or their ports with a certain name.
+type podSet struct {
+	name      string
+	selectors []selector
+	port      string // "" = a set of addresses
+	protocol  uint8
+}
+
+func addressesOf(selectors []selector) podSet {
+	return podSet{name: "pods-" + nft.Hash(selectors), selectors: selectors}
+}
+
+func portsOf(s selector, port string, protocol uint8) podSet {
+	return podSet{name: "ports-" + nft.Hash(s, port, protocol), selectors: []selector{s}, port: port, protocol: protocol}
+}
+
+func (s podSet) matches(p *Pod, namespace labels.Set) bool {
+	return slices.ContainsFunc(s.selectors, func(one selector) bool { return one.matches(p, namespace) })
+}
+
+func (s podSet) dependsOnNamespaceLabels() bool {
+	return slices.ContainsFunc(s.selectors, func(one selector) bool { return one.namespaces != nil })
+}
+
+// elements that a pod adds to the set, if the selector picks it.
+func (s podSet) elements(p *Pod, f *nft.Family) (all []nft.Element) {
+	for _, addr := range p.Addrs {
+		if !f.Has(addr) {
+			continue
+		}
+		if s.port == "" {
+			all = append(all, nft.Element{Key: nft.Key(addr)})
+			continue
+		}
+		for _, port := range p.Ports {
+			if port.Name == s.port && port.Protocol == s.protocol {
+				all = append(all, nft.Element{Key: nft.Key(addr, port.Protocol, port.Number)})
+			}
+		}
+	}
+	return all
+}
+
+func (s podSet) set(f *nft.Family) nft.Set {
+	if s.port == "" {
+		return nft.Set{Name: s.name, Key: []nftables.SetDatatype{f.Address}}
+	}
+	return nft.Set{Name: s.name, Key: []nftables.SetDatatype{f.Address, nftables.TypeInetProto, nftables.TypeInetService}}
+}
