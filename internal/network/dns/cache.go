@@ -11,6 +11,8 @@ import (
 const (
 	// maxCached is the number of entries; beyond it a random one is evicted.
 	maxCached = 4096
+	// maxCachedSize bounds an entry, in bytes without compression. Whoever runs a domain chooses the size.
+	maxCachedSize = 8 << 10
 	// maxPositive and maxNegative bound upstream's own TTLs (RFC 8767, RFC 2308).
 	maxPositive = 5 * time.Minute
 	maxNegative = 30 * time.Second
@@ -59,7 +61,7 @@ func (c *answerCache) get(k cacheKey, now time.Time) (*dns.Msg, bool) {
 
 func (c *answerCache) put(k cacheKey, m *dns.Msg, now time.Time) {
 	life := lifetime(m)
-	if life <= 0 {
+	if life <= 0 || m.Len() > maxCachedSize {
 		return
 	}
 	c.mu.Lock()

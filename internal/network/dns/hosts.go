@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,11 +11,14 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 )
 
-// host is what a service's name resolves to: its cluster IP, or an endpoint.
+// maxRecords is more than fit into a message of 64 KiB. A response with as many is truncated anyway.
+const maxRecords = 4096
+
+// host is what a service's name resolves to: its cluster IP, or one address of an endpoint.
 type host struct {
 	name  string // fully qualified
 	addrs []netip.Addr
-	ports []hostPort
+	ports []hostPort // shared by the hosts of a slice
 }
 
 type hostPort struct {
@@ -29,24 +33,28 @@ func (z *Zone) hosts(n name, s *v1.Service) []host {
 		found := z.Catalog.Slices(s.Namespace, s.Name)
 		slices.SortFunc(found, func(a, b *discovery.EndpointSlice) int { return strings.Compare(a.Name, b.Name) })
 		for _, slice := range found {
-			all = merge(all, z.endpointHosts(s, slice))
+			all = append(all, z.endpointHosts(slice, n.selects(portsOf(slice)))...)
 		}
 	} else {
-		all = z.serviceHost(s)
+		all = z.serviceHost(s, n)
 	}
 	switch n.kind {
 	case endpointName:
 		return slices.DeleteFunc(all, func(h host) bool { return !strings.HasPrefix(strings.ToLower(h.name), n.endpoint+".") })
 	case portName:
-		for i := range all {
-			all[i].ports = slices.DeleteFunc(slices.Clone(all[i].ports), func(p hostPort) bool { return p.name != n.port || p.proto != n.proto })
-		}
 		return slices.DeleteFunc(all, func(h host) bool { return len(h.ports) == 0 })
 	}
 	return all
 }
 
-func (z *Zone) serviceHost(s *v1.Service) []host {
+// selects removes the ports that the name does not ask for.
+func (n name) selects(ports []hostPort) []hostPort {
+	return slices.DeleteFunc(ports, func(p hostPort) bool {
+		return n.port != "" && p.name != n.port || n.proto != "" && p.proto != n.proto
+	})
+}
+
+func (z *Zone) serviceHost(s *v1.Service, n name) []host {
 	h := host{name: z.fqdn(s.Name, s.Namespace)}
 	for _, ip := range s.Spec.ClusterIPs {
 		if a, err := netip.ParseAddr(ip); err == nil {
@@ -59,18 +67,23 @@ func (z *Zone) serviceHost(s *v1.Service) []host {
 	for _, p := range s.Spec.Ports {
 		h.ports = append(h.ports, hostPort{p.Name, protoOf(p.Protocol), uint16(p.Port)})
 	}
+	h.ports = n.selects(h.ports)
 	return []host{h}
 }
 
-// endpointHosts returns the ready endpoints of a slice. One without a hostname is named by
-// its address.
-func (z *Zone) endpointHosts(s *v1.Service, slice *discovery.EndpointSlice) (hosts []host) {
-	var ports []hostPort
+func portsOf(slice *discovery.EndpointSlice) (ports []hostPort) {
 	for _, p := range slice.Ports {
 		if p.Port != nil {
 			ports = append(ports, hostPort{deref(p.Name, ""), protoOf(deref(p.Protocol, v1.ProtocolTCP)), uint16(*p.Port)})
 		}
 	}
+	return ports
+}
+
+// endpointHosts returns the ready endpoints of a slice. One without a hostname is named by
+// its address.
+func (z *Zone) endpointHosts(slice *discovery.EndpointSlice, ports []hostPort) (hosts []host) {
+	service := z.fqdn(serviceOf(slice), slice.Namespace)
 	for i := range slice.Endpoints {
 		e := &slice.Endpoints[i]
 		if !deref(e.Conditions.Ready, true) {
@@ -81,48 +94,22 @@ func (z *Zone) endpointHosts(s *v1.Service, slice *discovery.EndpointSlice) (hos
 			if err != nil {
 				continue // a slice of domain names
 			}
-			label := deref(e.Hostname, addressLabel(a))
-			hosts = append(hosts, host{name: label + "." + z.fqdn(s.Name, s.Namespace), addrs: []netip.Addr{a}, ports: ports})
+			label := cmp.Or(deref(e.Hostname, ""), addressLabel(a))
+			hosts = append(hosts, host{name: label + "." + service, addrs: []netip.Addr{a}, ports: ports})
 		}
 	}
 	return hosts
 }
 
-// merge adds hosts to others. An endpoint that is in several slices, because of both address
-// families or different ports, is one host.
-func merge(to, from []host) []host {
-	at := make(map[string]int, len(to)+len(from))
-	for i := range to {
-		at[to[i].name] = i
-	}
-	for _, h := range from {
-		i, have := at[h.name]
-		if !have {
-			at[h.name] = len(to)
-			to = append(to, h)
+// addresses answers an A or AAAA query, without duplicates.
+func (z *Zone) addresses(q dns.Question, addrs []netip.Addr) (a Answer) {
+	seen := map[netip.Addr]bool{}
+	for _, addr := range addrs {
+		if seen[addr] || len(a.Records) == maxRecords {
 			continue
 		}
-		to[i].addrs = addMissing(to[i].addrs, h.addrs)
-		to[i].ports = addMissing(to[i].ports, h.ports)
-	}
-	return to
-}
-
-func addMissing[T comparable](to, from []T) []T {
-	to = slices.Clip(to)
-	for _, v := range from {
-		if !slices.Contains(to, v) {
-			to = append(to, v)
-		}
-	}
-	return to
-}
-
-// addresses answers an A or AAAA query.
-func (z *Zone) addresses(q dns.Question, addrs []netip.Addr) (a Answer) {
-	for _, addr := range addrs {
 		if rr := z.address(q.Name, addr); rr.Header().Rrtype == q.Qtype {
-			a.Records = append(a.Records, rr)
+			a.Records, seen[addr] = append(a.Records, rr), true
 		}
 	}
 	return a
@@ -142,20 +129,36 @@ func (z *Zone) hostRecords(name string, addrs []netip.Addr) (records []dns.RR) {
 	return records
 }
 
-// ports answers an SRV query. All records have the same weight, and together about 100.
+// ports answers an SRV query, without duplicates: an endpoint may be in several slices. As with CoreDNS, a weight of 100
+// is divided among all pairs of an address and a port.
 func (z *Zone) ports(q dns.Question, hosts []host) (a Answer) {
-	n := 0
+	pairs := 0
 	for _, h := range hosts {
-		n += len(h.ports)
+		pairs += len(h.addrs) * len(h.ports)
+	}
+	type record struct {
+		name string
+		port uint16
+		addr netip.Addr
+	}
+	seen, work := map[record]bool{}, 0
+	isNew := func(r record) bool {
+		defer func() { seen[r] = true }()
+		return !seen[r]
 	}
 	for _, h := range hosts {
 		for _, p := range h.ports {
-			a.Records = append(a.Records, &dns.SRV{
-				Hdr: z.header(q.Name, dns.TypeSRV), Weight: uint16(max(1, 100/n)), Port: p.number, Target: h.name,
-			})
+			if work++; len(a.Records) == maxRecords || work > 16*maxRecords {
+				return a
+			}
+			if isNew(record{name: h.name, port: p.number}) {
+				a.Records = append(a.Records, &dns.SRV{Hdr: z.header(q.Name, dns.TypeSRV), Weight: uint16(max(1, 100/pairs)), Port: p.number, Target: h.name})
+			}
 		}
-		if len(h.ports) > 0 {
-			a.Extra = append(a.Extra, z.hostRecords(h.name, h.addrs)...)
+		for _, addr := range h.addrs {
+			if len(h.ports) > 0 && isNew(record{name: h.name, addr: addr}) {
+				a.Extra = append(a.Extra, z.address(h.name, addr))
+			}
 		}
 	}
 	return a

@@ -2,6 +2,7 @@ package dns
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -67,24 +68,22 @@ func parseService(labels []string) name {
 		}
 		return name{kind: endpointName, namespace: labels[2], service: labels[1], endpoint: labels[0]}
 	case 4:
-		port, isPort := strings.CutPrefix(labels[0], "_")
-		proto, isProto := strings.CutPrefix(labels[1], "_")
-		if isPort && isProto {
-			return name{kind: portName, namespace: labels[3], service: labels[2], port: port, proto: proto}
-		}
+		// As with CoreDNS, the underscores are optional, and one alone matches every port or protocol.
+		port, proto := strings.TrimPrefix(labels[0], "_"), strings.TrimPrefix(labels[1], "_")
+		return name{kind: portName, namespace: labels[3], service: labels[2], port: port, proto: proto}
 	}
 	return name{}
 }
 
 func parsePod(labels []string) name {
-	switch len(labels) {
+	switch n := len(labels); n {
 	case 0:
 		return name{kind: emptyNonTerminal}
 	case 1:
 		return name{kind: namespaceName, namespace: labels[0]}
-	case 2:
-		if a, ok := parseAddressLabel(labels[0]); ok {
-			return name{kind: podName, namespace: labels[1], addr: a}
+	case 2, 3, 4: // CoreDNS ignores up to two labels before the address
+		if a, ok := parseAddressLabel(labels[n-2]); ok {
+			return name{kind: podName, namespace: labels[n-1], addr: a}
 		}
 	}
 	return name{}
@@ -92,6 +91,9 @@ func parsePod(labels []string) name {
 
 // parseAddressLabel parses an address whose dots or colons are written as dashes.
 func parseAddressLabel(label string) (netip.Addr, bool) {
+	if strings.Trim(label, "0123456789abcdef-") != "" {
+		return netip.Addr{}, false // ParseAddr would accept a zone
+	}
 	if a, err := netip.ParseAddr(strings.ReplaceAll(label, "-", ".")); err == nil {
 		return a, true
 	}
@@ -101,7 +103,14 @@ func parseAddressLabel(label string) (netip.Addr, bool) {
 
 // addressLabel writes an address as one label.
 func addressLabel(a netip.Addr) string {
-	return strings.NewReplacer(".", "-", ":", "-").Replace(a.String())
+	if a.Is4() {
+		return strings.ReplaceAll(a.String(), ".", "-")
+	}
+	label := strings.ReplaceAll(a.String(), ":", "-")
+	if strings.HasSuffix(label, "-") { // a host name does not end in a dash
+		label += "0"
+	}
+	return label
 }
 
 // parseReverseName parses a full name below in-addr.arpa or ip6.arpa.
@@ -129,5 +138,12 @@ func parseReverseName(labels []string) (netip.Addr, bool) {
 		}
 	}
 	a, err := netip.ParseAddr(text.String())
-	return a, err == nil
+	if err != nil {
+		return netip.Addr{}, false
+	}
+	// Labels can contain any byte, so only the canonical spelling counts.
+	if a.Is4() != (len(parts) == 4) || a.Zone() != "" || a.Is6() && slices.ContainsFunc(parts, func(p string) bool { return len(p) != 1 || p == ":" }) {
+		return netip.Addr{}, false
+	}
+	return a, true
 }

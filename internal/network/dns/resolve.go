@@ -12,8 +12,11 @@ import (
 // specification is the version of the DNS specification that dns-version returns.
 const specification = "1.1.0"
 
+// versionTTL is that of the dns-version record, in seconds.
+const versionTTL = 28800
+
 // maxAliases bounds a chain of ExternalName services.
-const maxAliases = 8
+const maxAliases = 11
 
 // Zone answers for the names of a cluster.
 type Zone struct {
@@ -66,7 +69,9 @@ func (z *Zone) resolve(q dns.Question, labels []string, aliases int) Answer {
 		return Answer{}
 	case versionName:
 		if q.Qtype == dns.TypeTXT {
-			return Answer{Records: []dns.RR{&dns.TXT{Hdr: z.header(q.Name, dns.TypeTXT), Txt: []string{specification}}}}
+			version := &dns.TXT{Hdr: z.header(q.Name, dns.TypeTXT), Txt: []string{specification}}
+			version.Hdr.Ttl = versionTTL
+			return Answer{Records: []dns.RR{version}}
 		}
 		return Answer{}
 	case serverName:
@@ -134,21 +139,32 @@ func (z *Zone) service(q dns.Question, n name, s *v1.Service, aliases int) Answe
 	return z.addresses(q, addrs)
 }
 
-// alias answers with a CNAME for an ExternalName, and resolves its target if that is in the cluster.
+// alias answers with a CNAME for an ExternalName, and resolves its target if that is in the cluster. As with CoreDNS, an
+// IP address is served as an address record, and the name has no data for other types than A, AAAA, TXT and CNAME, or if
+// the chain loops or ends at a cluster name without such records.
 func (z *Zone) alias(q dns.Question, target string, aliases int) Answer {
+	if addr, err := netip.ParseAddr(target); err == nil {
+		return z.addresses(q, []netip.Addr{addr})
+	}
 	target = dns.Fqdn(target)
-	if _, ok := dns.IsDomainName(target); !ok || aliases == maxAliases {
+	if _, ok := dns.IsDomainName(target); !ok {
 		return Answer{Rcode: dns.RcodeServerFailure}
 	}
 	cname := []dns.RR{&dns.CNAME{Hdr: z.header(q.Name, dns.TypeCNAME), Target: target}}
 	if q.Qtype == dns.TypeCNAME {
 		return Answer{Records: cname}
 	}
+	if aliases == maxAliases || q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA && q.Qtype != dns.TypeTXT {
+		return Answer{}
+	}
 	below, ok := z.relativeLabels(dns.SplitDomainName(strings.ToLower(target)))
 	if !ok {
 		return Answer{Records: cname, ExternalAlias: target}
 	}
 	next := z.resolve(dns.Question{Name: target, Qtype: q.Qtype, Qclass: q.Qclass}, below, aliases+1)
+	if len(next.Records) == 0 {
+		return Answer{}
+	}
 	next.Records = append(cname, next.Records...)
 	return next
 }
@@ -170,6 +186,7 @@ func (z *Zone) reverse(q dns.Question, addr netip.Addr) (Answer, bool) {
 	return a, true
 }
 
+// namesOf returns the service with this cluster IP, or else the ready endpoints of any service at the address.
 func (z *Zone) namesOf(addr netip.Addr) (names []string) {
 	for _, s := range z.Catalog.ServicesAt(addr) {
 		names = append(names, z.fqdn(s.Name, s.Namespace))
@@ -178,18 +195,19 @@ func (z *Zone) namesOf(addr netip.Addr) (names []string) {
 		return names
 	}
 	for _, slice := range z.Catalog.SlicesAt(addr) {
-		s, ok := z.Catalog.Service(slice.Namespace, serviceOf(slice))
-		if !ok || s.Spec.ClusterIP != v1.ClusterIPNone {
-			continue
-		}
-		for _, h := range z.endpointHosts(s, slice) {
-			if slices.Contains(h.addrs, addr) && !slices.Contains(names, h.name) {
+		for _, h := range z.endpointHosts(slice, nil) {
+			if !slices.Contains(h.addrs, addr) {
+				continue
+			}
+			// The service's name is a label value here, which may be missing or no valid domain name.
+			if _, valid := dns.IsDomainName(h.name); valid {
 				names = append(names, h.name)
 			}
 		}
 	}
 	slices.Sort(names)
-	return names
+	names = slices.Compact(names)
+	return names[:min(len(names), maxRecords)]
 }
 
 func (z *Zone) fqdn(service, namespace string) string {

@@ -22,7 +22,7 @@ import (
 var update = flag.Bool("update", false, "rewrite testdata/answers.txt")
 
 // testInformers hold the objects of testdata/cluster.yaml, not yet started.
-func testInformers(t *testing.T) informer.Factory {
+func testInformers(t testing.TB) informer.Factory {
 	t.Helper()
 	data, err := os.ReadFile("testdata/cluster.yaml")
 	if err != nil {
@@ -39,7 +39,7 @@ func testInformers(t *testing.T) informer.Factory {
 	return informer.New(fake.NewClientset(objects...))
 }
 
-func testZone(t *testing.T) *Zone {
+func testZone(t testing.TB) *Zone {
 	t.Helper()
 	factory := testInformers(t)
 	catalog, err := newCatalog(factory)

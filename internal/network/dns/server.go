@@ -13,9 +13,12 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
@@ -26,15 +29,24 @@ const Port = 53
 // name does not exist yet.
 const ttl = 5
 
+// Limits that keep clients from using up the memory and file descriptors of the process.
+const (
+	maxQueries     = 4 * maxInFlight // being answered; further ones are dropped
+	maxLookups     = 16              // in the zone at a time, each with memory in proportion to a service's endpoints
+	maxConnections = 2000            // TCP, for each address; further ones wait
+)
+
 // Config of a Server. All fields are required, but for those that say so.
 type Config struct {
 	Addrs         []netip.Addr // of this node, one for each IP family; the server listens here alone
 	ServiceIPs    []netip.Addr // cluster IPs by which pods reach it
 	Domain        string       // of the cluster
 	ClusterRanges []netip.Prefix
-	ResolvConf    string // file that names the upstream servers
-	Informers     informer.Factory
-	Log           *slog.Logger
+	// ForeignPods is true if CNI plugins or an external runtime assign the pods' addresses, possibly outside ClusterRanges.
+	ForeignPods bool
+	ResolvConf  string // file that names the upstream servers
+	Informers   informer.Factory
+	Log         *slog.Logger
 }
 
 // Validate names the field that is wrong.
@@ -55,11 +67,13 @@ func (c Config) Validate() error {
 
 // Server answers on UDP and TCP.
 type Server struct {
-	zone    *Zone
-	synced  []cache.DoneChecker
-	forward *forwarder
-	sockets []sockets // one for each address
-	log     *slog.Logger
+	zone             *Zone
+	clients          clients
+	queries, lookups *semaphore.Weighted
+	synced           []cache.DoneChecker
+	forward          *forwarder
+	sockets          []sockets // one for each address
+	log              *slog.Logger
 }
 
 // sockets have the same address and port.
@@ -84,6 +98,8 @@ func New(c Config) (*Server, error) {
 	}
 	s := &Server{
 		zone:    &Zone{Domain: c.Domain, Servers: c.ServiceIPs, ClusterRanges: c.ClusterRanges, TTL: ttl, Catalog: catalog},
+		clients: clients{c.ClusterRanges, c.ForeignPods},
+		queries: semaphore.NewWeighted(maxQueries), lookups: semaphore.NewWeighted(maxLookups),
 		synced:  catalog.synced,
 		forward: newForwarder(&upstreams{path: c.ResolvConf, excluded: slices.Concat(c.ServiceIPs, c.Addrs)}),
 		log:     c.Log,
@@ -150,7 +166,7 @@ func (s *Server) Run(ctx context.Context) error {
 	handler := dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) { s.serve(ctx, w, q) })
 	var servers []*dns.Server
 	for _, l := range s.sockets {
-		servers = append(servers, &dns.Server{PacketConn: l.udp, Handler: handler}, &dns.Server{Listener: l.tcp, Handler: handler})
+		servers = append(servers, &dns.Server{PacketConn: l.udp, Handler: handler}, &dns.Server{Listener: netutil.LimitListener(l.tcp, maxConnections), Handler: handler})
 	}
 	for _, server := range servers {
 		started := make(chan struct{})
@@ -172,7 +188,16 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
-	answer := s.answer(ctx, q)
+	if !s.queries.TryAcquire(1) {
+		return // the client retries
+	}
+	defer s.queries.Release(1)
+	answer := new(dns.Msg).SetRcode(q, dns.RcodeRefused)
+	if s.clients.allows(w.RemoteAddr()) {
+		if !contain.Do("dns", fmt.Sprint(q.Question), func() { answer = s.answer(ctx, q) }) {
+			answer.Rcode = dns.RcodeServerFailure
+		}
+	}
 	size := dns.MaxMsgSize
 	if _, isUDP := w.RemoteAddr().(*net.UDPAddr); isUDP {
 		size = dns.MinMsgSize
@@ -204,7 +229,7 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
 		return reply
 	}
 	question := q.Question[0]
-	found, inCluster := s.zone.Resolve(question)
+	found, inCluster := s.lookup(ctx, question)
 	if !inCluster {
 		s.addUpstreamAnswer(reply, s.upstream(ctx, q, question))
 		return reply
@@ -214,6 +239,7 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
 	if found.ExternalAlias != "" {
 		reply.Authoritative = false
 		s.addUpstreamAnswer(reply, s.upstream(ctx, q, dns.Question{Name: found.ExternalAlias, Qtype: question.Qtype, Qclass: question.Qclass}))
+		reply.Rcode, reply.AuthenticatedData = dns.RcodeSuccess, false // as with CoreDNS, the alias exists whatever becomes of its target
 		return reply
 	}
 	if len(reply.Answer) == 0 || reply.Rcode != dns.RcodeSuccess {
@@ -221,6 +247,14 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
 	}
 	shuffle(reply.Answer)
 	return reply
+}
+
+func (s *Server) lookup(ctx context.Context, q dns.Question) (found Answer, inCluster bool) {
+	if s.lookups.Acquire(ctx, 1) != nil {
+		return Answer{Rcode: dns.RcodeServerFailure}, true
+	}
+	defer s.lookups.Release(1)
+	return s.zone.Resolve(q)
 }
 
 func isTransfer(qtype uint16) bool { return qtype == dns.TypeAXFR || qtype == dns.TypeIXFR }

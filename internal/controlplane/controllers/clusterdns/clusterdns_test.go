@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,6 +21,10 @@ func node(name, listens string, ready v1.ConditionStatus) *v1.Node {
 	n := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	if listens != "" {
 		n.Annotations = map[string]string{Annotation: listens}
+		for text := range strings.SplitSeq(listens, ",") {
+			a := netip.MustParseAddrPort(text).Addr()
+			n.Spec.PodCIDRs = append(n.Spec.PodCIDRs, netip.PrefixFrom(a, a.BitLen()-8).Masked().String())
+		}
 	}
 	n.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: ready}}
 	return n

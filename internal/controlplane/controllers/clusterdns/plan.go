@@ -67,11 +67,7 @@ func wantSlices(nodes []*v1.Node) map[string]*discovery.EndpointSlice {
 	want := map[string]*discovery.EndpointSlice{}
 	sorted := slices.SortedFunc(slices.Values(nodes), func(a, b *v1.Node) int { return cmp.Compare(a.Name, b.Name) })
 	for _, n := range sorted {
-		for text := range strings.SplitSeq(n.Annotations[Annotation], ",") {
-			at, err := netip.ParseAddrPort(text)
-			if err != nil {
-				continue // a node without a built-in resolver
-			}
+		for _, at := range resolversOf(n) {
 			slice := emptySlice(at)
 			if have, ok := want[slice.Name]; ok {
 				slice = have
@@ -86,6 +82,25 @@ func wantSlices(nodes []*v1.Node) map[string]*discovery.EndpointSlice {
 		}
 	}
 	return want
+}
+
+// resolversOf returns at most one resolver per pod range of a node. The node writes the annotation, so only its own
+// address, the first of the range, is accepted: an invalid one would block the EndpointSlice of all nodes.
+func resolversOf(n *v1.Node) (all []netip.AddrPort) {
+	for _, cidr := range n.Spec.PodCIDRs {
+		pods, err := netip.ParsePrefix(cidr)
+		own := pods.Masked().Addr().Next()
+		if err != nil || !own.IsGlobalUnicast() || own.Is4In6() {
+			continue
+		}
+		for text := range strings.SplitSeq(n.Annotations[Annotation], ",") {
+			if at, err := netip.ParseAddrPort(text); err == nil && at.Addr() == own && at.Port() != 0 {
+				all = append(all, at)
+				break
+			}
+		}
+	}
+	return all
 }
 
 func emptySlice(at netip.AddrPort) *discovery.EndpointSlice {

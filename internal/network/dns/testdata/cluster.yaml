@@ -58,3 +58,49 @@ apiVersion: v1
 kind: Service
 metadata: {name: loop, namespace: default}
 spec: {type: ExternalName, externalName: loop.default.svc.cluster.local}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: web-1, namespace: default, labels: {kubernetes.io/service-name: web}}
+addressType: IPv4
+ports: [{name: http, port: 8080, protocol: TCP}]
+endpoints:
+- {addresses: [10.42.0.20]}
+- {addresses: [10.42.0.21], conditions: {ready: false}}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: web-2, namespace: default, labels: {kubernetes.io/service-name: web}}
+addressType: IPv6
+endpoints:
+- {addresses: ["fd00:42:1::"]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: unlabelled, namespace: default}
+addressType: IPv4
+endpoints:
+- {addresses: [10.42.0.20]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: twice, namespace: default}
+spec: {clusterIP: None, clusterIPs: [None]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: twice-1, namespace: default, labels: {kubernetes.io/service-name: twice}}
+addressType: IPv4
+endpoints:
+- {addresses: [10.42.0.30], hostname: one}
+- {addresses: [10.42.0.30], hostname: two}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: literal, namespace: default}
+spec: {type: ExternalName, externalName: 192.0.2.7}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: dangling, namespace: default}
+spec: {type: ExternalName, externalName: missing.default.svc.cluster.local}
