@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"fmt"
-	"hash/fnv"
 	"net/netip"
 	"slices"
 	"strings"
@@ -45,7 +44,7 @@ type Action struct {
 	InternalPool string
 	Masquerade   bool     // rewrite the source, so that an endpoint on another node answers by way of this one
 	Fallback     Fallback // for packets that no endpoint gets
-	SourceRanges string   // of clients that are let in, separated by commas; "" = everybody
+	Firewall     string   // name of the source ranges that are let in; "" = everybody
 }
 
 // Fallback says what happens to packets that no endpoint gets.
@@ -72,9 +71,12 @@ type Pool struct {
 type Rules struct {
 	Pools          map[string]Pool
 	Frontends      map[Frontend]Action
+	Firewalls      map[string][]netip.Prefix // loadBalancerSourceRanges, by a hash of the contents
 	ClusterIPs     []netip.Addr
 	LocalEndpoints []netip.Addr // endpoints on this node, which may be their own clients
 	HealthCheck    *HealthCheck
+	// Rejected says why the service, or the first of some of its frontends, has no rules.
+	Rejected error
 }
 
 // HealthCheck is the answer on a service's healthCheckNodePort.
@@ -93,16 +95,17 @@ type Node struct {
 	// UsedPorts are listened on by programs of the node. A load balancer does not take
 	// them over.
 	UsedPorts map[ProtocolPort]bool
+	Protected Protected
 }
 
-// nodeOf reads the Node object. UsedPorts stays empty.
+// nodeOf reads the Node object. UsedPorts and Protected stay empty.
 func nodeOf(n *v1.Node) Node {
 	d := Node{Name: n.Name, Zone: n.Labels[v1.LabelTopologyZone]}
 	for _, a := range n.Status.Addresses {
 		if a.Type != v1.NodeInternalIP && a.Type != v1.NodeExternalIP {
 			continue
 		}
-		if addr, err := netip.ParseAddr(a.Address); err == nil {
+		if addr, err := netip.ParseAddr(a.Address); err == nil && len(d.Addresses) < maxNodeAddresses {
 			d.Addresses = append(d.Addresses, addr)
 		}
 	}
@@ -121,20 +124,30 @@ type ProtocolPort struct {
 
 // Compile returns the rules of a service on a node, from all of its EndpointSlices.
 func Compile(s *v1.Service, all []*discovery.EndpointSlice, node Node) Rules {
-	r := Rules{Pools: map[string]Pool{}, Frontends: map[Frontend]Action{}}
+	r := newRules()
 	if !isProxied(s) {
 		return r
 	}
 	all = slices.DeleteFunc(slices.Clone(all), isHeadless)
+	index := indexByPort(all)
+	if err := checkLimits(s, index); err != nil {
+		r.Rejected = fmt.Errorf("the Service gets no traffic: %w", err)
+		return r
+	}
 	for _, text := range s.Spec.ClusterIPs {
 		addr, err := netip.ParseAddr(text)
 		if err != nil {
 			continue
 		}
 		r.ClusterIPs = append(r.ClusterIPs, addr)
-		c := compiler{&r, s, addr, node, addressType(addr)}
+		c := compiler{Rules: &r, service: s, addr: addr, node: node, family: addressType(addr)}
+		c.externalIPs, c.balancers = c.addressesIn(s.Spec.ExternalIPs), c.addressesIn(loadBalancerIPs(s))
+		if ranges := c.sourceRanges(); len(ranges) > 0 {
+			c.firewall = "fw-" + nft.Hash(ranges)
+			r.Firewalls[c.firewall] = ranges
+		}
 		for i := range s.Spec.Ports {
-			c.port(&s.Spec.Ports[i], all)
+			c.port(&s.Spec.Ports[i], index)
 		}
 	}
 	slices.SortFunc(r.LocalEndpoints, netip.Addr.Compare)
@@ -143,9 +156,18 @@ func Compile(s *v1.Service, all []*discovery.EndpointSlice, node Node) Rules {
 	return r
 }
 
+func newRules() Rules {
+	return Rules{Pools: map[string]Pool{}, Frontends: map[Frontend]Action{}, Firewalls: map[string][]netip.Prefix{}}
+}
+
 // of returns the rules of one address family.
 func (r Rules) of(f *nft.Family) Rules {
-	some := Rules{Pools: map[string]Pool{}, Frontends: map[Frontend]Action{}}
+	some := newRules()
+	for name, ranges := range r.Firewalls {
+		if f.Has(ranges[0].Addr()) {
+			some.Firewalls[name] = ranges
+		}
+	}
 	for at, front := range r.Frontends {
 		if f.Has(at.Addr) {
 			some.Frontends[at] = front
@@ -191,10 +213,13 @@ type compiler struct {
 	addr    netip.Addr // the cluster address
 	node    Node
 	family  discovery.AddressType
+
+	externalIPs, balancers []netip.Addr
+	firewall               string // of the load balancers
 }
 
-func (c *compiler) port(p *v1.ServicePort, all []*discovery.EndpointSlice) {
-	found := endpointsOf(all, c.family, p)
+func (c *compiler) port(p *v1.ServicePort, index slicesByPort) {
+	found := endpointsOf(index[portKey{c.family, p.Name, p.Protocol}])
 	c.LocalEndpoints = append(c.LocalEndpoints, found.addressesOn(c.node.Name)...)
 	cluster, local, exist := c.pool(p, found.forCluster(c.node)), c.pool(p, found.forNode(c.node.Name)), found.exist()
 
@@ -206,8 +231,8 @@ func (c *compiler) port(p *v1.ServicePort, all []*discovery.EndpointSlice) {
 	if c.service.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal {
 		outside = Action{Pool: local.Name, InternalPool: cluster.Name}
 	}
-	frontends := map[Frontend]Action{c.frontend(OneAddress, c.addr, p, p.Port): withFallback(inside, exist)}
-	c.addExternal(frontends, p, withFallback(outside, exist))
+	frontends := c.external(p, withFallback(outside, exist))
+	frontends[c.frontend(OneAddress, c.addr, p, p.Port)] = withFallback(inside, exist)
 	for at, f := range frontends {
 		c.Frontends[at] = f
 		for _, pool := range []Pool{cluster, local} {
@@ -230,25 +255,33 @@ func withFallback(f Action, exist bool) Action {
 	return f
 }
 
-// addExternal adds the frontends for clients outside of the cluster: external IPs, the
+// external returns the frontends for clients outside of the cluster: external IPs, the
 // node port and load balancers.
-func (c *compiler) addExternal(frontends map[Frontend]Action, p *v1.ServicePort, f Action) {
-	for _, ip := range c.addressesIn(c.service.Spec.ExternalIPs) {
-		frontends[c.frontend(OneAddress, ip, p, p.Port)] = f
-	}
-	if p.NodePort != 0 {
-		frontends[c.frontend(NodePort, c.unspecified(), p, p.NodePort)] = f
-	}
-	f.SourceRanges = c.sourceRanges()
-	balancers := c.addressesIn(loadBalancerIPs(c.service))
-	for _, ip := range balancers {
-		if !c.isNodeAddress(ip) {
-			frontends[c.frontend(OneAddress, ip, p, p.Port)] = f
+func (c *compiler) external(p *v1.ServicePort, f Action) map[Frontend]Action {
+	frontends := map[Frontend]Action{}
+	add := func(at Frontend) {
+		if err := c.node.Protected.check(at); err == nil {
+			frontends[at] = f
+		} else if c.Rejected == nil {
+			c.Rejected = fmt.Errorf("an address of the Service is ignored: %w", err)
 		}
 	}
-	if slices.ContainsFunc(balancers, c.isNodeAddress) && !c.node.UsedPorts[ProtocolPort{p.Protocol, uint16(p.Port)}] {
-		frontends[c.frontend(LoadBalancerPort, c.unspecified(), p, p.Port)] = f
+	for _, ip := range c.externalIPs {
+		add(c.frontend(OneAddress, ip, p, p.Port))
 	}
+	if p.NodePort != 0 {
+		add(c.frontend(NodePort, c.unspecified(), p, p.NodePort))
+	}
+	f.Firewall = c.firewall
+	for _, ip := range c.balancers {
+		switch {
+		case !c.isNodeAddress(ip):
+			add(c.frontend(OneAddress, ip, p, p.Port))
+		case !c.node.UsedPorts[ProtocolPort{p.Protocol, uint16(p.Port)}]:
+			add(c.frontend(LoadBalancerPort, c.unspecified(), p, p.Port))
+		}
+	}
+	return frontends
 }
 
 func (c *compiler) isNodeAddress(a netip.Addr) bool { return slices.Contains(c.node.Addresses, a) }
@@ -275,34 +308,33 @@ func (c *compiler) addressesIn(texts []string) (addrs []netip.Addr) {
 	return addrs
 }
 
-// sourceRanges returns loadBalancerSourceRanges of the compiler's family. If all of them are
-// of the other family, it returns a range that no client has. A node that may use the load
+// sourceRanges returns loadBalancerSourceRanges of the compiler's family, or nil if every client is let in. If all of
+// them are of the other family, it returns a range that no client has. A node that may use the load
 // balancer may do so by each of its addresses, which are its own source where it has them.
-func (c *compiler) sourceRanges() string {
-	if len(c.service.Spec.LoadBalancerSourceRanges) == 0 {
-		return ""
+func (c *compiler) sourceRanges() (ranges []netip.Prefix) {
+	if len(c.service.Spec.LoadBalancerSourceRanges) == 0 || len(c.balancers) == 0 {
+		return nil
 	}
-	var ranges []string
 	for _, text := range c.service.Spec.LoadBalancerSourceRanges {
 		p, err := netip.ParsePrefix(strings.TrimSpace(text))
 		if err != nil || p.Addr().Is4() != c.addr.Is4() {
 			continue
 		}
 		if p.Bits() == 0 {
-			return ""
+			return nil
 		}
-		ranges = append(ranges, p.Masked().String())
-		if slices.ContainsFunc(c.node.Addresses, p.Contains) {
-			for _, ip := range c.addressesIn(loadBalancerIPs(c.service)) {
-				ranges = append(ranges, netip.PrefixFrom(ip, ip.BitLen()).String())
-			}
+		ranges = append(ranges, p.Masked())
+	}
+	if slices.ContainsFunc(ranges, func(p netip.Prefix) bool { return slices.ContainsFunc(c.node.Addresses, p.Contains) }) {
+		for _, ip := range c.balancers {
+			ranges = append(ranges, netip.PrefixFrom(ip, ip.BitLen()))
 		}
 	}
 	if len(ranges) == 0 {
-		return netip.PrefixFrom(c.unspecified(), c.addr.BitLen()).String() // no client's address
+		return []netip.Prefix{netip.PrefixFrom(c.unspecified(), c.addr.BitLen())}
 	}
-	slices.Sort(ranges)
-	return strings.Join(slices.Compact(ranges), ",")
+	slices.SortFunc(ranges, netip.Prefix.Compare)
+	return slices.Compact(ranges)
 }
 
 func (c *compiler) unspecified() netip.Addr {
@@ -325,10 +357,10 @@ func (c *compiler) pool(p *v1.ServicePort, to []netip.AddrPort) Pool {
 	port := fmt.Sprintf("%s/%s %s %d %s", c.service.Namespace, c.service.Name, p.Protocol, p.Port, c.family)
 	if c.service.Spec.SessionAffinity == v1.ServiceAffinityClientIP {
 		// Not the pool: a client stays with its endpoint while others come and go.
-		pool.Affinity = hash(port, string(c.service.UID))
+		pool.Affinity = nft.Hash(port, string(c.service.UID))
 		pool.AffinityTimeout = affinityOf(c.service)
 	}
-	pool.Name = "pool-" + hash(port, to, pool.Affinity, pool.AffinityTimeout)
+	pool.Name = "pool-" + nft.Hash(port, to, pool.Affinity, pool.AffinityTimeout)
 	return pool
 }
 
@@ -340,14 +372,8 @@ func affinityOf(s *v1.Service) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
-func hash(values ...any) string {
-	h := fnv.New64a()
-	fmt.Fprintln(h, values...)
-	return fmt.Sprintf("%016x", h.Sum64())
-}
-
 func healthOf(s *v1.Service, all []*discovery.EndpointSlice, node Node) *HealthCheck {
-	if s.Spec.HealthCheckNodePort == 0 || s.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal {
+	if s.Spec.HealthCheckNodePort == 0 || node.Protected.Ports[uint16(s.Spec.HealthCheckNodePort)] || s.Spec.ExternalTrafficPolicy != v1.ServiceExternalTrafficPolicyLocal {
 		return nil
 	}
 	return &HealthCheck{

@@ -101,8 +101,8 @@ func describeRules(r Rules) string {
 		if f.Fallback == Drop {
 			line += "; others dropped"
 		}
-		if f.SourceRanges != "" {
-			line += "; only from " + f.SourceRanges
+		if f.Firewall != "" {
+			line += "; only from " + strings.Join(texts(r.Firewalls[f.Firewall]), ",")
 		}
 		lines = append(lines, line)
 	}

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"math"
 	"net/netip"
 	"slices"
 
@@ -20,27 +21,63 @@ type endpoint struct {
 
 type endpoints []endpoint
 
-// endpointsOf returns the endpoints of a service's port in one family.
-func endpointsOf(all []*discovery.EndpointSlice, family discovery.AddressType, p *v1.ServicePort) (found endpoints) {
+// portKey identifies the port of a Service in one IP family.
+type portKey struct {
+	family   discovery.AddressType
+	name     string
+	protocol v1.Protocol
+}
+
+// slicePort is a port of an EndpointSlice.
+type slicePort struct {
+	slice     *discovery.EndpointSlice
+	number    uint16
+	addresses int // in the slice
+}
+
+type slicesByPort map[portKey][]slicePort
+
+func indexByPort(all []*discovery.EndpointSlice) slicesByPort {
+	index := slicesByPort{}
 	for _, s := range all {
-		port, ok := portOf(s, p)
-		if !ok || s.AddressType != family {
+		addresses := 0
+		for i := range s.Endpoints {
+			addresses += len(s.Endpoints[i].Addresses)
+		}
+		for _, p := range s.Ports {
+			if p.Port != nil && *p.Port > 0 && *p.Port <= math.MaxUint16 { // the API does not check the range
+				key := portKey{s.AddressType, deref(p.Name, ""), deref(p.Protocol, v1.ProtocolTCP)}
+				index[key] = append(index[key], slicePort{s, uint16(*p.Port), addresses})
+			}
+		}
+	}
+	return index
+}
+
+// of returns the slices of each port of a Service, in both IP families.
+func (index slicesByPort) of(s *v1.Service) (all [][]slicePort) {
+	for _, p := range s.Spec.Ports {
+		all = append(all, index[portKey{discovery.AddressTypeIPv4, p.Name, p.Protocol}], index[portKey{discovery.AddressTypeIPv6, p.Name, p.Protocol}])
+	}
+	return all
+}
+
+// endpointsOf returns the endpoints at these ports. It skips addresses that the kernel would reject, together with
+// the rules of all other services, and loopback addresses, which would expose the node's own.
+func endpointsOf(ports []slicePort) (found endpoints) {
+	for _, p := range ports {
+		if p.addresses == 0 {
 			continue
 		}
-		for i := range s.Endpoints {
-			found = append(found, endpointsAt(&s.Endpoints[i], port)...)
+		for i := range p.slice.Endpoints {
+			for _, e := range endpointsAt(&p.slice.Endpoints[i], p.number) {
+				if a := e.at.Addr(); addressType(a) == p.slice.AddressType && !a.IsLoopback() {
+					found = append(found, e)
+				}
+			}
 		}
 	}
 	return found
-}
-
-func portOf(s *discovery.EndpointSlice, p *v1.ServicePort) (uint16, bool) {
-	for _, ep := range s.Ports {
-		if deref(ep.Name, "") == p.Name && deref(ep.Protocol, v1.ProtocolTCP) == p.Protocol && ep.Port != nil {
-			return uint16(*ep.Port), true
-		}
-	}
-	return 0, false
 }
 
 func endpointsAt(e *discovery.Endpoint, port uint16) (found []endpoint) {

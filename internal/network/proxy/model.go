@@ -13,9 +13,10 @@ import (
 // model says what the nftables table of one family holds for all services. It touches
 // nothing: what a call changes is added to change.
 type model struct {
-	family *nft.Family
-	pods   []netip.Prefix // of all nodes
-	change *nft.Change
+	family   *nft.Family
+	pods     []netip.Prefix // of all nodes
+	reserved []uint16       // TCP ports of this host that no frontend gets
+	change   *nft.Change
 
 	services map[string]rankedRules
 	claims   map[Frontend][]claim
@@ -39,9 +40,17 @@ type claim struct {
 	action Action
 }
 
-func newModel(table nft.TableID, f *nft.Family, pods []netip.Prefix) *model {
+// claimOn returns the claim on a frontend. A cluster IP comes before every external address that equals it.
+func (r rankedRules) claimOn(at Frontend, a Action) claim {
+	if slices.Contains(r.ClusterIPs, at.Addr) {
+		return claim{"", a}
+	}
+	return claim{r.order, a}
+}
+
+func newModel(table nft.TableID, f *nft.Family, pods []netip.Prefix, reserved ...uint16) *model {
 	m := &model{
-		family: f, pods: f.Only(pods), change: nft.NewChange(table), services: map[string]rankedRules{}, claims: map[Frontend][]claim{},
+		family: f, pods: f.Only(pods), reserved: reserved, change: nft.NewChange(table), services: map[string]rankedRules{}, claims: map[Frontend][]claim{},
 		actions: map[Frontend]Action{}, pools: map[string]Pool{}, uses: map[string]int{}, changedUDP: map[Frontend]bool{},
 	}
 	m.addBase()
@@ -62,13 +71,13 @@ func (m *model) setService(service, order string, r Rules) {
 	now := rankedRules{r.of(m.family), order}
 	m.use(now.Rules)
 	for at, action := range now.Frontends {
-		m.claim(at, claim{order, action}, true)
+		m.claim(at, now.claimOn(at, action), true)
 	}
 	for at, action := range old.Frontends {
-		m.claim(at, claim{old.order, action}, false)
+		m.claim(at, old.claimOn(at, action), false)
 	}
 	m.release(old.Rules)
-	if m.services[service] = now; len(now.Frontends) == 0 {
+	if m.services[service] = now; len(now.ClusterIPs) == 0 {
 		delete(m.services, service)
 	}
 }
@@ -90,6 +99,11 @@ func (m *model) last(name string) bool {
 }
 
 func (m *model) use(r Rules) {
+	for name, ranges := range r.Firewalls {
+		if m.first(name) {
+			m.addFirewall(name, ranges)
+		}
+	}
 	for name, p := range r.Pools {
 		for _, e := range p.stickyEndpoints() {
 			m.useStickyEndpoint(e)
@@ -112,6 +126,12 @@ func (m *model) use(r Rules) {
 }
 
 func (m *model) release(r Rules) {
+	for name := range r.Firewalls {
+		if m.last(name) {
+			m.change.DeleteChain(name)
+			m.change.DeleteSet(name)
+		}
+	}
 	for name, p := range r.Pools {
 		if m.last(name) {
 			delete(m.pools, name)
@@ -165,17 +185,11 @@ func (m *model) useChains(a Action) {
 	if e, ok := a.external(); ok && m.first(e.Name()) {
 		m.change.PutChain(m.externalChain(e))
 	}
-	if a.SourceRanges != "" && m.first(a.firewall()) {
-		m.change.PutChain(m.firewallChain(a.firewall(), a.SourceRanges))
-	}
 }
 
 func (m *model) releaseChains(a Action) {
 	if e, ok := a.external(); ok && m.last(e.Name()) {
 		m.change.DeleteChain(e.Name())
-	}
-	if a.SourceRanges != "" && m.last(a.firewall()) {
-		m.change.DeleteChain(a.firewall())
 	}
 }
 
@@ -195,8 +209,6 @@ func (a Action) chain() string {
 	return a.Pool
 }
 
-func (a Action) firewall() string { return "fw-" + hash(a.SourceRanges) }
-
 // External says how packets of external clients go on to pools, see Action.
 type External struct {
 	Pool, InternalPool string
@@ -204,4 +216,4 @@ type External struct {
 }
 
 // Name of its chain, a hash of the contents.
-func (e External) Name() string { return "ext-" + hash(e.Pool, e.InternalPool, e.Masquerade) }
+func (e External) Name() string { return "ext-" + nft.Hash(e.Pool, e.InternalPool, e.Masquerade) }

@@ -69,8 +69,8 @@ func (p Pool) stickyEndpoints() (all []stickyEndpoint) {
 	return all
 }
 
-func (e stickyEndpoint) clients() string { return "clients-" + hash(e.affinity, e.addr) }
-func (e stickyEndpoint) chain() string   { return "endpoint-" + hash(e.affinity, e.addr, e.timeout) }
+func (e stickyEndpoint) clients() string { return "clients-" + nft.Hash(e.affinity, e.addr) }
+func (e stickyEndpoint) chain() string   { return "endpoint-" + nft.Hash(e.affinity, e.addr, e.timeout) }
 
 func (m *model) useStickyEndpoint(e stickyEndpoint) {
 	if m.first(e.clients()) {

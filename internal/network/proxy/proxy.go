@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/network/nft"
 )
@@ -41,16 +42,22 @@ type PacketFilter interface {
 	Apply(...*nft.Change) error
 }
 
-// Config of a Proxy. All fields are required.
+// Config of a Proxy. All fields but ReservedPorts, APIServers and HostAnnotation are required.
 type Config struct {
 	ClusterID string
 	Node      string
 	Pods      []netip.Prefix // of all nodes' pods, a range or more a family
 	Services  []netip.Prefix // says which families there are
-	Filter    PacketFilter
-	Informers informer.Factory
-	Recorder  record.EventRecorder
-	Log       *slog.Logger
+	// ReservedPorts are the TCP ports of the API server, the node API and etcd. No service gets them on a node's address.
+	ReservedPorts []uint16
+	// APIServers are the addresses by which this node reaches a control plane on other hosts.
+	APIServers []netip.AddrPort
+	// HostAnnotation is the annotation of a Node with the address of its host, which its status does not list.
+	HostAnnotation string
+	Filter         PacketFilter
+	Informers      informer.Factory
+	Recorder       record.EventRecorder
+	Log            *slog.Logger
 }
 
 // Validate names the field that is wrong.
@@ -78,13 +85,16 @@ type Proxy struct {
 	changed  chan struct{}
 	applied  applied
 
-	mu              sync.Mutex // guards dirty and all
+	mu              sync.Mutex // guards the fields of this block
 	changedServices map[string]bool
 	allChanged      bool
+	hostsChanged    bool // the addresses of some node
 
 	// Used by Run only.
 	node          Node
-	portConflicts map[string]bool // services whose load balancer's port a program listens on
+	portConflicts map[string]bool   // services whose load balancer's port a program listens on
+	rejections    map[string]string // by service, the last one reported
+	panicked      map[string]bool   // services to compile again
 	healthChecks  map[string]HealthCheck
 	programmed    map[string]time.Time // by service, the newest change of its endpoints that was counted
 	started       time.Time
@@ -101,23 +111,43 @@ func New(config Config) (*Proxy, error) {
 	}
 	p := &Proxy{
 		config: config, services: informer.Services(config.Informers).Lister(), nodes: informer.Nodes(config.Informers).Lister(), slices: endpoints.GetIndexer(),
-		health: newHealthServers(config.Log), changed: make(chan struct{}, 1), changedServices: map[string]bool{}, allChanged: true,
+		health: newHealthServers(config.Log), changed: make(chan struct{}, 1), changedServices: map[string]bool{}, allChanged: true, hostsChanged: true,
+		rejections: map[string]string{}, panicked: map[string]bool{},
 		portConflicts: map[string]bool{}, healthChecks: map[string]HealthCheck{}, programmed: map[string]time.Time{}, started: time.Now(),
 	}
 	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {
 		if len(f.Only(config.Services)) > 0 {
-			p.models = append(p.models, newModel(tableID(f, config.ClusterID), f, config.Pods))
+			p.models = append(p.models, newModel(tableID(f, config.ClusterID), f, config.Pods, config.ReservedPorts...))
 		}
 	}
 	return p, errors.Join(
 		p.watch(informer.Services(config.Informers).Informer(), func(o any) { p.markChanged(keyOf(o.(*v1.Service))) }),
 		p.watch(endpoints, func(o any) { p.markChanged(serviceOf(o)) }),
-		p.watch(informer.Nodes(config.Informers).Informer(), func(o any) {
-			if o.(*v1.Node).Name == config.Node {
-				p.notify()
-			}
-		}),
+		p.watchNodes(informer.Nodes(config.Informers).Informer()),
 	)
+}
+
+// watchNodes ignores updates that change neither addresses nor zone, such as heartbeats.
+func (p *Proxy) watchNodes(i cache.SharedIndexInformer) error {
+	touch := func(any) {
+		p.mu.Lock()
+		p.hostsChanged = true
+		p.mu.Unlock()
+		p.notify()
+	}
+	r, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
+		AddFunc: touch, DeleteFunc: touch,
+		UpdateFunc: func(before, after any) {
+			old, now := before.(*v1.Node), after.(*v1.Node)
+			if !nodeOf(old).equal(nodeOf(now)) || old.Annotations[p.config.HostAnnotation] != now.Annotations[p.config.HostAnnotation] {
+				touch(after)
+			}
+		},
+	})
+	if err == nil {
+		p.synced = append(p.synced, r.HasSyncedChecker())
+	}
+	return err
 }
 
 func keyOf(s *v1.Service) string { return s.Namespace + "/" + s.Name }
@@ -176,7 +206,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-again.C:
-			p.recheckPorts()
+			p.retry()
 			continue
 		case <-p.changed:
 		}
@@ -196,7 +226,12 @@ func (p *Proxy) Run(ctx context.Context) error {
 	}
 }
 
-func (p *Proxy) recheckPorts() {
+// retry marks the services whose rules are incomplete for a reason that no event reports the end of.
+func (p *Proxy) retry() {
+	for key := range p.panicked {
+		p.markChanged(key)
+	}
+	clear(p.panicked)
 	for key := range p.portConflicts {
 		p.markChanged(key)
 	}
@@ -210,7 +245,9 @@ func (p *Proxy) sync() error {
 		return err
 	}
 	for _, key := range keys {
-		p.compile(key)
+		if !contain.Do("proxy", key, func() { p.compile(key) }) {
+			p.panicked[key] = true
+		}
 	}
 	p.syncHealth()
 	err = errors.Join(apply(p.config.Filter, p.models)...)
@@ -237,24 +274,37 @@ func apply(filter PacketFilter, models []*model) (failed []error) {
 	return failed
 }
 
-// takeChanged returns the keys of the services to compile: all, if the Node has changed.
+// takeChanged returns the keys of the services to compile: all if this Node has changed, and those with external
+// addresses if what is protected has.
 func (p *Proxy) takeChanged() (keys []string, err error) {
 	node := Node{Name: p.config.Node}
 	if n, err := p.nodes.Get(p.config.Node); err == nil {
 		node = nodeOf(n)
 	}
 	p.mu.Lock()
-	dirty, all := p.changedServices, p.allChanged || !p.node.equal(node)
-	p.changedServices, p.allChanged = map[string]bool{}, false
+	dirty, all, hosts := p.changedServices, p.allChanged || !p.node.equal(node), p.hostsChanged
+	p.changedServices, p.allChanged, p.hostsChanged = map[string]bool{}, false, false
 	p.mu.Unlock()
+	node.Protected = p.node.Protected
+	external := false
+	if hosts || dirty[apiService] {
+		nodes, err := p.nodes.List(labels.Everything())
+		if err != nil {
+			return nil, err
+		}
+		node.Protected = protectedOf(p.config, nodes, p.slicesOf(apiService))
+		external = !node.Protected.equal(p.node.Protected)
+	}
 	p.node = node
-	if all {
+	if all || external {
 		services, err := p.services.List(labels.Everything())
 		if err != nil {
 			return nil, err
 		}
 		for _, s := range services {
-			dirty[keyOf(s)] = true
+			if all || s.Spec.Type != v1.ServiceTypeClusterIP || len(s.Spec.ExternalIPs) > 0 {
+				dirty[keyOf(s)] = true
+			}
 		}
 	}
 	return slices.Collect(maps.Keys(dirty)), nil
@@ -270,6 +320,7 @@ func (p *Proxy) compile(key string) {
 	node := p.node
 	node.UsedPorts = p.usedPorts(key, s)
 	rules := Compile(s, p.slicesOf(key), node)
+	p.report(key, s, rules.Rejected)
 	order := s.CreationTimestamp.UTC().Format(time.RFC3339) + " " + key
 	for _, m := range p.models {
 		m.setService(key, order, rules)
@@ -277,6 +328,16 @@ func (p *Proxy) compile(key string) {
 	delete(p.healthChecks, key)
 	if rules.HealthCheck != nil {
 		p.healthChecks[key] = *rules.HealthCheck
+	}
+}
+
+// report records an event when the reason for a rejection is new.
+func (p *Proxy) report(key string, s *v1.Service, rejected error) {
+	if rejected == nil {
+		delete(p.rejections, key)
+	} else if text := rejected.Error(); p.rejections[key] != text {
+		p.rejections[key] = text
+		p.config.Recorder.Eventf(s, v1.EventTypeWarning, "RulesRejected", "On node %s, %s", p.node.Name, text)
 	}
 }
 

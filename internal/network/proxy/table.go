@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"net/netip"
-	"strings"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
@@ -56,10 +55,10 @@ func (a Action) fallback() nft.VerdictTarget {
 }
 
 func (a Action) filter() nft.VerdictTarget {
-	if a.SourceRanges == "" {
+	if a.Firewall == "" {
 		return nft.VerdictTarget{}
 	}
-	return nft.Goto(a.firewall())
+	return nft.Goto(a.Firewall)
 }
 
 // setFrontend writes what becomes of packets for a frontend into the verdict maps.
@@ -101,11 +100,13 @@ func (m *model) addBase() {
 	for name, hook := range map[string]*nftables.ChainHook{"firewall": nftables.ChainHookPrerouting, "firewall_output": nftables.ChainHookOutput} {
 		m.base(name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityNATDest-10, m.rulesOf("firewall", nft.NewConnection()))
 	}
+	// Such a packet is on its way to an endpoint, whose address another service may claim as its external IP.
+	translated := nft.Rule{nft.DestinationTranslated(), nft.Return.Do()}
 	for name, hook := range map[string]*nftables.ChainHook{
 		"forward": nftables.ChainHookForward, "input": nftables.ChainHookInput, "output": nftables.ChainHookOutput,
 	} {
 		// Before the rule of the network for addresses that nobody has.
-		m.base("no_endpoints_"+name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityFilter-10, m.rulesOf("no_endpoints", nft.NewConnection()))
+		m.base("no_endpoints_"+name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityFilter-10, append([]nft.Rule{translated}, m.rulesOf("no_endpoints", nft.NewConnection())...))
 	}
 }
 
@@ -136,11 +137,15 @@ func (m *model) base(name string, kind nftables.ChainType, hook *nftables.ChainH
 func (m *model) rulesOf(lookup string, first ...nft.Statement) []nft.Rule {
 	daddr := m.family.Daddr()
 	rule := func(s ...nft.Statement) nft.Rule { return append(append(nft.Rule{}, first...), s...) }
-	return []nft.Rule{
+	var rules []nft.Rule
+	for _, port := range m.reserved { // on every address of this host, also those that Protected does not know
+		rules = append(rules, rule(nft.Protocol.Is(unix.IPPROTO_TCP), nft.Dport.Between(port, port), nft.ToThisNode(), nft.Return.Do()))
+	}
+	return append(rules,
 		rule(nft.VerdictMap(lookup, daddr, nft.Protocol, nft.Dport)),
 		rule(m.family.ToReachableNode(), nft.VerdictMap(lookup+frontendKinds[NodePort], nft.Protocol, nft.Dport)),
 		rule(daddr.NotIn(m.family.Loopback), nft.ToThisNode(), nft.VerdictMap(lookup+frontendKinds[LoadBalancerPort], nft.Protocol, nft.Dport)),
-	}
+	)
 }
 
 // externalChain sends on the packets of external clients, see Action.
@@ -162,14 +167,12 @@ func (m *model) externalChain(e External) nft.Chain {
 	return c
 }
 
-// firewallChain lets only some sources through.
-func (m *model) firewallChain(name, ranges string) nft.Chain {
-	c := nft.Chain{Name: name}
-	for text := range strings.SplitSeq(ranges, ",") {
-		c.Rules = append(c.Rules, nft.Rule{m.family.Saddr().In(netip.MustParsePrefix(text)), nft.Return.Do()})
-	}
-	c.Rules = append(c.Rules, nft.Rule{nft.Drop.Do()})
-	return c
+// addFirewall adds a chain that lets only some sources through, and a set of them with the same name.
+func (m *model) addFirewall(name string, sources []netip.Prefix) {
+	set, elements := m.family.RangeSet("", nft.RangesOf(sources))
+	set.Name = name
+	m.change.PutSet(set, elements...)
+	m.change.PutChain(nft.Chain{Name: name, Rules: []nft.Rule{{nft.NotInSet(name, m.family.Saddr()), nft.Drop.Do()}}})
 }
 
 func protocolNumber(p v1.Protocol) uint8 {

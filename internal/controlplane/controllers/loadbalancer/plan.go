@@ -29,6 +29,9 @@ const (
 // what they have not assigned, as often as it comes back.
 const retakeAfter = 5 * time.Minute
 
+// maxNodeAddresses bounds what one node, which writes its own status, adds to every Service.
+const maxNodeAddresses = 16
+
 // isManaged reports whether this controller is responsible for a Service.
 func isManaged(s *v1.Service) bool {
 	return s.Spec.Type == v1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil && s.DeletionTimestamp == nil
@@ -128,12 +131,20 @@ func withdrawn(s *v1.Service) v1.ServiceStatus {
 // conflictWith names an older Service with one of the same ports. Since all nodes serve all Services, a port belongs to
 // one of them.
 func conflictWith(s *v1.Service, managed []*v1.Service) string {
+	type port struct {
+		number   int32
+		protocol v1.Protocol
+	}
+	wanted := make(map[port]bool, len(s.Spec.Ports))
+	for _, p := range s.Spec.Ports {
+		wanted[port{p.Port, p.Protocol}] = true
+	}
 	for _, other := range managed {
 		if other.UID == s.UID || compareAge(other, s) > 0 {
 			continue
 		}
-		for _, p := range s.Spec.Ports {
-			if slices.ContainsFunc(other.Spec.Ports, func(o v1.ServicePort) bool { return o.Port == p.Port && o.Protocol == p.Protocol }) {
+		for _, p := range other.Spec.Ports {
+			if wanted[port{p.Port, p.Protocol}] {
 				return fmt.Sprintf("port %d/%s is used by the load balancer of Service %s/%s", p.Port, p.Protocol, other.Namespace, other.Name)
 			}
 		}
@@ -173,13 +184,16 @@ func addressesOf(n *v1.Node) []netip.Addr {
 	for _, kind := range []v1.NodeAddressType{v1.NodeExternalIP, v1.NodeInternalIP} {
 		var found []netip.Addr
 		for _, a := range n.Status.Addresses {
-			if address, err := netip.ParseAddr(a.Address); err == nil && a.Type == kind {
+			if address, err := netip.ParseAddr(a.Address); err == nil && a.Type == kind && isRoutable(address) {
 				found = append(found, address)
 			}
 		}
 		if len(found) > 0 {
-			return found
+			return found[:min(len(found), maxNodeAddresses)]
 		}
 	}
 	return nil
 }
+
+// isRoutable reports whether clients on other hosts can use an address.
+func isRoutable(a netip.Addr) bool { return a.IsGlobalUnicast() && !a.Is4In6() && a.Zone() == "" }
