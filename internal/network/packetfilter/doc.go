@@ -15,5 +15,6 @@
 // and services carry nft.AcceptMark, and a rule that accepts the mark stands in every
 // foreign base chain that can drop or reject (firewalls.go). These rules bear the
 // cluster's name as their comment, are put back when the firewall is reloaded or
-// starts later, and are removed by Remove.
+// starts later, and are removed by Remove. firewalld 2.2 and newer lets nobody else change
+// its table, and is configured through D-Bus instead (firewalld.go).
 package packetfilter

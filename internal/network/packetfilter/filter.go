@@ -19,7 +19,7 @@ const (
 	// settleDelay is how long changes by others are collected before they are looked
 	// at: a firewall that starts makes dozens of transactions.
 	settleDelay = 100 * time.Millisecond
-	// retryDelay is the pause before a repair that the kernel refused is tried again.
+	// retryDelay is the first pause before a repair that the kernel refused is tried again.
 	retryDelay = time.Second
 	// checkPeriod is how often everything is checked without a report: the kernel does not
 	// report changes of ip_tables.
@@ -41,7 +41,8 @@ type Filter struct {
 	mu     sync.Mutex // guards tables, and lets one transaction at a time through
 	tables map[nft.TableID]*table
 
-	problem atomic.Pointer[error]
+	peersChanged chan struct{} // other firewalls may need the hosts of new nodes
+	problem      atomic.Pointer[error]
 }
 
 // table is what is wanted of a table.
@@ -56,7 +57,7 @@ func New(c Config) (*Filter, error) {
 	if c.ClusterID == "" || c.Log == nil {
 		return nil, errors.New("packetfilter: ClusterID and Log are required")
 	}
-	return &Filter{config: c, tables: map[nft.TableID]*table{}, socket: socketOptions{ports: map[uint32]bool{}}}, nil
+	return &Filter{config: c, peersChanged: make(chan struct{}, 1), tables: map[nft.TableID]*table{}, socket: socketOptions{ports: map[uint32]bool{}}}, nil
 }
 
 // Apply makes the changes in the kernel, in one transaction. After an error the
@@ -80,6 +81,12 @@ func (f *Filter) Apply(changes ...*nft.Change) error {
 			continue
 		}
 		changed = append(changed, t)
+		if len(added.Elements[nft.TunnelPeers])+len(removed.Elements[nft.TunnelPeers]) > 0 {
+			select {
+			case f.peersChanged <- struct{}{}:
+			default:
+			}
+		}
 		if t.installed {
 			tx.update(added, removed)
 		} else {
@@ -146,20 +153,27 @@ func (f *Filter) Run(ctx context.Context) error {
 	check := time.NewTicker(checkPeriod)
 	defer check.Stop()
 	changed := map[nft.TableID]bool{}
-	for {
-		err := errors.Join(f.repair(changed), f.openFirewalls())
+	for delay := retryDelay; ; {
+		err := f.repair(changed)
+		if err == nil {
+			clear(changed)
+		}
+		err = errors.Join(err, f.openFirewalls())
+		if err != nil && fmt.Sprint(f.Problem()) != err.Error() {
+			f.config.Log.Warn("The packet filter is not complete", "err", err)
+		}
 		f.problem.Store(&err)
 		var retry <-chan time.Time
 		if err != nil {
-			f.config.Log.Warn("The packet filter is not complete", "err", err)
-			retry = time.After(retryDelay)
+			retry, delay = time.After(delay), min(2*delay, checkPeriod)
 		} else {
-			clear(changed)
+			delay = retryDelay
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-retry:
+		case <-f.peersChanged:
 		case <-check.C:
 			f.missing().addTo(changed)
 		case by, ok := <-changes:

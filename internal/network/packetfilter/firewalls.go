@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -134,28 +135,56 @@ func isMarked(r *nftables.Rule, want string) bool {
 // openFirewalls has every foreign chain that can drop packets accept those of pods and
 // services first. Chains that have the rule are left alone.
 func (f *Filter) openFirewalls() error {
+	owned, err := f.insertAcceptRules()
+	for table := range owned {
+		err = errors.Join(err, f.openOwned(table)) // without the lock: firewalld can take seconds
+	}
+	return err
+}
+
+// insertAcceptRules returns the tables that can drop packets and that only their owner may change.
+func (f *Filter) insertAcceptRules() (owned tableSet, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	conn, err := f.connect()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	all, err := readRuleset(conn, f.hasIPv6())
 	if err != nil {
-		return err
+		return nil, err
 	}
+	owned = tableSet{}
 	var failed []error
 	for _, c := range all.filters() {
 		opened, err := f.open(all, c)
 		if opened {
 			f.config.Log.Info("Another firewall drops packets; it now accepts those of pods and services", "table", c.Table.Name, "chain", c.Name)
 		}
-		failed = append(failed, err)
+		if table := (nft.TableID{Family: c.Table.Family, Name: c.Table.Name}); errors.Is(err, syscall.EPERM) && ownedTables(conn)[table] {
+			owned[table] = true
+		} else {
+			failed = append(failed, err)
+		}
 	}
 	if f.config.NetNS == 0 {
 		failed = append(failed, openLegacy(comment(f.config.ClusterID)))
 	}
-	return errors.Join(failed...)
+	return owned, errors.Join(failed...)
+}
+
+// ownedTables returns the tables with NFT_TABLE_F_OWNER, as far as they can be listed.
+func ownedTables(conn *nftables.Conn) tableSet {
+	// The library does not convert the flags from network byte order.
+	owner := binary.NativeEndian.Uint32([]byte{0, 0, 0, 2})
+	owned := tableSet{}
+	tables, _ := conn.ListTables()
+	for _, t := range tables {
+		if t.Flags&owner != 0 {
+			owned[nft.TableID{Family: t.Family, Name: t.Name}] = true
+		}
+	}
+	return owned
 }
 
 // hasIPv6 reports whether the cluster has rules for IPv6. The caller holds the lock.
@@ -225,5 +254,8 @@ func closeFirewalls(conn *nftables.Conn, clusterID string) error {
 	if err := conn.Flush(); err != nil {
 		return fmt.Errorf("remove rules from other firewalls: %w", err)
 	}
-	return closeLegacy(comment(clusterID))
+	if ownedTables(conn)[nft.TableID{Family: nftables.TableFamilyINet, Name: firewalldTable}] {
+		err = closeFirewalld(clusterID)
+	}
+	return errors.Join(err, closeLegacy(comment(clusterID)))
 }

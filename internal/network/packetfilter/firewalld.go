@@ -1,0 +1,168 @@
+package packetfilter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+const (
+	firewalldTable = "firewalld"
+	firewalldName  = "org.fedoraproject.FirewallD1"
+	firewalldPath  = "/org/fedoraproject/FirewallD1"
+	// trustedZone is built in and accepts everything, like the zone that Docker creates for its bridges.
+	trustedZone = "trusted"
+	// firewalldTimeout bounds a session. Calls wait while firewalld reloads.
+	firewalldTimeout = 15 * time.Second
+)
+
+// firewalld is a session with firewalld's D-Bus interface (firewalld.dbus(5)), the only way to change its table once it
+// owns it. Only the runtime configuration is changed. A reload discards that and rewrites the table, which the nftables
+// monitor reports, so Run applies it again.
+type firewalld struct {
+	ctx       context.Context
+	object    dbus.BusObject
+	clusterID string
+}
+
+// errNoFirewalld means that the owner of the table does not respond on the system bus.
+var errNoFirewalld = errors.New("firewalld does not respond on the system D-Bus")
+
+func withFirewalld(clusterID string, do func(firewalld) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), firewalldTimeout)
+	defer cancel()
+	conn, err := dbus.ConnectSystemBus(dbus.WithContext(ctx))
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNoFirewalld, err)
+	}
+	defer conn.Close()
+	d := firewalld{ctx, conn.Object(firewalldName, firewalldPath), clusterID}
+	if err := d.call("getDefaultZone").Err; err != nil {
+		return fmt.Errorf("%w: %w", errNoFirewalld, err)
+	}
+	return do(d)
+}
+
+func (d firewalld) call(method string, args ...any) *dbus.Call {
+	return d.object.CallWithContext(d.ctx, firewalldName+"."+method, dbus.FlagNoAutoStart, args...)
+}
+
+// clusterLinks returns the links that the packets of pods arrive by, in firewalld's syntax.
+func clusterLinks(clusterID string) []string {
+	return []string{nft.PodLinkPrefix(clusterID) + "+", nft.VXLANLink(clusterID), nft.WireGuardLink(clusterID)}
+}
+
+// open has firewalld accept the packets of pods, and the tunnels of these peers. A link that the administrator has put
+// into another zone stays there.
+func (d firewalld) open(peers []netip.Addr) error {
+	return errors.Join(d.moveLinks("", "zone.addInterface"), d.setPeers(peers))
+}
+
+// close undoes open.
+func (d firewalld) close() error {
+	return errors.Join(d.moveLinks(trustedZone, "zone.removeInterface"), d.setPeers(nil))
+}
+
+// moveLinks calls method with trustedZone for each of the cluster's links that is in zone from; "" = in none.
+func (d firewalld) moveLinks(from, method string) error {
+	for _, link := range clusterLinks(d.clusterID) {
+		var zone string
+		err := d.call("zone.getZoneOfInterface", link).Store(&zone)
+		if err == nil && zone == from {
+			err = d.call(method, trustedZone, link).Err
+		}
+		if err != nil {
+			return fmt.Errorf("zone of %s: %w", link, err)
+		}
+	}
+	return nil
+}
+
+// setPeers updates the default zone and all active ones, since any may contain the link to a peer.
+func (d firewalld) setPeers(peers []netip.Addr) error {
+	var fallback string
+	var active map[string]map[string][]string
+	if err := errors.Join(d.call("getDefaultZone").Store(&fallback), d.call("zone.getActiveZones").Store(&active)); err != nil {
+		return fmt.Errorf("list zones: %w", err)
+	}
+	delete(active, fallback)
+	for _, zone := range append(slices.Collect(maps.Keys(active)), fallback) {
+		if err := d.setPeersIn(zone, peers); err != nil {
+			return fmt.Errorf("rich rules of zone %s: %w", zone, err)
+		}
+	}
+	return nil
+}
+
+func (d firewalld) setPeersIn(zone string, peers []netip.Addr) error {
+	// A rich rule has no comment, so its priority identifies the cluster. A positive one yields to the administrator's rules.
+	prefix := fmt.Sprintf(`rule priority="%d" `, 10000+crc32.ChecksumIEEE([]byte(d.clusterID))%20000)
+	suffix := fmt.Sprintf(` port port="%d-%d" protocol="udp" accept`, nft.VXLANPort, nft.WireGuardPort)
+	missing := map[string]bool{}
+	for _, a := range peers {
+		family := "ipv6"
+		if a.Is4() {
+			family = "ipv4"
+		}
+		missing[fmt.Sprintf(`%sfamily="%s" source address="%s"%s`, prefix, family, a, suffix)] = true
+	}
+	var rules []string
+	if err := d.call("zone.getRichRules", zone).Store(&rules); err != nil {
+		return err
+	}
+	var failed []error
+	for _, rule := range rules {
+		if !missing[rule] && strings.HasPrefix(rule, prefix) && strings.HasSuffix(rule, suffix) {
+			failed = append(failed, d.call("zone.removeRichRule", zone, rule).Err)
+		}
+		delete(missing, rule)
+	}
+	for rule := range missing {
+		failed = append(failed, d.call("zone.addRichRule", zone, rule, int32(0)).Err) // 0: no timeout
+	}
+	return errors.Join(failed...)
+}
+
+// openOwned opens a table that only the process that created it may change, or says what the user can do.
+func (f *Filter) openOwned(table nft.TableID) error {
+	if table.Name != firewalldTable {
+		return fmt.Errorf("another process owns the nftables table %s, which may drop the packets of pods: have it begin its input, forward and output chains with `meta mark & %#x != 0 accept comment %q`",
+			table, nft.AcceptMark, comment(f.config.ClusterID))
+	}
+	if err := withFirewalld(f.config.ClusterID, func(d firewalld) error { return d.open(f.tunnelPeers()) }); err != nil {
+		return fmt.Errorf("firewalld rejects the packets of pods, and configuring it failed (%w): set NftablesTableOwner=no in /etc/firewalld/firewalld.conf and restart firewalld", err)
+	}
+	return nil
+}
+
+// tunnelPeers returns the host addresses of other nodes.
+func (f *Filter) tunnelPeers() (peers []netip.Addr) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, t := range f.tables {
+		for _, e := range t.Elements[nft.TunnelPeers] {
+			if a, ok := netip.AddrFromSlice([]byte(e.Key)); ok {
+				peers = append(peers, a)
+			}
+		}
+	}
+	return peers
+}
+
+// closeFirewalld removes the cluster's settings. They do not outlive firewalld, so its absence is no error.
+func closeFirewalld(clusterID string) error {
+	if err := withFirewalld(clusterID, firewalld.close); err != nil && !errors.Is(err, errNoFirewalld) {
+		return fmt.Errorf("firewalld: %w", err)
+	}
+	return nil
+}
