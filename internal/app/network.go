@@ -1,16 +1,19 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"net/netip"
+	"strconv"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/proa-project/proa/internal/app/adapter"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
+	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/network/cni"
 	"github.com/proa-project/proa/internal/network/packetfilter"
@@ -21,11 +24,7 @@ import (
 
 // openNetwork sets up the node's side of the network, with its packet filter.
 func (s *system) openNetwork() (err error) {
-	check := s.cluster.Ranges.Check
-	if s.config.CNI.ConfDir != "" || s.config.CRISocket != "" {
-		check = s.cluster.Ranges.CheckWithCNI
-	}
-	if err := check(s.layout.ID); err != nil {
+	if err := s.cluster.Ranges.Check(s.layout.ID); err != nil {
 		return err
 	}
 	filter, err := packetfilter.New(packetfilter.Config{ClusterID: s.layout.ID, Log: s.log})
@@ -41,11 +40,14 @@ func (s *system) openNetwork() (err error) {
 		ports = append(ports, uint16(s.cluster.APIPort))
 	}
 	err = s.network.pods.fill(podnet.New(podnet.Config{
-		ClusterID: s.layout.ID,
-		Subnets:   s.cluster.Subnets(),
-		StateDir:  s.layout.Network(),
-		Filter:    s.network.filter.get(),
-		NodePorts: ports,
+		ClusterID:     s.layout.ID,
+		Subnets:       s.cluster.Subnets(),
+		StateDir:      s.layout.Network(),
+		Filter:        s.network.filter.get(),
+		NodePorts:     ports,
+		ReservedPorts: s.reservedPorts(),
+		MTU:           s.cluster.Network.PodMTU,
+		ForeignPods:   !s.podRange().BuiltInIPAM,
 	}))
 	if err != nil {
 		return err
@@ -56,6 +58,46 @@ func (s *system) openNetwork() (err error) {
 	return err
 }
 
+// reservedPorts returns this host's TCP ports that no Service or pod may take over. That of etcd is reserved before a
+// second server joins, when it starts to listen.
+func (s *system) reservedPorts() (ports []uint16) {
+	if s.role.hasNode() {
+		ports = append(ports, uint16(s.kubeletPort()))
+	}
+	if s.role.hasControlPlane() {
+		ports = append(ports, uint16(s.cluster.APIPort))
+		if s.cluster.Etcd == nil {
+			ports = append(ports, uint16(cmp.Or(s.cluster.EtcdPort, etcdmember.DefaultEtcdPort)))
+		}
+	}
+	return ports
+}
+
+// remoteAPIServers returns the address by which an agent reaches the control plane, if it can be resolved now.
+func (s *system) remoteAPIServers(ctx context.Context) []netip.AddrPort {
+	if s.role != RoleAgent {
+		return nil
+	}
+	port, err := strconv.ParseUint(s.node.member.get().ServerPort(), 10, 16)
+	server := s.hostAddrs(ctx).Server
+	if err != nil || !server.IsValid() {
+		return nil
+	}
+	return []netip.AddrPort{netip.AddrPortFrom(server, uint16(port))}
+}
+
+// networkProblem returns what on this host keeps pods from using the network, with the remedy.
+func (s *system) networkProblem() error {
+	if s.network.pods.get() == nil {
+		return nil
+	}
+	err := cmp.Or(s.network.filter.get().Problem(), s.network.pods.get().Problem())
+	if tunnel := s.network.tunnel.get(); err == nil && tunnel != nil {
+		err = tunnel.Problem()
+	}
+	return err
+}
+
 // startPeers keeps the pods of all other nodes reachable.
 func (p *nodeAgent) startPeers(ctx context.Context, components *errgroup.Group) error {
 	// All nodes of a cluster know its CA, and no other cluster has it.
@@ -63,9 +105,12 @@ func (p *nodeAgent) startPeers(ctx context.Context, components *errgroup.Group) 
 	nodes := informer.Nodes(p.kube.informers)
 	lister := nodes.Lister()
 	p.node.nodes.set(&lister)
+	tunnel := podnet.NewTunnel(p.layout.ID, binary.BigEndian.Uint32(id[:]), p.cluster.PodRanges(), p.network.filter.get())
+	tunnel.RequireEncryption = p.cluster.Network.RequireEncryption
+	p.network.tunnel.set(tunnel)
 	peers, err := podnet.NewPeers(podnet.PeersConfig{
-		Node: p.cluster.Node, PodCIDRs: p.cluster.PodRanges(), Nodes: nodes,
-		Tunnel: podnet.NewTunnel(p.layout.ID, binary.BigEndian.Uint32(id[:]), p.cluster.PodRanges(), p.network.filter.get()),
+		Node: p.cluster.Node, PodCIDRs: p.cluster.PodRanges(), Cluster: p.cluster.Ranges, Nodes: nodes,
+		Tunnel: tunnel,
 		Grow:   p.growPodRanges,
 		Remote: p.role == RoleAgent, Addrs: p.hostAddrs,
 		Announce: p.registrar.Annotate,

@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/proa-project/proa/internal/network/dns"
+	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/network/proxy"
 )
 
@@ -14,6 +15,7 @@ import (
 func (s *system) startServices(ctx context.Context, clients *kubeClients, components *errgroup.Group) error {
 	services, err := proxy.New(proxy.Config{
 		ClusterID: s.layout.ID, Node: s.cluster.Node, Pods: s.cluster.Ranges.Clusters(), Services: s.cluster.Ranges.Services(),
+		ReservedPorts: s.reservedPorts(), APIServers: s.remoteAPIServers(ctx), HostAnnotation: podnet.MachineAnnotation,
 		Filter: s.network.filter.get(), Informers: clients.informers, Recorder: clients.recorder("kube-proxy", s.cluster.Node), Log: s.log,
 	})
 	if err != nil {
@@ -25,7 +27,7 @@ func (s *system) startServices(ctx context.Context, clients *kubeClients, compon
 	}
 	err = s.network.dns.fill(dns.New(dns.Config{
 		Addrs: s.cluster.NodeAddrs(), ServiceIPs: s.cluster.DNSAddrs(), Domain: s.node.settings.ClusterDomain, ClusterRanges: s.cluster.Ranges.All(),
-		ResolvConf: s.node.settings.ResolvConf, Informers: clients.informers, Log: s.log,
+		ForeignPods: !s.podRange().BuiltInIPAM, ResolvConf: s.node.settings.ResolvConf, Informers: clients.informers, Log: s.log,
 	}))
 	if err != nil {
 		return err

@@ -19,6 +19,9 @@ func (s *system) status() control.Status {
 		if err == nil && s.role == RoleAgent {
 			err = s.node.member.get().Reachable(context.Background())
 		}
+		if err == nil {
+			err = s.networkProblem()
+		}
 		if err != nil {
 			st.Problem = err.Error()
 		}

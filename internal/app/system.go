@@ -91,6 +91,7 @@ type runtimeSlots struct {
 type networkSlots struct {
 	filter   slot[packetfilter.Filter]
 	pods     slot[podnet.Network]
+	tunnel   slot[podnet.Tunnel]
 	plugins  slot[cni.Network]
 	dns      slot[dns.Server]
 	policies slot[policy.Controller] // only for a node with the built-in runtime

@@ -123,6 +123,8 @@ func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 	f.StringVar(&server.CRISocket, "container-runtime-endpoint", "", "CRI socket of another runtime, like unix:///run/containerd/containerd.sock, or \"own\" (default: the one used before, or our own)")
 	f.StringVar(&server.CNI.ConfDir, "cni-conf-dir", "", "folder of CNI configurations, like /etc/cni/net.d, whose plugins give pods their network, or \"own\" (default: the one used before, or our own network)")
 	f.StringSliceVar(&server.CNI.PluginDirs, "cni-bin-dir", nil, "folders of CNI plugins (default /opt/cni/bin,/usr/lib/cni)")
+	f.StringVar(&server.Network.PodMTU, "pod-mtu", "", "MTU of new pods, or \"auto\" for that of the host's default route (default: the one used before, or auto)")
+	f.StringVar(&server.Network.Encryption, "pod-encryption", "", "\"required\" to reach other nodes by WireGuard only, or \"auto\" to fall back to plaintext (default: as before, or auto)")
 	f.TextVar(&server.NodeIP, "node-ip", netip.Addr{}, "address at which other machines reach this one (default: the one that leads to the server)")
 	f.Var((*file)(&c.File), "config", "KubeletConfiguration file of the node (default: kubelet.yaml in the data folder, if it is there)")
 	f.StringVar(&c.Name, "node-name", "", "name of a new node (default: the host's)")

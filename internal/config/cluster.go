@@ -33,6 +33,8 @@ type Cluster struct {
 	Runtime string `json:"runtime,omitempty"`
 	// CNI names the CNI plugins used last; the zero value means the built-in network.
 	CNI CNI `json:"cni,omitzero"`
+	// Network holds the settings of --pod-mtu and --pod-encryption.
+	Network Network `json:"network,omitzero"`
 	// Server is set on a node whose control plane runs on another host: the URL of the API
 	// server. Ranges come from that server too.
 	Server string `json:"server,omitempty"`

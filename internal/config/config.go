@@ -18,6 +18,7 @@ type Config struct {
 	Kubeconfig string // file to add the cluster to; "" = the calling user's
 	CRISocket  string // of an external runtime; "" = the built-in one
 	CNI        CNI
+	Network    NetworkFlags
 	Etcd       Etcd
 	Join       Join       // the remote control plane to join, if any
 	NodeIP     netip.Addr // address for other nodes; invalid = detected

@@ -18,6 +18,10 @@ import (
 // LoadCluster reads cluster.json and applies the flags in want to it. For a new cluster it creates
 // the file, with address ranges that overlap none of others.
 func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
+	network, err := Network{}.with(want.Network) // for a new cluster.json
+	if err != nil {
+		return Cluster{}, err
+	}
 	path := want.Layout.Cluster()
 	c, err := ReadCluster(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -28,9 +32,9 @@ func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
 		return Cluster{}, err
 	case errors.Is(err, fs.ErrNotExist) && want.Join.Server != "":
 		node, err := nodeName(want.Node.Name)
-		return Cluster{Node: node, Server: want.Join.Server}, err // registerNode saves it after the server has accepted the node
+		return Cluster{Node: node, Server: want.Join.Server, Network: network}, err // registerNode saves it after the server has accepted the node
 	case errors.Is(err, fs.ErrNotExist):
-		return createCluster(path, want, others)
+		return createCluster(path, want, network, others)
 	case err != nil:
 		return Cluster{}, err
 	}
@@ -70,18 +74,22 @@ func (c Cluster) apply(path string, want Config) (Cluster, error) {
 		}
 		c.Etcd = &want.Etcd
 	}
+	var err error
+	if c.Network, err = c.Network.with(want.Network); err != nil {
+		return Cluster{}, err
+	}
 	if reflect.DeepEqual(c, before) {
 		return c, nil
 	}
 	before.Version = c.Version
-	err := c.Save(path)
+	err = c.Save(path)
 	if errors.Is(err, syscall.ENOSPC) && reflect.DeepEqual(c, before) {
 		err = nil // only the release is new: a later start notes it
 	}
 	return c, err
 }
 
-func createCluster(path string, want Config, others []podnet.Ranges) (Cluster, error) {
+func createCluster(path string, want Config, network Network, others []podnet.Ranges) (Cluster, error) {
 	ranges, err := podnet.RangesOf(want.ClusterCIDRs, want.ServiceCIDRs)
 	if err == nil {
 		ranges, err = podnet.ChooseRanges(ranges, others...)
@@ -93,7 +101,7 @@ func createCluster(path string, want Config, others []podnet.Ranges) (Cluster, e
 	if err != nil {
 		return Cluster{}, err
 	}
-	c := Cluster{Mark: layout.CurrentMark(), Node: node, APIPort: cmp.Or(want.APIPort, DefaultAPIPort), Ranges: ranges}
+	c := Cluster{Mark: layout.CurrentMark(), Node: node, APIPort: cmp.Or(want.APIPort, DefaultAPIPort), Ranges: ranges, Network: network}
 	if len(want.Etcd.Endpoints) > 0 {
 		c.Etcd = &want.Etcd
 	}

@@ -26,11 +26,7 @@ type PodNetwork struct {
 var _ cri.Network = PodNetwork{}
 
 func (n PodNetwork) Attach(ctx context.Context, r cri.AttachRequest) ([]netip.Addr, error) {
-	attach := n.attachBuiltIn
-	if n.ByPlugins {
-		attach = n.attachByPlugins
-	}
-	addrs, err := attach(ctx, r)
+	addrs, err := n.attach(ctx, r)
 	if err == nil && n.Policies != nil {
 		err = n.Policies.Attach(ctx, policy.Attachment{
 			Sandbox: r.SandboxID, ID: r.UID, Namespace: r.Namespace, Name: r.Name, Labels: r.Labels, Static: isStatic(r.Annotations), Addrs: addrs,
@@ -47,7 +43,7 @@ func isStatic(annotations map[string]string) bool {
 	return source != "" && source != "api"
 }
 
-func (n PodNetwork) attachBuiltIn(ctx context.Context, r cri.AttachRequest) ([]netip.Addr, error) {
+func (n PodNetwork) attach(ctx context.Context, r cri.AttachRequest) ([]netip.Addr, error) {
 	ports := make([]podnet.HostPort, 0, len(r.PortMappings))
 	for _, m := range r.PortMappings {
 		p, err := hostPort(m)
@@ -56,7 +52,13 @@ func (n PodNetwork) attachBuiltIn(ctx context.Context, r cri.AttachRequest) ([]n
 		}
 		ports = append(ports, p)
 	}
-	return n.BuiltIn.Attach(ctx, r.SandboxID, r.NetNS, ports)
+	if !n.ByPlugins {
+		return n.BuiltIn.Attach(ctx, r.SandboxID, r.NetNS, ports)
+	}
+	if err := n.BuiltIn.CheckHostPorts(ports); err != nil {
+		return nil, err
+	}
+	return n.attachByPlugins(ctx, r)
 }
 
 func hostPort(m *runtimeapi.PortMapping) (podnet.HostPort, error) {

@@ -27,5 +27,8 @@
 //	10.42.4.128/25 ┴▶ proaw<cluster> ─ WireGuard, once the other node has answered ─▶ the same
 //
 // The narrower routes win while they are there, so packets go unencrypted where either machine has
-// no WireGuard or something between them stops it.
+// no WireGuard or something between them stops it. Tunnel.RequireEncryption disables that fallback.
+//
+// Pods and other nodes are not trusted: guards.go drops packets with forged addresses, and
+// peer_claims.go checks what nodes publish about themselves.
 package podnet

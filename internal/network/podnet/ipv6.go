@@ -7,20 +7,51 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 
+	"github.com/google/nftables"
 	"github.com/vishvananda/netlink"
+
+	"github.com/proa-project/proa/internal/network/nft"
 )
 
 // ipv6Settings has a folder for each link of the machine, besides "all" and "default".
 const ipv6Settings = "/proc/sys/net/ipv6/conf"
 
-// CheckIPv6 returns an error if the kernel has no IPv6.
+// CheckIPv6 returns an error if the kernel cannot run a cluster with IPv6.
 func CheckIPv6() error {
 	if _, err := os.Stat(ipv6Settings); errors.Is(err, fs.ErrNotExist) {
 		return errors.New("the kernel of this machine has no IPv6 (boot parameter ipv6.disable=1?): leave out the IPv6 ranges")
 	}
+	return checkIPv6Lookups()
+}
+
+// checkIPv6Lookups returns an error if nftables cannot look up IPv6 routes, as in some WSL2 kernels. It adds a rule and
+// deletes it in the same transaction, which changes nothing.
+func checkIPv6Lookups() error {
+	conn, err := nftables.New()
+	if err != nil {
+		return err
+	}
+	table := conn.AddTable(&nftables.Table{Family: nftables.TableFamilyIPv6, Name: "proa-probe"})
+	chain := conn.AddChain(&nftables.Chain{Table: table, Name: "probe"})
+	conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: nft.ToThisNode().Exprs})
+	conn.DelTable(table)
+	return explainIPv6Lookups(conn.Flush())
+}
+
+// explainIPv6Lookups ignores errors that say nothing about the kernel, such as missing permissions.
+func explainIPv6Lookups(err error) error {
+	if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.EAFNOSUPPORT) {
+		return fmt.Errorf("the kernel lacks CONFIG_NFT_FIB_IPV6, which IPv6 clusters need (%w): run `modprobe nft_fib_ipv6`, use another kernel, or leave out the IPv6 ranges", err)
+	}
 	return nil
+}
+
+func (c Config) hasIPv6() bool {
+	return slices.ContainsFunc(c.Subnets, func(s Subnet) bool { return s.Pods.Addr().Is6() })
 }
 
 func setIPv6(link, setting, value string) error {
@@ -33,15 +64,6 @@ func setIPv6(link, setting, value string) error {
 		return fmt.Errorf("set %s of %s to %s: %w", setting, link, value, err)
 	}
 	return nil
-}
-
-// ignoreRouters keeps a pod from telling the node new routes and addresses, which Linux accepts
-// by default from any neighbour, also where pods have no IPv6 address.
-func ignoreRouters(link string) error {
-	if err := setIPv6(link, "accept_ra", "0"); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil // the kernel has no IPv6, or the link has gone
 }
 
 // enableIPv6 on a link of ours, also where it is off by default.

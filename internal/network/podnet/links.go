@@ -7,21 +7,20 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/nft"
 )
 
 const podLink = "eth0"
 
-// Interface names hold 15 bytes.
-const (
-	nodeLinkPrefix = "proa"
-	tunnelPrefix   = "proax"
-)
+const nodeLinkPrefix = "proa"
 
 func nodeLinkName(clusterID string) string { return nodeLinkPrefix + clusterID }
 
@@ -46,7 +45,7 @@ func hardwareAddr(a netip.Addr) net.HardwareAddr {
 }
 
 // linkPrefix begins the names of a cluster's pod links.
-func linkPrefix(clusterID string) string { return "p" + clusterID[:5] + "_" }
+func linkPrefix(clusterID string) string { return nft.PodLinkPrefix(clusterID) }
 
 func linkName(clusterID, sandboxID string) string {
 	h := fnv.New32a()
@@ -88,8 +87,12 @@ func addSubnet(link netlink.Link, s Subnet) error {
 			continue
 		}
 		route := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(r), Scope: netlink.SCOPE_LINK, Src: s.node().AsSlice()}
-		if err := netlink.RouteReplace(route); err != nil {
+		// Unlike RouteReplace, this keeps another program's route to the same range, behind ours.
+		if err := netlink.RouteAddEcmp(route); err != nil && !errors.Is(err, syscall.EEXIST) {
 			return fmt.Errorf("route %s to %s: %w", r, name, err)
+		}
+		if err := addRoutingRule(r); err != nil {
+			return err
 		}
 	}
 	if s.Pods.Addr().Is6() {
@@ -121,6 +124,9 @@ func prepareNodesLink(link netlink.Link, own []netip.Addr) error {
 			return err
 		}
 	}
+	if !slices.ContainsFunc(own, netip.Addr.Is4) {
+		return nil // no IPv4 rules would protect the loopback addresses
+	}
 	return routeLoopbackClients(link.Attrs().Name)
 }
 
@@ -141,14 +147,14 @@ func linkExists(name string) bool {
 
 // addPodLink creates the veth, with one end in the pod's namespace, and the routes on both
 // sides. gateways are the node's addresses, one for each of the pod's.
-func addPodLink(a attachment, path string, gateways []netip.Addr) error {
+func addPodLink(a attachment, path string, gateways []netip.Addr, mtu int) error {
 	ns, err := netns.GetFromPath(path)
 	if err != nil {
 		return fmt.Errorf("open network namespace %s: %w", path, err)
 	}
 	defer ns.Close()
 	veth := &netlink.Veth{
-		LinkAttrs:        netlink.LinkAttrs{Name: a.Link, Flags: net.FlagUp, HardwareAddr: hardwareAddr(gateways[0])},
+		LinkAttrs:        netlink.LinkAttrs{Name: a.Link, Flags: net.FlagUp, MTU: mtu, HardwareAddr: hardwareAddr(gateways[0])},
 		PeerName:         podLink,
 		PeerNamespace:    netlink.NsFd(ns),
 		PeerHardwareAddr: hardwareAddr(a.Addr),
@@ -202,7 +208,7 @@ func configurePodEnd(ns netns.NsHandle, a attachment, gateways []netip.Addr) err
 }
 
 func configureHostEnd(link netlink.Link, a attachment, gateways []netip.Addr) error {
-	if err := ignoreRouters(a.Link); err != nil {
+	if err := restrictPodLink(a); err != nil {
 		return err
 	}
 	for i, addr := range a.addrs() {
@@ -221,6 +227,21 @@ func configureHostEnd(link netlink.Link, a attachment, gateways []netip.Addr) er
 		}
 	}
 	return nil
+}
+
+// restrictPodLink sets what the node accepts from a pod. The rules cover only the IP families that the pod has, so the
+// other one is switched off: the pod could reach the node by its link-local address, past every policy. Without an IPv4
+// address, rp_filter drops all IPv4 and ARP. Router advertisements would change the node's routes.
+func restrictPodLink(a attachment) error {
+	errs := []error{
+		os.WriteFile("/proc/sys/net/ipv4/conf/"+a.Link+"/rp_filter", []byte("1"), 0),
+		setIPv6(a.Link, "accept_ra", "0"),
+	}
+	if _, ok := a.addrIn(nft.IPv6); !ok {
+		errs = append(errs, setIPv6(a.Link, "disable_ipv6", "1"))
+	}
+	// The settings are missing if the link is gone, or the kernel has no IPv6.
+	return errors.Join(slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, os.ErrNotExist) })...)
 }
 
 func preparePodLink4(_ netlink.Link, a attachment, _ netip.Addr) error {

@@ -7,13 +7,14 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/proa-project/proa/internal/network/conntrack"
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// Config of a node's network. All fields but NodePorts are required.
+// Config of a node's network. ClusterID, Subnets, StateDir and Filter are required.
 type Config struct {
 	ClusterID string   // 8 hex digits; part of every name given to the kernel
 	Subnets   []Subnet // one for each IP family, the primary one first
@@ -22,6 +23,12 @@ type Config struct {
 	// NodePorts are TCP ports of the node itself that the cluster needs: the API server's
 	// and the kubelet's. Other firewalls of the machine let pods and nodes reach them.
 	NodePorts []uint16
+	// ReservedPorts are TCP ports of the node that no host port may take over.
+	ReservedPorts []uint16
+	// MTU of pod links; 0 = that of the host's path to the internet, at most 1500.
+	MTU int
+	// ForeignPods is true if CNI plugins or an external runtime attach the pods, by links and routes of their own.
+	ForeignPods bool
 }
 
 // Subnet has the address ranges of one IP family.
@@ -42,6 +49,8 @@ func (c Config) Validate() error {
 		return fmt.Errorf("network: ClusterID %q: want 8 hex digits", c.ClusterID)
 	case len(c.Subnets) == 0 || len(c.Subnets) > 2 || len(c.Subnets) == 2 && c.Subnets[0].family() == c.Subnets[1].family():
 		return fmt.Errorf("network: Subnets %v: want one for each IP family", c.Subnets)
+	case c.MTU != 0 && (c.MTU < c.minMTU() || c.MTU > MaxMTU):
+		return fmt.Errorf("network: pod MTU %d: want between %d and %d", c.MTU, c.minMTU(), MaxMTU)
 	case c.StateDir == "" || c.Filter == nil:
 		return errors.New("network: StateDir and Filter are required")
 	}
@@ -109,6 +118,11 @@ func New(config Config) (*Network, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
+	if config.hasIPv6() { // the kernel may have changed since the ranges were chosen
+		if err := CheckIPv6(); err != nil {
+			return nil, err
+		}
+	}
 	if err := os.MkdirAll(config.StateDir, 0o700); err != nil {
 		return nil, fmt.Errorf("network: %w", err)
 	}
@@ -120,11 +134,13 @@ func New(config Config) (*Network, error) {
 	if n.pods, err = load(config.StateDir); err != nil {
 		return nil, err
 	}
-	for _, a := range n.pods {
+	for id, a := range n.pods {
+		a.HostPorts = slices.DeleteFunc(a.HostPorts, config.reserves) // the pod may be older than the reservation
+		n.pods[id] = a
 		for i, addr := range a.addrs() {
 			n.ipams[i].markUsed(addr)
 		}
-		if err := ignoreRouters(a.Link); err != nil {
+		if err := restrictPodLink(a); err != nil {
 			return nil, err
 		}
 	}
@@ -181,6 +197,9 @@ func (n *Network) Grow(pods []netip.Prefix) error {
 // and makes the host ports lead there. A second call for a sandbox returns the first one's
 // addresses.
 func (n *Network) Attach(_ context.Context, sandboxID, netns string, ports []HostPort) ([]netip.Addr, error) {
+	if err := n.CheckHostPorts(ports); err != nil {
+		return nil, err
+	}
 	defer n.lock(sandboxID)()
 	a, done, err := n.reserve(sandboxID, ports)
 	if err != nil {
@@ -189,13 +208,25 @@ func (n *Network) Attach(_ context.Context, sandboxID, netns string, ports []Hos
 	if done && linkExists(a.Link) {
 		return a.addrs(), nil
 	}
-	if err := addPodLink(a, netns, n.NodeAddrs()); err != nil {
+	if err := addPodLink(a, netns, n.NodeAddrs(), n.config.podMTU()); err != nil {
 		return nil, fmt.Errorf("attach sandbox %s: %w", shortID(sandboxID), errors.Join(err, n.release(sandboxID)))
 	}
 	if err := n.setHostPorts(a, true); err != nil {
 		return nil, fmt.Errorf("host ports of sandbox %s: %w", shortID(sandboxID), errors.Join(err, n.release(sandboxID)))
 	}
 	return a.addrs(), nil
+}
+
+// CheckHostPorts returns an error if one of the ports is reserved.
+func (n *Network) CheckHostPorts(ports []HostPort) error {
+	if i := slices.IndexFunc(ports, n.config.reserves); i >= 0 {
+		return fmt.Errorf("host port %d/TCP is reserved for the API server, the node API or etcd", ports[i].HostPort)
+	}
+	return nil
+}
+
+func (c Config) reserves(p HostPort) bool {
+	return p.Protocol == "tcp" && slices.Contains(c.ReservedPorts, p.HostPort)
 }
 
 // Detach releases the address and removes the host ports and the route. A sandbox that is
@@ -383,7 +414,7 @@ func (n *Network) Sandboxes() []string {
 // Remove deletes the links of a cluster with their routes. Its sandboxes must have
 // ended.
 func Remove(clusterID string) error {
-	return errors.Join(removeLink(wireguardName(clusterID)), removeLink(tunnelName(clusterID)), removeLink(nodeLinkName(clusterID)))
+	return errors.Join(removeRoutingRules(nodeLinkName(clusterID)), removeLink(wireguardName(clusterID)), removeLink(tunnelName(clusterID)), removeLink(nodeLinkName(clusterID)))
 }
 
 func (n *Network) lock(sandboxID string) (unlock func()) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -53,6 +54,7 @@ type Nodes interface {
 type PeersConfig struct {
 	Node     string
 	PodCIDRs []netip.Prefix // this node's
+	Cluster  Ranges
 	Nodes    Nodes
 	Tunnel   *Tunnel
 	// Grow is called when the API shows a larger pod CIDR of this node, which begins with the same address.
@@ -69,11 +71,13 @@ type Peers struct {
 	changed           chan struct{}
 	synced            cache.DoneChecker
 	unencryptedLogged bool
+	routed            map[string]Peer // by node name
+	rejected          map[string]error
 }
 
 // NewPeers registers with the informer.
 func NewPeers(c PeersConfig) (*Peers, error) {
-	if c.Node == "" || len(c.PodCIDRs) == 0 || c.Nodes == nil || c.Tunnel == nil || c.Grow == nil || c.Addrs == nil || c.Announce == nil || c.Log == nil {
+	if c.Node == "" || len(c.PodCIDRs) == 0 || !c.Cluster.Cluster.IsValid() || c.Nodes == nil || c.Tunnel == nil || c.Grow == nil || c.Addrs == nil || c.Announce == nil || c.Log == nil {
 		return nil, errors.New("network: all fields of PeersConfig are required")
 	}
 	p := &Peers{PeersConfig: c, changed: make(chan struct{}, 1)}
@@ -87,8 +91,9 @@ func NewPeers(c PeersConfig) (*Peers, error) {
 		AddFunc: notify, DeleteFunc: notify,
 		UpdateFunc: func(old, current any) {
 			// Most updates are heartbeats, of every node.
-			if before, now := old.(*v1.Node), current.(*v1.Node); !slices.Equal(before.Spec.PodCIDRs, now.Spec.PodCIDRs) ||
-				before.Annotations[MachineAnnotation] != now.Annotations[MachineAnnotation] || before.Annotations[KeyAnnotation] != now.Annotations[KeyAnnotation] {
+			before, now := old.(*v1.Node), current.(*v1.Node)
+			differs := func(annotation string) bool { return before.Annotations[annotation] != now.Annotations[annotation] }
+			if !slices.Equal(before.Spec.PodCIDRs, now.Spec.PodCIDRs) || differs(MachineAnnotation) || differs(KeyAnnotation) || differs(SourcesAnnotation) {
 				notify(now)
 			}
 		},
@@ -116,7 +121,7 @@ func (p *Peers) Run(ctx context.Context) error {
 		nodes, err := p.Nodes.Lister().List(labels.Everything())
 		if err == nil {
 			p.followPodCIDRs()
-			err = p.Tunnel.Sync(tunnelPeersOf(nodes, p.Node, p.PodCIDRs, addrs.Server))
+			err = p.Tunnel.Sync(p.accept(nodes, addrs))
 		}
 		if err != nil {
 			p.Log.Warn("Some nodes' pods can't be reached", "err", err)
@@ -143,6 +148,7 @@ func (p *Peers) Run(ctx context.Context) error {
 			p.Tunnel.forget(links)
 		case <-ticker.C:
 			addrs = p.refresh(ctx, addrs)
+			p.announceSources(addrs.Own)
 		}
 	}
 }
@@ -153,8 +159,8 @@ func (p *Peers) followPodCIDRs() {
 	if err != nil {
 		return
 	}
-	now := podCIDRsOf(n)
-	if len(now) != len(p.PodCIDRs) || slices.Equal(now, p.PodCIDRs) {
+	now, err := podCIDRsOf(n, p.Cluster)
+	if err != nil || len(now) != len(p.PodCIDRs) || slices.Equal(now, p.PodCIDRs) {
 		return
 	}
 	for i, old := range p.PodCIDRs {
@@ -180,7 +186,7 @@ func (p *Peers) announceKey() (waiting bool) {
 	if n, err := p.Nodes.Lister().Get(p.Node); err == nil && n.Annotations[KeyAnnotation] != text {
 		p.Announce(KeyAnnotation, text)
 	}
-	if e.Missing != nil && !p.unencryptedLogged {
+	if e.Missing != nil && !p.unencryptedLogged && !p.Tunnel.RequireEncryption {
 		p.unencryptedLogged = true
 		p.Log.Info("Packets to other nodes are not encrypted, as this machine has no WireGuard", "err", e.Missing)
 	}
@@ -201,72 +207,25 @@ func (p *Peers) refresh(ctx context.Context, old MachineAddrs) MachineAddrs {
 	return now
 }
 
-// tunnelPeersOf returns the other nodes that packets can be sent to. A node without MachineAnnotation
-// is taken to run on the control plane's machine, at server. If two nodes claim the same pod addresses
-// or the same key, the older one gets them.
-func tunnelPeersOf(nodes []*v1.Node, self string, own []netip.Prefix, server netip.Addr) (peers []Peer) {
-	nodes = slices.Clone(nodes)
-	slices.SortFunc(nodes, func(a, b *v1.Node) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
-	var taken disjoint
-	for _, p := range own {
-		taken.add(p)
+// accept returns the peers among the nodes, and logs each rejection once.
+func (p *Peers) accept(nodes []*v1.Node, addrs MachineAddrs) []Peer {
+	accepted, rejected := claims{self: p.Node, own: p.PodCIDRs, cluster: p.Cluster, addrs: addrs, routed: p.routed}.peers(nodes)
+	for name, err := range rejected {
+		if p.rejected[name] == nil {
+			p.Log.Warn("Not routing to a node's pods", "node", name, "err", err)
+		}
 	}
-	keys := map[wgtypes.Key]bool{}
-	for _, n := range nodes {
-		pods := podCIDRsOf(n)
-		if n.Name == self || len(pods) == 0 || slices.ContainsFunc(pods, taken.overlaps) {
-			continue
-		}
-		machine, err := netip.ParseAddr(n.Annotations[MachineAnnotation])
-		if err != nil {
-			machine = server
-		}
-		if !machine.IsValid() {
-			continue
-		}
-		for _, p := range pods {
-			taken.add(p)
-		}
-		peer := Peer{Pods: pods[0], Machine: machine}
-		key, err := wgtypes.ParseKey(n.Annotations[KeyAnnotation])
-		if err == nil && !keys[key] {
-			peer.Key, keys[key] = key, true
-		}
-		if len(pods) > 1 {
-			peer.SecondPods = pods[1]
-		}
-		peers = append(peers, peer)
+	changed := !maps.Equal(accepted, p.routed)
+	if p.routed, p.rejected = accepted, rejected; changed {
+		p.announceSources(addrs.Own)
 	}
-	return peers
+	return slices.Collect(maps.Values(accepted))
 }
 
-// disjoint has prefixes that don't overlap, sorted by address, so that with thousands of nodes only neighbors are compared.
-type disjoint []netip.Prefix
-
-func (d disjoint) search(p netip.Prefix) int {
-	i, _ := slices.BinarySearchFunc(d, p, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
-	return i
-}
-
-func (d disjoint) overlaps(p netip.Prefix) bool {
-	i := d.search(p)
-	return i < len(d) && d[i].Overlaps(p) || i > 0 && d[i-1].Overlaps(p)
-}
-
-func (d *disjoint) add(p netip.Prefix) {
-	if !d.overlaps(p) {
-		*d = slices.Insert(*d, d.search(p), p)
+// announceSources publishes the further addresses from which this host sends to its peers.
+func (p *Peers) announceSources(own netip.Addr) {
+	text := ownSources(slices.Collect(maps.Values(p.routed)), own)
+	if n, err := p.Nodes.Lister().Get(p.Node); err == nil && n.Annotations[SourcesAnnotation] != text {
+		p.Announce(SourcesAnnotation, text)
 	}
-}
-
-// podCIDRsOf returns nothing for a node that has no range yet, or one that can't be read.
-func podCIDRsOf(n *v1.Node) (pods []netip.Prefix) {
-	for _, text := range n.Spec.PodCIDRs {
-		p, err := netip.ParsePrefix(text)
-		if err != nil {
-			return nil
-		}
-		pods = append(pods, p.Masked())
-	}
-	return pods
 }

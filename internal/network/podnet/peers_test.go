@@ -42,11 +42,11 @@ func TestTunnelPeersOfNodes(t *testing.T) {
 		n.Annotations[KeyAnnotation] = key.String()
 	}
 	own, server := []netip.Prefix{netip.MustParsePrefix("10.42.1.0/24")}, netip.MustParseAddr("192.0.2.1")
-	if got, want := tunnelPeersOf(nodes, "self", own, server), []Peer{peer("10.42.0.0/24", "192.0.2.1"), peer("10.42.2.0/24", "192.0.2.3"), both, peer("10.42.4.0/24", "192.0.2.8")}; !slices.Equal(got, want) {
+	if got, want := peersOf(nodes, own, server), []Peer{peer("10.42.0.0/24", "192.0.2.1"), peer("10.42.2.0/24", "192.0.2.3"), both, peer("10.42.4.0/24", "192.0.2.8")}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	// On the control plane's own machine, a node without the annotation can't be reached.
-	if got := tunnelPeersOf(nodes[:1], "self", own, netip.Addr{}); len(got) > 0 {
+	if got := peersOf(nodes[:1], own, netip.Addr{}); len(got) > 0 {
 		t.Errorf("got %v", got)
 	}
 }

@@ -145,6 +145,14 @@ type route struct {
 	link string
 }
 
+// isDefault reports whether the route is part of a default route, like the two halves by which a VPN overrides it. Such
+// a route does not say that any particular network exists.
+func (u route) isDefault() bool { return u.to.Bits() < 8 || u.to.Addr().Is6() && u.to.Bits() == 8 }
+
+// inside reports whether the route competes with ours for a range. A wider one, such as a VPN's to 10.0.0.0/8, does not:
+// it keeps working for all other addresses.
+func (u route) inside(own netip.Prefix) bool { return own.Overlaps(u.to) && u.to.Bits() >= own.Bits() }
+
 // routes of the machine, in all routing tables: VPNs often have one of their own.
 func routes(ipv6 bool) ([]route, error) {
 	var list []netlink.Route
@@ -244,7 +252,7 @@ func chooseRanges(want Ranges, used []route, others ...Ranges) (Ranges, error) {
 		families = []netip.Prefix{netip.PrefixFrom(netip.IPv4Unspecified(), 0)}
 	}
 	taken := func(p netip.Prefix) bool {
-		return slices.ContainsFunc(used, func(u route) bool { return u.to.Overlaps(p) }) ||
+		return slices.ContainsFunc(used, func(u route) bool { return !u.isDefault() && u.to.Overlaps(p) }) ||
 			slices.ContainsFunc(others, func(o Ranges) bool { return slices.ContainsFunc(o.All(), p.Overlaps) })
 	}
 	var clusters, services []netip.Prefix
@@ -262,7 +270,15 @@ func chooseRanges(want Ranges, used []route, others ...Ranges) (Ranges, error) {
 	if err != nil {
 		return Ranges{}, err
 	}
-	return r, r.check("", used)
+	if err := r.check("", used); err != nil {
+		return r, err
+	}
+	for _, own := range r.All() {
+		if i := slices.IndexFunc(used, func(u route) bool { return u.inside(own) }); i >= 0 {
+			return r, fmt.Errorf("the host has a route to %s over %s, inside the range %s: remove the route, or choose other ranges (--cluster-cidr, --service-cidr)", used[i].to, used[i].link, own)
+		}
+	}
+	return r, nil
 }
 
 // choose fills in what is not wanted otherwise.
@@ -291,8 +307,8 @@ func unique(n, bits int) netip.Prefix {
 	return netip.PrefixFrom(netip.MustParseAddr(fmt.Sprintf("fd00:10:%d::", n)), bits)
 }
 
-// Check returns an error if packets to the ranges would go elsewhere than to this cluster:
-// to another cluster of the machine, or to a network that has come since.
+// Check returns an error if another cluster of this host uses the ranges. Other routes that have appeared since the
+// cluster was created do not keep it from starting; Network.Problem reports them.
 func (r Ranges) Check(clusterID string) error {
 	used, err := routes(r.hasIPv6())
 	if err != nil {
@@ -301,33 +317,13 @@ func (r Ranges) Check(clusterID string) error {
 	return r.check(clusterID, used)
 }
 
-// CheckWithCNI is Check for a node whose pods get their network from CNI plugins: routes to
-// pods may be theirs.
-func (r Ranges) CheckWithCNI(clusterID string) error {
-	used, err := routes(r.hasIPv6())
-	if err != nil {
-		return err
-	}
-	return r.check(clusterID, slices.DeleteFunc(used, func(u route) bool {
-		return !strings.HasPrefix(u.link, nodeLinkPrefix) && slices.ContainsFunc(r.Clusters(), u.to.Overlaps)
-	}))
-}
-
 func (r Ranges) check(clusterID string, used []route) error {
 	for _, u := range used {
-		if clusterID != "" && isOwnLink(clusterID, u.link) {
+		if !strings.HasPrefix(u.link, nodeLinkPrefix) || clusterID != "" && isOwnLink(clusterID, u.link) {
 			continue
 		}
-		for _, own := range r.All() {
-			// A wider route, a VPN's to 10.0.0.0/8 say, goes on to work for all other
-			// addresses: the kernel takes the narrower one.
-			if !own.Overlaps(u.to) || u.to.Bits() < own.Bits() {
-				continue
-			}
-			if strings.HasPrefix(u.link, nodeLinkPrefix) {
-				return fmt.Errorf("another cluster of this machine uses the addresses %s of this one (link %s): stop it with `proa down --data-dir FOLDER`, or delete this cluster (`proa down --purge`) and create it again", own, u.link)
-			}
-			return fmt.Errorf("the machine has a route to %s over %s, in the cluster's range %s: remove the route, or delete the cluster (`proa down --purge`) and create it again with other ranges (--cluster-cidr, --service-cidr)", u.to, u.link, own)
+		if i := slices.IndexFunc(r.All(), u.inside); i >= 0 {
+			return fmt.Errorf("another cluster of this machine uses the addresses %s of this one (link %s): stop it with `proa down --data-dir FOLDER`, or delete this cluster (`proa down --purge`) and create it again", r.All()[i], u.link)
 		}
 	}
 	return nil

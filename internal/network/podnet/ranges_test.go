@@ -29,6 +29,8 @@ func TestChooseRanges(t *testing.T) {
 		{"usual", Ranges{}, nil, "10.42.0.0/16 10.43.0.0/16"},
 		{"next pair", Ranges{}, routesTo("10.42.7.0/24", "eth0", "10.45.0.0/16", "eth0"), "10.46.0.0/16 10.47.0.0/16"},
 		{"VPN with all of 10/8", Ranges{}, routesTo("10.0.0.0/8", "tun0"), "172.18.0.0/16 172.19.0.0/16"},
+		{"VPN with half routes", Ranges{}, routesTo("0.0.0.0/1", "tun0", "128.0.0.0/1", "tun0"), "10.42.0.0/16 10.43.0.0/16"},
+		{"VPN with all of IPv6", ranges("fd00::/56", ""), routesTo("8000::/1", "tun0", "fc00::/7", "tun0"), "fd00::/56 fd00:10:43::/112"},
 		{"and docker", Ranges{}, routesTo("10.0.0.0/8", "tun0", "172.16.0.0/12", "docker0"), "100.64.0.0/16 100.65.0.0/16"},
 		{"nothing free", Ranges{}, routesTo("10.0.0.0/8", "a", "172.16.0.0/12", "b", "100.64.0.0/10", "c", "198.18.0.0/15", "d"), "--cluster-cidr"},
 		{"one named", ranges("10.42.0.0/16", ""), nil, "10.42.0.0/16 10.43.0.0/16"},
@@ -112,8 +114,8 @@ func TestCheckRefusesRangesOfAnotherCluster(t *testing.T) {
 	if err := r.check("11111111", routesTo("10.0.0.0/8", "tun0")); err != nil {
 		t.Errorf("a VPN that came later: %v", err)
 	}
-	if err := r.check("11111111", routesTo("10.43.7.0/24", "tun0")); err == nil {
-		t.Error("a route to a part of the services' addresses is no problem?")
+	if err := r.check("11111111", routesTo("10.43.7.0/24", "tun0")); err != nil {
+		t.Errorf("a later route into the range keeps the cluster from starting: %v", err)
 	}
 }
 

@@ -19,10 +19,10 @@ const everyLink = -1
 // The sizes of struct rtmsg and struct netconfmsg, and NETCONFA_IFINDEX.
 const routeHeader, settingHeader, settingLink = 12, 4, 1
 
-// removalGroups are the kernel's reports of addresses, routes and settings (rtnetlink(7)).
+// removalGroups are the kernel's reports of addresses, routes, settings and routing rules (rtnetlink(7)).
 var removalGroups = []uint32{
 	unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE,
-	unix.RTNLGRP_IPV4_NETCONF, unix.RTNLGRP_IPV6_NETCONF,
+	unix.RTNLGRP_IPV4_NETCONF, unix.RTNLGRP_IPV6_NETCONF, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE,
 }
 
 // watchRemovals reports until ctx ends which links lose addresses or routes, by whomever, as a set of their indexes.
@@ -59,6 +59,7 @@ func subscribe(conn *netlink.Conn) error {
 	const kindAt, settingLinkAt = 4, unix.SizeofNlMsghdr + settingHeader + unix.SizeofRtAttr // the link is the first attribute
 	filter, err := bpf.Assemble([]bpf.Instruction{
 		bpf.LoadAbsolute{Off: kindAt, Size: 2},
+		bpf.JumpIf{Val: swapped(unix.RTM_DELRULE), SkipTrue: 5},
 		bpf.JumpIf{Val: swapped(unix.RTM_DELADDR), SkipTrue: 4},
 		bpf.JumpIf{Val: swapped(unix.RTM_DELROUTE), SkipTrue: 3},
 		bpf.JumpIf{Val: swapped(unix.RTM_NEWNETCONF), SkipFalse: 3},
@@ -133,6 +134,8 @@ func removedFrom(m netlink.Message) (link int, ok bool) {
 		return int(binary.NativeEndian.Uint32(m.Data[4:])), true
 	case unix.RTM_DELROUTE:
 		return attribute(m.Data, routeHeader, unix.RTA_OIF)
+	case unix.RTM_DELRULE:
+		return everyLink, true
 	case unix.RTM_NEWNETCONF:
 		return attribute(m.Data, settingHeader, settingLink)
 	}

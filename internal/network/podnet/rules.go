@@ -21,7 +21,6 @@ const (
 	hostPorts     = "host_ports"       // protocol . port → address . port of a pod
 	hostPortsByIP = "host_ports_by_ip" // host address . protocol . port → the same
 	hairpin       = "hairpin"          // pods with host ports, which may reach themselves by them
-	tunnelPeers   = "tunnel_peers"     // machines of other nodes
 )
 
 func tableID(f *nft.Family, clusterID string) nft.TableID {
@@ -33,7 +32,8 @@ func tableID(f *nft.Family, clusterID string) nft.TableID {
 //	prerouting, output   host ports → pods
 //	postrouting          pods → outside take the node's address; so do clients on
 //	                     loopback, and a pod that reaches itself
-//	raw                  nothing from a pod or another node may reach the node's loopback addresses
+//	raw, impostors       forged and loopback addresses are dropped
+//	clamp_mss            TCP segments fit the path
 //	accept_…             packets that other firewalls must let through are marked
 //	unknown_…            a cluster address that nobody has, or that has no such port,
 //	                     is refused at once
@@ -45,8 +45,7 @@ func compileTable(c Config, s Subnet, pods map[string]attachment) (*nft.Table, e
 	change.PutSet(nft.Set{Name: hostPorts, Key: []nftables.SetDatatype{protocol, port}, Value: target})
 	change.PutSet(nft.Set{Name: hostPortsByIP, Key: []nftables.SetDatatype{address, protocol, port}, Value: target})
 	change.PutSet(nft.Set{Name: hairpin, Key: []nftables.SetDatatype{address, address}})
-	change.PutSet(nft.Set{Name: tunnelPeers, Key: []nftables.SetDatatype{address}})
-	for _, chain := range slices.Concat(natChains(c, s), acceptChains(c, s), refuseChains(c, s)) {
+	for _, chain := range slices.Concat(guardChains(c, s), natChains(c, s), clampChains(s), acceptChains(c, s), refuseChains(c, s)) {
 		change.PutChain(chain)
 	}
 	for _, a := range pods {
@@ -65,24 +64,6 @@ func compileTable(c Config, s Subnet, pods map[string]attachment) (*nft.Table, e
 	return table, nil
 }
 
-// tunnelTable returns what makes the table of a family that pods have no addresses of: machines
-// may reach each other by it all the same.
-func tunnelTable(f *nft.Family, clusterID string) *nft.Change {
-	change := nft.NewChange(tableID(f, clusterID))
-	change.PutSet(nft.Set{Name: tunnelPeers, Key: []nftables.SetDatatype{f.Address}})
-	change.PutChain(base("accept_input", nftables.ChainTypeFilter, nftables.ChainHookInput, nftables.ChainPriorityMangle, fromTunnelPeers(f)))
-	change.PutChain(base("accept_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityMangle, toTunnelPeers(f)))
-	return change
-}
-
-func fromTunnelPeers(f *nft.Family) nft.Rule {
-	return nft.Rule{nft.InSet(tunnelPeers, f.Saddr()), nft.Protocol.Is(unix.IPPROTO_UDP), nft.Dport.Between(tunnelPort, wireguardPort), nft.SetMark(nft.AcceptMark)}
-}
-
-func toTunnelPeers(f *nft.Family) nft.Rule {
-	return nft.Rule{nft.InSet(tunnelPeers, f.Daddr()), nft.SetMark(nft.AcceptMark)}
-}
-
 func base(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority *nftables.ChainPriority, rules ...nft.Rule) nft.Chain {
 	return nft.Chain{Name: name, Hook: &nft.Hook{Type: kind, Number: *hook, Priority: *priority}, Rules: rules}
 }
@@ -94,12 +75,7 @@ func natChains(c Config, s Subnet) []nft.Chain {
 		{f.ToReachableNode(), f.DNAT(hostPortsByIP, daddr, nft.Protocol, nft.Dport)},
 		{f.ToReachableNode(), f.DNAT(hostPorts, nft.Protocol, nft.Dport)},
 	}
-	notToLoopback := func(links string) nft.Rule {
-		return nft.Rule{nft.FromLinks(links), daddr.In(f.Loopback), nft.Drop.Do()}
-	}
 	return []nft.Chain{
-		base("raw", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw,
-			notToLoopback(linkPrefix(c.ClusterID)), notToLoopback(tunnelName(c.ClusterID)), notToLoopback(wireguardName(c.ClusterID))),
 		base("prerouting", nftables.ChainTypeNAT, nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, toPods...),
 		base("output", nftables.ChainTypeNAT, nftables.ChainHookOutput, nftables.ChainPriorityNATDest, toPods...),
 		base("postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
@@ -109,16 +85,23 @@ func natChains(c Config, s Subnet) []nft.Chain {
 	}
 }
 
+// clampChains lower the segment size of pods' TCP connections to the MTU of the routes in both directions. Many networks
+// drop larger packets without the ICMP error that path MTU discovery needs.
+func clampChains(s Subnet) []nft.Chain {
+	f := s.family()
+	return []nft.Chain{base("clamp_mss", nftables.ChainTypeFilter, nftables.ChainHookForward, nftables.ChainPriorityMangle,
+		nft.Rule{nft.TCPSyn(), f.Saddr().In(s.Cluster), nft.ClampMSS()}, nft.Rule{nft.TCPSyn(), f.Daddr().In(s.Cluster), nft.ClampMSS()})}
+}
+
 // acceptChains mark what other firewalls of the machine must let through: all that pods
-// send and get, and of what reaches the node itself only answers, services, the
-// control plane's ports, and the tunnel of other nodes.
+// send and get, and of what reaches the node itself only responses, services and the
+// control plane's ports.
 func acceptChains(c Config, s Subnet) []nft.Chain {
 	f := s.family()
 	saddr, daddr, accept := f.Saddr(), f.Daddr(), nft.SetMark(nft.AcceptMark)
 	input := []nft.Rule{
 		{saddr.In(s.Cluster), nft.Established(), accept},
 		{saddr.In(s.Cluster), nft.DestinationTranslated(), accept},
-		fromTunnelPeers(f),
 	}
 	own := netip.PrefixFrom(s.node(), s.node().BitLen())
 	for _, port := range c.NodePorts {
@@ -129,8 +112,7 @@ func acceptChains(c Config, s Subnet) []nft.Chain {
 		base("accept_forward", nftables.ChainTypeFilter, nftables.ChainHookForward, mangle,
 			nft.Rule{saddr.In(s.Cluster), accept}, nft.Rule{daddr.In(s.Cluster), accept}),
 		base("accept_input", nftables.ChainTypeFilter, nftables.ChainHookInput, mangle, input...),
-		base("accept_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, mangle,
-			nft.Rule{daddr.In(s.Cluster), accept}, toTunnelPeers(f)),
+		base("accept_output", nftables.ChainTypeFilter, nftables.ChainHookOutput, mangle, nft.Rule{daddr.In(s.Cluster), accept}),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -18,8 +19,7 @@ import (
 )
 
 const (
-	// tunnelPort is IANA's for VXLAN.
-	tunnelPort = 4789
+	tunnelPort = nft.VXLANPort
 	// tunnelOverhead4 and tunnelOverhead6 are what the outer Ethernet, IP, UDP and VXLAN
 	// headers take.
 	tunnelOverhead4, tunnelOverhead6 = 50, 70
@@ -34,6 +34,7 @@ type Peer struct {
 	SecondPods netip.Prefix // invalid in a cluster with one family
 	Machine    netip.Addr
 	Key        wgtypes.Key // the public key of its encrypted link; zero if it has none
+	sources    sources
 }
 
 func (p Peer) ranges() []netip.Prefix {
@@ -50,15 +51,21 @@ func (p Peer) hardwareAddr() net.HardwareAddr { return hardwareAddr(nodeAddr(p.P
 // no address is learned and no packet is flooded (docs/adr/0006-second-nodes.md). Without
 // peers there is no link.
 type Tunnel struct {
+	// RequireEncryption disables VXLAN: a peer that does not respond by WireGuard is unreachable. It must be set before
+	// the first Sync.
+	RequireEncryption bool
+
 	clusterID string
 	name      string
 	vni       uint32
-	own       []netip.Addr // this node's, of its pod ranges
+	pods      []netip.Prefix // this node's
+	own       []netip.Addr   // this node's, of its pod ranges
 	filter    PacketFilter
 
 	mu        sync.Mutex
-	accepted  []Peer // whose packets other firewalls let through
-	applied   []Peer // by the last Sync; nil after one that failed
+	tables    map[*nft.Family]*nft.Table // as last handed to the filter
+	peers     []Peer                     // of the last Sync
+	applied   []Peer                     // by the last Sync; nil after one that failed
 	wireguard wireguardLink
 }
 
@@ -66,11 +73,11 @@ type Tunnel struct {
 // used, must be the same on all nodes of a cluster and differ between clusters whose nodes
 // share a network.
 func NewTunnel(clusterID string, vni uint32, pods []netip.Prefix, filter PacketFilter) *Tunnel {
-	t := &Tunnel{clusterID: clusterID, name: tunnelName(clusterID), vni: vni & (1<<24 - 1), filter: filter}
+	t := &Tunnel{clusterID: clusterID, name: tunnelName(clusterID), vni: vni & (1<<24 - 1), pods: pods, filter: filter, tables: map[*nft.Family]*nft.Table{}}
 	for _, p := range pods {
 		t.own = append(t.own, nodeAddr(p))
 	}
-	t.wireguard = wireguardLink{name: wireguardName(clusterID), own: t.own}
+	t.wireguard = wireguardLink{name: wireguardName(clusterID), own: t.own, now: time.Now}
 	return t
 }
 
@@ -83,7 +90,7 @@ func (t *Tunnel) ownIn(f *nft.Family) (netip.Addr, bool) {
 	return t.own[i], true
 }
 
-func tunnelName(clusterID string) string { return tunnelPrefix + clusterID }
+func tunnelName(clusterID string) string { return nft.VXLANLink(clusterID) }
 
 // Sync makes these nodes' pods reachable and no others.
 func (t *Tunnel) Sync(peers []Peer) error {
@@ -91,25 +98,42 @@ func (t *Tunnel) Sync(peers []Peer) error {
 	defer t.mu.Unlock()
 	peers = slices.Clone(peers)
 	slices.SortFunc(peers, func(a, b Peer) int { return a.Pods.Addr().Compare(b.Pods.Addr()) })
-	if slices.Equal(peers, t.applied) && (len(peers) == 0 || linkExists(t.name)) {
-		return t.encrypt(peers)
+	if t.peers = peers; len(peers) == 0 {
+		return t.close()
 	}
-	if err := t.filter.Apply(t.acceptPeers(peers)...); err != nil {
-		return fmt.Errorf("accept packets of other nodes: %w", err)
+	// The rules must be in force before the link exists, and follow the peers that encrypt.
+	if err := t.guard(peers); err != nil {
+		return fmt.Errorf("filter packets of other nodes: %w", err)
+	}
+	return errors.Join(t.syncPlaintext(peers), t.encrypt(peers))
+}
+
+// close removes the links to other nodes.
+func (t *Tunnel) close() error {
+	t.applied = nil
+	err := errors.Join(removeLink(t.name), t.wireguard.remove())
+	if len(t.tables) == 0 {
+		return err // a cluster of one node needs no rules
+	}
+	return errors.Join(err, t.guard(nil))
+}
+
+func (t *Tunnel) syncPlaintext(peers []Peer) error {
+	if t.RequireEncryption {
+		return removeLink(t.name)
+	}
+	if slices.Equal(peers, t.applied) && linkExists(t.name) {
+		return nil
 	}
 	t.applied = nil
-	if len(peers) == 0 {
-		return errors.Join(removeLink(t.name), t.wireguard.remove())
-	}
 	err := t.apply(peers)
-	if errors.Is(err, syscall.EAFNOSUPPORT) { // the machines had addresses of the other family before
+	if errors.Is(err, syscall.EAFNOSUPPORT) { // the hosts had addresses of the other family before
 		err = errors.Join(removeLink(t.name), t.apply(peers))
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		t.applied = peers
 	}
-	t.applied = peers
-	return t.encrypt(peers)
+	return err
 }
 
 // forget has the next Sync write everything again if a link to other nodes is one of those that have lost addresses or
@@ -117,7 +141,7 @@ func (t *Tunnel) Sync(peers []Peer) error {
 func (t *Tunnel) forget(links map[int]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.accepted) == 0 {
+	if len(t.peers) == 0 {
 		return // there are no such links, and every pod that ends causes a report
 	}
 	for _, name := range []string{t.name, t.wireguard.name} {
@@ -129,11 +153,11 @@ func (t *Tunnel) forget(links map[int]bool) {
 
 // encrypt routes packets over the encrypted link to all peers that answer there.
 func (t *Tunnel) encrypt(peers []Peer) error {
-	if len(peers) == 0 {
-		return nil
-	}
 	if err := t.wireguard.sync(peers); err != nil {
 		return fmt.Errorf("encrypt packets to other nodes: %w", err)
+	}
+	if t.RequireEncryption && t.wireguard.missing != nil {
+		return fmt.Errorf("encryption is required: %w", t.wireguard.missing)
 	}
 	return nil
 }
@@ -149,7 +173,21 @@ type Encryption struct {
 func (t *Tunnel) Encryption() Encryption {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return Encryption{Key: t.wireguard.key, Waiting: t.wireguard.waiting(t.applied), Missing: t.wireguard.missing}
+	return Encryption{Key: t.wireguard.key, Waiting: t.wireguard.waiting(t.peers), Missing: t.wireguard.missing}
+}
+
+// Problem reports why the requirement of encryption keeps other nodes unreachable, with the remedy.
+func (t *Tunnel) Problem() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch silent := len(t.peers) - len(t.wireguard.answering); {
+	case !t.RequireEncryption || silent == 0:
+		return nil
+	case t.wireguard.missing != nil:
+		return fmt.Errorf("encryption is required, and this host has no WireGuard (%w): run `modprobe wireguard` and restart proa", t.wireguard.missing)
+	default:
+		return fmt.Errorf("encryption is required, and %d of %d other nodes do not respond by WireGuard: check that they have it, and that UDP port %d is open", silent, len(t.peers), wireguardPort)
+	}
 }
 
 func (t *Tunnel) apply(peers []Peer) error {
@@ -158,30 +196,6 @@ func (t *Tunnel) apply(peers []Peer) error {
 		return err
 	}
 	return errors.Join(t.deleteStale(link, peers), t.add(link, peers))
-}
-
-// acceptPeers returns the changes after which other firewalls of the machine accept the tunnels of
-// exactly these peers.
-func (t *Tunnel) acceptPeers(peers []Peer) (changes []*nft.Change) {
-	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {
-		before, now := machinesIn(f, t.accepted), machinesIn(f, peers)
-		if len(before)+len(now) == 0 {
-			continue
-		}
-		change := nft.NewChange(tableID(f, t.clusterID))
-		if _, own := t.ownIn(f); !own {
-			change = tunnelTable(f, t.clusterID)
-		}
-		for _, a := range before {
-			change.DeleteElement(tunnelPeers, nft.Element{Key: nft.Key(a)})
-		}
-		for _, a := range now {
-			change.PutElement(tunnelPeers, nft.Element{Key: nft.Key(a)})
-		}
-		changes = append(changes, change)
-	}
-	t.accepted = peers
-	return changes
 }
 
 func machinesIn(f *nft.Family, peers []Peer) (addrs []netip.Addr) {
@@ -226,21 +240,12 @@ func (t *Tunnel) ensureLink(peers []Peer) (netlink.Link, error) {
 
 // tunnelMTU returns the largest packet, in bytes, that reaches every peer in one piece.
 func tunnelMTU(peers []Peer) int {
-	mtu, overhead := 1500, tunnelOverhead4
+	mtu, overhead := ethernetMTU, tunnelOverhead4
 	for _, p := range peers {
 		if p.Machine.Is6() {
 			overhead = tunnelOverhead6
 		}
-		routes, err := netlink.RouteGet(p.Machine.AsSlice())
-		if err != nil || len(routes) == 0 {
-			continue // not reachable now; path MTU discovery does the rest
-		}
-		if link, err := netlink.LinkByIndex(routes[0].LinkIndex); err == nil {
-			mtu = min(mtu, link.Attrs().MTU)
-		}
-		if routes[0].MTU > 0 {
-			mtu = min(mtu, routes[0].MTU)
-		}
+		mtu = min(mtu, pathMTU(p.Machine))
 	}
 	return max(mtu-overhead, smallestMTU)
 }

@@ -1,6 +1,7 @@
 package podnet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -19,9 +20,7 @@ import (
 )
 
 const (
-	wireguardPrefix = "proaw"
-	// wireguardPort is next to tunnelPort, so that one rule of a firewall lets both through.
-	wireguardPort = tunnelPort + 1
+	wireguardPort = nft.WireGuardPort
 	// wireguardOverhead is what WireGuard's headers take beyond those of VXLAN.
 	wireguardOverhead = 10
 	// wireguardMetric is better than the 1024 that IPv6 routes have by default.
@@ -31,19 +30,30 @@ const (
 	keepalive = 25 * time.Second
 	// sessionTimeout is more than WireGuard's own 3 minutes.
 	sessionTimeout = 4 * time.Minute
+	// settleTime is how long a peer may keep sending plaintext after the first handshake. It notices the handshake
+	// within addressPeriod.
+	settleTime = 3 * addressPeriod
 )
 
-func wireguardName(clusterID string) string { return wireguardPrefix + clusterID }
+func wireguardName(clusterID string) string { return nft.WireGuardLink(clusterID) }
 
 // wireguardLink encrypts packets to the pods of other nodes. It carries the packets to a peer while that
 // answers; until then, and for nodes without a key, the VXLAN link does (Tunnel).
 type wireguardLink struct {
 	name       string
 	own        []netip.Addr
-	key        wgtypes.Key // public
-	missing    error       // why there is no such link; it is not tried again
-	configured []Peer      // of the last sync
-	answering  []Peer      // those with routes over this link
+	key        wgtypes.Key        // public
+	missing    error              // why there is no such link; it is not tried again
+	configured []Peer             // of the last sync
+	answering  []Peer             // those with routes over this link
+	since      map[Peer]time.Time // when each of them got its routes
+	now        func() time.Time
+}
+
+// settled reports whether a peer has had the time to move its traffic to this link.
+func (l *wireguardLink) settled(p Peer) bool {
+	since, ok := l.since[p]
+	return ok && l.now().Sub(since) >= settleTime
 }
 
 // sync configures the link for the peers if they have changed, and routes packets over it to those that
@@ -61,8 +71,8 @@ func (l *wireguardLink) sync(peers []Peer) error {
 	changed := !slices.Equal(peers, l.configured) || !linkExists(l.name)
 	if changed {
 		if err := l.ensureLink(client, max(tunnelMTU(peers)-wireguardOverhead, smallestMTU)); err != nil {
-			l.missing, l.key = err, wgtypes.Key{}
-			return removeLink(l.name)
+			l.missing = err
+			return l.remove()
 		}
 	}
 	device, err := client.Device(l.name)
@@ -74,14 +84,18 @@ func (l *wireguardLink) sync(peers []Peer) error {
 			return fmt.Errorf("configure %s: %w", l.name, err)
 		}
 	}
-	answering := answeringOf(peers, device.Peers, time.Now())
+	answering := answeringOf(peers, device.Peers, l.now())
 	if !changed && slices.Equal(answering, l.answering) {
 		return nil
 	}
 	if err := l.setRoutes(answering); err != nil {
 		return err
 	}
-	l.configured, l.answering = peers, answering
+	since := make(map[Peer]time.Time, len(answering))
+	for _, p := range answering {
+		since[p] = cmp.Or(l.since[p], l.now())
+	}
+	l.configured, l.answering, l.since = peers, answering, since
 	return nil
 }
 
@@ -104,7 +118,7 @@ func (l *wireguardLink) waiting(peers []Peer) bool {
 
 // remove deletes the link with its private key.
 func (l *wireguardLink) remove() error {
-	l.key, l.configured, l.answering = wgtypes.Key{}, nil, nil
+	l.key, l.configured, l.answering, l.since = wgtypes.Key{}, nil, nil, nil
 	return removeLink(l.name)
 }
 

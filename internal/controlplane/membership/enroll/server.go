@@ -73,7 +73,7 @@ func (a Applicant) JoinAsServer(ctx context.Context) (store *etcd.Store, err err
 	existing := got.Cluster
 	*a.Cluster = config.Cluster{
 		Mark: layout.CurrentMark(), ID: existing.ID, Node: a.Cluster.Node, APIPort: existing.APIPort, Ranges: existing.Ranges, Etcd: localEtcd(a.Config.Layout, existing.Etcd),
-		Joined: at, Runtime: a.Cluster.Runtime, CNI: a.Cluster.CNI,
+		Joined: at, Runtime: a.Cluster.Runtime, CNI: a.Cluster.CNI, Network: a.Cluster.Network,
 	}
 	a.Cluster.SetPodRanges(pods)
 	if a.Cluster.Etcd == nil {

@@ -14,12 +14,12 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// defaultEtcdPort is where a server's etcd listens for the other members, unless the port is in use.
-const defaultEtcdPort = 2380
+// DefaultEtcdPort is where a server's etcd listens for the other members, unless the port is in use.
+const DefaultEtcdPort = 2380
 
-// listenForPeers listens at defaultEtcdPort, or at a free port.
+// listenForPeers listens at DefaultEtcdPort, or at a free port.
 func listenForPeers() (l net.Listener, port int, err error) {
-	if l, err = net.Listen("tcp", ":"+strconv.Itoa(defaultEtcdPort)); err != nil {
+	if l, err = net.Listen("tcp", ":"+strconv.Itoa(DefaultEtcdPort)); err != nil {
 		l, err = net.Listen("tcp", ":0")
 	}
 	if err != nil {

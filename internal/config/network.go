@@ -1,0 +1,41 @@
+package config
+
+import (
+	"fmt"
+	"strconv"
+)
+
+// Network holds the node's network settings. They are saved, so that a start without flags does not lift them.
+type Network struct {
+	PodMTU            int  `json:"podMTU,omitempty"` // 0 = follow the host
+	RequireEncryption bool `json:"requireEncryption,omitempty"`
+}
+
+// NetworkFlags change Network. An empty value keeps the saved setting.
+type NetworkFlags struct {
+	PodMTU     string // a number, or "auto"
+	Encryption string // "required" or "auto"
+}
+
+// with returns the settings after the flags. It accepts only an MTU that works with every IP family, because a node that
+// joins does not know the cluster's yet.
+func (n Network) with(flags NetworkFlags) (Network, error) {
+	const auto, minMTU, maxMTU = "auto", 1280, 65535
+	switch mtu, err := strconv.Atoi(flags.PodMTU); {
+	case flags.PodMTU == "":
+	case flags.PodMTU == auto:
+		n.PodMTU = 0
+	case err != nil || mtu < minMTU || mtu > maxMTU:
+		return n, fmt.Errorf("--pod-mtu %s: want %q or a number between %d and %d", flags.PodMTU, auto, minMTU, maxMTU)
+	default:
+		n.PodMTU = mtu
+	}
+	switch flags.Encryption {
+	case "":
+	case auto, "required":
+		n.RequireEncryption = flags.Encryption != auto
+	default:
+		return n, fmt.Errorf(`--pod-encryption %s: want "required" or %q`, flags.Encryption, auto)
+	}
+	return n, nil
+}

@@ -1,0 +1,107 @@
+package podnet
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/nft"
+)
+
+// guardChains drop packets with forged addresses. NetworkPolicies and the DNS server identify a pod by its source
+// address, and route_localnet on our links would otherwise expose the node's loopback addresses.
+func guardChains(c Config, s Subnet) []nft.Chain {
+	f, drop := s.family(), nft.Drop.Do()
+	saddr, daddr := f.Saddr(), f.Daddr()
+	pods, plain, encrypted := nft.FromLinks(linkPrefix(c.ClusterID)), tunnelName(c.ClusterID), wireguardName(c.ClusterID)
+	raw := []nft.Rule{
+		{pods, daddr.In(f.Loopback), drop},
+		{pods, saddr.NotIn(s.Cluster), drop}, // also link-local addresses, which no policy selects
+		{pods, nft.NoReversePath(), drop},
+	}
+	for _, link := range []string{plain, encrypted} {
+		raw = append(raw, nft.Rule{nft.FromLinks(link), daddr.In(f.Loopback), drop}, nft.Rule{nft.FromLinks(link), saddr.In(f.Loopback), drop})
+	}
+	chains := []nft.Chain{base("raw", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, raw...)}
+	if c.ForeignPods {
+		return chains
+	}
+	// The host's other networks must not pose as pods. A peer may use either tunnel, whichever one we route to it by.
+	return append(chains, base("impostors", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityMangle,
+		nft.Rule{nft.Established(), nft.Accept.Do()},
+		nft.Rule{nft.FromLinks(plain), nft.Accept.Do()},
+		nft.Rule{nft.FromLinks(encrypted), nft.Accept.Do()},
+		nft.Rule{saddr.In(s.Cluster), nft.NoReversePath(), drop}))
+}
+
+// Sets of the tunnel's table.
+const (
+	tunnelPeers    = nft.TunnelPeers   // hosts of other nodes
+	plaintextPeers = "plaintext_peers" // those that may send by VXLAN
+)
+
+// table returns the tunnel's rules for one IP family. VXLAN has no authentication, so it is accepted only from the
+// hosts of peers that do not encrypt, and never with the source address of our pods or those of a peer that encrypts.
+// It is forwarded only for peers, and never reached by a Service: a pod's packet would be masqueraded on the way, and
+// arrive with the address of a host.
+//
+// The table is separate from the node's, so that it stays in force from a restart until the first Sync.
+func (t *Tunnel) table(f *nft.Family, peers []Peer, encrypts func(Peer) bool) *nft.Table {
+	change := nft.NewChange(nft.TableID{Family: f.Table, Name: "proa-tunnel-" + t.clusterID})
+	change.PutSet(nft.Set{Name: tunnelPeers, Key: []nftables.SetDatatype{f.Address}})
+	change.PutSet(nft.Set{Name: plaintextPeers, Key: []nftables.SetDatatype{f.Address}})
+	protected := slices.Clone(t.pods)
+	for _, p := range peers {
+		if encrypts(p) {
+			protected = append(protected, p.ranges()...)
+		}
+		for _, a := range slices.DeleteFunc(p.senders(), func(a netip.Addr) bool { return !f.Has(a) }) {
+			host := nft.Element{Key: nft.Key(a)}
+			change.PutElement(tunnelPeers, host)
+			if !encrypts(p) {
+				change.PutElement(plaintextPeers, host)
+			}
+		}
+	}
+	sources, elements := f.RangeSet("protected-", nft.RangesOf(f.Only(protected)))
+	change.PutSet(sources, elements...)
+
+	udp, ports := nft.Protocol.Is(unix.IPPROTO_UDP), nft.Dport.Between(tunnelPort, wireguardPort)
+	vxlan := nft.Rule{udp, nft.Dport.Between(tunnelPort, tunnelPort), nft.VXLANNetwork(t.vni)}
+	drop, accept := nft.Drop.Do(), nft.SetMark(nft.AcceptMark)
+	chain := func(name string, hook *nftables.ChainHook, rules ...nft.Rule) {
+		change.PutChain(base(name, nftables.ChainTypeFilter, hook, nftables.ChainPriorityMangle, rules...))
+	}
+	chain("prerouting", nftables.ChainHookPrerouting, nft.Rule{nft.FromLinks(t.name), nft.InSet(sources.Name, f.Saddr()), drop})
+	translated := slices.Concat(vxlan, nft.Rule{nft.DestinationTranslated(), drop})
+	chain("input", nftables.ChainHookInput, translated,
+		slices.Concat(vxlan, nft.Rule{nft.NotInSet(plaintextPeers, f.Saddr()), drop}),
+		nft.Rule{udp, ports, nft.InSet(tunnelPeers, f.Saddr()), accept})
+	chain("forward", nftables.ChainHookForward, translated, slices.Concat(vxlan, nft.Rule{nft.NotInSet(tunnelPeers, f.Saddr()), drop}))
+	chain("output", nftables.ChainHookOutput, nft.Rule{udp, ports, nft.InSet(tunnelPeers, f.Daddr()), accept})
+	table := nft.NewTable(change.Table)
+	table.Apply(change)
+	return table
+}
+
+// guard applies the rules for these peers, in every IP family that pods or hosts use or have used.
+func (t *Tunnel) guard(peers []Peer) error {
+	var changes []*nft.Change
+	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {
+		old := t.tables[f]
+		if _, own := t.ownIn(f); old == nil && !own && len(machinesIn(f, peers)) == 0 {
+			continue
+		}
+		now := t.table(f, peers, t.encrypts)
+		if t.tables[f] = now; old == nil {
+			old = nft.NewTable(now.ID)
+		}
+		changes = append(changes, now.Replace(old))
+	}
+	return t.filter.Apply(changes...)
+}
+
+// encrypts reports whether plaintext from a peer is rejected.
+func (t *Tunnel) encrypts(p Peer) bool { return t.RequireEncryption || t.wireguard.settled(p) }

@@ -1,0 +1,55 @@
+package podnet
+
+import (
+	"cmp"
+	"net/netip"
+
+	"github.com/vishvananda/netlink"
+)
+
+const (
+	ethernetMTU = 1500
+	// MinMTU and MaxMTU bound Config.MTU. With IPv6 the minimum is smallestMTU.
+	MinMTU, MaxMTU = 576, 65535
+)
+
+// Addresses for documentation (RFC 5737, RFC 3849). Nobody has a route of their own to them, so a lookup finds the way
+// to the internet, through a VPN's rules and half routes too. No packet is sent.
+var (
+	internet4 = netip.MustParseAddr("203.0.113.1")
+	internet6 = netip.MustParseAddr("2001:db8:ffff::1")
+)
+
+// podMTU returns the MTU of a new pod: the configured one, or that of the host's current path to the internet. Pods that
+// exist already, and narrower paths to other destinations, rely on MSS clamping and path MTU discovery.
+func (c Config) podMTU() int {
+	mtu := ethernetMTU
+	for _, s := range c.Subnets {
+		if s.Pods.Addr().Is4() {
+			mtu = min(mtu, pathMTU(internet4))
+		} else {
+			mtu = min(mtu, pathMTU(internet6))
+		}
+	}
+	return cmp.Or(c.MTU, max(mtu, c.minMTU()))
+}
+
+func (c Config) minMTU() int {
+	if c.hasIPv6() {
+		return smallestMTU
+	}
+	return MinMTU
+}
+
+// pathMTU returns the MTU of the first hop to an address, at most ethernetMTU, which is also assumed without a route.
+func pathMTU(to netip.Addr) int {
+	routes, err := netlink.RouteGet(to.AsSlice())
+	if err != nil || len(routes) == 0 {
+		return ethernetMTU
+	}
+	mtu := min(ethernetMTU, cmp.Or(routes[0].MTU, ethernetMTU))
+	if link, err := netlink.LinkByIndex(routes[0].LinkIndex); err == nil {
+		mtu = min(mtu, link.Attrs().MTU)
+	}
+	return mtu
+}

@@ -1,0 +1,99 @@
+package podnet
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"syscall"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/netdump"
+)
+
+// rulePriority is ahead of the rules that VPNs add for their own routing tables: strongSwan's 220, Tailscale's 5270.
+const rulePriority = 98
+
+// routingRule has a range looked up in the main table, where all our routes are, before any VPN's table.
+func routingRule(to *net.IPNet) *netlink.Rule {
+	rule := netlink.NewRule()
+	rule.Priority, rule.Dst, rule.Table = rulePriority, to, unix.RT_TABLE_MAIN
+	return rule
+}
+
+// ignoreWithoutRules drops the errors of a kernel that has no routing rules, and so no other tables.
+func ignoreWithoutRules(err, expected error) error {
+	if errors.Is(err, expected) || errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.EAFNOSUPPORT) {
+		return nil
+	}
+	return err
+}
+
+func addRoutingRule(to netip.Prefix) error {
+	if err := ignoreWithoutRules(netlink.RuleAdd(routingRule(ipNet(to))), syscall.EEXIST); err != nil {
+		return fmt.Errorf("add a routing rule for %s: %w", to, err)
+	}
+	return nil
+}
+
+// removeRoutingRules removes the rules for the ranges that are routed to the node link, which must still exist.
+func removeRoutingRules(nodeLink string) error {
+	link, err := netlink.LinkByName(nodeLink)
+	if errors.As(err, &netlink.LinkNotFoundError{}) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("find link %s: %w", nodeLink, err)
+	}
+	routes, err := netdump.Consistent(func() ([]netlink.Route, error) { return netlink.RouteList(link, netlink.FAMILY_ALL) })
+	for _, r := range routes {
+		if r.Dst != nil && r.Protocol != unix.RTPROT_KERNEL {
+			err = errors.Join(err, ignoreWithoutRules(netlink.RuleDel(routingRule(r.Dst)), syscall.ENOENT))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("remove routing rules: %w", err)
+	}
+	return nil
+}
+
+// Problem reports routes of other programs that take packets away from the cluster, with the remedy. The rest of the
+// cluster works in spite of them.
+func (n *Network) Problem() error {
+	used, err := routes(n.config.hasIPv6())
+	if err != nil {
+		return err
+	}
+	var problems []error
+	for _, s := range n.config.Subnets {
+		ranges := valid(s.Service, s.Cluster)
+		if n.config.ForeignPods {
+			ranges = valid(s.Service) // routes to pods are the plugins'
+		}
+		for _, own := range ranges {
+			problems = append(problems, n.overlappedRange(own, used), divertedRange(own))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func (n *Network) overlappedRange(own netip.Prefix, used []route) error {
+	for _, u := range used {
+		if u.inside(own) && !isOwnLink(n.config.ClusterID, u.link) {
+			return fmt.Errorf("the host has a route to %s over %s, inside the cluster's range %s, so only one of the two networks can use these addresses: "+
+				"remove the route, or delete the cluster (`proa down --purge`) and create it again with other ranges (--cluster-cidr, --service-cidr)", u.to, u.link, own)
+		}
+	}
+	return nil
+}
+
+// divertedRange reports a routing rule that precedes ours.
+func divertedRange(r netip.Prefix) error {
+	routes, err := netlink.RouteGet(nodeAddr(r).Next().AsSlice())
+	if err == nil && len(routes) > 0 && routes[0].Table > 0 && routes[0].Table != unix.RT_TABLE_MAIN && routes[0].Table != unix.RT_TABLE_LOCAL {
+		return fmt.Errorf("routing table %d takes the packets to the cluster's range %s: exclude the range from the VPN, or give its rule (`ip rule`) a priority above %d", routes[0].Table, r, rulePriority)
+	}
+	return nil
+}
