@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/logging"
 	"github.com/proa-project/proa/internal/sys/memory"
 )
@@ -30,6 +31,7 @@ func run(ctx context.Context, c config.Config, role func(config.Config, config.C
 	if os.Geteuid() != 0 && !c.APIOnly {
 		return errors.New("proa makes namespaces and mounts: run it as root (sudo)")
 	}
+	layout.ResetUmask()
 	if err := errors.Join(c.Layout.Make(), logging.SetUp(c.Layout.ServerLog())); err != nil {
 		return err
 	}

@@ -43,10 +43,14 @@ func (s *system) serveRuntime(ctx context.Context, components *errgroup.Group, l
 	if err != nil {
 		return nil, nil, err
 	}
+	libcontainer, err := config.LibcontainerOnly(s.layout.Runtimes())
+	if err != nil {
+		return nil, nil, err
+	}
 	service, err := cri.New(ctx, cri.Config{
 		Keeper: s.containers.keeper.get(), Images: adapter.Images{Store: s.containers.images.get()}, Network: s.runtimeNetwork(),
 		StateDir: filepath.Join(s.layout.Run, "cri"), ContainersDir: filepath.Join(s.layout.Run, "containers"),
-		LayersDir: s.containers.images.get().ContainersDir(), Handlers: handlers,
+		LayersDir: s.containers.images.get().ContainersDir(), Handlers: handlers, Libcontainer: libcontainer,
 		CgroupParent: s.layout.Cgroup() + "/cri", Version: version.Proa, Log: s.log,
 	})
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // parentFlag tells a server of `proa up --ephemeral` which process it ends with.
@@ -24,6 +25,7 @@ func ephemeralFlags(f *pflag.FlagSet, c *config.Config) {
 // upEphemeral starts an ephemeral cluster in the background.
 func upEphemeral(cmd *cobra.Command, c config.Config) error {
 	ctx, progress := cmd.Context(), cmd.ErrOrStderr()
+	layout.ResetUmask()
 	if err := lifecycle.CreateEphemeral(progress, &c); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 func newUp(findCluster clusterFinder) *cobra.Command {
@@ -54,6 +55,7 @@ func serviceFlag(f *pflag.FlagSet, c *config.Config) {
 // up starts the server with the arguments if it does not run, waits until the node is
 // Ready, and gives the user's kubectl access.
 func up(ctx context.Context, out, progress io.Writer, c config.Config, args []string) error {
+	layout.ResetUmask()
 	began := time.Now()
 	status, err := lifecycle.Start(ctx, progress, c, args)
 	if err != nil {

@@ -17,6 +17,8 @@ import (
 
 // handlersFile is the content of runtimes.yaml.
 type handlersFile struct {
+	// Launcher selects what starts the containers of the built-in runtime: "fast", the default, or "libcontainer".
+	Launcher string `json:"launcher,omitempty"`
 	// Handlers by name, as RuntimeClasses have them in their field handler.
 	Handlers map[string]struct {
 		// Path of an OCI runtime, like /usr/bin/crun.
@@ -29,16 +31,9 @@ type handlersFile struct {
 // RuntimeHandlers reads the handlers of RuntimeClasses; a missing file has none. It returns the command of each one's
 // OCI runtime.
 func RuntimeHandlers(path string) (map[string][]string, error) {
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("runtime handlers: %w", err)
-	}
-	var file handlersFile
-	if err := yaml.UnmarshalStrict(text, &file); err != nil {
-		return nil, fmt.Errorf("runtime handlers in %s: %w", path, err)
+	file, err := readHandlersFile(path)
+	if err != nil || file.Handlers == nil {
+		return nil, err
 	}
 	commands := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(file.Handlers)) {
@@ -55,4 +50,30 @@ func RuntimeHandlers(path string) (map[string][]string, error) {
 		commands[name] = append([]string{h.Path}, h.Options...)
 	}
 	return commands, nil
+}
+
+// LibcontainerOnly reports whether the file at path selects libcontainer for starting all containers.
+func LibcontainerOnly(path string) (bool, error) {
+	file, err := readHandlersFile(path)
+	if err != nil {
+		return false, err
+	}
+	if !slices.Contains([]string{"", "fast", "libcontainer"}, file.Launcher) {
+		return false, fmt.Errorf("launcher in %s: must be fast or libcontainer, not %q", path, file.Launcher)
+	}
+	return file.Launcher == "libcontainer", nil
+}
+
+func readHandlersFile(path string) (file handlersFile, err error) {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return file, nil
+	}
+	if err != nil {
+		return file, fmt.Errorf("runtime handlers: %w", err)
+	}
+	if err := yaml.UnmarshalStrict(text, &file); err != nil {
+		return file, fmt.Errorf("runtime handlers in %s: %w", path, err)
+	}
+	return file, nil
 }

@@ -22,6 +22,8 @@ type Config struct {
 	// Handlers are the handlers that RuntimeClasses may name: the command of an OCI runtime, with its global options, by
 	// the handler's name. The empty name is the built-in runtime, which is always there.
 	Handlers map[string][]string
+	// Libcontainer makes the built-in runtime start all containers with libcontainer, not with its faster launcher.
+	Libcontainer bool
 	// Version of proa, which is reported as the runtime's.
 	Version string
 	// StreamAddr is the address that serves exec, attach and port-forward. It should be on loopback. Default 127.0.0.1:0.

@@ -120,7 +120,7 @@ func (m *containerCreation) create(ctx context.Context) (*container, error) {
 	}
 	st, err := s.cfg.Keeper.Create(ctx, keeper.Container{
 		ID: m.id, SandboxID: m.sandbox.id, Spec: oci, LogPath: record.LogPath,
-		Stdin: m.config.Stdin, StdinOnce: m.config.StdinOnce, TTY: m.config.Tty, Runtime: runtime,
+		Stdin: m.config.Stdin, StdinOnce: m.config.StdinOnce, TTY: m.config.Tty, Runtime: runtime, Libcontainer: s.cfg.Libcontainer,
 	})
 	if err != nil {
 		return nil, err

@@ -148,7 +148,6 @@ func (k *realKeeper) launch() *keeper.Client {
 	defer cancel()
 	client, err := keeper.Launch(ctx, keeper.LaunchConfig{
 		Program: k.programs.Keeper, Pause: k.programs.Pause, Run: k.run, Pool: 1, Log: os.Stderr,
-		Libcontainer: keepertest.Libcontainer(),
 	})
 	must(k.t, err)
 	return client
@@ -219,7 +218,7 @@ func newRealFixture(t testing.TB) *fixture {
 	store := openImages(t)
 	f := &fixture{t: t, network: newMemoryNetwork(), socket: filepath.Join(run, "cri.sock")}
 	f.cfg = Config{
-		Keeper: startKeeper(t, run), Images: storeImages{store}, Network: f.network, Version: "1.2.3",
+		Keeper: startKeeper(t, run), Images: storeImages{store}, Network: f.network, Version: "1.2.3", Libcontainer: keepertest.Libcontainer(),
 		StateDir: filepath.Join(run, "cri"), ContainersDir: filepath.Join(run, "containers"), CgroupParent: "/" + filepath.Base(run) + "/cri",
 		Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	}

@@ -23,7 +23,7 @@ type LaunchConfig struct {
 	Cgroup string
 	// ExitLogOnly makes the keeper learn exit codes as on kernels before 6.15, for tests.
 	ExitLogOnly bool
-	// Libcontainer sets Container.Libcontainer in every request of the client, so it also applies to a running keeper.
+	// Libcontainer sets Container.Libcontainer in every request of the client, for tests.
 	Libcontainer bool
 	// NoReaper starts the keeper without a reaper, as earlier versions did, for tests. An upgrade adds one.
 	NoReaper bool
