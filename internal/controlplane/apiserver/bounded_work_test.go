@@ -83,6 +83,9 @@ func TestWorkPerRequestIsBounded(t *testing.T) {
 
 	admin.expect("POST", inDefault+"podtemplates", `{metadata: {name: t}, template: {spec: {containers: [`+repeated(2000, "{name: c%d}")+`]}}}`, "more errors are not shown")
 
+	actAs(t, s, "anybody").expect("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews",
+		`{spec: {resourceAttributes: {labelSelector: {requirements: [`+repeated(2000, "{key: k%d, operator: In}")+`]}}}}`, "more errors are not shown")
+
 	admin.grant("owner", `{verbs: [create], apiGroups: [rbac.authorization.k8s.io], resources: [roles]}`)
 	list := "[" + repeated(50, "a%d") + "]"
 	actAs(t, s, "owner").expect("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles",

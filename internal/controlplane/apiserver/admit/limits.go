@@ -12,6 +12,8 @@ import (
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 	"k8s.io/apiserver/pkg/admission"
 	resourcehelper "k8s.io/component-helpers/resource"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
 const limitAnnotation = "kubernetes.io/limit-ranger"
@@ -150,13 +152,14 @@ func orderedContainers(pod *corev1.Pod) func(func(string, []corev1.Container) bo
 // checkPodLimits checks a new pod, or what differs from the old one.
 func checkPodLimits(l *corev1.LimitRange, pod, old *corev1.Pod) error {
 	var errs []error
+	before := containerResources(old)
 	for _, item := range l.Spec.Limits {
 		switch item.Type {
 		case corev1.LimitTypeContainer:
 			for _, list := range orderedContainers(pod) {
 				for i := range list {
 					now := &list[i].Resources
-					errs = append(errs, checkItem(ofChanges(item, containerResources(old, list[i].Name), now), now.Requests, now.Limits)...)
+					errs = append(errs, checkItem(ofChanges(item, before[list[i].Name], now), now.Requests, now.Limits)...)
 				}
 			}
 		case corev1.LimitTypePod:
@@ -164,22 +167,21 @@ func checkPodLimits(l *corev1.LimitRange, pod, old *corev1.Pod) error {
 			errs = append(errs, checkItem(ofChanges(item, podResources(old), now), now.Requests, now.Limits)...)
 		}
 	}
-	return utilerrors.NewAggregate(errs)
+	return utilerrors.NewAggregate(errs[:min(len(errs), meta.MaxErrors)])
 }
 
-// containerResources returns those of a container, or nil if there is none of the name.
-func containerResources(pod *corev1.Pod, name string) *corev1.ResourceRequirements {
+// containerResources returns the resources of each container by name. pod may be nil.
+func containerResources(pod *corev1.Pod) map[string]*corev1.ResourceRequirements {
 	if pod == nil {
 		return nil
 	}
+	byName := map[string]*corev1.ResourceRequirements{}
 	for _, list := range orderedContainers(pod) {
 		for i := range list {
-			if list[i].Name == name {
-				return &list[i].Resources
-			}
+			byName[list[i].Name] = &list[i].Resources
 		}
 	}
-	return nil
+	return byName
 }
 
 func podResources(pod *corev1.Pod) *corev1.ResourceRequirements {

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"context"
-	"fmt"
 	"reflect"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -160,28 +159,10 @@ func (s strategy) checkFinalizers(obj runtime.Object) field.ErrorList {
 	return checks.Finalizers(field.NewPath("metadata", "finalizers"), accessor(obj).GetFinalizers())
 }
 
-// The errors of one request are limited, because the library joins them in quadratic time.
-const (
-	maxErrors     = 1000
-	maxErrorBytes = 256 << 10
-)
-
 // ValidateDeclaratively gets the errors of Validate or ValidateUpdate and the library's own, and removes repeated ones: of an
 // update the library validates most of the metadata twice.
 func (strategy) ValidateDeclaratively(_ context.Context, _, _ runtime.Object, errs field.ErrorList, _ operation.Type, _ rest.DeclarativeValidationConfig) field.ErrorList {
-	var unique field.ErrorList
-	seen, size := map[string]bool{}, 0
-	for i, err := range errs {
-		if i == maxErrors || size > maxErrorBytes {
-			return append(unique, field.Invalid(field.NewPath("..."), field.OmitValueType{}, fmt.Sprintf("%d more errors are not shown", len(errs)-i)))
-		}
-		text := err.Error()
-		if size += len(text); !seen[text] {
-			seen[text] = true
-			unique = append(unique, err)
-		}
-	}
-	return unique
+	return checks.Summarize(errs)
 }
 
 // DeclarativeValidationConfig is empty: all rules are functions.
