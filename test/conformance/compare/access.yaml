@@ -8,6 +8,12 @@ identities:
   view: {user: view, groups: ["system:authenticated"]}
   edit: {user: edit, groups: ["system:authenticated"]}
   admin: {user: admin-of-tenant, groups: ["system:authenticated"]}
+  scheduler: {user: "system:kube-scheduler", groups: ["system:authenticated"]}
+  controller-manager: {user: "system:kube-controller-manager", groups: ["system:authenticated"]}
+  kube-proxy: {user: "system:kube-proxy", groups: ["system:authenticated"]}
+  monitoring: {user: prometheus, groups: ["system:monitoring", "system:authenticated"]}
+  # Has the default roles that add-ons bind to.
+  addon: {user: addon, groups: ["system:authenticated"]}
   # May write certificates, policies, claims and roles, but has none of the further permissions that admission asks for.
   operator: {user: operator, groups: ["system:authenticated"]}
 
@@ -136,6 +142,18 @@ objects:
     - {verbs: [create], apiGroups: [""], resources: [pods]}
 - send: POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
   body: {metadata: {name: operator}, roleRef: {kind: ClusterRole, name: operator}, subjects: [{kind: User, name: operator}]}
+- send: POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
+  body: {metadata: {name: auth-delegator}, roleRef: {kind: ClusterRole, name: "system:auth-delegator"}, subjects: [{kind: User, name: addon}]}
+- send: POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
+  body: {metadata: {name: kube-aggregator}, roleRef: {kind: ClusterRole, name: "system:kube-aggregator"}, subjects: [{kind: User, name: addon}]}
+- send: POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
+  body: {metadata: {name: kube-dns}, roleRef: {kind: ClusterRole, name: "system:kube-dns"}, subjects: [{kind: User, name: addon}]}
+- send: POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
+  body: {metadata: {name: kubelet-api-admin}, roleRef: {kind: ClusterRole, name: "system:kubelet-api-admin"}, subjects: [{kind: User, name: addon}]}
+- send: POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
+  body: {metadata: {name: node-problem-detector}, roleRef: {kind: ClusterRole, name: "system:node-problem-detector"}, subjects: [{kind: User, name: addon}]}
+- send: POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
+  body: {metadata: {name: persistent-volume-provisioner}, roleRef: {kind: ClusterRole, name: "system:persistent-volume-provisioner"}, subjects: [{kind: User, name: addon}]}
 
 requests:
 # A node and its Node
