@@ -112,6 +112,14 @@ conformance: build ## hold proa against the official suite; FOCUS=… SKIP=… P
 	@bin/conformance -root $(CURDIR) -focus '$(value FOCUS)' -skip '$(value SKIP)' $(if $(PARALLEL),-parallel $(PARALLEL)) $(if $(NODES),-nodes $(NODES)) $(if $(LIMIT),-limit $(LIMIT)) \
 		$(if $(DUAL),-dual) $(if $(KEEP),-keep) $(if $(RERUN),-rerun) $(if $(ANY),-any) $(if $(LIST),-list) $(if $(DRIVERS),-drivers $(DRIVERS))
 
+# FOCUS, SKIP, RERUN and LIST are as above. test/conformance/node-exclusions.txt lists the specs that do not run.
+.PHONY: node-conformance
+node-conformance: build ## run upstream's node suite (e2e_node) against a proa agent; FOCUS=… SKIP=… PARALLEL=n RERUN=1 LIST=1
+	@hack/setup.sh test bzip2
+	go -C test/conformance build -o $(CURDIR)/bin/conformance .
+	@bin/conformance -node -root $(CURDIR) -focus '$(value FOCUS)' -skip '$(value SKIP)' -parallel $(or $(PARALLEL),8) -limit $(or $(LIMIT),30m) \
+		$(if $(RERUN),-rerun) $(if $(LIST),-list)
+
 # KINDS is a regular expression over names like apps/v1/Deployment.
 compare: build ## send the same requests to the official API server and to proa's, and show where answers differ; KINDS=…
 	go -C test/conformance run ./compare -root $(CURDIR) -kinds '$(value KINDS)'

@@ -1,10 +1,11 @@
 // Command conformance holds proa against the official Kubernetes conformance
 // suite: it builds the suite's own test program, makes the images that the suite
 // asks for, starts a cluster of the built bin/proa, runs each test in a process of
-// its own and writes what came of it.
+// its own and writes what came of it. With -node it runs upstream's node suite instead.
 //
 //	assets   the test program, kubectl and the images; made once a version, shared by all checkouts
 //	cluster  bin/proa, as a user would run it
+//	testnode the isolated host, API server and node for the node suite
 //	registry the images, for pods that ask to pull them
 //	suite    the list of tests, and the run of one of them
 //	record   what each test of a run came to, kept on disk so that a run can go on where it was ended

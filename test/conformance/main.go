@@ -49,6 +49,7 @@ type config struct {
 	keep      bool
 	rerun     bool
 	list      bool
+	node      bool // run the node suite instead of the e2e suite
 }
 
 func parse(args []string) (config, error) {
@@ -58,6 +59,7 @@ func parse(args []string) (config, error) {
 		return c, err
 	}
 	f := flag.NewFlagSet("conformance", flag.ContinueOnError)
+	f.BoolVar(&c.node, "node", false, "run the node suite (test/e2e_node), except the specs in node-exclusions.txt")
 	f.StringVar(&c.selection.Focus, "focus", "", "run the tests whose names match this regular expression")
 	f.StringVar(&c.selection.Skip, "skip", "", "and don't match this one")
 	f.BoolVar(&c.selection.Any, "any", false, "choose among all of the suite's tests, not just the conformance tests")
@@ -84,11 +86,17 @@ func parse(args []string) (config, error) {
 	if c.nodes != 1 && c.nodes != 2 {
 		return c, fmt.Errorf("-nodes %d: want 1 or 2", c.nodes)
 	}
+	if c.node && (c.selection.Any || c.keep || c.dual) {
+		return c, errors.New("-any, -keep and -dual do not apply to -node")
+	}
 	if c.root, err = filepath.Abs(c.root); err != nil {
 		return c, err
 	}
 	if c.state == "" {
 		c.state = filepath.Join(c.root, ".cache", "conformance")
+		if c.node {
+			c.state = filepath.Join(c.root, ".cache", "node-conformance")
+		}
 	}
 	c.state, err = filepath.Abs(c.state)
 	return c, err

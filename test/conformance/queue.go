@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,38 +11,59 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/proa-project/proa/test/conformance/internal/record"
 	"github.com/proa-project/proa/test/conformance/internal/suite"
 )
 
 // queue runs tests, several at a time, and reports each when it has ended.
 type queue struct {
-	runner suite.Runner
-	add    func(suite.Result) error
-	out    io.Writer
-	total  int
+	runner  suite.Runner
+	version string // of proa
+	results *record.Run
+	out     io.Writer
+	// beforeSerial is called before each spec that needs the cluster for itself; it may be nil.
+	beforeSerial func(context.Context) error
 
-	mu    sync.Mutex
-	ended int
+	mu           sync.Mutex
+	ended, total int
 }
 
-// run the tests, n at a time, in their order.
-func (q *queue) run(ctx context.Context, specs []suite.Spec, n int) error {
-	group, ctx := errgroup.WithContext(ctx)
+// runAll runs the specs, n at a time, and then the serial ones.
+func (q *queue) runAll(ctx context.Context, specs []suite.Spec, n int) error {
+	q.total = len(specs)
+	together, alone := suite.Order(specs, q.results.Took)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(n)
-	for _, s := range specs {
-		group.Go(func() error {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			result, err := q.runner.Run(ctx, s)
-			if err != nil {
+	for _, batch := range suite.Batches(together) {
+		group.Go(func() error { return q.run(groupCtx, batch) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for _, batch := range suite.Batches(alone) {
+		if q.beforeSerial != nil {
+			if err := q.beforeSerial(ctx); err != nil {
 				return err
 			}
-			q.print(result)
-			return q.add(result)
-		})
+		}
+		if err := q.run(ctx, batch); err != nil {
+			return err
+		}
 	}
-	return group.Wait()
+	return nil
+}
+
+func (q *queue) run(ctx context.Context, batch []suite.Spec) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	results, err := q.runner.Run(ctx, batch)
+	for _, r := range results {
+		r.Version = q.version
+		q.print(r)
+		err = errors.Join(err, q.results.Add(r))
+	}
+	return err
 }
 
 func (q *queue) print(r suite.Result) {

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/proa-project/proa/test/conformance/internal/assets"
@@ -18,19 +19,20 @@ import (
 	"github.com/proa-project/proa/test/conformance/internal/registry"
 	"github.com/proa-project/proa/test/conformance/internal/report"
 	"github.com/proa-project/proa/test/conformance/internal/suite"
+	"github.com/proa-project/proa/test/conformance/internal/testnode"
 )
 
 // run does what the user asked for, from the first build to the report.
 func (c config) run(ctx context.Context) error {
-	made, err := assets.Make(ctx, assets.Config{Module: filepath.Join(c.root, "test", "conformance"), Cache: c.cache, Drivers: c.drivers, Log: os.Stderr})
+	made, err := assets.Make(ctx, assets.Config{Module: filepath.Join(c.root, "test", "conformance"), Cache: c.cache, Drivers: c.drivers, NodeSuite: c.node, Log: os.Stderr})
 	if err != nil {
 		return err
 	}
-	all, err := suite.List(ctx, made.E2E())
-	if err != nil {
-		return err
+	selectSpecs, judge := c.clusterSpecs, c.judge
+	if c.node {
+		selectSpecs, judge = c.nodeSpecs, c.judgeNode
 	}
-	specs, err := suite.Select(all, c.selection)
+	specs, err := selectSpecs(ctx, made)
 	if err != nil {
 		return err
 	}
@@ -43,24 +45,38 @@ func (c config) run(ctx context.Context) error {
 		}
 		return nil
 	}
+	if c.node { // after the assets, whose build needs the network
+		if err := testnode.Isolate(); err != nil {
+			return err
+		}
+	}
 	results, err := record.Open(c.runFolder(), c.kept())
 	if err != nil {
 		return err
 	}
 	defer results.Close()
 	began := time.Now()
-	runErr := c.judge(ctx, made, specs, results)
+	open := func() []suite.Spec {
+		return slices.DeleteFunc(slices.Clone(specs), func(s suite.Spec) bool { return results.Has(s.Name) })
+	}
+	var runErr error
+	if len(open()) > 0 {
+		runErr = judge(ctx, made, open(), results)
+	}
 	if runErr != nil && !errors.Is(runErr, context.Canceled) {
 		return runErr
 	}
-	missing := 0
-	for _, s := range specs {
-		if !results.Has(s.Name) {
-			missing++
-		}
-	}
-	r := report.Report{Suite: made.Version, Machine: report.Machine(), Asked: c.selection, Results: results.Results(), Missing: missing, Elapsed: time.Since(began)}
+	r := report.Report{Suite: made.Version, Machine: report.Machine(), Asked: c.selection, Results: results.Results(), Missing: len(open()), Elapsed: time.Since(began)}
 	return errors.Join(runErr, c.publish(r, results))
+}
+
+// clusterSpecs returns the selected specs of the e2e suite.
+func (c config) clusterSpecs(ctx context.Context, made assets.Assets) ([]suite.Spec, error) {
+	all, err := suite.List(ctx, made.E2E(), "--provider=skeleton", "--kubeconfig=/dev/null")
+	if err != nil {
+		return nil, err
+	}
+	return suite.Select(all, c.selection)
 }
 
 // kept says which results of the last run stand; nil = the default.
@@ -82,17 +98,8 @@ func (c config) runFolder() string {
 	return filepath.Join(c.state, "some-"+hex.EncodeToString(sum[:4]))
 }
 
-// judge runs on a cluster the tests that have no result yet.
+// judge runs specs of the e2e suite against a cluster.
 func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spec, results *record.Run) (err error) {
-	var open []suite.Spec
-	for _, s := range specs {
-		if !results.Has(s.Name) {
-			open = append(open, s)
-		}
-	}
-	if len(open) == 0 {
-		return nil
-	}
 	proa := cluster.Cluster{Binary: filepath.Join(c.root, "bin", "proa"), Data: filepath.Join(c.state, "cluster"), Two: c.nodes == 2, Dual: c.dual, Log: os.Stderr}
 	version, err := proa.Version(ctx)
 	if err != nil {
@@ -120,23 +127,18 @@ func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spe
 	if err := proa.PullFrom(images.Port); err != nil {
 		return err
 	}
-	root := ""
-	if !proa.Two { // another cluster of this machine may have /var/lib/kubelet
-		root = proa.Data
-	}
-	q := queue{
-		runner: suite.Runner{Program: made.E2E(), Kubectl: made.Kubectl(), Kubeconfig: proa.Kubeconfig(), Logs: results.Logs(), Limit: c.limit, KubeletRoot: root},
-		add: func(r suite.Result) error {
-			r.Version = version
-			return results.Add(r)
+	runner := suite.Runner{
+		Program: made.E2E(), Title: "Kubernetes e2e suite", Dir: results.Logs(), Logs: results.Logs(), Limit: c.limit,
+		Args: []string{
+			"--provider=skeleton", "--node-os-distro=custom",
+			"--kubeconfig=" + proa.Kubeconfig(), "--kubectl-path=" + made.Kubectl(), "--e2e-output-dir=" + results.Logs(),
 		},
-		out: os.Stderr, total: len(open),
 	}
-	together, alone := suite.Order(open, results.Took)
-	if err := q.run(ctx, together, c.parallel); err != nil {
-		return err
+	if !proa.Two { // another cluster of this machine may have /var/lib/kubelet
+		runner.Args = append(runner.Args, "--kubelet-root-dir="+proa.Data)
 	}
-	return q.run(ctx, alone, 1)
+	q := queue{runner: runner, version: version, results: results, out: os.Stderr}
+	return q.runAll(ctx, specs, c.parallel)
 }
 
 // publish the report: on the terminal, as files beside the results, and, of a full
@@ -158,7 +160,7 @@ func (c config) publish(r report.Report, results *record.Run) error {
 	if err := results.Done(); err != nil {
 		return err
 	}
-	if c.selection == (suite.Selection{}) {
+	if c.selection == (suite.Selection{}) && !c.node {
 		if err := r.Insert(filepath.Join(c.root, "docs", "conformance.md")); err != nil {
 			return err
 		}

@@ -28,6 +28,9 @@ type Assets struct {
 // E2E is the suite's test program.
 func (a Assets) E2E() string { return filepath.Join(a.Programs, "e2e.test") }
 
+// E2ENode returns the path of the node suite's test binary. It exists if Config.NodeSuite was set.
+func (a Assets) E2ENode() string { return filepath.Join(a.Programs, "e2e_node.test") }
+
 // Kubectl is that of the suite's version.
 func (a Assets) Kubectl() string { return filepath.Join(a.Programs, "kubectl") }
 
@@ -40,7 +43,9 @@ type Config struct {
 	Cache  string
 	// Drivers is a folder of programs from kubernetes-csi's repositories, by the names of their images. "" = none.
 	Drivers string
-	Log     io.Writer // gets a line for everything that is being made
+	// NodeSuite builds the node suite's test binary instead of the e2e suite's.
+	NodeSuite bool
+	Log       io.Writer // gets a line for everything that is being made
 }
 
 // Make makes what is missing. Another process that makes the same is waited for.
@@ -54,11 +59,15 @@ func Make(ctx context.Context, c Config) (Assets, error) {
 		return Assets{}, err
 	}
 	a := Assets{Version: b.version, Programs: b.programs(), Images: filepath.Join(b.cache, "images-"+digest(recipeText+fmt.Sprint(b.drivers)))}
+	binary, pkg := a.E2E(), "k8s.io/kubernetes/test/e2e"
+	if c.NodeSuite {
+		binary, pkg = a.E2ENode(), "k8s.io/kubernetes/test/e2e_node"
+	}
 	steps := []struct {
 		path string
 		make func(context.Context, string) error
 	}{
-		{a.E2E(), b.makeE2E},
+		{binary, func(ctx context.Context, out string) error { return b.makeSuite(ctx, out, pkg) }},
 		{filepath.Join(a.Programs, "pause"), b.makePrograms}, // the last one that it makes
 		{filepath.Join(a.Programs, "busybox"), b.makeBusybox},
 		{filepath.Join(a.Programs, "hostpathplugin"), b.makeProxy},

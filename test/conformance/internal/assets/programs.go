@@ -20,9 +20,9 @@ func (b *builder) flags() []string {
 	return []string{"-trimpath", "-tags=", "-ldflags", strings.Join(link, " ")}
 }
 
-func (b *builder) makeE2E(ctx context.Context, out string) error {
+func (b *builder) makeSuite(ctx context.Context, out, pkg string) error {
 	args := append([]string{"test", "-c", "-vet=off"}, b.flags()...)
-	return b.run(ctx, "the suite's test program (some minutes, once)", "go", append(args, "-o", out, "k8s.io/kubernetes/test/e2e")...)
+	return b.run(ctx, "the suite's test program (some minutes, once)", "go", append(args, "-o", out, pkg)...)
 }
 
 // makePrograms builds what go.mod names as tools: kubectl and the programs in the

@@ -15,7 +15,7 @@ import (
 
 // List all tests of the program. It takes some seconds, so the answer is kept
 // beside the program.
-func List(ctx context.Context, program string) ([]Spec, error) {
+func List(ctx context.Context, program string, args ...string) ([]Spec, error) {
 	kept := program + ".specs.json"
 	var specs []Spec
 	if data, err := os.ReadFile(kept); err == nil && json.Unmarshal(data, &specs) == nil {
@@ -27,7 +27,8 @@ func List(ctx context.Context, program string) ([]Spec, error) {
 	}
 	defer os.RemoveAll(dir)
 	file := filepath.Join(dir, "report.json")
-	cmd := exec.CommandContext(ctx, program, "--ginkgo.dry-run", "--ginkgo.json-report="+file, "--provider=skeleton", "--kubeconfig=/dev/null")
+	cmd := exec.CommandContext(ctx, program, append(args, "--ginkgo.dry-run", "--ginkgo.json-report="+file)...)
+	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("list the tests: %w\n%s", err, out)
 	}
@@ -55,14 +56,42 @@ func readReport(file string) ([]types.Report, error) {
 func specsOf(reports []types.Report) []Spec {
 	var specs []Spec
 	for _, r := range reports {
+		unordered := unorderedContainers(r.SpecReports)
 		for _, s := range r.SpecReports {
 			if s.LeafNodeType != types.NodeTypeIt {
 				continue
 			}
 			labels := s.Labels()
-			specs = append(specs, Spec{Name: s.FullText(), Labels: labels, Conformance: slices.Contains(labels, "Conformance")})
+			spec := Spec{Name: s.FullText(), Labels: labels, Conformance: slices.Contains(labels, "Conformance")}
+			if len(s.ContainerHierarchyLocations) > 0 { // the spec's own location may be a shared helper
+				spec.File = filepath.Base(s.ContainerHierarchyLocations[0].FileName)
+			}
+			if i := slices.IndexFunc(containers(s), func(c string) bool { return !unordered[c] }); i >= 0 {
+				spec.Ordered = containers(s)[i]
+			}
+			specs = append(specs, spec)
 		}
 	}
 	slices.SortFunc(specs, func(a, b Spec) int { return strings.Compare(a.Name, b.Name) })
-	return specs
+	return slices.CompactFunc(specs, func(a, b Spec) bool { return a.Name == b.Name }) // one focus runs them all
+}
+
+// unorderedContainers returns the containers that are not Ordered. A report only marks the specs,
+// so these are the containers with an unmarked spec.
+func unorderedContainers(specs []types.SpecReport) map[string]bool {
+	unordered := map[string]bool{}
+	for _, s := range specs {
+		for _, c := range containers(s) {
+			unordered[c] = unordered[c] || !s.IsInOrderedContainer
+		}
+	}
+	return unordered
+}
+
+// containers returns the full names of the containers around a spec, outermost first.
+func containers(s types.SpecReport) (names []string) {
+	for i := range s.ContainerHierarchyTexts {
+		names = append(names, strings.Join(s.ContainerHierarchyTexts[:i+1], " "))
+	}
+	return names
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -40,40 +41,37 @@ type Result struct {
 	Ended   time.Time     `json:"ended"`
 }
 
-// Runner runs tests one by one against a cluster.
+// Runner runs the specs of a Ginkgo suite.
 type Runner struct {
-	Program    string
-	Kubectl    string
-	Kubeconfig string
-	Logs       string        // folder, a file a test
-	Limit      time.Duration // of one test; then it is interrupted and counts as failed
-	// KubeletRoot has the sockets at which drivers register; "": where a kubelet has them.
-	KubeletRoot string
+	Program string
+	Title   string        // of the suite, which Ginkgo prepends to the name of each spec
+	Args    []string      // that point the suite to the cluster
+	Env     []string      // in addition to the process's own
+	Dir     string        // working directory
+	Logs    string        // directory with one file per process
+	Limit   time.Duration // of one process; then it is interrupted and counts as failed
 }
 
-const (
-	// cleaning is how long an interrupted test may take to remove what it made.
-	cleaning  = time.Minute
-	suiteName = "Kubernetes e2e suite"
-)
+// cleaning is how long an interrupted test may take to remove what it made.
+const cleaning = time.Minute
 
-// Run one test in a process of its own: what it leaves in memory touches no other
-// test, and one that hangs can be ended for sure.
-func (r Runner) Run(ctx context.Context, spec Spec) (Result, error) {
-	base := filepath.Join(r.Logs, fileName(spec.Name))
+// Run runs a batch of specs in a dedicated process, so that it shares no memory with other specs
+// and can be killed if it hangs.
+func (r Runner) Run(ctx context.Context, batch []Spec) ([]Result, error) {
+	base := filepath.Join(r.Logs, fileName(batch[0].Name))
 	log, err := os.Create(base + ".log")
 	if err != nil {
-		return Result{}, err
+		return nil, err
 	}
 	defer log.Close()
 	report := base + ".json"
 	if err := os.RemoveAll(report); err != nil {
-		return Result{}, err
+		return nil, err
 	}
 	bounded, cancel := context.WithTimeout(ctx, r.Limit+2*cleaning)
 	defer cancel()
-	cmd := exec.CommandContext(bounded, r.Program, r.args(spec, report)...)
-	cmd.Dir = r.Logs
+	cmd := exec.CommandContext(bounded, r.Program, r.args(batch, report)...)
+	cmd.Dir, cmd.Env = r.Dir, append(os.Environ(), r.Env...)
 	cmd.Stdout, cmd.Stderr = log, log
 	// A group of its own: the terminal's interrupt reaches the test through us alone.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -82,31 +80,41 @@ func (r Runner) Run(ctx context.Context, spec Spec) (Result, error) {
 	began := time.Now()
 	runErr := cmd.Run()
 	if ctx.Err() != nil {
-		return Result{}, ctx.Err()
+		return nil, ctx.Err()
 	}
-	result := Result{Name: spec.Name, Group: spec.Group(), Log: log.Name(), Took: time.Since(began), Ended: time.Now()}
-	reports, err := readReport(report)
-	if err != nil {
-		result.State, result.Reason = Lost, fmt.Sprintf("the test program ended without a report: %v", runErr)
-		return result, nil
+	reports, reportErr := readReport(report)
+	var results []Result
+	for _, spec := range batch {
+		result := Result{Name: spec.Name, Group: spec.Group(), Log: log.Name(), Took: time.Since(began) / time.Duration(len(batch)), Ended: time.Now()}
+		result.read(about(spec, reports))
+		if reportErr != nil {
+			result.State, result.Reason = Lost, fmt.Sprintf("the test program ended without a report: %v", runErr)
+		}
+		results = append(results, result)
 	}
-	result.read(reports)
-	return result, os.Remove(report)
+	return results, os.RemoveAll(report)
 }
 
-func (r Runner) args(spec Spec, report string) []string {
+func (r Runner) args(batch []Spec, report string) []string {
 	args := []string{
-		"--ginkgo.focus=^" + suiteName + " " + regexp.QuoteMeta(spec.Name) + "$",
 		"--ginkgo.json-report=" + report, "--ginkgo.no-color", "--ginkgo.v",
-		"--ginkgo.timeout=" + r.Limit.String(), "--ginkgo.grace-period=" + cleaning.String(),
-		"--provider=skeleton", "--node-os-distro=custom",
-		"--kubeconfig=" + r.Kubeconfig, "--kubectl-path=" + r.Kubectl, "--e2e-output-dir=" + r.Logs,
-		"--disable-log-dump",
+		"--ginkgo.timeout=" + r.Limit.String(), "--ginkgo.grace-period=" + cleaning.String(), "--disable-log-dump",
 	}
-	if r.KubeletRoot != "" {
-		args = append(args, "--kubelet-root-dir="+r.KubeletRoot)
+	for _, spec := range batch {
+		args = append(args, "--ginkgo.focus=^"+r.Title+" "+regexp.QuoteMeta(spec.Name)+"$")
 	}
-	return args
+	return append(args, r.Args...)
+}
+
+// about returns the reports without the other specs.
+func about(spec Spec, reports []types.Report) []types.Report {
+	out := slices.Clone(reports)
+	for i := range out {
+		out[i].SpecReports = slices.DeleteFunc(slices.Clone(out[i].SpecReports), func(s types.SpecReport) bool {
+			return s.LeafNodeType == types.NodeTypeIt && s.FullText() != spec.Name
+		})
+	}
+	return out
 }
 
 // read what the report says of the one test that ran. A failure before or after it
@@ -132,7 +140,7 @@ func (res *Result) read(reports []types.Report) {
 
 // shorten a path of the suite's source to what follows its module.
 func shorten(path string) string {
-	if i := strings.LastIndex(path, "/test/e2e/"); i >= 0 {
+	if i := strings.LastIndex(path, "/test/e2e"); i >= 0 {
 		return path[i+1:]
 	}
 	return path

@@ -16,6 +16,9 @@ type Spec struct {
 	Name        string   `json:"name"`
 	Labels      []string `json:"labels"`
 	Conformance bool     `json:"conformance"`
+	File        string   `json:"file,omitempty"` // base name of the source file of the outermost container
+	// Ordered names the Ordered container of the spec, if it has one. Its specs share state.
+	Ordered string `json:"ordered,omitempty"`
 }
 
 // Group is the special interest group that owns the test, like sig-node.
@@ -78,4 +81,17 @@ func Order(specs []Spec, took func(name string) time.Duration) (together, alone 
 		}
 	}
 	return together, alone
+}
+
+// Batches groups the specs that must run in one process, and keeps the order otherwise.
+func Batches(specs []Spec) [][]Spec {
+	var batches [][]Spec
+	for _, s := range specs {
+		if i := slices.IndexFunc(batches, func(b []Spec) bool { return s.Ordered != "" && b[0].Ordered == s.Ordered }); i >= 0 {
+			batches[i] = append(batches[i], s)
+		} else {
+			batches = append(batches, []Spec{s})
+		}
+	}
+	return batches
 }
