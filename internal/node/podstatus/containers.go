@@ -79,7 +79,7 @@ func status(in Input, c *v1.Container, previous []v1.ContainerStatus) v1.Contain
 	s.ContainerID = containerID(in, newest)
 	s.User, s.StopSignal = newest.User, newest.StopSignal
 	s.Resources, s.AllocatedResources = containerResources(c, mem, newest), c.Resources.Requests
-	setContainerState(in, mem, newest, &s)
+	setContainerState(in, c, mem, newest, &s)
 	if s.LastTerminationState.Terminated == nil {
 		s.LastTerminationState = lastTermination(s, mem, previous)
 	}
@@ -89,7 +89,7 @@ func status(in Input, c *v1.Container, previous []v1.ContainerStatus) v1.Contain
 // setContainerState sets the state by the newest instance. As upstream, a container is waiting
 // until its postStart hook is done. A container that waits for its restart has its exit in the last
 // termination state.
-func setContainerState(in Input, mem podlife.ContainerMemory, inst *podlife.Instance, s *v1.ContainerStatus) {
+func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, inst *podlife.Instance, s *v1.ContainerStatus) {
 	switch inst.State {
 	case podlife.InstanceRunning, podlife.InstanceUnknown:
 		if mem.Hook != nil && mem.Hook.Attempt == inst.Attempt && !mem.Hook.Done {
@@ -98,7 +98,9 @@ func setContainerState(in Input, mem podlife.ContainerMemory, inst *podlife.Inst
 		}
 		s.State = v1.ContainerState{Running: &v1.ContainerStateRunning{StartedAt: apiTime(inst.StartedAt)}}
 	case podlife.InstanceExited:
-		if mem.Waiting != nil {
+		// The API server lets a container leave the terminated state only if its restart policy allows it.
+		replacedAgainstPolicy := inst.ID == mem.Replaced.ID && in.Memory.Stop == nil && !pods.ShouldRestart(c, in.Pod.Spec.RestartPolicy, inst.ExitCode)
+		if mem.Waiting != nil || replacedAgainstPolicy {
 			s.LastTerminationState.Terminated = terminated(in, inst)
 			return
 		}
