@@ -181,7 +181,9 @@ func truncate(subsets []v1.EndpointSubset) ([]v1.EndpointSubset, bool) {
 		m := min(share(len(s.NotReadyAddresses), notReady, maxCapacity-min(ready, maxCapacity)), notReadyRoom-takenNotReady)
 		s.Addresses, s.NotReadyAddresses = s.Addresses[:n], s.NotReadyAddresses[:m]
 		takenReady, takenNotReady = takenReady+n, takenNotReady+m
-		kept = append(kept, s)
+		if n+m > 0 { // the API server rejects a subset without addresses
+			kept = append(kept, s)
+		}
 	}
 	return kept, true
 }
