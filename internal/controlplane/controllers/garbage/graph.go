@@ -60,9 +60,11 @@ type object struct {
 func (o *object) blocks(owner types.UID) bool { return blocks(o.owners, owner) }
 
 func blocks(refs []metav1.OwnerReference, owner types.UID) bool {
-	return slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool {
-		return r.UID == owner && r.BlockOwnerDeletion != nil && *r.BlockOwnerDeletion
-	})
+	return slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool { return r.UID == owner && isBlocking(r) })
+}
+
+func isBlocking(ref metav1.OwnerReference) bool {
+	return ref.BlockOwnerDeletion != nil && *ref.BlockOwnerDeletion
 }
 
 // graph has all known objects. Its methods return the objects that have to be checked after a change.
@@ -126,8 +128,14 @@ func (g *graph) unlink(owner, dependent types.UID) {
 
 // unblocked returns the owners that wait for their dependents and are no longer blocked by this one.
 func (g *graph) unblocked(before, now *object) (owners []types.UID) {
+	blocked := map[types.UID]bool{}
+	if now != nil {
+		for _, ref := range now.owners {
+			blocked[ref.UID] = blocked[ref.UID] || isBlocking(ref)
+		}
+	}
 	for _, ref := range before.owners {
-		if owner := g.objects[ref.UID]; owner != nil && owner.phase == emptying && before.blocks(ref.UID) && (now == nil || !now.blocks(ref.UID)) {
+		if owner := g.objects[ref.UID]; owner != nil && owner.phase == emptying && isBlocking(ref) && !blocked[ref.UID] {
 			owners = append(owners, ref.UID)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // ownerState is what is known about an owner.
@@ -88,9 +89,9 @@ func awaitDependents(owner object, dependents []object) (look []types.UID, done 
 
 // without removes the references to some owners.
 func without(refs []metav1.OwnerReference, owners []types.UID) []metav1.OwnerReference {
-	kept := []metav1.OwnerReference{}
+	kept, dropped := []metav1.OwnerReference{}, sets.New(owners...)
 	for _, r := range refs {
-		if !slices.Contains(owners, r.UID) {
+		if !dropped.Has(r.UID) {
 			kept = append(kept, r)
 		}
 	}
