@@ -17,6 +17,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/eventsink"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/node/loop"
@@ -82,7 +83,7 @@ func (s *system) newAgentClients(ctx context.Context) (*kubeClients, error) {
 	if err != nil {
 		return nil, err
 	}
-	shared := informers.NewSharedInformerFactoryWithOptions(services, 0, informers.WithTransform(dropManagedFields))
+	shared := informers.NewSharedInformerFactoryWithOptions(services, 0, informers.WithTransform(contain.Transform("informer", dropManagedFields)))
 	shared.InformerFor(&v1.Pod{}, func(_ kubernetes.Interface, resync time.Duration) cache.SharedIndexInformer {
 		return coreinformers.NewFilteredPodInformer(own, metav1.NamespaceAll, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc},
 			func(o *metav1.ListOptions) {

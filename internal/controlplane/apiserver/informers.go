@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
@@ -41,7 +42,7 @@ var (
 
 // buildInformers creates the factory, with the informers of the handler chain.
 func (s *Server) buildInformers() {
-	s.informers = informers.NewSharedInformerFactoryWithOptions(s.client, 0, informers.WithTransform(forCache))
+	s.informers = informers.NewSharedInformerFactoryWithOptions(s.client, 0, informers.WithTransform(contain.Transform("informer", forCache)))
 	for _, r := range s.config.Resources {
 		if slices.Contains(chainGroups, r.GroupVersion.Group) || slices.Contains(chainResources, r.Name) {
 			s.informer(r.GroupVersion.WithResource(r.Name))
@@ -69,7 +70,7 @@ func (s *Server) newInformer(resource string) cache.SharedIndexInformer {
 	i := cache.NewSharedIndexInformerWithOptions(s.watchStore(resource), nil, cache.SharedIndexInformerOptions{
 		ObjectDescription: resource, Indexers: cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc},
 	})
-	_ = i.SetTransform(forCache) // fails only for an informer that has started
+	_ = i.SetTransform(contain.Transform("informer", forCache)) // fails only for an informer that has started
 	return i
 }
 

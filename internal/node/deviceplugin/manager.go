@@ -19,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 	pb "k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1"
+
+	"github.com/proa-project/proa/internal/kube/contain"
 )
 
 // Socket is the name of the registration socket in Config.Dir.
@@ -154,8 +156,7 @@ func (m *Manager) watch(ctx context.Context, p *plugin) {
 		m.mu.Lock()
 		p.devices = devices
 		m.mu.Unlock()
-		m.save()
-		m.report()
+		m.publish(p.resource, m.save, m.report)
 	})
 	m.mu.Lock()
 	stopped := m.plugins[p.resource] == p && ctx.Err() == nil
@@ -169,7 +170,7 @@ func (m *Manager) watch(ctx context.Context, p *plugin) {
 	m.mu.Unlock()
 	if stopped {
 		m.cfg.Log.Warn("Device plugin stopped", "resource", p.resource, "err", err)
-		m.report()
+		m.publish(p.resource, m.report)
 	}
 }
 
@@ -193,16 +194,25 @@ func (m *Manager) removeCapacityLater(p *plugin) {
 		}
 		m.mu.Unlock()
 		if !replaced {
-			m.save()
-			m.report()
+			m.publish(p.resource, m.save, m.report)
 		}
 	})
 }
 
+// publish runs the steps that pass on a change of a resource's devices. A panic skips its step until the next change.
+func (m *Manager) publish(name string, steps ...func()) {
+	for _, step := range steps {
+		contain.Do("deviceplugin", name, step)
+	}
+}
+
 // report passes the resources of all plugins to Config.Changed.
-func (m *Manager) report() {
-	capacity, allocatable := v1.ResourceList{}, v1.ResourceList{}
+func (m *Manager) report() { m.cfg.Changed(m.resources()) }
+
+func (m *Manager) resources() (capacity, allocatable v1.ResourceList) {
+	capacity, allocatable = v1.ResourceList{}, v1.ResourceList{}
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	for name, p := range m.plugins {
 		healthy := 0
 		for _, ok := range p.devices {
@@ -213,6 +223,5 @@ func (m *Manager) report() {
 		capacity[v1.ResourceName(name)] = *resource.NewQuantity(int64(len(p.devices)), resource.DecimalSI)
 		allocatable[v1.ResourceName(name)] = *resource.NewQuantity(int64(healthy), resource.DecimalSI)
 	}
-	m.mu.Unlock()
-	m.cfg.Changed(capacity, allocatable)
+	return capacity, allocatable
 }

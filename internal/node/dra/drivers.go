@@ -9,8 +9,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/node/plugins"
 )
+
+// component names this package in contained panics. Their object is the driver.
+const component = "dra"
 
 var _ plugins.Handler = (*Manager)(nil)
 
@@ -31,7 +35,9 @@ func (m *Manager) Register(_ context.Context, p plugins.Plugin) (release func(co
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var watch sync.WaitGroup
-	watch.Go(func() { d.watch(ctx, func(connected bool) { m.setConnected(d, connected) }) })
+	watch.Go(func() {
+		d.watch(ctx, func(connected bool) { contain.Do(component, d.Name, func() { m.setConnected(d, connected) }) })
+	})
 	if d.health != nil {
 		watch.Go(func() { m.watchHealth(ctx, d) })
 	}

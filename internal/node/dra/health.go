@@ -13,6 +13,7 @@ import (
 	healthapi "k8s.io/kubelet/pkg/apis/dra-health/v1"
 	"k8s.io/kubelet/pkg/apis/dra-health/v1alpha1"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
@@ -73,7 +74,7 @@ func (m *Manager) watchHealth(ctx context.Context, d *driver) {
 		for err == nil {
 			var report *healthapi.NodeWatchResourcesResponse
 			if report, err = stream.Recv(); err == nil {
-				m.takeHealth(d, report)
+				contain.Do(component, d.Name, func() { m.takeHealth(d, report) })
 			}
 		}
 		if status.Code(err) == codes.Unimplemented {
@@ -88,19 +89,24 @@ func (m *Manager) watchHealth(ctx context.Context, d *driver) {
 
 // takeHealth takes a report, which may leave out devices.
 func (m *Manager) takeHealth(d *driver, report *healthapi.NodeWatchResourcesResponse) {
-	now, changed := time.Now(), false
+	changed := m.storeHealth(d, report)
+	m.wakeUp() // there may be an earlier time at which a report expires
+	if changed {
+		m.healthChanged(d.Name)
+	}
+}
+
+func (m *Manager) storeHealth(d *driver, report *healthapi.NodeWatchResourcesResponse) (changed bool) {
+	now := time.Now()
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	for _, r := range report.GetDevices() {
 		id := deviceID{r.GetDevice().GetPoolName(), r.GetDevice().GetDeviceName()}
 		before, after := d.devices[id], newDeviceHealth(r, now)
 		changed = changed || before.state != after.state || before.message != after.message
 		d.devices[id] = after
 	}
-	m.mu.Unlock()
-	m.wakeUp() // there may be an earlier time at which a report expires
-	if changed {
-		m.healthChanged(d.Name)
-	}
+	return changed
 }
 
 // expireHealth forgets reports that no longer count, and returns the time until the next one expires.

@@ -15,6 +15,7 @@ import (
 	pb "k8s.io/kubelet/pkg/apis/podresources/v1"
 	"k8s.io/kubelet/pkg/apis/podresources/v1alpha1"
 
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/grpcsocket"
 )
@@ -61,10 +62,18 @@ func New(cfg Config) (*Server, error) {
 
 // Run serves the API until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
-	server := grpc.NewServer()
+	server := grpc.NewServer(grpc.UnaryInterceptor(containPanics))
 	pb.RegisterPodResourcesListerServer(server, s)
 	v1alpha1.RegisterPodResourcesListerServer(server, alphaServer{server: s})
 	return grpcsocket.Serve(ctx, s.cfg.Socket, server, s.cfg.Log)
+}
+
+// containPanics turns the panic of a handler into an error for the client. gRPC does not recover from it.
+func containPanics(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (response any, err error) {
+	if !contain.Do("podresources", info.FullMethod, func() { response, err = handler(ctx, request) }) {
+		return nil, status.Error(codes.Internal, "the request caused a panic; see the node's log")
+	}
+	return response, err
 }
 
 // List returns the devices of all pods that have not ended.
