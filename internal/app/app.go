@@ -57,6 +57,10 @@ func run(ctx context.Context, c config.Config, role func(config.Config, config.C
 	if err := host.ExemptFromProxy(s.cluster.Ranges); err != nil {
 		return err
 	}
+	if err := s.openSafeMode(); err != nil {
+		return err
+	}
+	defer s.safeMode.Close()
 	return s.run(ctx)
 }
 
@@ -65,7 +69,7 @@ func (s *system) run(ctx context.Context) error {
 	defer stop()
 	components, ctx := errgroup.WithContext(ctx)
 	mux := s.controlRoutes()
-	components.Go(func() error { return control.Serve(ctx, s.layout.Control(), mux, s.status, stop) })
+	components.Go(func() error { return control.Serve(ctx, s.layout.Control(), mux, s.statusWithSafeMode, stop) })
 
 	err := s.start(ctx, components)
 	if err != nil {

@@ -26,6 +26,7 @@ func (s *system) controlRoutes() *http.ServeMux {
 	control.HandlePodNetwork(mux, s.checkPodNetwork)
 	control.HandleProfiles(mux)
 	control.HandleShutdown(mux, s.shutdownNode)
+	control.HandleResume(mux, s.safeMode.Resume)
 	control.HandleBackup(mux, s.backup)
 	control.HandleServers(mux, s.serverSettings, func(ctx context.Context) error { return etcdmember.Leave(ctx, s.controlPlane.etcd.get(), s.cluster) })
 	return mux
@@ -56,7 +57,7 @@ func (s *system) serverSettings(context.Context) ([]byte, error) {
 
 // addRemoteCommands adds the routes to the node's HTTPS server that commands on other hosts use.
 func (s *system) addRemoteCommands(mux *http.ServeMux) {
-	control.HandleStatus(mux, s.status)
+	control.HandleStatus(mux, s.statusWithSafeMode)
 	control.HandleWhy(mux, s.why)
 	control.HandleRefusals(mux, s.controlPlane.pending.Refusals)
 	if s.builtInRuntime() {

@@ -26,6 +26,7 @@ func (s *system) elect(ctx context.Context, components *errgroup.Group, lease st
 		return err
 	}
 	components.Go(func() error {
+		s.awaitCandidacy(ctx, lease)
 		return s.controlPlane.elections.get().Run(ctx, client, s.controlPlane.api.get().Informers(), lease, start)
 	})
 	return nil
@@ -89,7 +90,7 @@ func (s *system) startControllers(ctx context.Context, shared informer.Factory, 
 		})
 	}
 	for _, loop := range loops {
-		components.Go(func() error { return loop.Run(ctx) })
+		s.runPausable(ctx, components, controllers.NameOf(loop.Name), loop.Run)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/app/adapter"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/quickstart/deploy"
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
 	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
@@ -96,14 +97,8 @@ func (s *system) startNode(ctx context.Context, clients *kubeClients, components
 		return nil, err
 	}
 	components.Go(func() error { return web.Serve(ctx, p.node.listener) })
-	components.Go(func() error { return p.registrar.Run(ctx) })
-	components.Go(func() error { return p.agent.Run(ctx) })
-	components.Go(func() error { return p.storage.Run(ctx) })
-	components.Go(func() error { return p.registerPlugins(ctx) })
-	components.Go(func() error { return p.claims.Run(ctx) })
-	components.Go(func() error { return p.devices.Run(ctx) })
-	components.Go(func() error { return resources.Run(ctx) })
-	components.Go(func() error { return podsAPI.Run(ctx) })
+	components.Go(func() error { return p.registrar.Run(ctx) }) // never paused: a node without heartbeats loses its pods
+	p.runPausable(ctx, components, safemode.NodeAgent, p.agent.Run, p.storage.Run, p.registerPlugins, p.claims.Run, p.devices.Run, resources.Run, podsAPI.Run)
 	if err := p.startPeers(ctx, components); err != nil {
 		return nil, err
 	}

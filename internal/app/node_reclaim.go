@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/node/admission"
 	"github.com/proa-project/proa/internal/node/cgroup"
 	"github.com/proa-project/proa/internal/node/evict"
@@ -42,9 +43,8 @@ func (p *nodeAgent) startReclaim(ctx context.Context, components *errgroup.Group
 	if err != nil {
 		return err
 	}
-	for _, run := range []func(context.Context) error{collector.Run, rotator.Run, evictor.Run} {
-		components.Go(func() error { return run(ctx) })
-	}
+	components.Go(func() error { return rotator.Run(ctx) }) // never paused: running pods keep logging
+	p.runPausable(ctx, components, safemode.NodeAgent, collector.Run, evictor.Run)
 	return nil
 }
 

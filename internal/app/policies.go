@@ -9,7 +9,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/proa-project/proa/internal/app/adapter"
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
+	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/network/policy"
 	"github.com/proa-project/proa/internal/runtime/cri"
@@ -24,12 +26,13 @@ func (s *system) makePolicies(ctx context.Context, clients *kubeClients, compone
 	pods := informer.Pods(clients.informers).Informer()
 	if s.role == RoleAgent { // that one has only the pods of this node
 		pods = coreinformers.NewPodInformer(clients.services, metav1.NamespaceAll, 0, cache.Indexers{})
-		if err := pods.SetTransform(policy.TrimPod); err != nil {
+		if err := pods.SetTransform(contain.Transform("informer", policy.TrimPod)); err != nil {
 			return err
 		}
 	}
+	informers := s.pausableInformers(ctx, safemode.NetworkPolicy, clients.informers)
 	err = s.network.policies.fill(policy.New(policy.Config{
-		ClusterID: s.layout.ID, Node: s.cluster.Node, Informers: clients.informers, Pods: pods, Filter: s.network.filter.get(), Log: s.log,
+		ClusterID: s.layout.ID, Node: s.cluster.Node, Informers: informers, Pods: pods, Filter: s.network.filter.get(), Log: s.log,
 		DNS: s.resolvers(), Recorder: clients.recorder("network-policy", s.cluster.Node),
 	}))
 	if err == nil && s.role == RoleAgent {
@@ -53,6 +56,6 @@ func (s *system) startPolicies(ctx context.Context, runtime *cri.Service, compon
 		return err
 	}
 	s.network.policies.get().Restore(attached)
-	components.Go(func() error { return s.network.policies.get().Run(ctx) })
+	s.runPausable(ctx, components, safemode.NetworkPolicy, s.network.policies.get().Run)
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/network/dns"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/network/proxy"
@@ -21,7 +22,7 @@ func (s *system) startServices(ctx context.Context, clients *kubeClients, compon
 	if err != nil {
 		return err
 	}
-	components.Go(func() error { return services.Run(ctx) })
+	s.runPausable(ctx, components, safemode.Proxy, services.Run)
 	if s.node.primary {
 		components.Go(func() error { return services.ServeStatus(ctx) })
 	}
@@ -32,6 +33,6 @@ func (s *system) startServices(ctx context.Context, clients *kubeClients, compon
 	if err != nil {
 		return err
 	}
-	components.Go(func() error { return s.network.dns.get().Run(ctx) })
+	s.runPausable(ctx, components, safemode.DNS, s.network.dns.get().Run)
 	return s.makePolicies(ctx, clients, components)
 }

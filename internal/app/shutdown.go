@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/node/shutdown"
 	"github.com/proa-project/proa/internal/sys/systemd"
 )
@@ -65,6 +66,9 @@ func (s *system) shutdownNode(ctx context.Context, asked control.Shutdown) error
 	m := s.node.shutdown.get()
 	if m == nil {
 		return errors.New("the node is still starting")
+	}
+	if s.safeMode.State().Pauses(safemode.NodeAgent) {
+		return errors.New("safe mode has paused the node agent: see `proa status`")
 	}
 	if asked.Grace == 0 && shutdown.Total(s.node.settings.Shutdown) == 0 {
 		asked = control.Shutdown{Grace: shutdownGrace, CriticalGrace: shutdownCriticalGrace}

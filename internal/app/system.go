@@ -10,6 +10,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/proa-project/proa/internal/app/adapter"
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
@@ -46,6 +47,7 @@ type system struct {
 	cluster     config.Cluster
 	clusterFile config.ClusterFile
 	progress    progress
+	safeMode    *safemode.Guard
 
 	controlPlane controlPlaneSlots
 	node         nodeSlots

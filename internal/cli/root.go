@@ -70,6 +70,7 @@ func newRoot(servers Servers) *cobra.Command {
 		withRootless(newUp(findCluster), findCluster, rootless.Lasting),
 		withRootless(newDown(findCluster), findCluster, rootless.Ending),
 		newStatus(findCluster),
+		newResume(findCluster),
 		withRootless(newServer(findCluster, servers), findCluster, rootless.Lasting),
 		newJoin(findCluster),
 		newAgent(findCluster, servers.All),

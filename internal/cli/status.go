@@ -75,6 +75,8 @@ func stateOf(s control.Status) string {
 		return "no answer"
 	case !s.Ready:
 		return "starting"
+	case s.SafeMode != nil:
+		return "safe mode"
 	}
 	return "ready"
 }

@@ -4,6 +4,7 @@
 //	GET  /status    Status as JSON
 //	POST /stop      answers at once; the server then stops in order
 //	POST /shutdown  Shutdown; answers when the node's pods have ended
+//	POST /resume    ends safe mode; whether the server was in it, as JSON
 //	GET  /why       [Explanation] of ?namespace=&name=
 //	GET  /pod       the node's Pod of ?namespace=&name=, or null
 //	GET  /refusals  [Refusal] of ?namespace=&name=
@@ -47,6 +48,8 @@ type Status struct {
 	Version   string   `json:"version"`
 	Expiry    Expiry   `json:"expiry,omitzero"`
 	Problem   string   `json:"problem,omitempty"` // keeps a running cluster from doing its work, such as a full disk
+
+	SafeMode *SafeMode `json:"safeMode,omitempty"` // Problem describes it too
 }
 
 // Expiry says until when certificates are valid.

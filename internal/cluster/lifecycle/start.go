@@ -15,6 +15,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/cluster/service"
 	"github.com/proa-project/proa/internal/cluster/startup"
 	"github.com/proa-project/proa/internal/config"
@@ -23,8 +24,18 @@ import (
 )
 
 // Start runs `proa ARGS` in the background unless the cluster is already running, and waits until
-// its node is Ready.
+// its node is Ready. A server that crashes meanwhile is started again, so that it reaches safe mode.
 func Start(ctx context.Context, progress io.Writer, c config.Config, args []string) (control.Status, error) {
+	for starts := 1; ; starts++ {
+		status, err := startOnce(ctx, progress, c, args)
+		if !errors.Is(err, startup.ErrExited) || starts == safemode.MaxStarts || !safemode.Crashed(c.Layout.Run) {
+			return status, err
+		}
+		fmt.Fprintln(progress, "The server has crashed; starting it again")
+	}
+}
+
+func startOnce(ctx context.Context, progress io.Writer, c config.Config, args []string) (control.Status, error) {
 	if c.Kubeconfig != "" && c.Kubeconfig != "-" {
 		if err := kubeconfig.Check(c.Kubeconfig); err != nil {
 			return control.Status{}, err

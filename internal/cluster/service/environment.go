@@ -6,12 +6,13 @@ import (
 
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/memory"
 )
 
 // forwardedVariables are the variables that a server started from a terminal would see, and needs.
 var forwardedVariables = []string{
 	"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "ALL_PROXY", "http_proxy", "https_proxy", "no_proxy", "all_proxy",
-	"SSL_CERT_FILE", "SSL_CERT_DIR", "PROA_DEBUG",
+	"SSL_CERT_FILE", "SSL_CERT_DIR", "PROA_DEBUG", memory.LimitEnv,
 }
 
 // writeEnvironment gives the service the variables of this process, if it has any, and the

@@ -11,6 +11,7 @@ import (
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/memory"
 	"github.com/proa-project/proa/internal/sys/systemd"
 )
 
@@ -64,12 +65,16 @@ type unitKind struct {
 	wantedBy   string
 }
 
+// memoryLimits protect the host from a server that outruns its own watchdog. They apply neither to the keeper nor to
+// containers, which leave the unit's cgroup and set their own scores.
+const memoryLimits = "MemoryMax=90%\nOOMScoreAdjust=" + memory.OOMScoreAdjust + "\n"
+
 func systemUnit(data string) unitKind {
 	return unitKind{
 		dir:        unitDir,
 		edit:       "systemctl edit",
 		conditions: "Wants=network-online.target\nAfter=network-online.target remote-fs.target\nRequiresMountsFor=" + systemd.Quote(data) + "\n",
-		limits:     "OOMScoreAdjust=-999\nLimitNOFILE=1048576\nLimitNPROC=infinity\nLimitCORE=infinity\nTasksMax=infinity\n",
+		limits:     memoryLimits + "LimitNOFILE=1048576\nLimitNPROC=infinity\nLimitCORE=infinity\nTasksMax=infinity\n",
 		wantedBy:   "multi-user.target",
 	}
 }

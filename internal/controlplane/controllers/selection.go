@@ -52,6 +52,14 @@ var controllerNames = map[string]string{
 	"ttl_jobs_to_delete":                  "ttl-after-finished-controller",
 }
 
+// NameOf returns the name in --controllers of the controller that a loop belongs to, or "" if there is no such loop.
+func NameOf(loop string) string {
+	if strings.HasPrefix(loop, "garbage_collector_") { // its event handlers have a name of their own
+		return controllerNames["garbage_collector_attempt_to_delete"]
+	}
+	return controllerNames[loop]
+}
+
 // Select returns the loops that --controllers selects, by the rules of
 // kube-controller-manager: "*" is all, NAME is one, -NAME is all but one.
 func Select(selection []string, loops []*reconcile.Loop) ([]*reconcile.Loop, error) {

@@ -6,9 +6,11 @@
 package contain
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"runtime/pprof"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -31,11 +33,20 @@ var panics = prometheus.NewCounterVec(prometheus.CounterOpts{
 // Metric returns the process-wide counter of recovered panics.
 func Metric() prometheus.Collector { return panics }
 
+// The profiler labels of a goroutine during a contained call, and of the goroutines that it starts. They name the object
+// in the output of a crash that cannot be recovered, such as a stack overflow. A nested call clears them when it returns.
+const (
+	ComponentLabel = "component"
+	ObjectLabel    = "object"
+)
+
 // Run calls fn and returns its error. If fn panics, Run logs the stack, counts the panic and returns a *PanicError; the
 // caller should retry with backoff. The component is a metric label, so it must come from a small fixed set. The object
 // is usually namespace/name. Active lists the call while it runs.
 func Run(component, object string, fn func() error) (err error) {
 	defer end(begin(component, object))
+	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(ComponentLabel, component, ObjectLabel, object)))
+	defer pprof.SetGoroutineLabels(context.Background())
 	defer func() {
 		if value := recover(); value != nil {
 			panics.WithLabelValues(component).Inc()

@@ -7,5 +7,6 @@
 //	reclaim.go    observes the heap every few seconds and reclaims
 //	program.go    releases pages of the program file
 //	hugepages.go  keeps the kernel from filling returned memory again
+//	process.go    the limit and OOM score of the whole process
 //	limit.go      limits the heap to a part of the memory that there is
 package memory

@@ -1,0 +1,127 @@
+package safemode
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// The components that can be paused. A single controller has its name in --controllers.
+const (
+	Scheduler     = "scheduler"
+	NodeAgent     = "node-agent"
+	Proxy         = "service-proxy"
+	NetworkPolicy = "network-policy"
+	DNS           = "dns"
+	Addons        = "addons"
+	Controllers   = "controllers" // all of them
+	Everything    = "all"
+)
+
+// Reason is the way in which the server died.
+type Reason string
+
+// The reasons that count as a crash.
+const (
+	Panic       Reason = "panic" // including Go's fatal errors
+	MemoryLimit Reason = "memory limit"
+	OOMKill     Reason = "OOM kill"
+)
+
+// Suspect is what the server was working on when it died. Empty fields are unknown.
+type Suspect struct {
+	Component string `json:"component,omitempty"`
+	Object    string `json:"object,omitempty"` // usually namespace/name
+}
+
+// Crash is a death for which there is evidence against the server.
+type Crash struct {
+	Suspect
+	Reason Reason    `json:"reason"`
+	At     time.Time `json:"at"`
+}
+
+// State is what one run of the server passes to the next.
+type State struct {
+	Boot    string    `json:"boot"` // the kernel's boot ID
+	Started time.Time `json:"started"`
+	Crashes []Crash   `json:"crashes,omitempty"` // the current series, oldest first
+	Paused  string    `json:"paused,omitempty"`  // empty outside safe mode
+}
+
+const (
+	// earlyDeath is the uptime below which a crash continues a series.
+	earlyDeath = 5 * time.Minute
+	// crashMemory is how long a crash counts. It covers restarts by hand.
+	crashMemory = time.Hour
+	// The length of a series that pauses its suspect, and of one that pauses everything.
+	crashesWithSuspect, crashesWithout = 2, 3
+	// maxCrashes bounds the series of a server that crashes even with everything paused.
+	maxCrashes = 10
+)
+
+// MaxStarts is the number of starts after which a server that always crashes has paused everything.
+const MaxStarts = crashesWithout + 2
+
+// after returns the state that follows a crash of the run that s describes.
+func (s State) after(crash Crash) State {
+	if crash.At.Sub(s.Started) >= earlyDeath {
+		if s.Paused == "" {
+			s.Crashes = []Crash{crash}
+		}
+		return s
+	}
+	earlier := slices.Clone(s.Crashes[max(0, len(s.Crashes)-maxCrashes+1):])
+	if s.Paused == "" {
+		earlier = slices.DeleteFunc(earlier, func(c Crash) bool { return crash.At.Sub(c.At) > crashMemory })
+	}
+	s.Crashes = append(earlier, crash)
+	switch {
+	case s.Paused != "": // pausing did not help
+		s.Paused = Everything
+	case crash.Component != "" && s.blames(crash.Component) >= crashesWithSuspect:
+		s.Paused = crash.Component
+	case len(s.Crashes) >= crashesWithout:
+		s.Paused = Everything
+	}
+	return s
+}
+
+func (s State) blames(component string) (crashes int) {
+	for _, c := range s.Crashes {
+		if c.Component == component {
+			crashes++
+		}
+	}
+	return crashes
+}
+
+// Cause returns the latest crash that has a suspect, or else the latest one. There must be one, as in safe mode.
+func (s State) Cause() Crash {
+	for _, c := range slices.Backward(s.Crashes) {
+		if c.Component != "" {
+			return c
+		}
+	}
+	return s.Crashes[len(s.Crashes)-1]
+}
+
+// Pauses reports whether the component must not run.
+func (s State) Pauses(component string) bool {
+	switch s.Paused {
+	case "":
+		return false
+	case Everything, component:
+		return true
+	case Controllers:
+		return isController(component)
+	case "node-lifecycle-controller": // nothing would remove the taints of a node that has recovered
+		return component == "taint-eviction-controller"
+	}
+	return false
+}
+
+// PausesAController reports whether at least one controller must not run.
+func (s State) PausesAController() bool { return s.Pauses(Controllers) || isController(s.Paused) }
+
+func isController(component string) bool { return strings.HasSuffix(component, "-controller") }

@@ -1,0 +1,19 @@
+// Package safemode keeps the API available when a stored object crashes the server at every start.
+//
+// A running server leaves evidence ahead of its death: Go's crash output, and a record of the memory watchdog. The next
+// start reads it and decides which components to pause.
+//
+//	normal ──2 crashes with one suspect──▶ suspect paused ──another crash──▶ everything paused
+//	   └─────3 crashes otherwise───────────────────────────────────────────────▲
+//
+// Only Resume leaves safe mode. A death without evidence, such as kill -9, and a start that returns an error, do not
+// count. The state is in the run directory: a reboot and `proa down` discard it, because they also remove the
+// containers and network rules that a paused component relies on.
+//
+//	decide.go     crashes → what is paused; pure
+//	traceback.go  Go's crash output → suspect; pure
+//	growth.go     memory samples → suspect; pure
+//	evidence.go   the files that outlive the process
+//	watchdog.go   samples memory and enforces its limit
+//	guard.go      holds paused components back until Resume
+package safemode

@@ -1,0 +1,116 @@
+package safemode
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The files in the run directory.
+const (
+	stateFile  = "safemode.json"
+	crashFile  = "crash.txt"
+	memoryFile = "memory.json"
+)
+
+// maxTraceback covers the first goroutine of a crash output, which may list all of them.
+const maxTraceback = 256 << 10
+
+// memoryRecord exists while the server uses much memory. It is written ahead, since SIGKILL leaves no time for that.
+type memoryRecord struct {
+	Suspect
+	Exceeded bool   `json:"exceeded,omitempty"` // the watchdog has stopped the server
+	OOMKills uint64 `json:"oomKills"`           // of the host so far
+}
+
+// Crashed reports whether the last server of a run directory has left evidence of a crash that no start has read yet.
+func Crashed(dir string) bool {
+	_, crashed := lastCrash(dir, oomKills(), func(string) string { return "" })
+	return crashed
+}
+
+// lastCrash reads the evidence of the previous run. kills is the host's current count of OOM kills.
+func lastCrash(dir string, kills uint64, nameOf names) (Crash, bool) {
+	var record memoryRecord
+	data, recorded := readEvidence(dir, memoryFile)
+	large := json.Unmarshal(data, &record) == nil
+	output, written := readEvidence(dir, crashFile)
+	switch suspect, panicked := readTraceback(string(output), nameOf); {
+	case panicked:
+		return Crash{Suspect: suspect, Reason: Panic, At: written}, true
+	case large && record.Exceeded:
+		return Crash{Suspect: record.Suspect, Reason: MemoryLimit, At: recorded}, true
+	case large && kills > record.OOMKills:
+		return Crash{Suspect: record.Suspect, Reason: OOMKill, At: recorded}, true
+	}
+	return Crash{}, false
+}
+
+// readEvidence returns the beginning of a file and the time of its last change, or nothing if it is unreadable.
+func readEvidence(dir, name string) ([]byte, time.Time) {
+	f, err := os.Open(filepath.Join(dir, name))
+	if err != nil {
+		return nil, time.Time{}
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, time.Time{}
+	}
+	data, _ := io.ReadAll(io.LimitReader(f, maxTraceback)) // a part is evidence too
+	return data, info.ModTime()
+}
+
+// recordCrashOutput makes the runtime copy the output of a panic or fatal error to an empty file, with the labels that
+// package contain gives to goroutines.
+func recordCrashOutput(dir string) error {
+	f, err := os.OpenFile(filepath.Join(dir, crashFile), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer f.Close() // the runtime keeps a duplicate
+	// Later settings take precedence. A //go:debug directive cannot set this one.
+	settings := strings.TrimSuffix("tracebacklabels=1,"+os.Getenv("GODEBUG"), ",")
+	return errors.Join(os.Setenv("GODEBUG", settings), debug.SetCrashOutput(f, debug.CrashOptions{}))
+}
+
+// write replaces a file atomically. It does not sync, because the file need not survive the kernel.
+func write(dir, name string, value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path+".new", data, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
+func remove(dir, name string) error {
+	if err := os.Remove(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// oomKills returns how many processes the kernel has killed for lack of memory, in any cgroup, or 0 if that is unknown.
+func oomKills() uint64 {
+	data, _ := os.ReadFile("/proc/vmstat")
+	_, rest, _ := strings.Cut(string(data), "\noom_kill ")
+	count, _, _ := strings.Cut(rest, "\n")
+	n, _ := strconv.ParseUint(count, 10, 64)
+	return n
+}
+
+func bootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // if it is unknown, all boots are the same
+	return strings.TrimSpace(string(id))
+}

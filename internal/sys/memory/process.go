@@ -1,0 +1,64 @@
+package memory
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"runtime/debug"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+)
+
+// LimitEnv is the environment variable that overrides the process's memory limit: a quantity like 4Gi, or 0 for none.
+const LimitEnv = "PROA_MEMORY_LIMIT"
+
+// minProcessLimit rejects limits with which no server starts, such as a number without a unit.
+const minProcessLimit = 128 << 20
+
+// ProcessLimit returns the Resident size beyond which this process counts as a runaway. Unless LimitEnv sets it, that is a
+// third above the heap limit: 80% of the available memory. Call it after SetLimit, whose limit it adapts to LimitEnv.
+func ProcessLimit() (uint64, error) {
+	setting := os.Getenv(LimitEnv)
+	if setting == "" {
+		return max(available("/")/100*limitShare, uint64(debug.SetMemoryLimit(-1))) / 3 * 4, nil
+	}
+	limit, err := parseLimit(setting)
+	if err == nil && limit != math.MaxUint64 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(int64(limit / 4 * 3))
+	}
+	return limit, err
+}
+
+func parseLimit(setting string) (uint64, error) {
+	q, err := resource.ParseQuantity(setting)
+	switch {
+	case err == nil && q.IsZero():
+		return math.MaxUint64, nil
+	case err != nil || q.Value() < minProcessLimit:
+		return 0, fmt.Errorf("%s=%s: want a size of at least 128Mi, like 4Gi, or 0 for no limit", LimitEnv, setting)
+	}
+	return uint64(q.Value()), nil
+}
+
+// Resident returns the bytes of this process's resident memory that no file backs, or 0 if they are unknown.
+func Resident() uint64 {
+	statm, _ := os.ReadFile("/proc/self/statm")
+	var size, resident, shared uint64
+	if _, err := fmt.Sscan(string(statm), &size, &resident, &shared); err != nil {
+		return 0
+	}
+	return (resident - min(shared, resident)) * uint64(os.Getpagesize())
+}
+
+// OOMScoreAdjust is the server's oom_score_adj. The kernel kills BestEffort and Burstable pods first, and the server before
+// the host's other services once it uses a quarter of the memory more than they do.
+const OOMScoreAdjust = "-250"
+
+// AdjustOOMScore sets OOMScoreAdjust, unless the process was started with a score or lacks the privilege.
+func AdjustOOMScore() {
+	const path = "/proc/self/oom_score_adj"
+	if score, err := os.ReadFile(path); err == nil && strings.TrimSpace(string(score)) == "0" {
+		_ = os.WriteFile(path, []byte(OOMScoreAdjust), 0o644)
+	}
+}
