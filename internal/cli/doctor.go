@@ -12,8 +12,12 @@ func newDoctor(findCluster clusterFinder) *cobra.Command {
 	var port int
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Check that this machine can run a node",
-		Args:  cobra.NoArgs,
+		Short: "Check whether this host can run a node",
+		Long: `Check whether this host can run a node, and print a remedy for each problem. While
+the cluster is running, also test the pod network. Exits with 1 if a check fails.`,
+		Example: `  proa doctor
+  proa doctor --api-port 6443`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

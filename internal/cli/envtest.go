@@ -20,12 +20,13 @@ import (
 func newEnvtest(servers Servers) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "envtest",
-		Short: "Have the tests of operators run against proa's API server",
-		Long: `Have test suites that use controller-runtime's envtest run against proa's API
-server. The command writes the programs that envtest starts, and prints where
-they are for the shell. It needs no root.`,
-		Example: "  eval $(proa envtest)\n  go test ./...",
-		Args:    cobra.NoArgs,
+		Short: "Run envtest suites against proa's API server",
+		Long: `Install the etcd, kube-apiserver and kubectl wrappers that controller-runtime's
+envtest starts, and print the shell command that sets KUBEBUILDER_ASSETS. Does not
+require root.`,
+		Example: `  eval $(proa envtest)
+  go test ./...`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := writeAssets()
 			if err != nil {
@@ -73,11 +74,11 @@ func newEnvtestEtcd(run func(context.Context, config.EtcdServer) error) *cobra.C
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&c.DataDir, "data-dir", "default.etcd", "folder of the data")
-	f.StringVar(&c.ListenURL, "listen-client-urls", "http://localhost:2379", "URL to serve clients at")
-	f.BoolVar(&c.NoFsync, "unsafe-no-fsync", false, "do not wait for the disk")
-	f.String("advertise-client-urls", "", "has no effect: there is one member")
-	f.String("listen-peer-urls", "", "has no effect: there is one member")
+	f.StringVar(&c.DataDir, "data-dir", "default.etcd", "data directory")
+	f.StringVar(&c.ListenURL, "listen-client-urls", "http://localhost:2379", "URL to listen on for clients")
+	f.BoolVar(&c.NoFsync, "unsafe-no-fsync", false, "disable fsync")
+	f.String("advertise-client-urls", "", "ignored: there is only one member")
+	f.String("listen-peer-urls", "", "ignored: there is only one member")
 	return cmd
 }
 
@@ -106,18 +107,18 @@ func newEnvtestAPIServer(run func(context.Context, config.APIServer) error) *cob
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.BindAddress, "bind-address", "127.0.0.1", "address to listen at")
-	f.IntVar(&c.SecurePort, "secure-port", 6443, "port to listen at")
-	f.StringVar(&c.CertDir, "cert-dir", "/var/run/kubernetes", "folder with apiserver.crt and apiserver.key")
-	f.StringVar(&c.ClientCAFile, "client-ca-file", "", "authority of client certificates")
-	f.StringSliceVar(&c.EtcdServers, "etcd-servers", nil, "URLs of etcd")
+	f.StringVar(&c.BindAddress, "bind-address", "127.0.0.1", "address to listen on")
+	f.IntVar(&c.SecurePort, "secure-port", 6443, "port to listen on")
+	f.StringVar(&c.CertDir, "cert-dir", "/var/run/kubernetes", "directory with apiserver.crt and apiserver.key")
+	f.StringVar(&c.ClientCAFile, "client-ca-file", "", "CA file for verifying client certificates")
+	f.StringSliceVar(&c.EtcdServers, "etcd-servers", nil, "etcd URLs")
 	f.StringVar(&c.ServiceAccountIssuer, "service-account-issuer", "", "issuer of service account tokens")
-	f.StringVar(&c.SigningKeyFile, "service-account-signing-key-file", "", "private key of service account tokens")
-	f.StringSliceVar(&keys, "service-account-key-file", nil, "has no effect: tokens are verified by the signing key")
-	f.StringSliceVar(&ranges, "service-cluster-ip-range", nil, "addresses of services")
-	f.StringSliceVar(&modes, "authorization-mode", []string{"RBAC"}, "RBAC or Node; both are always on")
-	f.StringSliceVar(&c.DisabledAdmission, "disable-admission-plugins", nil, "admission plugins to leave out")
-	f.Bool("allow-privileged", true, "has no effect: privileged pods are allowed")
+	f.StringVar(&c.SigningKeyFile, "service-account-signing-key-file", "", "private key for signing service account tokens")
+	f.StringSliceVar(&keys, "service-account-key-file", nil, "ignored: tokens are verified with the signing key")
+	f.StringSliceVar(&ranges, "service-cluster-ip-range", nil, "Service CIDRs")
+	f.StringSliceVar(&modes, "authorization-mode", []string{"RBAC"}, "RBAC or Node; both are always enabled")
+	f.StringSliceVar(&c.DisabledAdmission, "disable-admission-plugins", nil, "admission plugins to disable")
+	f.Bool("allow-privileged", true, "ignored: privileged pods are always allowed")
 	return cmd
 }
 

@@ -18,8 +18,8 @@ const parentFlag = "ephemeral-parent"
 var errAPIOnly = errors.New("--api-only works with --ephemeral")
 
 func ephemeralFlags(f *pflag.FlagSet, c *config.Config) {
-	f.BoolVar(&c.Ephemeral, "ephemeral", false, "keep the cluster in memory, print its kubeconfig, and delete it when the calling process ends")
-	f.BoolVar(&c.APIOnly, "api-only", false, "with --ephemeral: run API server and etcd without a node; needs no root")
+	f.BoolVar(&c.Ephemeral, "ephemeral", false, "keep the cluster in memory, print its kubeconfig, and delete it when the calling process exits")
+	f.BoolVar(&c.APIOnly, "api-only", false, "with --ephemeral, run only the API server and etcd; does not require root")
 }
 
 // upEphemeral starts an ephemeral cluster in the background.

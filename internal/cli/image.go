@@ -22,12 +22,14 @@ func newImageCommand(findCluster clusterFinder) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "image",
 		Aliases: []string{"images"},
-		Short:   "Import, pull, list and remove the node's images",
-		Long: `Import, pull, list and remove the node's images.
+		Short:   "Import, pull, list and remove images",
+		Long: `Import, pull, list and remove the images of a node.
 
-With a running server the commands speak to it; without one they work on the
-data folder itself, so that images can be there before the first start.
-With --node or --all-nodes they work on other nodes of the cluster.`,
+If proa is not running, these commands work directly on the data directory, so
+images can be preloaded before the first start. Use --node or --all-nodes for
+other nodes of the cluster.`,
+		Example: `  proa image ls
+  proa image pull nginx:1.29`,
 	}
 	cmd.AddCommand(newImageImport(findCluster), newImagePull(findCluster), newImageList(findCluster), newImageRemove(findCluster))
 	return cmd
@@ -86,13 +88,15 @@ func newImageImport(findCluster clusterFinder) *cobra.Command {
 	// Pinned: no registry may have the image, so it is not removed when the disk fills up.
 	opts := images.ImportOptions{Pinned: true}
 	cmd := &cobra.Command{
-		Use:     "import FILE|FOLDER|-",
+		Use:     "import FILE|DIRECTORY|-",
 		Aliases: []string{"load"},
-		Short:   "Bring in images from an archive",
-		Long: `Bring in images from an OCI archive, a docker archive ("docker save"), both
-also compressed, or a folder that is an OCI layout; - reads standard input.`,
-		Example: "  docker save app:1 | proa image import -\n  proa image import app.tar --name registry.example/app:1\n  proa image import app.tar --all-nodes",
-		Args:    cobra.ExactArgs(1),
+		Short:   "Import images from an archive",
+		Long: `Import images from an OCI archive, a "docker save" archive (either may be
+compressed) or an OCI layout directory. Use - to read standard input.`,
+		Example: `  docker save app:1 | proa image import -
+  proa image import app.tar --name registry.example/app:1
+  proa image import app.tar --all-nodes`,
+		Args: cobra.ExactArgs(1),
 	}
 	stores := newImageStores(cmd, findCluster)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -119,8 +123,8 @@ also compressed, or a folder that is an OCI layout; - reads standard input.`,
 			return lines, nil
 		})
 	}
-	cmd.Flags().StringArrayVar(&opts.Names, "name", nil, "name to give the image, instead of the archive's; may be repeated")
-	cmd.Flags().StringVar(&opts.Platform, "platform", "", "platform to take from a multi-platform image, like linux/arm64 (default: this machine's)")
+	cmd.Flags().StringArrayVar(&opts.Names, "name", nil, "name for the image, instead of the one in the archive; can be repeated")
+	cmd.Flags().StringVar(&opts.Platform, "platform", "", "platform to select from a multi-platform image, such as linux/arm64 (default: this host's)")
 	return cmd
 }
 
@@ -135,10 +139,11 @@ func newImagePull(findCluster clusterFinder) *cobra.Command {
 	var opts images.PullOptions
 	var creds string
 	cmd := &cobra.Command{
-		Use:     "pull NAME",
-		Short:   "Bring in an image from its registry",
-		Example: "  proa image pull nginx:1.29\n  proa image pull private.example/app --creds user:password",
-		Args:    cobra.ExactArgs(1),
+		Use:   "pull NAME",
+		Short: "Pull an image from a registry",
+		Example: `  proa image pull nginx:1.29
+  proa image pull private.example/app --creds user:password`,
+		Args: cobra.ExactArgs(1),
 	}
 	stores := newImageStores(cmd, findCluster)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -159,8 +164,8 @@ func newImagePull(findCluster clusterFinder) *cobra.Command {
 			return []string{img.Ref()}, nil
 		})
 	}
-	cmd.Flags().StringVar(&creds, "creds", "", "user:password for the registry")
-	cmd.Flags().StringVar(&opts.Platform, "platform", "", "platform to take from a multi-platform image, like linux/arm64 (default: this machine's)")
+	cmd.Flags().StringVar(&creds, "creds", "", "registry credentials, as user:password")
+	cmd.Flags().StringVar(&opts.Platform, "platform", "", "platform to select from a multi-platform image, such as linux/arm64 (default: this host's)")
 	return cmd
 }
 
@@ -169,8 +174,10 @@ func newImageList(findCluster clusterFinder) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "ls",
 		Aliases: []string{"list"},
-		Short:   "List the node's images",
-		Args:    cobra.NoArgs,
+		Short:   "List images",
+		Example: `  proa image ls
+  proa image ls --all-nodes -o json`,
+		Args: cobra.NoArgs,
 	}
 	stores := newImageStores(cmd, findCluster)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -253,10 +260,11 @@ func newImageRemove(findCluster clusterFinder) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "rm NAME|ID...",
 		Aliases: []string{"remove"},
-		Short:   "Remove images, or one of an image's names",
-		Long: `Remove images. A name is taken away from an image that has others, too; with
-its last name, or by ID, the image goes. Running containers keep what they use.`,
-		Args: cobra.MinimumNArgs(1),
+		Short:   "Remove or untag images",
+		Long: `Remove images. If an image has several names, only the given name is removed; an ID
+removes the image with all its names. Running containers are not affected.`,
+		Example: "  proa image rm app:1",
+		Args:    cobra.MinimumNArgs(1),
 	}
 	stores := newImageStores(cmd, findCluster)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -27,8 +27,12 @@ import (
 
 func newKubectl(findCluster clusterFinder) *cobra.Command {
 	return &cobra.Command{
-		Use:                "kubectl",
-		Short:              "The stock kubectl, against this cluster",
+		Use:   "kubectl",
+		Short: "Run the built-in kubectl",
+		Long: `Run the built-in kubectl. It uses the cluster on this host unless $KUBECONFIG or
+--kubeconfig selects another one. --data-dir must be the first argument.`,
+		Example: `  proa kubectl get pods -A
+  proa kubectl --data-dir /srv/test get nodes`,
 		DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			data, args := cutDataDir(args)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -15,7 +16,7 @@ import (
 // newMan makes the command by which a release gets its manual page.
 func newMan() *cobra.Command {
 	return &cobra.Command{
-		Use: "man", Short: "Print the manual page, in roff", Hidden: true, Args: cobra.NoArgs,
+		Use: "man", Short: "Print the manual page in roff format", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return writeManual(cmd.OutOrStdout(), cmd.Root())
 		},
@@ -30,18 +31,18 @@ func writeManual(w io.Writer, root *cobra.Command) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH PROA 1 \"\" \"proa %s\"\n.SH NAME\nproa \\- %s\n", roff.Replace(version.Proa), roff.Replace(root.Short))
 	b.WriteString(".SH SYNOPSIS\n.B proa\n.I COMMAND\n[\\fIFLAGS\\fR]\n.SH DESCRIPTION\n")
-	b.WriteString("proa runs Kubernetes Pods: API server, etcd, scheduler, controllers, node agent, container runtime\nand network are in this one program. \\fBproa up\\fR starts a cluster, \\fBkubectl\\fR then uses it.\n")
+	b.WriteString(roff.Replace(description(root)) + "\n")
 	b.WriteString(".SH COMMANDS\n")
 	manualOf(&b, root)
-	b.WriteString(".SH FLAGS OF ALL COMMANDS\n")
+	b.WriteString(".SH GLOBAL FLAGS\n")
 	manualFlags(&b, root.PersistentFlags())
 	fmt.Fprintf(&b, `.SH FILES
 .TP
 .I %s
-The usual cluster's data folder: state, images, logs, and settings such as kubelet.yaml.
+The default data directory: state, images, logs, and settings such as kubelet.yaml.
 .TP
 .I ~/.kube/config
-Gets a context of the cluster from \fBproa up\fR.
+\fBproa up\fR adds the cluster's context to this file.
 .SH SEE ALSO
 .BR kubectl (1),
 .BR systemctl (1)
@@ -59,13 +60,15 @@ func manualOf(b *strings.Builder, parent *cobra.Command) {
 			manualOf(b, c)
 			continue
 		}
-		text := c.Short + "."
-		if c.Long != "" {
-			text = c.Long
-		}
-		fmt.Fprintf(b, ".SS %s\n%s\n", roff.Replace(c.UseLine()), roff.Replace(strings.TrimSpace(text)))
+		fmt.Fprintf(b, ".SS %s\n%s\n", roff.Replace(c.UseLine()), roff.Replace(description(c)))
+		fmt.Fprintf(b, ".PP\n.nf\n%s\n.fi\n", roff.Replace(c.Example))
 		manualFlags(b, c.LocalNonPersistentFlags())
 	}
+}
+
+// description returns the long help of a command, or else its summary.
+func description(c *cobra.Command) string {
+	return strings.TrimSpace(cmp.Or(c.Long, c.Short+"."))
 }
 
 func manualFlags(b *strings.Builder, flags *pflag.FlagSet) {

@@ -10,7 +10,11 @@ import (
 )
 
 func newNode(findCluster clusterFinder) *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "Manage the node of this machine"}
+	cmd := &cobra.Command{
+		Use:     "node",
+		Short:   "Manage this host's node",
+		Example: "  proa node shutdown",
+	}
 	cmd.AddCommand(newNodeShutdown(findCluster))
 	return cmd
 }
@@ -19,14 +23,15 @@ func newNodeShutdown(findCluster clusterFinder) *cobra.Command {
 	var s control.Shutdown
 	cmd := &cobra.Command{
 		Use:   "shutdown",
-		Short: "End the node's pods in order, before the machine goes down",
-		Long: `End the node's pods in order, before the machine goes down: the least important
-first, each with its grace period, as far as the time allows. The node is not
-Ready from then on and takes no pods, until proa is started again.
+		Short: "Terminate the node's pods gracefully before a host shutdown",
+		Long: `Terminate the node's pods gracefully, lowest priority first. Each pod gets its grace
+period as far as the total time allows. The node stays NotReady and admits no pods
+until proa is restarted.
 
-Where systemd-logind is, and the node's configuration sets shutdownGracePeriod,
-this happens by itself when the machine is shut down.`,
-		Args: cobra.NoArgs,
+If the host has systemd-logind and the node's configuration sets
+shutdownGracePeriod, this happens automatically when the host shuts down.`,
+		Example: "  proa node shutdown --grace 60s --critical-grace 10s",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if s.CriticalGrace > 0 && s.Grace == 0 {
 				return errors.New("--critical-grace is a part of --grace: name that too")
@@ -45,7 +50,7 @@ this happens by itself when the machine is shut down.`,
 			return nil
 		},
 	}
-	cmd.Flags().DurationVar(&s.Grace, "grace", 0, "how long all may take (default: shutdownGracePeriod of the node's configuration, or 30s)")
-	cmd.Flags().DurationVar(&s.CriticalGrace, "critical-grace", 0, "how much of that is for the system's own pods, which end last")
+	cmd.Flags().DurationVar(&s.Grace, "grace", 0, "total time for the shutdown (default: the node's shutdownGracePeriod, or 30s)")
+	cmd.Flags().DurationVar(&s.CriticalGrace, "critical-grace", 0, "part of --grace that is reserved for critical pods, which are terminated last")
 	return cmd
 }

@@ -20,8 +20,8 @@ type nodeSelection struct {
 }
 
 func (s *nodeSelection) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&s.names, "node", nil, "nodes of the cluster to work on, instead of this machine's")
-	cmd.Flags().BoolVar(&s.all, "all-nodes", false, "work on all nodes of the cluster")
+	cmd.Flags().StringSliceVar(&s.names, "node", nil, "nodes to operate on, instead of this host's")
+	cmd.Flags().BoolVar(&s.all, "all-nodes", false, "operate on all nodes of the cluster")
 	cmd.MarkFlagsMutuallyExclusive("node", "all-nodes")
 	kubeconfigFlag(cmd, &s.kubeconfig)
 }
@@ -57,7 +57,7 @@ func (s *nodeSelection) open(ctx context.Context, findCluster clusterFinder) (*c
 }
 
 func kubeconfigFlag(cmd *cobra.Command, file *string) {
-	cmd.Flags().StringVar(file, "kubeconfig", "", `access to the cluster for a machine that is none of its servers: a file that "proa kubeconfig" has printed`)
+	cmd.Flags().StringVar(file, "kubeconfig", "", `kubeconfig file for use on a host that is not a server; see "proa kubeconfig"`)
 }
 
 // openAccess returns access by a kubeconfig file or, without one, by what runs on this host. While the host's own server

@@ -33,9 +33,10 @@ import (
 
 func newQuickstart(findCluster clusterFinder) *cobra.Command {
 	return &cobra.Command{
-		Use:   "quickstart",
-		Short: "Run a first pod, from an image that is built in",
-		Args:  cobra.NoArgs,
+		Use:     "quickstart",
+		Short:   "Run a sample pod from the built-in image",
+		Example: "  proa quickstart",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

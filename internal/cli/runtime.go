@@ -12,11 +12,12 @@ import (
 func newRuntime(findCluster clusterFinder, run func(context.Context, config.Config) error) *cobra.Command {
 	return &cobra.Command{
 		Use:   "runtime",
-		Short: "Run the container runtime alone, in the foreground",
-		Long: `Run the container runtime alone, in the foreground, for crictl or another
-node agent: the CRI, version 1, on a unix socket. Containers go on when it ends;
-"proa down" ends them.`,
-		Args: cobra.NoArgs,
+		Short: "Run only the container runtime in the foreground",
+		Long: `Run only the container runtime in the foreground, for crictl or another node agent.
+It serves CRI v1 on a Unix socket and prints the socket's address. Containers keep
+running when it exits; "proa down" stops them.`,
+		Example: "  proa runtime --data-dir /var/lib/proa-runtime",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {

@@ -22,8 +22,12 @@ func newServer(findCluster clusterFinder, servers Servers) *cobra.Command {
 	var c config.Config
 	cmd := &cobra.Command{
 		Use:   "server",
-		Short: "Run the whole cluster in the foreground",
-		Args:  cobra.NoArgs,
+		Short: "Run the control plane and node in the foreground",
+		Long: `Run the control plane and a node in the foreground, for a service manager or a
+container. Readiness is reported with sd_notify. Pods keep running when it exits.`,
+		Example: `  proa server
+  proa server --ephemeral --api-only`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			c.Flags = flagsOf(cmd)
 			if c.Layout, err = findCluster(); err != nil {
@@ -40,7 +44,7 @@ func newServer(findCluster clusterFinder, servers Servers) *cobra.Command {
 	}
 	serverFlags(cmd, &c)
 	ephemeralFlags(cmd.Flags(), &c)
-	cmd.Flags().IntVar(&c.Parent, parentFlag, 0, "process with which the server ends and deletes the cluster")
+	cmd.Flags().IntVar(&c.Parent, parentFlag, 0, "ID of the process whose exit stops and deletes the cluster")
 	_ = cmd.Flags().MarkHidden(parentFlag) // for `proa up --ephemeral`; fails only for unknown flags
 	return cmd
 }
@@ -48,17 +52,17 @@ func newServer(findCluster clusterFinder, servers Servers) *cobra.Command {
 // serverFlags adds the flags that `up` and `server` share.
 func serverFlags(cmd *cobra.Command, c *config.Config) {
 	f := cmd.Flags()
-	f.IntVar(&c.APIPort, "api-port", 0, "port of the API server (default: the one used before, or 6443)")
-	f.Var((*prefixes)(&c.ClusterCIDRs), "cluster-cidr", "range of a new cluster's pods, or two, IPv4 and IPv6, separated by a comma (default: 10.42.0.0/16, or the next one that is free)")
-	f.Var((*prefixes)(&c.ServiceCIDRs), "service-cidr", "range of a new cluster's services, or two (default: 10.43.0.0/16, or the next one that is free, and one of each family of the pods)")
-	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "kubeconfig file to add the cluster to (default: ~/.kube/config of the user who runs this)")
-	f.StringSliceVar(&c.Etcd.Endpoints, "etcd-servers", nil, "URLs of an etcd cluster outside (default: etcd is built in)")
-	f.Var((*file)(&c.Etcd.CAFile), "etcd-cafile", "certificate authority of --etcd-servers")
+	f.IntVar(&c.APIPort, "api-port", 0, "API server port (default: the previous value, or 6443)")
+	f.Var((*prefixes)(&c.ClusterCIDRs), "cluster-cidr", "pod CIDR of a new cluster; for dual-stack, an IPv4 and an IPv6 CIDR separated by a comma (default: 10.42.0.0/16, or the next free range)")
+	f.Var((*prefixes)(&c.ServiceCIDRs), "service-cidr", "Service CIDR of a new cluster, or two for dual-stack (default: 10.43.0.0/16 or the next free range, and one per IP family of the pods)")
+	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)")
+	f.StringSliceVar(&c.Etcd.Endpoints, "etcd-servers", nil, "URLs of an external etcd cluster (default: embedded etcd)")
+	f.Var((*file)(&c.Etcd.CAFile), "etcd-cafile", "CA file for verifying --etcd-servers")
 	f.Var((*file)(&c.Etcd.CertFile), "etcd-certfile", "client certificate for --etcd-servers")
 	f.Var((*file)(&c.Etcd.KeyFile), "etcd-keyfile", "client key for --etcd-servers")
-	f.Var((*file)(&c.Encryption), "encryption-provider-config", "EncryptionConfiguration file of what is stored (default: encryption.yaml in the data folder, if it is there)")
-	f.DurationVar(&c.SnapshotInterval, "snapshot-interval", backup.Interval, "time between two snapshots of the cluster in its data folder; 0: none")
-	f.StringSliceVar(&c.Controllers, "controllers", nil, "controllers to run, named and selected as by kube-controller-manager's flag, like *,-job-controller (default: all)")
+	f.Var((*file)(&c.Encryption), "encryption-provider-config", "path to an EncryptionConfiguration file for encryption at rest (default: encryption.yaml in the data directory, if present)")
+	f.DurationVar(&c.SnapshotInterval, "snapshot-interval", backup.Interval, "interval between automatic snapshots; 0 disables them")
+	f.StringSliceVar(&c.Controllers, "controllers", nil, "controllers to run, in kube-controller-manager's syntax, such as *,-job-controller (default: all)")
 	auditFlags(f, &c.Audit)
 	nodeFlags(f, c)
 }
@@ -109,34 +113,34 @@ const auditLogMiB = 100
 
 // auditFlags adds the audit flags, named as those of kube-apiserver.
 func auditFlags(f *pflag.FlagSet, c *config.Audit) {
-	f.Var((*file)(&c.PolicyFile), "audit-policy-file", "file that says which requests to the API are audited (default: audit-policy.yaml in the data folder, if it is there)")
-	f.Var((*file)(&c.LogFile), "audit-log-path", "where audited requests are written (default: log/audit.log in the data folder, unless there is a webhook)")
-	f.IntVar(&c.LogDays, "audit-log-maxage", 0, "days that old audit logs are kept (default: for ever)")
-	f.IntVar(&c.LogBackups, "audit-log-maxbackup", 0, "how many old audit logs are kept (default: all)")
-	f.IntVar(&c.LogMiB, "audit-log-maxsize", auditLogMiB, "MiB at which a new audit log is begun; 0: never")
-	f.Var((*file)(&c.WebhookFile), "audit-webhook-config-file", "kubeconfig of a server that audited requests are sent to")
+	f.Var((*file)(&c.PolicyFile), "audit-policy-file", "path to an audit Policy file (default: audit-policy.yaml in the data directory, if present)")
+	f.Var((*file)(&c.LogFile), "audit-log-path", "path of the audit log, or - for standard output (default: log/audit.log in the data directory, unless a webhook is set)")
+	f.IntVar(&c.LogDays, "audit-log-maxage", 0, "days to keep rotated audit logs (default: no limit)")
+	f.IntVar(&c.LogBackups, "audit-log-maxbackup", 0, "number of rotated audit logs to keep (default: all)")
+	f.IntVar(&c.LogMiB, "audit-log-maxsize", auditLogMiB, "size in MiB at which the audit log is rotated; 0 disables rotation")
+	f.Var((*file)(&c.WebhookFile), "audit-webhook-config-file", "path to the kubeconfig of an audit webhook")
 }
 
 // nodeFlags adds the node's flags, named as those of kubelet.
 func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 	c := &server.Node
-	f.StringVar(&server.CRISocket, "container-runtime-endpoint", "", "CRI socket of another runtime, like unix:///run/containerd/containerd.sock, or \"own\" (default: the one used before, or our own)")
-	f.StringVar(&server.CNI.ConfDir, "cni-conf-dir", "", "folder of CNI configurations, like /etc/cni/net.d, whose plugins give pods their network, or \"own\" (default: the one used before, or our own network)")
-	f.StringSliceVar(&server.CNI.PluginDirs, "cni-bin-dir", nil, "folders of CNI plugins (default /opt/cni/bin,/usr/lib/cni)")
-	f.StringVar(&server.Network.PodMTU, "pod-mtu", "", "MTU of new pods, or \"auto\" for that of the host's default route (default: the one used before, or auto)")
-	f.StringVar(&server.Network.Encryption, "pod-encryption", "", "\"required\" to reach other nodes by WireGuard only, or \"auto\" to fall back to plaintext (default: as before, or auto)")
-	f.TextVar(&server.NodeIP, "node-ip", netip.Addr{}, "address at which other machines reach this one (default: the one that leads to the server)")
-	f.Var((*file)(&c.File), "config", "KubeletConfiguration file of the node (default: kubelet.yaml in the data folder, if it is there)")
-	f.StringVar(&c.Name, "node-name", "", "name of a new node (default: the host's)")
-	f.Var((*file)(&c.ManifestPath), "pod-manifest-path", "folder, or file, of static pods (default /etc/kubernetes/manifests)")
-	f.StringVar(&c.ManifestURL, "manifest-url", "", "URL of static pods' manifests")
-	f.StringSliceVar(&c.ManifestURLHeaders, "manifest-url-header", nil, "header, as name:value, for --manifest-url")
+	f.StringVar(&server.CRISocket, "container-runtime-endpoint", "", "CRI socket of an external runtime, such as unix:///run/containerd/containerd.sock, or \"own\" for the built-in one (default: the previous value, or own)")
+	f.StringVar(&server.CNI.ConfDir, "cni-conf-dir", "", "CNI configuration directory, such as /etc/cni/net.d, or \"own\" for the built-in network (default: the previous value, or own)")
+	f.StringSliceVar(&server.CNI.PluginDirs, "cni-bin-dir", nil, "directories of CNI plugins (default: /opt/cni/bin,/usr/lib/cni)")
+	f.StringVar(&server.Network.PodMTU, "pod-mtu", "", "MTU of new pods, or \"auto\" to follow the host's default route (default: the previous value, or auto)")
+	f.StringVar(&server.Network.Encryption, "pod-encryption", "", "\"required\" to reach other nodes only by WireGuard, or \"auto\" to allow unencrypted VXLAN as a fallback (default: the previous value, or auto)")
+	f.TextVar(&server.NodeIP, "node-ip", netip.Addr{}, "IP address at which other hosts reach this one (default: the source address of the route to the server)")
+	f.Var((*file)(&c.File), "config", "path to a KubeletConfiguration file (default: kubelet.yaml in the data directory, if present)")
+	f.StringVar(&c.Name, "node-name", "", "name of a new node (default: the hostname)")
+	f.Var((*file)(&c.ManifestPath), "pod-manifest-path", "directory or file with static pod manifests (default: /etc/kubernetes/manifests)")
+	f.StringVar(&c.ManifestURL, "manifest-url", "", "URL to fetch static pod manifests from")
+	f.StringSliceVar(&c.ManifestURLHeaders, "manifest-url-header", nil, "HTTP header for --manifest-url, as name:value")
 	keepSecret(f, "manifest-url-header")
-	f.IntVar(&c.MaxPods, "max-pods", 0, "how many pods the node takes (default 110)")
-	f.StringSliceVar(&c.EvictionHard, "eviction-hard", nil, "when pods are evicted at once, like memory.available<100Mi,nodefs.available<10%")
-	f.StringSliceVar(&c.Labels, "node-labels", nil, "labels of the node, as key=value")
-	f.Var((*file)(&c.CredentialProviders), "image-credential-provider-config", "file of programs that have passwords for image registries (default: credential-providers.yaml in the data folder, if it is there)")
-	f.Var((*file)(&c.CredentialProviderDir), "image-credential-provider-bin-dir", "folder of these programs (default: credential-providers in the data folder)")
+	f.IntVar(&c.MaxPods, "max-pods", 0, "maximum number of pods on the node (default: 110)")
+	f.StringSliceVar(&c.EvictionHard, "eviction-hard", nil, "hard eviction thresholds, such as memory.available<100Mi,nodefs.available<10%")
+	f.StringSliceVar(&c.Labels, "node-labels", nil, "node labels, as key=value")
+	f.Var((*file)(&c.CredentialProviders), "image-credential-provider-config", "path to a CredentialProviderConfig file (default: credential-providers.yaml in the data directory, if present)")
+	f.Var((*file)(&c.CredentialProviderDir), "image-credential-provider-bin-dir", "directory of credential provider plugins (default: credential-providers in the data directory)")
 	f.StringSliceVar(&c.Taints, "register-with-taints", nil, "taints of a new node, as key=value:effect")
 }
 

@@ -17,13 +17,15 @@ func newTimeline(findCluster clusterFinder) *cobra.Command {
 	var width int
 	cmd := &cobra.Command{
 		Use:   "timeline POD",
-		Short: "Show a pod's life as a chart",
-		Long: `Show what a pod and its containers did, and how long it took, as a chart. The
-axis is wide where things happen: the fractions of a second of a start can be seen
-in a life of days. Pods that are gone are remembered for an hour.
+		Short: "Chart a pod's lifecycle",
+		Long: `Chart the pulls, starts, hooks, probes and restarts of a pod and its containers. The
+time axis is stretched around events, so short steps stay visible in a long-running
+pod. Deleted pods are remembered for an hour.
 
-Colours are left out where the output is no terminal or NO_COLOR is set; in a
-terminal without UTF-8 the chart is drawn in ASCII.`,
+Colour is disabled if the output is not a terminal or NO_COLOR is set. Without a
+UTF-8 locale, the chart is drawn in ASCII.`,
+		Example: `  proa timeline web
+  proa timeline web -n shop --all`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			access, err := openAccess(cmd.Context(), findCluster, kubeconfig)
@@ -53,8 +55,8 @@ terminal without UTF-8 the chart is drawn in ASCII.`,
 	}
 	f := cmd.Flags()
 	f.StringVarP(&namespace, "namespace", "n", metav1.NamespaceDefault, "namespace of the pod")
-	f.BoolVarP(&all, "all", "a", false, "list everything that is kept, not only its beginning and end")
-	f.IntVar(&width, "width", 0, "columns of the chart (default: those of the terminal)")
+	f.BoolVarP(&all, "all", "a", false, "list every recorded step, not only the first and last ones")
+	f.IntVar(&width, "width", 0, "chart width in columns (default: the terminal's width)")
 	kubeconfigFlag(cmd, &kubeconfig)
 	return cmd
 }

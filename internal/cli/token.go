@@ -17,7 +17,11 @@ import (
 )
 
 func newToken(findCluster clusterFinder) *cobra.Command {
-	cmd := &cobra.Command{Use: "token", Short: "Let other machines join the cluster"}
+	cmd := &cobra.Command{
+		Use:     "token",
+		Short:   "Manage join tokens",
+		Example: "  proa token create",
+	}
 	cmd.AddCommand(newTokenCreate(findCluster))
 	return cmd
 }
@@ -27,14 +31,16 @@ func newTokenCreate(findCluster clusterFinder) *cobra.Command {
 	var server, at string
 	cmd := &cobra.Command{
 		Use:   "create",
-		Short: "Make a token, and print the command by which another machine joins",
-		Long: `Make a token, and print the command by which another machine joins the cluster.
-Anybody who has the token can add nodes until it expires. To revoke it:
+		Short: "Create a join token and print the join command",
+		Long: `Create a join token, and print the command that joins another host to the cluster.
+Anyone who has the token can add nodes until it expires. To revoke it:
 
-  kubectl -n kube-system delete secret bootstrap-token-ID
+    kubectl -n kube-system delete secret bootstrap-token-ID
 
-With --server the machine becomes a server too, and anybody who has the token can get
-the cluster's keys.`,
+With --server, the host joins as an additional server for high availability. Anyone
+who has such a token can obtain the cluster's private keys.`,
+		Example: `  proa token create --ttl 1h
+  proa token create --server`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args) == 1 && server == asServer {
 				return nil
@@ -75,8 +81,8 @@ the cluster's keys.`,
 		},
 	}
 	cmd.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "how long the token is valid")
-	cmd.Flags().StringVar(&at, "url", "", "URL of the API server, as the other machine reaches it (default: by this machine's address)")
-	cmd.Flags().StringVar(&server, "server", "", "make the other machine a server too; with a value, the same as --url")
+	cmd.Flags().StringVar(&at, "url", "", "URL at which the joining host reaches the API server (default: derived from this host's address)")
+	cmd.Flags().StringVar(&server, "server", "", "create a token that joins a server; with a value, the same as --url")
 	cmd.Flags().Lookup("server").NoOptDefVal = asServer
 	return cmd
 }

@@ -23,13 +23,15 @@ func newUI(findCluster clusterFinder) *cobra.Command {
 	var port uint16
 	cmd := &cobra.Command{
 		Use:   "ui",
-		Short: "Show the cluster in the browser",
-		Long: `Show the cluster in the browser: its nodes, workloads and pods as they change, why
-a pod does not run, its timeline, logs, events, usage and YAML.
+		Short: "Open a web dashboard for the cluster",
+		Long: `Serve a web dashboard with live nodes, workloads and pods, and each pod's diagnosis,
+timeline, logs, events, resource usage and YAML.
 
-The page is served to this machine alone, until Ctrl-C. It opens by itself on a
-desktop; elsewhere open the URL that is printed, which works once. The page has the
-rights of the kubeconfig's user: that of $KUBECONFIG, or else the cluster's own.`,
+The dashboard listens on loopback until you press Ctrl-C. On a desktop it opens in
+the browser; otherwise open the printed URL, which works once. It uses the
+credentials in $KUBECONFIG or, if that is unset, those of the cluster on this host.`,
+		Example: `  proa ui
+  proa ui --port 8080`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
@@ -43,7 +45,7 @@ rights of the kubeconfig's user: that of $KUBECONFIG, or else the cluster's own.
 			return serveUI(cmd, access, port)
 		},
 	}
-	cmd.Flags().Uint16Var(&port, "port", 0, "port to listen at (default: a free one)")
+	cmd.Flags().Uint16Var(&port, "port", 0, "port to listen on (default: any free port)")
 	return cmd
 }
 

@@ -14,7 +14,7 @@ import (
 func newUninstall() *cobra.Command {
 	return &cobra.Command{
 		Use: "uninstall", Hidden: true, Args: cobra.NoArgs,
-		Short: "Stop all clusters of this machine and take them out of kubeconfig files; their data stays",
+		Short: "Stop all clusters on this host and remove their kubeconfig contexts, keeping their data",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			clusters, err := service.Clusters()
 			if err != nil {

@@ -22,8 +22,17 @@ func newUp(findCluster clusterFinder) *cobra.Command {
 	var c config.Config
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Start the cluster; returns when its node is Ready",
-		Args:  cobra.NoArgs,
+		Short: "Start the cluster and wait until its node is Ready",
+		Long: `Start the cluster in the background, creating it if necessary, and wait until its
+node is Ready. The cluster is added to your kubeconfig as the current context.
+
+On a host with systemd, the cluster runs as a service and starts at boot. Without
+root, it runs rootless in your own user namespace.`,
+		Example: `  proa up
+  proa up --data-dir /srv/test --api-port 7443             # a second cluster
+  proa up --cluster-cidr 10.42.0.0/16,fd00:10:42::/56      # dual-stack
+  proa up --ephemeral > kubeconfig                         # for a CI job`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if c.Layout, err = findCluster(); err != nil {
 				return err
@@ -45,7 +54,7 @@ func newUp(findCluster clusterFinder) *cobra.Command {
 
 // serviceFlag adds --service to a command that starts a server in the background.
 func serviceFlag(f *pflag.FlagSet, c *config.Config) {
-	f.BoolFunc("service", "have systemd run it, now and after every boot; =false: run it until the next boot (default: where systemd runs)", func(text string) error {
+	f.BoolFunc("service", "run as a systemd service that starts at boot; --service=false runs until the next reboot (default: true if systemd is running)", func(text string) error {
 		wanted, err := strconv.ParseBool(text)
 		c.NoService = !wanted
 		return err

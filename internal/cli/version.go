@@ -20,9 +20,10 @@ type versions struct {
 func newVersion() *cobra.Command {
 	var format output
 	cmd := &cobra.Command{
-		Use:   "version",
-		Short: "Print the version of proa, and of the Kubernetes API that it serves",
-		Args:  cobra.NoArgs,
+		Use:     "version",
+		Short:   "Print the proa and Kubernetes API versions",
+		Example: "  proa version -o json",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			v := versions{version.Proa, version.Kubernetes, runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
 			if format == asJSON {

@@ -21,13 +21,12 @@ func newWhy(findCluster clusterFinder) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "why POD | --from POD --to POD[:PORT]",
-		Short: "Say what a pod does, what it waits for, and what would make it go on",
-		Long: `Say what a pod does, what holds it up and since when, what would make it go on,
-and its last decisions with their reasons. It also works for a pod that has no
-node, and for one that is gone: those are remembered for an hour. A pod of another
-namespace may be named NAMESPACE/POD.
+		Short: "Explain a pod's state or a NetworkPolicy verdict",
+		Long: `Explain a pod's state: what it is waiting for and since when, how to fix it, and the
+node's recent decisions with their reasons. This also works for unscheduled pods, and
+for pods that were deleted within the last hour. POD may be NAMESPACE/NAME.
 
-With --from and --to, say which network policies allow or deny a connection. Either
+With --from and --to, show which NetworkPolicies allow or deny a connection. Either
 end may be an IP address.`,
 		Example: `  proa why web
   proa why shop/web
@@ -68,9 +67,9 @@ end may be an IP address.`,
 	f.StringVarP(&namespace, "namespace", "n", metav1.NamespaceDefault, "namespace of the pod")
 	outputFlag(cmd, &format)
 	kubeconfigFlag(cmd, &kubeconfig)
-	f.BoolVarP(&all, "all", "a", false, "show every decision that is kept")
-	f.StringVar(&from, "from", "", "pod or address that a connection comes from")
-	f.StringVar(&to, "to", "", "pod or address that it goes to, with the port")
+	f.BoolVarP(&all, "all", "a", false, "show all recorded decisions")
+	f.StringVar(&from, "from", "", "source of the connection: a pod or IP address")
+	f.StringVar(&to, "to", "", "destination of the connection: a pod or IP address, with an optional port")
 	cmd.MarkFlagsRequiredTogether("from", "to")
 	return cmd
 }
