@@ -38,7 +38,7 @@ bin_dir = %[2]q
 conf_dir = "%[1]s/cni"
 `
 
-// containerdNetwork is that of docs/runtimes.md. It needs a folder for addresses in use, and the node's range.
+// containerdNetwork is that of docs/guides/runtimes.md. It needs a folder for addresses in use, and the node's range.
 const containerdNetwork = `{"cniVersion": "1.0.0", "name": "bench", "plugins": [{"type": "ptp", "ipam": {
   "type": "host-local", "dataDir": %q, "ranges": [[{"subnet": %q}]], "routes": [{"dst": "0.0.0.0/0"}]}}]}`
 

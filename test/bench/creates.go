@@ -71,7 +71,7 @@ func (b *bench) besideOfficial(ctx context.Context) ([]Figure, error) {
 	}
 	return []Figure{
 		officialPeer.figure("objects created", "1/s", rate[0], rate[1]),
-		officialPeer.figure("a create under this load, p50", "ms", p50[0], p50[1]),
-		officialPeer.figure("a create under this load, p99", "ms", p99[0], p99[1]),
+		officialPeer.figure("create latency, p50", "ms", p50[0], p50[1]),
+		officialPeer.figure("create latency, p99", "ms", p99[0], p99[1]),
 	}, nil
 }

@@ -30,15 +30,15 @@ func (b *bench) density(ctx context.Context) (figures []Figure, err error) {
 	took, spent := time.Since(began), b.cpu().since(cpu)
 	figures = append(figures,
 		Figure{Name: fmt.Sprintf("%d pods of a Deployment are created and Ready", density), Value: took.Seconds(), Unit: "s"},
-		partOf(Figure{Name: "CPU of the server for each", Value: each(spent.server), Unit: "ms"}),
-		Figure{Name: "CPU of the server, idle, with the probes", Value: b.idleCPU(), Unit: "cores"})
+		partOf(Figure{Name: "server CPU per pod", Value: each(spent.server), Unit: "ms"}),
+		Figure{Name: "idle server CPU, with probes", Value: b.idleCPU(), Unit: "cores"})
 	memory, _ := b.pss()
 	began = time.Now()
 	if _, err := b.cluster.Kubectl(ctx, "get", "pods"); err != nil {
 		return figures, err
 	}
 	figures = append(figures,
-		Figure{Name: "memory of the cluster's own processes (PSS)", Value: memory, Unit: "MiB"},
+		Figure{Name: "memory of proa's processes (PSS)", Value: memory, Unit: "MiB"},
 		Figure{Name: "kubectl get pods", Value: time.Since(began).Seconds(), Unit: "s"})
 
 	restart, err := b.killAndRestart(ctx)
@@ -59,7 +59,7 @@ func (b *bench) density(ctx context.Context) (figures []Figure, err error) {
 	}
 	return append(figures,
 		Figure{Name: "all are deleted", Value: time.Since(began).Seconds(), Unit: "s"},
-		partOf(Figure{Name: "CPU of the server for each", Value: each(b.cpu().since(cpu).server), Unit: "ms"})), nil
+		partOf(Figure{Name: "server CPU per pod", Value: each(b.cpu().since(cpu).server), Unit: "ms"})), nil
 }
 
 func (b *bench) killAndRestart(ctx context.Context) (f Figure, err error) {

@@ -100,13 +100,13 @@ const settle = 15 * time.Second
 func (b *bench) memory(context.Context) ([]Figure, error) {
 	time.Sleep(settle)
 	total, by := b.pss()
-	figures := []Figure{atMost("memory idle, all processes (PSS)", total, "MiB", 80).beside("690–734")}
+	figures := []Figure{atMost("idle memory, all processes (PSS)", total, "MiB", 80).beside("690–734")}
 	for _, name := range []string{"proa", "keeper", "pause"} {
 		s := by[name]
 		figures = append(figures, partOf(Figure{Name: name, Value: s.all, Unit: "MiB"}))
 		if name == "proa" {
 			figures = append(figures, partOf(Figure{Name: "proa, anonymous", Value: s.anonymous, Unit: "MiB"}),
-				partOf(Figure{Name: "proa, of files", Value: s.file, Unit: "MiB"}))
+				partOf(Figure{Name: "proa, file-backed", Value: s.file, Unit: "MiB"}))
 		}
 	}
 	return figures, nil
@@ -133,7 +133,7 @@ func (b *bench) memoryPerPod(ctx context.Context) ([]Figure, error) {
 	if _, err := b.delete(ctx, names...); err != nil {
 		return nil, err
 	}
-	return []Figure{atMost("memory a pod beside its processes (PSS)", (after-before)/pods, "MiB", 0.3).beside("3.7")}, nil
+	return []Figure{atMost("memory overhead per pod (PSS)", (after-before)/pods, "MiB", 0.3).beside("3.7")}, nil
 }
 
 // idle measures the CPU time of a node whose pods do nothing.
@@ -148,7 +148,7 @@ func (b *bench) idle(ctx context.Context) ([]Figure, error) {
 	time.Sleep(window)
 	share := b.cpu().since(before).all().Seconds() / window.Seconds()
 	_, err = b.delete(ctx, names...)
-	return []Figure{atMost(fmt.Sprintf("CPU idle, with %d pods", pods), share*100, "% of a core", 0.5)}, err
+	return []Figure{atMost(fmt.Sprintf("idle CPU with %d pods", pods), share*100, "% of a core", 0.5)}, err
 }
 
 // churn measures how much memory stays after many pods have come and gone.
@@ -163,7 +163,7 @@ func (b *bench) churn(ctx context.Context) ([]Figure, error) {
 	}
 	time.Sleep(rest)
 	after, _ := b.pss()
-	return []Figure{atMost(fmt.Sprintf("memory %.0f minutes after %d pods came and went (PSS)", rest.Minutes(), rounds*pods), after/before, "× before", 1.3)}, nil
+	return []Figure{atMost(fmt.Sprintf("memory %.0f minutes after %d pods were created and deleted (PSS)", rest.Minutes(), rounds*pods), after/before, "× before", 1.3)}, nil
 }
 
 // spent is CPU time used so far.

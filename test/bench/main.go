@@ -2,7 +2,7 @@
 // beside its goal and what upstream takes on the same machine: a table on standard
 // error, JSON on standard output.
 //
-//	go run ./test/bench [-rounds 30] [-bursts 30,100] [-only pods,memory] [-page docs/bench.md] [-profiles DIR] [-against PROGRAM]
+//	go run ./test/bench [-rounds 30] [-bursts 30,100] [-only pods,memory] [-page docs/reference/benchmarks.md] [-profiles DIR] [-against PROGRAM]
 package main
 
 import (
@@ -201,8 +201,8 @@ func measureStarts(ctx context.Context, c *cluster.Cluster, wanted bool) ([]Figu
 		}
 	}
 	return []Figure{
-		atMost("empty disk to node Ready", quantile(empty, 0.5)/1000, "s", 0.3).beside("5.3–8.2"),
-		atMost("warm data folder to node Ready", quantile(warm, 0.5)/1000, "s", 0.3),
+		atMost("cold start to node Ready", quantile(empty, 0.5)/1000, "s", 0.3).beside("5.3–8.2"),
+		atMost("restart to node Ready", quantile(warm, 0.5)/1000, "s", 0.3),
 	}, nil
 }
 

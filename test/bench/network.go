@@ -87,7 +87,7 @@ func (b *bench) besideKubeProxy(ctx context.Context) (figures []Figure, err erro
 	if err != nil {
 		return figures, fmt.Errorf("set up the network of a pod: %w", err)
 	}
-	return append(figures, compared("the network of a pod is set up", "ms", [routeCount][]float64{byProa: setUp}).within(3)), nil
+	return append(figures, compared("pod network setup", "ms", [routeCount][]float64{byProa: setUp})), nil
 }
 
 func (n *networkBench) close() (err error) {

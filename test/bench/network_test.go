@@ -32,7 +32,7 @@ func TestLastAddr(t *testing.T) {
 }
 
 func TestTheNetworkHasItsOwnSection(t *testing.T) {
-	setUp := compared("a pod has a network", "ms", [routeCount][]float64{byProa: {2, 1, 4}}).within(3)
+	setUp := compared("a pod has a network", "ms", [routeCount][]float64{byProa: {2, 1, 4}})
 	network := Report{Figures: []Figure{
 		compared("connections", "1/s", [routeCount][]float64{{9000, 10000, 12000}, {8000, 8000, 9000}, {20000, 20000, 20000}}),
 		setUp,
@@ -42,7 +42,7 @@ func TestTheNetworkHasItsOwnSection(t *testing.T) {
 	for text, want := range map[string]int{
 		"| start |": 1, networkHeading: 1,
 		"| connections | 10000 1/s (9000–12000) | 8000 1/s (8000–9000) | 20000 1/s (20000–20000) | 1.25 | 0.50 |": 1,
-		"| a pod has a network | 2.00 ms (1.00–4.00); ≤ 3 met |  |  |  |  |":                                      1,
+		"| a pod has a network | 2.00 ms (1.00–4.00) |  |  |  |  |":                                               1,
 	} {
 		if got := strings.Count(string(page), text); got != want {
 			t.Errorf("%q is there %d times, want %d:\n%s", text, got, want, page)

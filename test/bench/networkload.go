@@ -20,9 +20,9 @@ type networkLaps struct{ throughput, rate, p50, p99, change [routeCount][]float6
 func (l networkLaps) figures(with string) []Figure {
 	return []Figure{
 		compared("new HTTP connections"+with, "1/s", l.rate),
-		compared("a request over a new connection, p50"+with, "ms", l.p50),
-		compared("a request over a new connection, p99"+with, "ms", l.p99),
-		compared("a changed endpoint is in use"+with, "ms", l.change),
+		compared("request latency, p50"+with, "ms", l.p50),
+		compared("request latency, p99"+with, "ms", l.p99),
+		compared("endpoint update latency"+with, "ms", l.change),
 	}
 }
 

@@ -22,20 +22,13 @@ func compared(name, unit string, rounds [routeCount][]float64) Figure {
 	}
 }
 
-// within sets a goal that the figure must not exceed.
-func (f Figure) within(goal float64) Figure {
-	f.Goal, f.Below = goal, true
-	return f
-}
-
-var networkColumns = []string{"proa", "kube-proxy", "the node alone", "proa ÷ kube-proxy", "proa ÷ the node alone"}
+var networkColumns = []string{"proa", "kube-proxy", "loopback", "proa ÷ kube-proxy", "proa ÷ loopback"}
 
 // networkCells returns the medians with the lowest and the highest round, and the ratios of the medians.
 func (f Figure) networkCells() []string {
 	n := f.Network
 	return []string{
-		strings.TrimSuffix(f.spread(n.Proa)+"; "+strings.TrimSpace(f.goal()+" "+f.met()), "; "),
-		f.spread(n.KubeProxy), f.spread(n.Host), f.ratio(n.KubeProxy), f.ratio(n.Host),
+		f.spread(n.Proa), f.spread(n.KubeProxy), f.spread(n.Host), f.ratio(n.KubeProxy), f.ratio(n.Host),
 	}
 }
 
@@ -58,18 +51,18 @@ func (f Figure) ratio(rounds []float64) string {
 	return fmt.Sprintf("%.2f", f.Value/quantile(rounds, 0.5))
 }
 
-// networkHeading begins the section of docs/bench.md that has the figures of the network part.
-const networkHeading = "\n## Services beside kube-proxy\n"
+// networkHeading begins the section of docs/reference/benchmarks.md that has the figures of the network part.
+const networkHeading = "\n## Services compared with kube-proxy\n"
 
 func (r Report) networkSection(figures []Figure) []byte {
-	method := fmt.Sprintf(`A client in one pod asks a server in another one by the cluster IP of a service, in turns through proa's rules and through those of the official kube-proxy of the
-same Kubernetes version in its nftables mode, and then a client on the node asks the same server program on 127.0.0.1, without a service. kube-proxy reads the services
-from proa's API server and has a network namespace with no other rules, to which both pods have a second link; proa's figures also include its rules for network
-policies, host ports and other firewalls. Each value is the median of %d rounds (%d for the last line) of %s with the lowest and the highest in brackets; a ratio is that of the medians.
+	method := fmt.Sprintf(`A client pod connects to a server pod through a Service's cluster IP, alternately through proa's rules and through those of kube-proxy (same Kubernetes
+version, nftables mode). The baseline is a client and server on the node's loopback interface. kube-proxy reads the Services from proa's API server and has
+a network namespace with no other rules, to which both pods have a second link. proa's results include its rules for NetworkPolicies, host ports and other
+firewalls. Each result is the median of %d rounds (%d for the last row) of %s, with the range in parentheses. Ratios are those of the medians.
 
-%d clients open a new connection for each HTTP request, as fast as they can for connections a second, and together %d times a second for the latencies. Client and server share the
-machine. A changed endpoint is in use when a new connection reaches it, counted from the request to the API server.`, networkTurns, attachRounds, networkWindow, networkClients, networkRate)
-	b := fmt.Appendf(r.sectionHead("network", method), "| figure | %s |\n|---%s|\n", strings.Join(networkColumns, " | "), strings.Repeat("|---", len(networkColumns)))
+%d clients open a new connection for each HTTP request: as fast as they can for the connection rate, and %d times per second in total for the latencies.
+The endpoint update latency runs from the API request until a new connection reaches the new endpoint.`, networkTurns, attachRounds, networkWindow, networkClients, networkRate)
+	b := fmt.Appendf(r.sectionHead("network", method), "| benchmark | %s |\n|---%s|\n", strings.Join(networkColumns, " | "), strings.Repeat("|---", len(networkColumns)))
 	for _, f := range figures {
 		b = fmt.Appendf(b, "| %s | %s |\n", f.Name, strings.Join(f.networkCells(), " | "))
 	}

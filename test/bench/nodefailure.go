@@ -55,7 +55,7 @@ func (b *bench) nodeFailure(ctx context.Context, _ options) ([]Figure, error) {
 	if err := b.awaitMovedPods(ctx, true); err != nil {
 		return nil, err
 	}
-	return []Figure{{Name: fmt.Sprintf("%d pods of a node run elsewhere after its NotReady", movedPods), Value: time.Since(began).Seconds(), Unit: "s"}}, nil
+	return []Figure{{Name: fmt.Sprintf("%d pods rescheduled after their node is NotReady", movedPods), Value: time.Since(began).Seconds(), Unit: "s"}}, nil
 }
 
 // createFailingNodes returns when both nodes are Ready. The one that does not fail takes no pods yet.

@@ -7,44 +7,48 @@ import (
 	"strings"
 )
 
-// page is the report as docs/bench.md.
+// page is the report as docs/reference/benchmarks.md.
 func (r Report) page() []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, `# Figures
+	fmt.Fprintf(&b, `# Benchmarks
 
-What `+"`make bench`"+` measured last, as it came out: %s, commit %s, on %s.
-`+"`make bench PAGE=docs/bench.md`"+` writes this page anew.
+Measured with `+"`make bench`"+` at %s, commit %s, on %s.
 
-Upstream is Kubernetes v1.37.2 with containerd 2.4 and runc 1.5 on a machine of the same kind, the same image and
-the same client, without service proxy and DNS, which proa's figures include.
+The upstream column is a recorded run of Kubernetes v1.37.2 with containerd 2.4 and runc 1.5 on the same kind of host, with the same image and
+client. It had no service proxy or DNS, which proa's results include. proa has not been measured against k3s, kind or minikube.
 
 `, r.Date, r.Commit, r.Machine)
 	r.rows(&b)
 	b.WriteString(`
-Times are of the wall clock, seen by a client with a watch over TLS on the same machine, so that the client's own
-work is in them. CPU time is what the server, the keeper and all processes that the keeper has waited for have used.
-A start is the median of five. PSS shares a page's size among those who map it. The memory "of files" is the program itself, which the kernel can drop at any
-time; it is between 30 and 85 MiB, and highest for a file that was just built. The memory of a pod leaves it out.
+The image is already on the node. Times are wall-clock times seen by a client on the same host that watches over TLS, so they include the client's
+work. Start times are the median of five. CPU time covers the server, the keeper and every process that the keeper has reaped.
+
+PSS divides each shared page among the processes that map it. File-backed memory is the binary itself, which the kernel can reclaim at any time.
+It varies between 30 and 85 MiB, and is highest for a freshly built file. The overhead per pod excludes it and the pod's own processes.
 `)
 	return b.Bytes()
 }
 
 // rows writes the figures as a Markdown table.
 func (r Report) rows(b *bytes.Buffer) {
-	b.WriteString("| figure | value | goal | | upstream |\n|---|---|---|---|---|\n")
+	b.WriteString("| benchmark | proa | upstream |\n|---|---|---|\n")
 	alone, _ := r.split()
 	for _, f := range alone {
-		name := strings.Replace(f.Name, "  of it ", "– of it ", 1)
-		fmt.Fprintf(b, "| %s | %.4g %s | %s | %s | %s |\n", name, f.Value, f.Unit, f.goal(), f.met(), f.Upstream)
+		name := strings.Replace(f.Name, "  of it ", "– ", 1)
+		upstream := f.Upstream
+		if upstream != "" {
+			upstream += " " + f.Unit
+		}
+		fmt.Fprintf(b, "| %s | %.4g %s | %s |\n", name, f.Value, f.Unit, upstream)
 	}
 }
 
 // ownSections are those of the parts that are measured alone, by the name of the part.
 var ownSections = map[string]struct{ title, method string }{
-	"churn":   {"Memory after many pods", "Bursts of 100 pods are started and deleted. The API server frees their history once all watches have been begun again."},
-	"density": {"Many pods on one node", "Each pod has one container and a readiness probe every 10 s. The server's restart ends no pod and makes none unready."},
-	"scale": {"Simulated nodes", "[kwok](https://kwok.sigs.k8s.io) " + kwokVersion + " plays the nodes, with its stages node/fast, node/heartbeat-with-lease and pod/fast, on the same machine; its\n" +
-		"own work is not in the server's CPU time. `NODES` and `PODS` choose another size. The workloads after the restart are added to the same namespace."},
+	"churn":   {"Memory after pod churn", "Bursts of 100 pods are started and deleted. The API server frees their history once all watches have been restarted."},
+	"density": {"Many pods on one node", "Each pod has one container and a readiness probe every 10 s. All pods stay running and ready during the server's restart."},
+	"scale": {"Simulated nodes", "[kwok](https://kwok.sigs.k8s.io) " + kwokVersion + " simulates the nodes on the same host, with its stages node/fast, node/heartbeat-with-lease and pod/fast. Its work\n" +
+		"is not counted as server CPU. `NODES` and `PODS` set the size. The workloads after the restart are added to the same namespace."},
 }
 
 func heading(title string) string { return "\n## " + title + "\n" }
@@ -87,17 +91,13 @@ func cutSection(page []byte) (before, rest []byte) {
 
 // sectionHead says when and how a part was measured.
 func (r Report) sectionHead(part, method string) []byte {
-	return fmt.Appendf(nil, "\nWhat `make bench ONLY=%s` measured last, with `PAGE=docs/bench.md`: %s, commit %s, on %s.\n\n%s\n\n", part, r.Date, r.Commit, r.Machine, method)
+	return fmt.Appendf(nil, "\nMeasured with `make bench ONLY=%s` at %s, commit %s, on %s.\n\n%s\n\n", part, r.Date, r.Commit, r.Machine, method)
 }
 
 func (r Report) ownSection(part, method string) []byte {
-	b := append(r.sectionHead(part, method), "| figure | value |\n|---|---|\n"...)
+	b := append(r.sectionHead(part, method), "| benchmark | result |\n|---|---|\n"...)
 	for _, f := range r.Figures {
-		b = fmt.Appendf(b, "| %s | %.4g %s", strings.Replace(f.Name, "  of it ", "– ", 1), f.Value, f.Unit)
-		if f.Goal != 0 {
-			b = fmt.Appendf(b, "; %s %s", f.goal(), f.met())
-		}
-		b = append(b, " |\n"...)
+		b = fmt.Appendf(b, "| %s | %.4g %s |\n", strings.Replace(f.Name, "  of it ", "– ", 1), f.Value, f.Unit)
 	}
 	return b
 }

@@ -130,11 +130,11 @@ func (b *bench) inTurns(ctx context.Context, p peer, other side) ([]Figure, erro
 		return p.figure(name, "ms", of(times[0]), of(times[1]))
 	}
 	return []Figure{
-		compare("a pod is created and runs", func(l laps) []float64 { return l.start }),
-		p.figure(fmt.Sprintf("%d pods are created at once and run", peerPods), "ms", bursts[0], bursts[1]),
-		compare("a pod that ends on TERM is deleted", func(l laps) []float64 { return l.stop }),
-		compare("the command `exec POD true`", func(l laps) []float64 { return l.exec }),
-		compare("the command `logs POD`, 1 MB", func(l laps) []float64 { return l.logs }),
+		compare("create and start a pod", func(l laps) []float64 { return l.start }),
+		p.figure(fmt.Sprintf("%d pods created and started concurrently", peerPods), "ms", bursts[0], bursts[1]),
+		compare("delete a pod that exits on TERM", func(l laps) []float64 { return l.stop }),
+		compare("`exec POD true`", func(l laps) []float64 { return l.exec }),
+		compare("`logs POD`, 1 MB", func(l laps) []float64 { return l.logs }),
 		p.figure(fmt.Sprintf("memory with %d idle pods (PSS)", peerPods), "MiB", memory[:1], memory[1:]),
 	}, nil
 }

@@ -15,18 +15,17 @@ type peer struct {
 
 var (
 	podmanPeer = peer{"podman", func(f *Figure) *float64 { return &f.Podman }, fmt.Sprintf(
-		"`podman play kube`"+` with runc, both as Debian packages them, gets the same pods from the same image, in turns with proa: %d rounds of one pod, whose median
-counts, and then %d pods at once, by one manifest. The ratio is proa's figure divided by podman's; it is below 1 where proa is faster or lighter, and depends less on the
-machine than the times do. Podman has no API server, scheduler or controllers, so that its memory grows with the pods alone.
-With cgroup v1 it spends seconds of a deletion on the removal of the pod's cgroup.`, peerRounds, peerPods)}
+		"`podman play kube`"+` with runc, both from Debian's packages, runs the same pods from the same image, alternating with proa: %d rounds of one pod (the median
+is shown), then %d pods from one manifest. The ratio is proa's result divided by podman's, and depends less on the host than the times do. Podman has no
+API server, scheduler or controllers, so it needs memory only for its pods. On cgroup v1 it spends seconds of each deletion removing the pod's cgroup.`, peerRounds, peerPods)}
 
 	containerdPeer = peer{"containerd", func(f *Figure) *float64 { return &f.Containerd },
-		`A second cluster has containerd, runc and the CNI plugin ptp, as Debian packages them, in place of proa's own runtime and network. API server, scheduler and
-node agent are the same, and the work is that of the comparison with podman. Both servers share the pages of one program, which makes the memory of each look smaller.`}
+		`A second proa cluster uses Debian's containerd, runc and ptp CNI plugin instead of the built-in runtime and network. The API server, scheduler and node
+agent are the same, and the workload is the same as for podman. Both servers share the pages of one binary, which lowers the PSS of each.`}
 
 	officialPeer = peer{"kube-apiserver", func(f *Figure) *float64 { return &f.Official }, fmt.Sprintf(
-		`The official API server of the same Kubernetes version has an etcd on the same disk, and no controllers, which proa's figures include. %d clients with a
-certificate create ConfigMaps as fast as they can, for %s on each server in turns. Both sync every write to the disk. Each value is the median of %d rounds.`,
+		`kube-apiserver of the same Kubernetes version runs with etcd on the same disk and without controllers; proa runs with them. %d clients with certificates
+create ConfigMaps as fast as they can, for %s on each server in turn. Both fsync every write. Each result is the median of %d rounds.`,
 		creators, createWindow, peerRounds)}
 
 	peers = []peer{podmanPeer, containerdPeer, officialPeer}
@@ -53,17 +52,17 @@ func (p peer) table(w *tabwriter.Writer, figures []Figure) {
 	for i, row := range p.measured(figures) {
 		if i == 0 {
 			w.Flush()
-			fmt.Fprintf(w, "BESIDE %[1]s\tPROA\t%[1]s\tRATIO\n", strings.ToUpper(p.name))
+			fmt.Fprintf(w, "COMPARED WITH %[1]s\tPROA\t%[1]s\tRATIO\n", strings.ToUpper(p.name))
 		}
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
 }
 
-// heading begins the peer's section of docs/bench.md.
-func (p peer) heading() string { return heading("Beside " + p.name) }
+// heading begins the peer's section of docs/reference/benchmarks.md.
+func (p peer) heading() string { return heading("Compared with " + p.name) }
 
 func (p peer) section(r Report) []byte {
-	b := fmt.Appendf(r.sectionHead(p.name, p.method), "| figure | proa | %s | ratio |\n|---|---|---|---|\n", p.name)
+	b := fmt.Appendf(r.sectionHead(p.name, p.method), "| benchmark | proa | %s | ratio |\n|---|---|---|---|\n", p.name)
 	for _, row := range p.measured(r.Figures) {
 		b = fmt.Appendf(b, "| %s |\n", strings.Join(row, " | "))
 	}

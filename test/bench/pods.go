@@ -169,7 +169,7 @@ func (b *bench) oneByOne(ctx context.Context, rounds int) ([]Figure, error) {
 		atMost("CPU to start and stop a pod", each(spent.all()), "ms", 40).beside("970"),
 		partOf(Figure{Name: "server", Value: each(spent.server), Unit: "ms"}),
 		partOf(Figure{Name: "keeper", Value: each(spent.keeper), Unit: "ms"}),
-		partOf(Figure{Name: "what becomes the container", Value: each(spent.children), Unit: "ms"}),
+		partOf(Figure{Name: "container setup", Value: each(spent.children), Unit: "ms"}),
 	}, nil
 }
 

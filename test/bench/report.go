@@ -19,7 +19,7 @@ type Figure struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
 	Unit  string  `json:"unit"`
-	// Goal of docs/bench.md; 0 = none. Below: less is better.
+	// Goal is shown in the terminal, not on the page; 0 means none. Below means that less is better.
 	Goal  float64 `json:"goal,omitempty"`
 	Below bool    `json:"below,omitempty"`
 	// Upstream is what Kubernetes v1.37.2 with containerd 2.4 and runc 1.5 took on

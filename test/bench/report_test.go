@@ -15,7 +15,7 @@ func TestThePageKeepsWhatWasNotMeasured(t *testing.T) {
 	page = report("start again").update(page, "")
 	page = report("memory").update(page, "churn")
 	page = report("nodes again").update(page, "scale")
-	for text, want := range map[string]int{"| start |": 0, "| start again |": 1, "| nodes |": 0, "| nodes again |": 1, "| dense |": 1, "\n## Simulated nodes\n": 1, "\n## By hand\n\nkept\n": 1, "# Figures\n": 1} {
+	for text, want := range map[string]int{"| start |": 0, "| start again |": 1, "| nodes |": 0, "| nodes again |": 1, "| dense |": 1, "\n## Simulated nodes\n": 1, "\n## By hand\n\nkept\n": 1, "# Benchmarks\n": 1} {
 		if got := strings.Count(string(page), text); got != want {
 			t.Errorf("%q is there %d times, want %d:\n%s", text, got, want, page)
 		}
@@ -26,7 +26,7 @@ func TestRatiosHaveTheirOwnSection(t *testing.T) {
 	ratio := Report{Figures: []Figure{{Name: "a pod runs", Value: 40, Podman: 400, Unit: "ms"}}}
 	page := Report{Figures: []Figure{{Name: "start", Value: 1, Unit: "s"}}}.update(nil, "")
 	page = ratio.update(ratio.update(page, ""), "")
-	for text, want := range map[string]int{"| start |": 1, "\n## Beside podman\n": 1, "| a pod runs | 40 ms | 400 ms | 0.1 |": 1} {
+	for text, want := range map[string]int{"| start |": 1, "\n## Compared with podman\n": 1, "| a pod runs | 40 ms | 400 ms | 0.1 |": 1} {
 		if got := strings.Count(string(page), text); got != want {
 			t.Errorf("%q is there %d times, want %d:\n%s", text, got, want, page)
 		}

@@ -108,14 +108,14 @@ func (b *bench) scheduling(ctx context.Context, o options) ([]Figure, error) {
 	}
 	figures := []Figure{
 		{Name: fmt.Sprintf("pods/s scheduled, %d pods of Deployments on %d nodes", o.pods, o.nodes), Value: float64(o.pods) / time.Since(began).Seconds(), Unit: "1/s"},
-		{Name: "CPU of the server for each, until all are scheduled", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(o.pods), Unit: "ms"},
+		{Name: "server CPU per pod, until all are scheduled", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(o.pods), Unit: "ms"},
 	}
 	if err := b.awaitDeployments(ctx, o.pods, metav1.ListOptions{}); err != nil {
 		return figures, err
 	}
 	return append(figures,
 		Figure{Name: "pods/s available", Value: float64(o.pods) / time.Since(began).Seconds(), Unit: "1/s"},
-		Figure{Name: "CPU of the server for each, until all are available", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(o.pods), Unit: "ms"},
+		Figure{Name: "server CPU per pod, until all are available", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(o.pods), Unit: "ms"},
 	), stop()
 }
 
@@ -178,7 +178,7 @@ func (b *bench) listing(ctx context.Context, o options) ([]Figure, error) {
 	factory.Shutdown()
 	return []Figure{
 		{Name: fmt.Sprintf("kubectl get pods -o name, %d pods", o.pods), Value: listed.Seconds(), Unit: "s"},
-		{Name: "an informer has them all", Value: synced.Seconds(), Unit: "s"},
+		{Name: "informer sync of all pods", Value: synced.Seconds(), Unit: "s"},
 	}, ctx.Err()
 }
 
@@ -193,7 +193,7 @@ func (b *bench) rollingUpdate(ctx context.Context, o options) ([]Figure, error) 
 	err := b.awaitDeployments(ctx, pods, metav1.ListOptions{FieldSelector: "metadata.name=d0"})
 	return []Figure{
 		{Name: fmt.Sprintf("rolling update of a Deployment of %d", pods), Value: time.Since(began).Seconds(), Unit: "s"},
-		{Name: "CPU of the server for each of its pods", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(pods), Unit: "ms"},
+		{Name: "server CPU per pod", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(pods), Unit: "ms"},
 	}, err
 }
 

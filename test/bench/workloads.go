@@ -45,7 +45,7 @@ func (b *bench) workloads(ctx context.Context, o options) (figures []Figure, err
 		}
 		figures = append(figures,
 			Figure{Name: fmt.Sprintf("%s, %d pods", w.what, w.pods), Value: time.Since(began).Seconds(), Unit: "s"},
-			Figure{Name: "CPU of the server for each", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(w.pods), Unit: "ms"})
+			Figure{Name: "server CPU per pod", Value: b.cpu().since(cpu).server.Seconds() * 1000 / float64(w.pods), Unit: "ms"})
 		if err := profiled(); err != nil {
 			return figures, err
 		}

@@ -9,7 +9,7 @@
 //	registry the images, for pods that ask to pull them
 //	suite    the list of tests, and the run of one of them
 //	record   what each test of a run came to, kept on disk so that a run can go on where it was ended
-//	report   records as text, as JUnit and as the summary in docs/conformance.md
+//	report   records as text, as JUnit and as the summary in docs/reference/conformance.md
 //
 // It is a module of its own because it alone may require k8s.io/kubernetes, which
 // the product must never see. The staging modules, which k8s.io/kubernetes replaces

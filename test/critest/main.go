@@ -103,7 +103,7 @@ const rawReport = "report.json"
 
 // notHere are tests that our images can't serve, and why.
 var notHere = map[string]string{
-	"runtime should support MaskedPaths": "it wants a shell that executes /bin/ls, and the shell of Debian's busybox has ls built in; critests has the same with another program",
+	"runtime should support MaskedPaths": "it needs a shell that executes /bin/ls, and Debian's busybox has ls built in; proa's own CRI tests cover the same case",
 }
 
 func suiteArgs(o options, out, byDigest string) []string {

@@ -102,7 +102,7 @@ func (r results) write(path string) error {
 	return os.WriteFile(path, []byte(head+marker+r.markdown()), 0o644)
 }
 
-// markdown is a line a group, then all that did not pass.
+// markdown returns one row per group, followed by the failures and the reasons for skips.
 func (r results) markdown() string {
 	groups := map[string]map[string]int{}
 	for _, t := range r.tests {
@@ -122,14 +122,22 @@ func (r results) markdown() string {
 		fmt.Fprintf(&b, "| %s | %d | %d | %d |\n", g, n["passed"], total-n["passed"]-n["skipped"], n["skipped"])
 	}
 	fmt.Fprintf(&b, "| **all** | **%d** | **%d** | **%d** |\n", r.count("passed"), len(r.tests)-r.count("passed")-r.count("skipped"), r.count("skipped"))
+	counts := map[string]int{}
 	for _, t := range r.tests {
-		if t.State != "passed" {
-			first, _, _ := strings.Cut(t.Reason, "\n")
-			fmt.Fprintf(&b, "\n- %s: %s: %s — %s", t.State, t.Group, t.Name, first)
+		first, _, _ := strings.Cut(t.Reason, "\n")
+		switch t.State {
+		case "passed":
+		case "skipped":
+			counts[t.Group+": "+first]++
+		default:
+			fmt.Fprintf(&b, "\n- %s: %s: %s: %s", t.State, t.Group, t.Name, first)
 		}
 	}
+	for _, reason := range slices.Sorted(maps.Keys(counts)) {
+		fmt.Fprintf(&b, "\n- %d skipped in %s", counts[reason], reason)
+	}
 	for _, name := range slices.Sorted(maps.Keys(notHere)) {
-		fmt.Fprintf(&b, "\n- not run: %s — %s", name, notHere[name])
+		fmt.Fprintf(&b, "\n- Not run: %q, because %s", name, notHere[name])
 	}
 	return b.String() + "\n"
 }

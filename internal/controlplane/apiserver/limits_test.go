@@ -23,7 +23,7 @@ spec:
   - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}
 `
 
-// TestLimits holds the limits in docs/limits.md: an object at the limit is stored and read again, one
+// TestLimits holds the limits in docs/reference/limits.md: an object at the limit is stored and read again, one
 // just past it is refused with the reason.
 func TestLimits(t *testing.T) {
 	s := apitest.Start(t)

@@ -11,7 +11,7 @@ import (
 )
 
 // unsupportedTypes are the volume sources that this node has no volume type for, on purpose: CSI drivers replace them.
-// docs/unsupported.md names the others.
+// docs/guides/storage.md names the others.
 var unsupportedTypes = []string{
 	"awsElasticBlockStore", "azureDisk", "azureFile", "cephfs", "cinder", "fc", "flexVolume", "flocker", "gcePersistentDisk", "gitRepo", "glusterfs",
 	"iscsi", "photonPersistentDisk", "portworxVolume", "quobyte", "rbd", "scaleIO", "storageos", "vsphereVolume",

@@ -5,11 +5,9 @@ import (
 	"io"
 	"os"
 	"strings"
-
-	"github.com/proa-project/proa/test/conformance/internal/suite"
 )
 
-// What stands between these lines of a document is ours; the rest is its author's.
+// Insert replaces the text between these marks and keeps the rest of the document.
 const (
 	beginMark = "<!-- written by make conformance -->"
 	endMark   = "<!-- end of what make conformance wrote -->"
@@ -35,10 +33,10 @@ func (r Report) Insert(path string) error {
 	return os.WriteFile(path, []byte(out.String()), 0o644)
 }
 
-// Markdown is the summary for docs/conformance.md.
+// Markdown is the summary for docs/reference/conformance.md.
 func (r Report) Markdown(w io.Writer) error {
 	t := r.Tally()
-	fmt.Fprintf(w, "**%d of %d pass.** proa %s, suite of Kubernetes %s; %s. The tests took %.0f minutes, added up.\n\n",
+	fmt.Fprintf(w, "**%d of %d pass.** proa %s, suite of Kubernetes %s; %s. Total test time: %.0f min.\n\n",
 		t.Passed, t.Total, r.versions(), r.Suite, r.Machine, t.Took.Minutes())
 	fmt.Fprintln(w, "| group | tests | passed | failed | skipped | time |\n|---|--:|--:|--:|--:|--:|")
 	names, tallies := r.groups()
@@ -47,36 +45,12 @@ func (r Report) Markdown(w io.Writer) error {
 		fmt.Fprintf(w, "| %s | %d | %d | %d | %d | %s |\n", name, g.Total, g.Passed, g.Failed, g.Skipped, seconds(g.Took))
 	}
 	if bad := r.bad(); len(bad) > 0 {
-		fmt.Fprintln(w, "\nWhat fails:\n\n| test | reason, as the suite puts it |\n|---|---|")
+		fmt.Fprintln(w, "\nFailures:\n\n| test | reason |\n|---|---|")
 		for _, result := range bad {
 			fmt.Fprintf(w, "| %s | %s |\n", cell(result.Name), cell(brief(firstLine(result.Reason), 160)))
 		}
 	}
-	r.firstPod(w)
 	return nil
-}
-
-// firstPod names the tests that ask for nothing beyond a pod: a reader who has one
-// wants to know what it may be relied on for.
-func (r Report) firstPod(w io.Writer) {
-	var passed []string
-	total := 0
-	for _, result := range r.Results {
-		if suite.FirstPod(result.Name) {
-			total++
-			if result.State == suite.Passed {
-				passed = append(passed, result.Name)
-			}
-		}
-	}
-	if total == 0 {
-		return
-	}
-	fmt.Fprintf(w, "\n<details><summary>%d of %d tests pass that need a pod and nothing else: no services, workloads or storage</summary>\n\n", len(passed), total)
-	for _, name := range passed {
-		fmt.Fprintf(w, "- %s\n", cell(name))
-	}
-	fmt.Fprintln(w, "\n</details>")
 }
 
 func firstLine(s string) string {
