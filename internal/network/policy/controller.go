@@ -105,7 +105,7 @@ func (p *Controller) setPod(o *v1.Pod, exists bool) {
 	}
 	a, attached := p.attached[id]
 	switch {
-	case attached && pod == nil:
+	case attached && (pod == nil || !pod.Local): // another node can create a mirror pod with this ID
 		return
 	case attached:
 		pod.Addrs = a.Addrs
@@ -238,7 +238,7 @@ func (p *Controller) Attach(ctx context.Context, a Attachment) error {
 func (p *Controller) attach(a Attachment) {
 	id := podID(a.Namespace, a.Name, a.ID)
 	pod := Pod{ID: id, Namespace: a.Namespace, Name: a.Name, Labels: a.Labels}
-	if known := p.models[0].pods[id]; known != nil {
+	if known := p.models[0].pods[id]; known != nil && known.Local {
 		pod = *known
 	}
 	pod.Local, pod.Addrs = true, a.Addrs
