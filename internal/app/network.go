@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/network/packetfilter"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/network/podrange"
+	"github.com/proa-project/proa/internal/network/proxy"
 	"github.com/proa-project/proa/internal/node/register"
 )
 
@@ -84,6 +85,14 @@ func (s *system) remoteAPIServers(ctx context.Context) []netip.AddrPort {
 		return nil
 	}
 	return []netip.AddrPort{netip.AddrPortFrom(server, uint16(port))}
+}
+
+// externalEtcd returns the addresses of an external etcd, as far as they can be resolved now.
+func (s *system) externalEtcd(ctx context.Context) []netip.AddrPort {
+	if s.cluster.Etcd == nil {
+		return nil
+	}
+	return proxy.ResolveEndpoints(ctx, s.cluster.Etcd.Endpoints)
 }
 
 // networkProblem returns what on this host keeps pods from using the network, with the remedy.

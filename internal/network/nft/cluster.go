@@ -8,6 +8,9 @@ const (
 	TunnelPeers = "peers"
 )
 
+// IsTunnelPort reports whether a UDP port of the hosts carries the traffic between nodes.
+func IsTunnelPort(port uint16) bool { return port == VXLANPort || port == WireGuardPort }
+
 // PodLinkPrefix begins the names of a cluster's pod links. A link name holds 15 bytes.
 func PodLinkPrefix(clusterID string) string { return "p" + clusterID[:min(5, len(clusterID))] + "_" }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/proa-project/proa/internal/network/conntrack"
@@ -220,13 +221,14 @@ func (n *Network) Attach(_ context.Context, sandboxID, netns string, ports []Hos
 // CheckHostPorts returns an error if one of the ports is reserved.
 func (n *Network) CheckHostPorts(ports []HostPort) error {
 	if i := slices.IndexFunc(ports, n.config.reserves); i >= 0 {
-		return fmt.Errorf("host port %d/TCP is reserved for the API server, the node API or etcd", ports[i].HostPort)
+		return fmt.Errorf("host port %d/%s is reserved for the API server, the node API, etcd or the traffic between nodes",
+			ports[i].HostPort, strings.ToUpper(ports[i].Protocol))
 	}
 	return nil
 }
 
 func (c Config) reserves(p HostPort) bool {
-	return p.Protocol == "tcp" && slices.Contains(c.ReservedPorts, p.HostPort)
+	return p.Protocol == "tcp" && slices.Contains(c.ReservedPorts, p.HostPort) || p.Protocol == "udp" && nft.IsTunnelPort(p.HostPort)
 }
 
 // Detach releases the address and removes the host ports and the route. A sandbox that is

@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/proa-project/proa/internal/network/nft"
 )
@@ -142,6 +143,9 @@ func Compile(s *v1.Service, all []*discovery.EndpointSlice, node Node) Rules {
 		r.ClusterIPs = append(r.ClusterIPs, addr)
 		c := compiler{Rules: &r, service: s, addr: addr, node: node, family: addressType(addr)}
 		c.externalIPs, c.balancers = c.addressesIn(s.Spec.ExternalIPs), c.addressesIn(loadBalancerIPs(s))
+		if usesNodeAddresses(s) {
+			c.balancers = slices.DeleteFunc(c.balancers, node.cannotVerify)
+		}
 		if ranges := c.sourceRanges(); len(ranges) > 0 {
 			c.firewall = "fw-" + nft.Hash(ranges)
 			r.Firewalls[c.firewall] = ranges
@@ -296,6 +300,21 @@ func loadBalancerIPs(s *v1.Service) (addrs []string) {
 		}
 	}
 	return addrs
+}
+
+// nodeAddressesCondition of a Service is set by the built-in load balancer controller. Its message lists the addresses.
+const nodeAddressesCondition = "proa.dev/NodeAddresses"
+
+// usesNodeAddresses reports whether the load balancer's addresses were copied from the status of Nodes.
+func usesNodeAddresses(s *v1.Service) bool {
+	c := meta.FindStatusCondition(s.Status.Conditions, nodeAddressesCondition)
+	return c != nil && c.Message == strings.Join(loadBalancerIPs(s), ", ")
+}
+
+// cannotVerify reports whether an address of another node is outside the pod ranges, where a node can report any address.
+// Packets to it must be routed to its real owner: translating them would let one node capture all others' traffic to it.
+func (n Node) cannotVerify(a netip.Addr) bool {
+	return !slices.Contains(n.Addresses, a) && !n.Protected.isPodAddress(a)
 }
 
 // addressesIn parses the addresses that are of the compiler's family.

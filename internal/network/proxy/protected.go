@@ -9,14 +9,16 @@ import (
 	v1 "k8s.io/api/core/v1"
 	discovery "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/network/nft"
 )
 
 // Protected is what no Service may take over by a node port, an external IP or a load balancer. The rules outlive the
 // process, so a Service that captured the API server's address could not even be deleted.
 type Protected struct {
 	Ports map[uint16]bool         // TCP ports of the API server, the node API and etcd
-	Hosts map[netip.Addr]bool     // addresses of all nodes
-	API   map[netip.AddrPort]bool // TCP addresses of API servers, whose ports may differ from this node's
+	Hosts map[netip.Addr]bool     // addresses of all nodes and control plane hosts
+	API   map[netip.AddrPort]bool // TCP addresses of API servers and an external etcd, whose ports may differ from this node's
 	Pods  []netip.Prefix          // ranges of all pods
 }
 
@@ -37,14 +39,14 @@ func protectedOf(c Config, nodes []*v1.Node, api []*discovery.EndpointSlice) Pro
 			sameNode[a] = append(sameNode[a], addrs...)
 		}
 	}
-	servers := slices.Clone(c.APIServers)
+	servers := slices.Concat(c.APIServers, c.Etcd)
 	for _, ports := range indexByPort(slices.DeleteFunc(slices.Clone(api), func(s *discovery.EndpointSlice) bool { return s.Name != apiServiceName })) {
 		for _, e := range endpointsOf(ports) {
 			servers = append(servers, e.at)
 		}
 	}
 	for _, at := range servers {
-		p.API[at] = true
+		p.API[at], p.Hosts[at.Addr()] = true, true
 		for _, a := range sameNode[at.Addr()] {
 			p.API[netip.AddrPortFrom(a, at.Port())] = true
 		}
@@ -61,6 +63,10 @@ func (p Protected) equal(o Protected) bool {
 	return maps.Equal(p.Ports, o.Ports) && maps.Equal(p.Hosts, o.Hosts) && maps.Equal(p.API, o.API)
 }
 
+func (p Protected) isPodAddress(a netip.Addr) bool {
+	return slices.ContainsFunc(p.Pods, func(pods netip.Prefix) bool { return pods.Contains(a) })
+}
+
 // check returns why a Service must not have an external frontend, or nil.
 func (p Protected) check(at Frontend) error {
 	onHost := at.Kind != OneAddress || p.Hosts[at.Addr]
@@ -68,10 +74,12 @@ func (p Protected) check(at Frontend) error {
 	case onHost && at.Protocol == v1.ProtocolTCP && p.Ports[at.Port]:
 		return fmt.Errorf("port %d/TCP of the nodes is reserved for the API server, the node API or etcd", at.Port)
 	case at.Protocol == v1.ProtocolTCP && p.API[netip.AddrPortFrom(at.Addr, at.Port)]:
-		return fmt.Errorf("port %d/TCP of %s is an API server", at.Port, at.Addr)
+		return fmt.Errorf("port %d/TCP of %s is an API server or etcd", at.Port, at.Addr)
+	case onHost && at.Protocol == v1.ProtocolUDP && nft.IsTunnelPort(at.Port):
+		return fmt.Errorf("port %d/UDP of the nodes is reserved for the traffic between them", at.Port)
 	case onHost:
 		return nil
-	case slices.ContainsFunc(p.Pods, func(pods netip.Prefix) bool { return pods.Contains(at.Addr) }):
+	case p.isPodAddress(at.Addr):
 		return fmt.Errorf("%s is in the range of pod addresses", at.Addr)
 	case !at.Addr.IsGlobalUnicast():
 		return fmt.Errorf("%s is not a routable unicast address", at.Addr)

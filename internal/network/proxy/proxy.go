@@ -42,7 +42,7 @@ type PacketFilter interface {
 	Apply(...*nft.Change) error
 }
 
-// Config of a Proxy. All fields but ReservedPorts, APIServers and HostAnnotation are required.
+// Config of a Proxy. All fields but ReservedPorts, APIServers, Etcd and HostAnnotation are required.
 type Config struct {
 	ClusterID string
 	Node      string
@@ -52,6 +52,8 @@ type Config struct {
 	ReservedPorts []uint16
 	// APIServers are the addresses by which this node reaches a control plane on other hosts.
 	APIServers []netip.AddrPort
+	// Etcd has the addresses of an external etcd.
+	Etcd []netip.AddrPort
 	// HostAnnotation is the annotation of a Node with the address of its host, which its status does not list.
 	HostAnnotation string
 	Filter         PacketFilter

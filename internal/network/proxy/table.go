@@ -137,8 +137,9 @@ func (m *model) base(name string, kind nftables.ChainType, hook *nftables.ChainH
 func (m *model) rulesOf(lookup string, first ...nft.Statement) []nft.Rule {
 	daddr := m.family.Daddr()
 	rule := func(s ...nft.Statement) nft.Rule { return append(append(nft.Rule{}, first...), s...) }
-	var rules []nft.Rule
-	for _, port := range m.reserved { // on every address of this host, also those that Protected does not know
+	// Reserved ports are exempt on every address of this host, also on those that Protected does not know.
+	rules := []nft.Rule{rule(nft.Protocol.Is(unix.IPPROTO_UDP), nft.Dport.Between(nft.VXLANPort, nft.WireGuardPort), nft.ToThisNode(), nft.Return.Do())}
+	for _, port := range m.reserved {
 		rules = append(rules, rule(nft.Protocol.Is(unix.IPPROTO_TCP), nft.Dport.Between(port, port), nft.ToThisNode(), nft.Return.Do()))
 	}
 	return append(rules,
