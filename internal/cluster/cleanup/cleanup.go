@@ -48,7 +48,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	}
 	err := errors.Join(
 		removeCgroups(ctx, l.Cgroup()),
-		host.Dirs(l).Remove(),
+		host.Dirs(l).Remove(), // first: unmountBelow would propagate from a subPath to the host's mounts
 		unmountBelow(l.Run, 1),
 		unmountBelow(l.Data, 2), // the data directory and the directories in it may be mount points of the user
 		podnet.Remove(l.ID),

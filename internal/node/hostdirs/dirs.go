@@ -91,8 +91,11 @@ func (d Dirs) Provided() bool {
 	return true
 }
 
-// Remove undoes Share and Provide. It leaves mounts of others alone.
+// Remove unmounts the pods' subPaths, and undoes Share and Provide. It leaves mounts of others alone.
 func (d Dirs) Remove() error {
+	if err := d.unmountSubPaths(); err != nil {
+		return err
+	}
 	unlock, err := d.lock()
 	if err != nil {
 		return err

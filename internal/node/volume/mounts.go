@@ -14,10 +14,11 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/proa-project/proa/internal/kube/expand"
+	"github.com/proa-project/proa/internal/node/hostdirs"
 )
 
 // subPathsFolder holds the bind mounts of a pod's subPaths, as <volume>/<container>/<index of the volumeMount>.
-const subPathsFolder = "volume-subpaths"
+const subPathsFolder = hostdirs.SubPaths
 
 // Mounts returns the CRI mounts for the container's volumeMounts. env is the container's environment, for subPathExpr.
 func (m *Manager) Mounts(ctx context.Context, pod *v1.Pod, c *v1.Container, env map[string]string) ([]*runtimeapi.Mount, error) {
@@ -37,6 +38,9 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 	vol := findVolume(pod, want.Name)
 	if vol == nil {
 		return nil, fmt.Errorf("volume %q of container %q is not among the pod's", want.Name, c.Name)
+	}
+	if len(want.MountPath) > maxPathLength { // every component may become a directory
+		return nil, fmt.Errorf("mountPath of volume %q of container %q must not be longer than %d bytes", want.Name, c.Name, maxPathLength)
 	}
 	subPath, err := expandSubPath(want, c.Name, env)
 	if err != nil {
@@ -72,22 +76,22 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 	if out.HostPath, err = v.kind.hostPath(v); err != nil || subPath == "" {
 		return out, err
 	}
-	target := filepath.Join(m.podDir(pod.UID), subPathsFolder, vol.Name, c.Name, strconv.Itoa(index))
-	if err := pinSubPath(out.HostPath, subPath, target); err != nil {
+	podDir, target := m.podDir(pod.UID), filepath.Join(subPathsFolder, vol.Name, c.Name, strconv.Itoa(index))
+	if err := pinSubPath(out.HostPath, subPath, podDir, target); err != nil {
 		return nil, fmt.Errorf("failed to prepare subPath for volumeMount %q of container %q: %w", want.Name, c.Name, err)
 	}
-	out.HostPath = target
+	out.HostPath = filepath.Join(podDir, target)
 	return out, nil
 }
 
-// pinSubPath mounts what subPath names in the volume at target, where no later change of links can redirect it.
-func pinSubPath(hostPath, subPath, target string) error {
+// pinSubPath mounts what subPath names in the volume at target in podDir, where no later change of links can redirect it.
+func pinSubPath(hostPath, subPath, podDir, target string) error {
 	source, err := openSubPath(hostPath, subPath)
 	if err != nil {
 		return err
 	}
 	defer source.Close()
-	return pin(source, target)
+	return pin(source, podDir, target)
 }
 
 func findVolume(pod *v1.Pod, name string) *v1.Volume {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -16,19 +17,31 @@ import (
 // projected volume. The runtime can't make them, because these volumes are read-only in the container. mounts are those of
 // c.VolumeMounts, in the same order.
 func makeNestedMountPoints(pod *v1.Pod, c *v1.Container, mounts []*runtimeapi.Mount) error {
-	for i, outer := range mounts {
-		if !hasAPIContents(findVolume(pod, c.VolumeMounts[i].Name)) {
-			continue
+	type place struct {
+		dir   string // the clean path in the container, with a trailing slash
+		index int
+	}
+	places := make([]place, len(mounts))
+	for i, m := range mounts {
+		places[i] = place{strings.TrimSuffix(filepath.Clean(m.ContainerPath), "/") + "/", i}
+	}
+	// In this order every mount is directly followed by those below it.
+	slices.SortStableFunc(places, func(a, b place) int { return strings.Compare(a.dir, b.dir) })
+	var enclosing []place
+	for _, inner := range places {
+		for len(enclosing) > 0 && !isBelow(enclosing[len(enclosing)-1].dir, inner.dir) {
+			enclosing = enclosing[:len(enclosing)-1]
 		}
-		for _, inner := range mounts {
-			path, nested := below(outer.ContainerPath, inner.ContainerPath)
-			if !nested || hasMountBetween(mounts, outer, inner) {
-				continue
-			}
-			if err := makeMountPoint(outer.HostPath, path, inner); err != nil {
-				return fmt.Errorf("mount point %s: %w", inner.ContainerPath, err)
+		if len(enclosing) > 0 {
+			outer := enclosing[len(enclosing)-1]
+			if hasAPIContents(findVolume(pod, c.VolumeMounts[outer.index].Name)) {
+				path := filepath.Clean(inner.dir[len(outer.dir):])
+				if err := makeMountPoint(mounts[outer.index].HostPath, path, mounts[inner.index]); err != nil {
+					return fmt.Errorf("mount point %s: %w", mounts[inner.index].ContainerPath, err)
+				}
 			}
 		}
+		enclosing = append(enclosing, inner)
 	}
 	return nil
 }
@@ -42,22 +55,8 @@ func hasAPIContents(vol *v1.Volume) bool {
 	return err == nil && has
 }
 
-// below returns the path of inner relative to outer, if it is below it.
-func below(outer, inner string) (string, bool) {
-	return strings.CutPrefix(filepath.Clean(inner), strings.TrimSuffix(filepath.Clean(outer), "/")+"/")
-}
-
-// hasMountBetween reports whether inner is mounted inside a third volume, which is itself inside outer.
-func hasMountBetween(mounts []*runtimeapi.Mount, outer, inner *runtimeapi.Mount) bool {
-	for _, m := range mounts {
-		_, inOuter := below(outer.ContainerPath, m.ContainerPath)
-		_, hasInner := below(m.ContainerPath, inner.ContainerPath)
-		if inOuter && hasInner {
-			return true
-		}
-	}
-	return false
-}
+// isBelow reports whether inner is below outer. Both are clean and end with a slash.
+func isBelow(outer, inner string) bool { return inner != outer && strings.HasPrefix(inner, outer) }
 
 // makeMountPoint makes a folder or an empty file in the volume's folder, like what is mounted on it. It follows no symbolic links
 // out of the folder: those that the volume has lead to its own files.

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/node/hostdirs"
 )
 
 // openSubPath opens what subPath names in the volume's folder, as a path descriptor (O_PATH) that no later change of symbolic links
@@ -117,9 +119,10 @@ func makeFolders(root *os.File, exists string, missing []string) error {
 
 func fdPath(file *os.File) string { return fmt.Sprintf("/proc/self/fd/%d", file.Fd()) }
 
-// pin bind mounts source at target, unless it is mounted there already. Another mount at target is replaced: it is what an earlier
+// pin bind mounts source at path in podDir, unless it is mounted there already. Another mount there is replaced: it is what an earlier
 // container got, such as the old file of an updated ConfigMap.
-func pin(source *os.File, target string) error {
+func pin(source *os.File, podDir, path string) error {
+	target := filepath.Join(podDir, path)
 	same, isMount, err := isMountOf(target, source)
 	if err != nil {
 		return err
@@ -128,14 +131,19 @@ func pin(source *os.File, target string) error {
 		return nil
 	}
 	if isMount {
-		if err := unix.Unmount(target, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
+		if err := hostdirs.UnmountBinds(podDir, path); err != nil {
 			return fmt.Errorf("unmount old subpath %s: %w", target, err)
 		}
 	}
 	if err := makeTarget(source, target); err != nil {
 		return err
 	}
-	if err := unix.Mount(fdPath(source), target, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
+	// As with the kubelet, mounts below the source are left out. A user namespace may not uncover what they hide.
+	err = unix.Mount(fdPath(source), target, "", unix.MS_BIND, "")
+	if errors.Is(err, unix.EINVAL) {
+		err = unix.Mount(fdPath(source), target, "", unix.MS_BIND|unix.MS_REC, "")
+	}
+	if err != nil {
 		return fmt.Errorf("bind mount subpath on %s: %w", target, err)
 	}
 	return nil

@@ -3,6 +3,7 @@ package volume
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
+	"github.com/proa-project/proa/internal/node/hostdirs"
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
@@ -18,8 +20,13 @@ import (
 const detach = unix.MNT_DETACH | unix.UMOUNT_NOFOLLOW
 
 // removeVolumes unmounts and removes the volumes in a pod's folder. It reads the mount table, which grows with the pods of the
-// node, only if there are mounts within volumes: tree.Remove stops at them.
+// node, only if there are subPaths or mounts within volumes: tree.Remove stops at them.
 func removeVolumes(podDir string) error {
+	if _, err := os.Stat(filepath.Join(podDir, subPathsFolder)); err == nil {
+		if err := hostdirs.UnmountBinds(podDir, subPathsFolder); err != nil {
+			return err
+		}
+	}
 	volumes, err := filepath.Glob(filepath.Join(podDir, volumesFolder, "*", "*"))
 	if err != nil {
 		return err
