@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/moby/sys/user"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -18,11 +19,8 @@ import (
 // IDBlock is the unit in which IDs are given to pods with user namespaces of their own. The first block belongs to the host.
 const IDBlock = 65536
 
-// Of all blocks, the last has an ID that the kernel takes for none (4294967295).
-const (
-	usernsPods = 1023 // at most, if there are enough blocks
-	lastBlock  = 1<<32/IDBlock - 2
-)
+// lastBlock is the last usable one: the next has an ID that the kernel takes for none (4294967295).
+const lastBlock = 1<<32/IDBlock - 2
 
 // idRange is a number of consecutive blocks.
 type idRange struct{ first, blocks uint32 }
@@ -35,6 +33,8 @@ func (r idRange) overlaps(other idRange) bool {
 type Userns struct {
 	dir    string
 	blocks uint32 // for each new pod
+	// subordinate lists the files, in the format of subuid(5), whose IDs belong to users of the host.
+	subordinate []string
 
 	mu     sync.Mutex
 	ranges map[types.UID]idRange
@@ -43,6 +43,7 @@ type Userns struct {
 // OpenUserns reads the existing allocations. New pods get idsPerPod IDs, a multiple of IDBlock; 0 stands for one block.
 func OpenUserns(podsDir string, idsPerPod int64) (*Userns, error) {
 	u := &Userns{dir: podsDir, blocks: uint32(max(idsPerPod/IDBlock, 1)), ranges: map[types.UID]idRange{}}
+	u.subordinate = []string{"/etc/subuid", "/etc/subgid"}
 	files, err := filepath.Glob(filepath.Join(podsDir, "*", "userns"))
 	if err != nil {
 		return nil, fmt.Errorf("read user namespaces: %w", err)
@@ -82,7 +83,11 @@ func (u *Userns) allocate(uid types.UID) (idRange, error) {
 	if r, ok := u.ranges[uid]; ok {
 		return r, nil
 	}
-	r, ok := u.free()
+	reserved, err := subordinateRanges(u.subordinate)
+	if err != nil {
+		return idRange{}, err
+	}
+	r, ok := u.free(reserved)
 	if !ok {
 		return idRange{}, errors.New("no range of user IDs is left")
 	}
@@ -97,19 +102,35 @@ func (u *Userns) allocate(uid types.UID) (idRange, error) {
 	return r, nil
 }
 
-// free returns the first range that no pod has.
-func (u *Userns) free() (idRange, bool) {
-	taken := slices.Collect(maps.Values(u.ranges))
-	for n := range uint32(usernsPods) {
-		r := idRange{(n + 1) * u.blocks, u.blocks}
-		if uint64(r.first)+uint64(r.blocks) > lastBlock+1 {
-			break
-		}
+// free returns the first range that is not reserved and that no pod has.
+func (u *Userns) free(reserved []idRange) (idRange, bool) {
+	taken := slices.AppendSeq(reserved, maps.Values(u.ranges))
+	for r := (idRange{u.blocks, u.blocks}); r.first+r.blocks <= lastBlock+1; r.first += u.blocks {
 		if !slices.ContainsFunc(taken, r.overlaps) {
 			return r, true
 		}
 	}
 	return idRange{}, false
+}
+
+// subordinateRanges returns the blocks in which the files give IDs to a user, who could signal the processes of a pod with
+// the same IDs and read its files. By upstream's convention, the IDs of the user "kubelet" are meant for pods.
+func subordinateRanges(files []string) ([]idRange, error) {
+	var ranges []idRange
+	for _, file := range files {
+		entries, err := user.ParseSubIDFile(file)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return nil, fmt.Errorf("read subordinate IDs: %w", err)
+		}
+		for _, e := range entries {
+			if e.Name == "kubelet" || e.Count <= 0 || e.SubID < 0 || e.SubID >= 1<<32 {
+				continue
+			}
+			first, last := e.SubID/IDBlock, (e.SubID+min(e.Count, 1<<32)-1)/IDBlock
+			ranges = append(ranges, idRange{uint32(first), uint32(last - first + 1)})
+		}
+	}
+	return ranges, nil
 }
 
 func (u *Userns) release(uid types.UID) {
