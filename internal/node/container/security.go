@@ -10,6 +10,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/proa-project/proa/internal/node/sysctl"
 )
 
 // Paths that are hidden from containers or read-only, unless procMount is Unmasked.
@@ -231,7 +233,7 @@ func sysctls(pod *v1.Pod) map[string]string {
 	}
 	out := map[string]string{}
 	for _, s := range p.Sysctls {
-		out[strings.ReplaceAll(s.Name, "/", ".")] = s.Value
+		out[sysctl.Normalize(s.Name)] = s.Value
 	}
 	return out
 }

@@ -44,7 +44,7 @@ func New(unsafe []string) (Allowed, field.ErrorList) {
 	var errs field.ErrorList
 	out := append(Allowed(nil), safeSysctls...)
 	for i, pattern := range unsafe {
-		name := normalize(strings.TrimSuffix(pattern, "*"))
+		name := Normalize(strings.TrimSuffix(pattern, "*"))
 		if namespace(name) == "" {
 			errs = append(errs, field.Invalid(field.NewPath("allowedUnsafeSysctls").Index(i), pattern,
 				"is not known to be kept apart for each pod; there are kernel.shm*, kernel.msg*, kernel.sem, fs.mqueue.*, net.* and user.*"))
@@ -67,7 +67,7 @@ func (a Allowed) Refuse(pod *v1.Pod) string {
 		"net": pod.Spec.HostNetwork, "ipc": pod.Spec.HostIPC, "user": pod.Spec.HostUsers == nil || *pod.Spec.HostUsers,
 	}
 	for _, s := range pod.Spec.SecurityContext.Sysctls {
-		name := normalize(s.Name)
+		name := Normalize(s.Name)
 		if !a.allows(name) {
 			return fmt.Sprintf("forbidden sysctl: %q not allowlisted", name)
 		}
@@ -87,9 +87,9 @@ func (a Allowed) allows(name string) bool {
 	return false
 }
 
-// normalize returns the name with dots as separators. In the form with slashes,
+// Normalize returns the name with dots as separators. In the form with slashes,
 // "net/ipv4/conf/eth0.100/x", dots are part of a link's name.
-func normalize(name string) string {
+func Normalize(name string) string {
 	first := strings.IndexAny(name, "./")
 	if first < 0 || name[first] == '.' {
 		return name

@@ -1,7 +1,9 @@
 package sandbox
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -34,7 +36,7 @@ func Configure(pid int, ns Namespaces, hostname string, sysctls map[string]strin
 			}
 		}
 		for i := 0; i < len(paths); i += 2 {
-			if err := writeSysctl(paths[i], paths[i+1]); err != nil {
+			if err := ns.setSysctl(paths[i], paths[i+1]); err != nil {
 				return fmt.Errorf("set sysctl: %w", err)
 			}
 		}
@@ -104,6 +106,51 @@ func sysctlPath(ns Namespaces, name string) (string, error) {
 		return "", fmt.Errorf("sysctl %q is not in a separate kernel namespace", name)
 	}
 	return "/proc/sys/" + path, nil
+}
+
+// setSysctl writes a sysctl as if from the sandbox's user namespace, which a multithreaded process cannot join. The calling
+// thread must exit afterwards.
+func (ns Namespaces) setSysctl(path, value string) error {
+	if path == "/proc/sys/net/ipv4/ping_group_range" {
+		value = ns.hostGroupRange(value)
+	}
+	err := writeSysctl(path, value)
+	root, _, mapped := ns.Root()
+	if !mapped || !errors.Is(err, unix.EACCES) {
+		return err
+	}
+	// Newer kernels let only the root of the owning user namespace write the sysctls of an IPC namespace.
+	own := os.Geteuid()
+	if err := setThreadEUID(root); err != nil {
+		return err
+	}
+	return errors.Join(writeSysctl(path, value), setThreadEUID(own))
+}
+
+// setThreadEUID changes the effective user of the calling thread. unix.Setresuid would change that of all threads.
+func setThreadEUID(uid int) error {
+	const unchanged = math.MaxUint32
+	if _, _, errno := unix.RawSyscall(unix.SYS_SETRESUID, unchanged, uintptr(uid), unchanged); errno != 0 {
+		return fmt.Errorf("setresuid %d: %w", uid, errno)
+	}
+	return nil
+}
+
+// hostGroupRange translates a range of the sandbox's groups, "FIRST LAST", to the host's IDs, and cuts it off at the last
+// mapped group. It returns anything else unchanged.
+func (ns Namespaces) hostGroupRange(value string) string {
+	var first, last int64
+	if _, err := fmt.Sscan(value, &first, &last); err != nil || first < 0 || len(ns.GIDMappings) != 1 {
+		return value
+	}
+	m := ns.GIDMappings[0]
+	offset := int64(m.HostID) - int64(m.ContainerID)
+	first = max(first, int64(m.ContainerID)) + offset
+	last = min(min(last, int64(m.ContainerID)+int64(m.Size)-1)+offset, math.MaxInt32) // the kernel's limit
+	if first > last || first < 0 {
+		return "1 0" // no group
+	}
+	return fmt.Sprintf("%d %d", first, last)
 }
 
 // writeSysctl writes to an existing file; os.WriteFile would create a missing one.
