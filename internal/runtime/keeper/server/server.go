@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/opencontainers/runtime-spec/specs-go"
-	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/runtime/keeper"
 	"github.com/proa-project/proa/internal/runtime/keeper/cgroup"
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
+	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
 // Stdio holds the standard streams of a process. With TTY the process gets a new terminal instead.
@@ -182,14 +182,14 @@ func (s *Server) takeLock() error {
 	// When a keeper is killed while it starts a process, that process holds the lock until it executes
 	// its program.
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if !errors.Is(err, unix.EWOULDBLOCK) || time.Since(began) > lockTimeout || s.isServed() {
+		err = filelock.TryLock(f)
+		if !errors.Is(err, filelock.ErrLocked) || time.Since(began) > lockTimeout || s.isServed() {
 			break
 		}
 	}
 	if err != nil {
 		_ = f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
+		if errors.Is(err, filelock.ErrLocked) {
 			return fmt.Errorf("%s: %w", s.cfg.Run, ErrRunning)
 		}
 		return fmt.Errorf("lock: %w", err)
