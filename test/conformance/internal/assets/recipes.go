@@ -43,7 +43,8 @@ func recipes(programs, source string) []recipe {
 		ours("agnhost/porter/localhost.crt", "localhost.crt"), ours("agnhost/porter/localhost.key", "localhost.key"),
 		// Some tests call these by the options that they have on Alpine.
 		program("busybox", "usr/local/bin/busybox"), {path: "usr/local/bin/netstat", link: "busybox"}, {path: "usr/local/bin/wget", link: "busybox"},
-		{path: "usr/local/bin/[[", link: "busybox"}, // Debian's sh hasn't got it built in
+		{path: "usr/local/bin/nmeter", link: "busybox"}, // for the timestamps of the node suite's lifecycle specs
+		{path: "usr/local/bin/[[", link: "busybox"},     // Debian's sh hasn't got it built in
 	}
 	// A test of image volumes looks up there what upstream's image is made of.
 	madeOf := file{path: "etc/os-release", mode: 0o644, body: "NAME=\"Debian GNU/Linux\"\nPRETTY_NAME=\"Debian GNU/Linux, in place of Alpine Linux\"\nID=debian\n"}

@@ -27,15 +27,19 @@ func TestEveryExclusionHasAReasonAndMatches(t *testing.T) {
 
 func TestSpecsOfAnOrderedContainerShareAProcess(t *testing.T) {
 	spec := func(ordered bool, name string, containers ...string) types.SpecReport {
-		return types.SpecReport{LeafNodeType: types.NodeTypeIt, IsInOrderedContainer: ordered, LeafNodeText: name, ContainerHierarchyTexts: containers}
+		at := types.CodeLocation{FileName: "other_test.go"}
+		if ordered {
+			at.FileName = orderedFile
+		}
+		return types.SpecReport{LeafNodeType: types.NodeTypeIt, LeafNodeText: name, ContainerHierarchyTexts: containers, ContainerHierarchyLocations: []types.CodeLocation{at}}
 	}
 	var got [][]string
 	for _, batch := range Batches(specsOf([]types.Report{{SpecReports: types.SpecReports{
-		spec(false, "1", "top"), spec(false, "2", "top"), spec(true, "1", "top", "a"), spec(true, "2", "top", "a", "nested"), spec(true, "1", "top", "b"),
+		spec(false, "1", "top"), spec(false, "2", "top"), spec(true, "1", "top", "a"), spec(true, "2", "top", "a"), spec(true, "1", "top", "b"),
 	}}})) {
 		got = append(got, names(batch))
 	}
-	if diff := cmp.Diff([][]string{{"top 1"}, {"top 2"}, {"top a 1", "top a nested 2"}, {"top b 1"}}, got); diff != "" {
+	if diff := cmp.Diff([][]string{{"top 1"}, {"top 2"}, {"top a 1", "top a 2"}, {"top b 1"}}, got); diff != "" {
 		t.Error(diff)
 	}
 }

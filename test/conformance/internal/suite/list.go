@@ -56,7 +56,6 @@ func readReport(file string) ([]types.Report, error) {
 func specsOf(reports []types.Report) []Spec {
 	var specs []Spec
 	for _, r := range reports {
-		unordered := unorderedContainers(r.SpecReports)
 		for _, s := range r.SpecReports {
 			if s.LeafNodeType != types.NodeTypeIt {
 				continue
@@ -66,8 +65,8 @@ func specsOf(reports []types.Report) []Spec {
 			if len(s.ContainerHierarchyLocations) > 0 { // the spec's own location may be a shared helper
 				spec.File = filepath.Base(s.ContainerHierarchyLocations[0].FileName)
 			}
-			if i := slices.IndexFunc(containers(s), func(c string) bool { return !unordered[c] }); i >= 0 {
-				spec.Ordered = containers(s)[i]
+			if spec.File == orderedFile {
+				spec.Ordered = strings.Join(s.ContainerHierarchyTexts, " ")
 			}
 			specs = append(specs, spec)
 		}
@@ -76,22 +75,6 @@ func specsOf(reports []types.Report) []Spec {
 	return slices.CompactFunc(specs, func(a, b Spec) bool { return a.Name == b.Name }) // one focus runs them all
 }
 
-// unorderedContainers returns the containers that are not Ordered. A report only marks the specs,
-// so these are the containers with an unmarked spec.
-func unorderedContainers(specs []types.SpecReport) map[string]bool {
-	unordered := map[string]bool{}
-	for _, s := range specs {
-		for _, c := range containers(s) {
-			unordered[c] = unordered[c] || !s.IsInOrderedContainer
-		}
-	}
-	return unordered
-}
-
-// containers returns the full names of the containers around a spec, outermost first.
-func containers(s types.SpecReport) (names []string) {
-	for i := range s.ContainerHierarchyTexts {
-		names = append(names, strings.Join(s.ContainerHierarchyTexts[:i+1], " "))
-	}
-	return names
-}
+// orderedFile has the Ordered containers of the specs that run. Ginkgo's JSON report does not mark
+// them, so every innermost container in this file counts as one.
+const orderedFile = "container_lifecycle_test.go"
