@@ -124,6 +124,13 @@ node-conformance: build ## run upstream's node suite (e2e_node) against a proa a
 compare: build ## send the same requests to the official API server and to proa's, and show where answers differ; KINDS=…
 	go -C test/conformance run ./compare -root $(CURDIR) -kinds '$(value KINDS)'
 
+# FOCUS is a regular expression over the pods' names; SEED chooses the random pods. Upstream's
+# side is recorded once for each pod; FRESH=1 records it again. KEEP=1 keeps both sides' logs.
+.PHONY: compare-pods
+compare-pods: build ## give the same pods to the upstream kubelet with containerd and to proa, and show where they differ; FOCUS=… SEED=n FRESH=1 KEEP=1
+	@hack/setup.sh test
+	go -C test/conformance run ./comparepods -root $(CURDIR) -focus '$(value FOCUS)' $(if $(SEED),-seed $(SEED)) $(if $(FRESH),-fresh) $(if $(KEEP),-keep)
+
 kubectl-tests: build ## run kubectl's official tests against proa's API server and controllers; WHAT='pod kubectl_apply' runs some
 	go -C test/conformance run ./kubectl -root $(CURDIR) -groups '$(WHAT)'
 

@@ -1,0 +1,173 @@
+// Command comparepods gives the same pods to proa and to the upstream kubelet with containerd, runc
+// and CoreDNS, and fails if they behave differently, seen from inside the containers or from the API.
+// It needs root.
+//
+//	pods/*.yaml     scenarios: a pod and what happens to it (scenario.go); random.go generates more
+//	probe/          the binary in the containers; it reports to journal.go
+//	reference/      the module that pins containerd, runc and CoreDNS
+//	host.go         a virtual host for each side; cluster.go starts the side on it
+//	record.go       scenario → recording; upstream's recordings are cached
+//	normalize.go    recording → facts without IDs and times
+//	report.go       differences, less those in allowlist.yaml
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/test/conformance/internal/assets"
+)
+
+// recordingVersion must be increased by a change to the test bed that invalidates cached recordings.
+const recordingVersion = 1
+
+type options struct {
+	root, focus            string
+	seed, random, parallel int
+	fresh, replay, keep    bool
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	var o options
+	flag.StringVar(&o.root, "root", filepath.Join("..", ".."), "proa's source directory, with bin/proa in it")
+	flag.StringVar(&o.focus, "focus", "", "compare only the pods whose names match this regular expression")
+	flag.IntVar(&o.seed, "seed", 1, "seed of the random pods")
+	flag.IntVar(&o.random, "random", 20, "number of random pods")
+	flag.IntVar(&o.parallel, "parallel", 8, "pods that run concurrently on each side")
+	flag.BoolVar(&o.fresh, "fresh", false, "record upstream again")
+	flag.BoolVar(&o.replay, "replay", false, "reuse proa's recordings too, to work on the allowlist")
+	flag.BoolVar(&o.keep, "keep", false, "keep the directories with both sides' logs")
+	flag.Parse()
+	var err error
+	switch flag.Arg(0) {
+	case "init":
+		err = runInit(flag.Arg(1))
+	case "job":
+		err = runJob(ctx, flag.Arg(1))
+	default:
+		err = run(ctx, o)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "comparepods:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, o options) error {
+	dir := filepath.Join(o.root, "test", "conformance", "comparepods")
+	focus, err1 := regexp.Compile(o.focus)
+	scenarios, err2 := loadScenarios(filepath.Join(dir, "pods"))
+	allowlist, err3 := loadAllowlist(filepath.Join(dir, "allowlist.yaml"))
+	if err := errors.Join(err1, err2, err3); err != nil {
+		return err
+	}
+	scenarios = slices.DeleteFunc(append(scenarios, randomScenarios(o.seed, o.random)...), func(s scenario) bool { return !focus.MatchString(s.Name) })
+	if len(scenarios) == 0 {
+		return fmt.Errorf("no pod matches %q", o.focus)
+	}
+	if err := allowCoreDumps(); err != nil {
+		return err
+	}
+	upstream, proa, err := newJobs(ctx, o)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(upstream.plan(scenarios, !o.fresh), proa.plan(scenarios, o.replay)); err != nil {
+		return err
+	}
+	var sides errgroup.Group
+	sides.Go(func() error { return upstream.run(ctx, o.keep) })
+	sides.Go(func() error { return proa.run(ctx, o.keep) })
+	if err := sides.Wait(); err != nil {
+		return err
+	}
+	return compare(scenarios, upstream.Output, proa.Output, &report{allowlist: allowlist}, o.focus == "")
+}
+
+// allowCoreDumps does what LimitCORE=infinity does in containerd's systemd unit.
+func allowCoreDumps() error {
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_CORE, &limit); err != nil {
+		return err
+	}
+	return unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{Cur: limit.Max, Max: limit.Max})
+}
+
+// newJobs builds the assets and returns both sides' jobs, without scenarios.
+func newJobs(ctx context.Context, o options) (upstream, proa job, err error) {
+	var host unix.Utsname
+	cache, err1 := os.UserCacheDir()
+	root, err2 := filepath.Abs(o.root)
+	cgroups, err3 := hierarchies()
+	if err := errors.Join(err1, err2, err3, unix.Uname(&host)); err != nil {
+		return upstream, proa, err
+	}
+	config := assets.Config{Module: filepath.Join(root, "test", "conformance"), Cache: filepath.Join(cache, "proa", "conformance"), Log: os.Stdout}
+	upstream.Parallel = o.parallel
+	if upstream.APIServer, err = assets.MakeAPIServer(ctx, config); err != nil {
+		return upstream, proa, err
+	}
+	if upstream.Node, err = assets.MakeNode(ctx, config); err != nil {
+		return upstream, proa, err
+	}
+	proa = upstream
+	proa.Proa, proa.Output = filepath.Join(root, "bin", "proa"), filepath.Join(root, ".cache", "compare-pods")
+	// Containers inherit much from the kernel and from the caller.
+	limits, err := os.ReadFile("/proc/self/limits")
+	inputs := sha256.Sum256(fmt.Append(nil, recordingVersion, upstream.Node, upstreamFiles(""), hostScript, host, cgroups, limits))
+	upstream.Output = filepath.Join(filepath.Dir(upstream.Node.Kubelet), fmt.Sprintf("recordings-%x", inputs[:4]))
+	return upstream, proa, err
+}
+
+// plan gives the job the scenarios to record. With reuse set it skips those that have a recording.
+func (j *job) plan(scenarios []scenario, reuse bool) error {
+	for _, s := range scenarios {
+		if _, err := os.Stat(filepath.Join(j.Output, s.fileName())); err != nil || !reuse {
+			j.Scenarios = append(j.Scenarios, s)
+		}
+	}
+	return os.MkdirAll(j.Output, 0o755)
+}
+
+// compare reports on the recordings in two directories. Only a complete run can show that an allowlist entry is unused.
+func compare(scenarios []scenario, upstreamDir, proaDir string, r *report, complete bool) (err error) {
+	for _, s := range scenarios {
+		var upstream, proa recording
+		path := filepath.Join(upstreamDir, s.fileName())
+		if err := errors.Join(readJSON(path, &upstream), readJSON(filepath.Join(proaDir, s.fileName()), &proa)); err != nil {
+			return err
+		}
+		if problem := upstream.problem(s); problem != "" {
+			err = errors.Join(err, fmt.Errorf("scenario %s does not work upstream: %s", s.Name, problem), os.Rename(path, path+".failed"))
+			continue
+		}
+		for _, d := range diff(s, upstream, proa) {
+			r.add(d)
+		}
+	}
+	kinds := r.write(os.Stdout)
+	if complete {
+		for _, a := range r.unused() {
+			fmt.Printf("unused on this host: allowlist entry for %s (%s)\n", a.Key.re, a.Reason)
+		}
+	}
+	fmt.Printf("%d pods: %d allowed differences, %d unexplained\n", len(scenarios), r.allowed, len(r.unexplained))
+	if kinds > 0 {
+		err = errors.Join(err, fmt.Errorf("%d kinds of unexplained differences", kinds))
+	}
+	return err
+}
