@@ -12,7 +12,6 @@ import (
 
 	"github.com/opencontainers/runc/libcontainer"
 	"github.com/opencontainers/runc/libcontainer/configs"
-	"github.com/opencontainers/runc/libcontainer/specconv"
 	"github.com/opencontainers/runtime-spec/specs-go"
 
 	"github.com/proa-project/proa/internal/runtime/oci/launch"
@@ -201,7 +200,7 @@ func (r *Runtime) config(id string, spec *specs.Spec) (*configs.Config, error) {
 	if !r.x32 {
 		clamped.Linux = withoutX32(clamped.Linux)
 	}
-	config, err := specconv.CreateLibcontainerConfig(&specconv.CreateOpts{CgroupName: id, Spec: &clamped})
+	config, err := convert(id, &clamped)
 	if err != nil {
 		return nil, fmt.Errorf("spec: %w", err)
 	}
