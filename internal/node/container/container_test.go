@@ -378,7 +378,7 @@ func TestConfigExpandsCommandsAndCarriesIdentity(t *testing.T) {
 	if got.LogPath != "c/2.log" || got.Labels[LabelPodUID] != "u-1" || got.Annotations[AnnotationHash] != "h" || got.StopSignal != runtimeapi.Signal_SIGNAL_SIGUSR1 {
 		t.Errorf("identity: %v", got)
 	}
-	if !s.NoNewPrivs || s.Capabilities.AddCapabilities[0] != "NET_ADMIN" || s.Capabilities.DropCapabilities[0] != "ALL" ||
+	if !s.NoNewPrivs || s.Capabilities.AddCapabilities[0] != "CAP_NET_ADMIN" || s.Capabilities.DropCapabilities[0] != "ALL" ||
 		s.Seccomp.ProfileType != runtimeapi.SecurityProfile_RuntimeDefault || len(s.MaskedPaths) == 0 {
 		t.Errorf("security: %v", s)
 	}

@@ -157,7 +157,7 @@ func capabilities(sc *v1.SecurityContext) *runtimeapi.Capability {
 	names := func(list []v1.Capability) []string {
 		out := make([]string, len(list))
 		for i, c := range list {
-			out[i] = strings.TrimPrefix(strings.ToUpper(string(c)), "CAP_")
+			out[i] = strings.ToUpper(string(c))
 		}
 		return out
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,7 +48,8 @@ func execProcess(c *container, cmd []string, tty bool) *specs.Process {
 	p := *c.record.Process
 	p.Args, p.Terminal = cmd, tty
 	if tty {
-		p.Env = append([]string{"TERM=xterm"}, p.Env...) // the container's own TERM comes later and wins
+		// The container's own TERM describes its main terminal, not the client's.
+		p.Env = append(slices.DeleteFunc(slices.Clone(p.Env), func(v string) bool { return strings.HasPrefix(v, "TERM=") }), "TERM=xterm")
 	}
 	return &p
 }

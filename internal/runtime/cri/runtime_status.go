@@ -49,10 +49,14 @@ func condition(kind, reason string, err error) *runtimeapi.RuntimeCondition {
 	return &runtimeapi.RuntimeCondition{Type: kind, Reason: reason, Message: err.Error()}
 }
 
+// defaultHandler is containerd's name for its default runtime, which RuntimeClasses commonly use. It stands for the
+// built-in runtime unless it is configured.
+const defaultHandler = "runc"
+
 // ociRuntime returns the command of the OCI runtime that a RuntimeClass's handler stands for; nil is the built-in one.
 func (s *Service) ociRuntime(handler string) ([]string, error) {
 	command := s.cfg.Handlers[handler]
-	if handler != "" && len(command) == 0 {
+	if handler != "" && handler != defaultHandler && len(command) == 0 {
 		return nil, newError(codes.InvalidArgument, "no runtime for %q is configured", handler)
 	}
 	return command, nil
@@ -61,6 +65,9 @@ func (s *Service) ociRuntime(handler string) ([]string, error) {
 // handlers lists the built-in runtime and the configured ones. Of those only is known what all OCI runtimes can do.
 func (s *Service) handlers() []*runtimeapi.RuntimeHandler {
 	all := []*runtimeapi.RuntimeHandler{{Name: "", Features: handlerFeatures()}}
+	if _, configured := s.cfg.Handlers[defaultHandler]; !configured {
+		all = append(all, &runtimeapi.RuntimeHandler{Name: defaultHandler, Features: handlerFeatures()})
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.cfg.Handlers)) {
 		all = append(all, &runtimeapi.RuntimeHandler{Name: name, Features: &runtimeapi.RuntimeHandlerFeatures{}})
 	}

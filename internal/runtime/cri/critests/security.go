@@ -136,10 +136,9 @@ func testCapabilities(t *testing.T, s *suite) {
 	if got := p.output("nnp", `sed -n 's/^NoNewPrivs:[[:space:]]*//p' /proc/self/status`, secure(func(sc *securityContext) { sc.NoNewPrivs = true })); got != "1" {
 		t.Errorf("NoNewPrivs %s", got)
 	}
-	config := p.containerConfig("unknown", idle)
-	config.Linux.SecurityContext.Capabilities = &runtimeapi.Capability{AddCapabilities: []string{"FLY"}}
-	_, err := p.create(config)
-	wantCode(t, err, codes.InvalidArgument, "an unknown capability")
+	if got := p.capsOf("unknown", "CapEff", caps([]string{"FLY", "CAP_NET_ADMIN"}, nil)); got != defaultCaps {
+		t.Errorf("unknown and prefixed names: %x", got)
+	}
 }
 
 // hostCaps is what the runtime, and so this test, has to give.

@@ -210,9 +210,6 @@ func TestBuildRefuses(t *testing.T) {
 		"unknown image user": {func(in *Input) { in.Image.User = "ghost" }, "ghost"},
 		"no passwd at all":   {func(in *Input) { in.Passwd = nil }, "tester"},
 		"huge user":          {func(in *Input) { in.Config.Linux.SecurityContext.RunAsUser = &runtimeapi.Int64Value{Value: 1 << 32} }, "must be in range"},
-		"unknown capability": {func(in *Input) {
-			in.Config.Linux.SecurityContext.Capabilities = &runtimeapi.Capability{DropCapabilities: []string{"FLY"}}
-		}, `unknown capability "FLY"`},
 		"capability of no host": {func(in *Input) {
 			in.Config.Linux.SecurityContext.Capabilities = &runtimeapi.Capability{AddCapabilities: []string{"SYS_BOOT"}}
 		}, "CAP_SYS_BOOT can't be added"},

@@ -46,12 +46,10 @@ func capabilities(in *Input) (granted, ambient []string, err error) {
 	}
 	add := func(to []string, names []string) ([]string, error) {
 		for _, n := range names {
-			if strings.EqualFold(n, "ALL") {
+			// As with containerd, a name that is unknown or has the prefix CAP_ adds nothing.
+			name := "CAP_" + strings.ToUpper(n)
+			if !slices.Contains(cap.Known(), name) {
 				continue
-			}
-			name, err := capabilityName(n)
-			if err != nil {
-				return nil, err
 			}
 			if !slices.Contains(in.Host.Capabilities, name) {
 				return nil, invalid("capability %s can't be added: the node itself does not have it", name)
@@ -72,13 +70,8 @@ func capabilities(in *Input) (granted, ambient []string, err error) {
 		return nil, nil, err
 	}
 	for _, n := range c.GetDropCapabilities() {
-		if strings.EqualFold(n, "ALL") {
-			continue
-		}
-		name, err := capabilityName(n)
-		if err != nil {
-			return nil, nil, err
-		}
+		// containerd ignores a name with the prefix here too, which leaves a privilege that the pod meant to drop.
+		name := "CAP_" + strings.TrimPrefix(strings.ToUpper(n), "CAP_")
 		drop := func(have string) bool { return have == name }
 		set, ambient = slices.DeleteFunc(set, drop), slices.DeleteFunc(ambient, drop)
 	}
@@ -87,18 +80,6 @@ func capabilities(in *Input) (granted, ambient []string, err error) {
 
 func all(names []string) bool {
 	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, "ALL") })
-}
-
-// capabilityName returns the full name for NET_ADMIN, net_admin or CAP_NET_ADMIN.
-func capabilityName(n string) (string, error) {
-	name := strings.ToUpper(n)
-	if !strings.HasPrefix(name, "CAP_") {
-		name = "CAP_" + name
-	}
-	if !slices.Contains(cap.Known(), name) {
-		return "", invalid("unknown capability %q", n)
-	}
-	return name, nil
 }
 
 func intersect(a, b []string) []string {

@@ -92,7 +92,8 @@ func podMounts(in *Input) []specs.Mount {
 	if shm == "" {
 		shm = "/dev/shm"
 	}
-	mounts := []specs.Mount{{Destination: "/dev/shm", Type: "bind", Source: shm, Options: []string{"rbind", "nosuid", "noexec", "nodev"}}}
+	// "rw" clears the source's noexec, as with containerd: programs map executable memory from here.
+	mounts := []specs.Mount{{Destination: "/dev/shm", Type: "bind", Source: shm, Options: []string{"rbind", "rprivate", "rw"}}}
 	write := "rw"
 	if in.Config.GetLinux().GetSecurityContext().GetReadonlyRootfs() {
 		write = "ro"

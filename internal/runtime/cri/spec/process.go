@@ -53,19 +53,19 @@ func workingDir(in *Input) string {
 	return "/"
 }
 
-// environment returns the variables of the image, of the runtime and of the container. Later ones replace earlier ones.
+// environment returns the variables of the runtime, of the image and of the container. Later ones replace earlier ones.
 func environment(in *Input) []string {
 	env := variables{index: map[string]int{}}
 	if !slices.ContainsFunc(in.Image.Env, func(v string) bool { return strings.HasPrefix(v, "PATH=") }) {
 		env.set(defaultPath)
 	}
-	for _, v := range in.Image.Env {
-		env.set(v)
-	}
 	if in.Config.Tty {
 		env.set("TERM=xterm")
 	}
 	env.set("HOSTNAME=" + cmp.Or(in.Pod.GetHostname(), in.Host.Hostname))
+	for _, v := range in.Image.Env {
+		env.set(v)
+	}
 	for _, kv := range in.Config.Envs {
 		env.set(kv.Key + "=" + string(kv.Value))
 	}

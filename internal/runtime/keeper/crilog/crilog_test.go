@@ -33,7 +33,8 @@ func TestSplitterLines(t *testing.T) {
 		{"as long as fits", []string{long + "\n"}, []string{"F " + long}},
 		{"one byte longer", []string{long + "y\n"}, []string{"P " + long, "F y"}},
 		{"long without an end", []string{long, "y"}, []string{"P " + long, "P y"}},
-		{"binary", []string{"\x00\xff\r\n"}, []string{"F \x00\xff\r"}},
+		{"binary", []string{"\x00\r\xff\n"}, []string{"F \x00\r\xff"}},
+		{"CRLF ends a line", []string{"a\r\nb\r", "\nc\r\r\n"}, []string{"F a", "F b", "F c\r"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := Splitter{Stream: Stdout}

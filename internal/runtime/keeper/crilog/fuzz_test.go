@@ -31,7 +31,7 @@ func FuzzSplitter(f *testing.F) {
 				got = append(got, bytes.TrimPrefix(entry, []byte("F "))...)
 			}
 		}
-		if !bytes.Equal(got, output) {
+		if !bytes.Equal(got, bytes.ReplaceAll(output, []byte("\r\n"), []byte("\n"))) {
 			t.Errorf("%q became %q", output, got)
 		}
 	})

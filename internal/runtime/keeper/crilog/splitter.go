@@ -18,6 +18,7 @@ const (
 const timeFormat = "2006-01-02T15:04:05.000000000Z07:00"
 
 // Splitter turns the chunks of one stream into log lines. It keeps an unfinished line until its end comes.
+// As with containerd, a line may end in CRLF, which is what a terminal makes of every LF.
 type Splitter struct {
 	Stream  string
 	pending []byte
@@ -37,7 +38,7 @@ func (s *Splitter) Append(dst, chunk []byte, now time.Time) []byte {
 			s.pending = append(s.pending, line...)
 			line = s.pending
 		}
-		dst, line = appendPartial(dst, prefix, line)
+		dst, line = appendPartial(dst, prefix, bytes.TrimSuffix(line, []byte("\r")))
 		dst = appendLine(dst, prefix, 'F', line)
 		s.pending = s.pending[:0]
 	}

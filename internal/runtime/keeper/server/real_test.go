@@ -261,7 +261,7 @@ func TestLogsOfAllKinds(t *testing.T) {
 	if got := output(t, k, sb, "long", "head -c 100000 /dev/zero | tr '\\0' x; echo; echo end"); got != strings.Repeat("x", 100000)+"\nend\n" {
 		t.Errorf("long line: %d bytes", len(got))
 	}
-	if got := output(t, k, sb, "binary", `printf 'a\000\377\r\nb\n'`); got != "a\x00\xff\r\nb\n" {
+	if got := output(t, k, sb, "binary", `printf 'a\000\r\377\nb\n'`); got != "a\x00\r\xff\nb\n" {
 		t.Errorf("binary: %q", got)
 	}
 	r := run(t, k, sb, "many", "seq 1 1000000")

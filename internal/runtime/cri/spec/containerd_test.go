@@ -1,0 +1,30 @@
+package spec
+
+import (
+	"slices"
+	"testing"
+
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+)
+
+func TestMisspelledCapabilitiesGrantNothingAndDoNotFail(t *testing.T) {
+	in := plain()
+	in.Config.Linux.SecurityContext.Capabilities = &runtimeapi.Capability{
+		AddCapabilities: []string{"FLY", "CAP_SYS_ADMIN", "net_admin"}, DropCapabilities: []string{"ALL", "SWIM"},
+	}
+	s, err := Build(in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Process.Capabilities.Bounding; !slices.Equal(got, []string{"CAP_NET_ADMIN"}) {
+		t.Errorf("capabilities = %v, want only CAP_NET_ADMIN", got)
+	}
+}
+
+func TestImageOverridesTheRuntimesVariables(t *testing.T) {
+	in := plain()
+	in.Config.Tty, in.Image.Env = true, []string{"HOSTNAME=image", "TERM=image"}
+	if got := environment(&in); !slices.Contains(got, "HOSTNAME=image") || !slices.Contains(got, "TERM=image") {
+		t.Errorf("environment = %v", got)
+	}
+}
