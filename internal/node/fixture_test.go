@@ -234,6 +234,7 @@ type fakeVolumes struct {
 	mu      sync.Mutex
 	present map[types.UID]bool
 	fail    map[types.UID]error
+	latest  *v1.Pod            // of the last successful Setup
 	hang    map[types.UID]bool // Setup of these returns only when it is cancelled
 }
 
@@ -249,7 +250,7 @@ func (v *fakeVolumes) Setup(ctx context.Context, pod *v1.Pod) error {
 	if err := v.fail[pod.UID]; err != nil {
 		return err
 	}
-	v.present[pod.UID] = true
+	v.present[pod.UID], v.latest = true, pod
 	return nil
 }
 

@@ -2,7 +2,6 @@ package loop
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -137,21 +136,20 @@ func (w *worker) actionFinished(e finishedAction) {
 	}
 }
 
-// refreshVolumes updates the volumes when labels or annotations have changed, since downward API
-// volumes may contain them.
+// refreshVolumes updates the volumes when fields that downward API volumes may contain have changed.
 func (w *worker) refreshVolumes(ctx context.Context) {
-	now := map[string]map[string]string{"labels": w.pod.Labels, "annotations": w.pod.Annotations}
-	if w.volumeMetadata == nil {
-		w.volumeMetadata = now
-	}
-	const id = "refresh-volumes"
-	same := maps.Equal(w.volumeMetadata["labels"], w.pod.Labels) && maps.Equal(w.volumeMetadata["annotations"], w.pod.Annotations)
-	if same || w.observed.Volumes != podlife.Present || w.memory.Stop != nil || w.orphaned || w.running[id] != nil {
+	now := w.allocatedPod()
+	if w.volumePod == nil || pods.SameForDownwardAPI(w.volumePod, now) {
+		w.volumePod = now
 		return
 	}
-	w.volumeMetadata = now
-	pod := *w.allocatedPod()
+	const id = "refresh-volumes"
+	if w.observed.Volumes != podlife.Present || w.memory.Stop != nil || w.orphaned || w.running[id] != nil {
+		return
+	}
+	w.volumePod = now
+	pod := *now
 	w.startAction(ctx, execute.Request{Pod: &pod, Action: podlife.Action{
-		ID: id, Kind: podlife.MountVolumes, Why: "labels or annotations changed, which downward API volumes may contain",
+		ID: id, Kind: podlife.MountVolumes, Why: "labels, annotations or resources changed, which downward API volumes may contain",
 	}})
 }

@@ -57,7 +57,7 @@ type worker struct {
 	ended            bool         // the watchers were told that the pod has ended
 	reportedInputs   statusInputs // what status was last computed from
 	probedContainers []ProbedContainer
-	volumeMetadata   map[string]map[string]string // labels and annotations that downward API volumes were written with
+	volumePod        *v1.Pod // the version that downward API volumes were written from
 
 	timer clock.Timer
 }
@@ -144,6 +144,7 @@ func (w *worker) sync(ctx context.Context) bool {
 		w.loop.podEnded(w)
 	}
 	w.startActions(ctx, out)
+	w.refreshVolumes(ctx)
 	w.publish(out)
 	if undecided { // nothing tells the worker when the cache has the node, or its victims are gone
 		out.WakeAt = w.loop.cfg.Clock.Now().Add(admitRetryInterval)
@@ -197,7 +198,6 @@ func (w *worker) applyUpdates(ctx context.Context, u updates) {
 	if u.observe || w.observeAgain && !w.observing {
 		w.observe(ctx)
 	}
-	w.refreshVolumes(ctx)
 }
 
 // applySnapshot takes an observation into the worker's state, unless a newer one was taken before.

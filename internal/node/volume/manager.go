@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/proa-project/proa/internal/kube/pods"
 	"github.com/proa-project/proa/internal/node/expansion"
 	"github.com/proa-project/proa/internal/sys/tree"
 )
@@ -204,7 +205,7 @@ func (m *Manager) lockState(uid types.UID) *podState {
 
 // sameForVolumes reports whether nothing changed that volumes show.
 func sameForVolumes(a, b *v1.Pod) bool {
-	return a.Generation == b.Generation && maps.Equal(a.Labels, b.Labels) && maps.Equal(a.Annotations, b.Annotations) &&
+	return a.Generation == b.Generation && pods.SameForDownwardAPI(a, b) &&
 		slices.EqualFunc(usedVolumes(a), usedVolumes(b), func(x, y *v1.Volume) bool { return x.Name == y.Name })
 }
 
