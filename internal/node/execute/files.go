@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -70,14 +71,16 @@ func (e *Executor) messageMount(r Request, c *v1.Container) (*runtimeapi.Mount, 
 	return &runtimeapi.Mount{HostPath: file, ContainerPath: c.TerminationMessagePath, SelinuxRelabel: true}, nil
 }
 
-// writeFile overwrites the file in place, since containers may have it mounted. The mode is
-// independent of the umask.
+// writeFile overwrites the file in place, since containers may have it mounted, and truncates it last, so
+// that they never read an empty file. The mode is independent of the umask.
 func writeFile(file, content string, mode os.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
 		return err
 	}
-	if err := os.WriteFile(file, []byte(content), mode); err != nil {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE, mode)
+	if err != nil {
 		return err
 	}
-	return os.Chmod(file, mode)
+	_, err = f.WriteString(content)
+	return errors.Join(err, f.Truncate(int64(len(content))), f.Chmod(mode), f.Close())
 }
