@@ -22,6 +22,13 @@ import (
 // endPoll is how often the runtime is asked whether a container still runs, while its log is followed.
 const endPoll = 200 * time.Millisecond
 
+// badRequest responds without http.Error's trailing newline, which clients would show as part of the message.
+func badRequest(w http.ResponseWriter, err error) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.WriteHeader(http.StatusBadRequest)
+	fmt.Fprint(w, err)
+}
+
 func (s *Server) containerLogs(w http.ResponseWriter, r *http.Request) {
 	opts, previous, err := logOptions(r.URL.Query(), time.Now())
 	if err != nil {
@@ -40,12 +47,12 @@ func (s *Server) containerLogs(w http.ResponseWriter, r *http.Request) {
 	}
 	id, err := loggedContainer(pod, container, previous)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+		badRequest(w, err)
 		return
 	}
 	file, err := s.logFile(r.Context(), pod, container, id, previous)
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
+		badRequest(w, err)
 		return
 	}
 	key := containerKey{string(pod.UID), container}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distribution/reference"
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
@@ -32,7 +33,7 @@ func instanceOf(s *runtimeapi.ContainerStatus, c *runtimeapi.Container) podlife.
 		Attempt: attempt(s), State: stateOf(s.GetState()),
 		CreatedAt: timeOf(s.GetCreatedAt()), StartedAt: timeOf(s.GetStartedAt()), FinishedAt: timeOf(s.GetFinishedAt()),
 		Hash: s.GetAnnotations()[container.AnnotationHash], Image: imageOf(s), ImageRef: s.GetImageRef(), LogPath: s.GetLogPath(),
-		User: userOf(s.GetUser()), StopSignal: signalOf(s.GetStopSignal()),
+		User: userOf(s.GetUser()),
 	}
 	if inst.Name == "" {
 		inst.Name = s.GetMetadata().GetName()
@@ -77,13 +78,17 @@ func attempt(s *runtimeapi.ContainerStatus) int {
 	return int(s.GetMetadata().GetAttempt())
 }
 
-// imageOf returns the image's name. If the runtime only reports an ID, it is the name in the spec.
+// imageOf returns the image's name. If the runtime only reports an ID, it is the name in the spec,
+// in full as containerd reports it: docker.io/library/busybox:latest.
 func imageOf(s *runtimeapi.ContainerStatus) string {
 	image, specified := s.GetImage().GetImage(), s.GetImage().GetUserSpecifiedImage()
-	if specified != "" && (image == "" || strings.HasPrefix(image, "sha256:")) {
-		return specified
+	if specified == "" || image != "" && !strings.HasPrefix(image, "sha256:") {
+		return image
 	}
-	return image
+	if name, err := reference.ParseDockerRef(specified); err == nil {
+		return name.String()
+	}
+	return specified
 }
 
 func userOf(u *runtimeapi.ContainerUser) *v1.ContainerUser {
@@ -92,17 +97,6 @@ func userOf(u *runtimeapi.ContainerUser) *v1.ContainerUser {
 		return nil
 	}
 	return &v1.ContainerUser{Linux: &v1.LinuxContainerUser{UID: l.Uid, GID: l.Gid, SupplementalGroups: l.SupplementalGroups}}
-}
-
-// signalOf converts the CRI's name of a signal. The zero value means that the runtime did not
-// report one.
-func signalOf(s runtimeapi.Signal) *v1.Signal {
-	if s == runtimeapi.Signal_SIGNAL_RUNTIME_DEFAULT {
-		return nil
-	}
-	name := strings.TrimPrefix(s.String(), "SIGNAL_")
-	name = strings.NewReplacer("RTMINPLUS", "RTMIN+", "RTMAXMINUS", "RTMAX-").Replace(name)
-	return new(v1.Signal(name))
 }
 
 func timeOf(ns int64) time.Time {

@@ -112,9 +112,8 @@ type Instance struct {
 	ImageRef   string        `json:"imageRef,omitempty"`
 	LogPath    string        `json:"logPath,omitempty"`
 
-	User       *v1.ContainerUser        `json:"user,omitempty"`
-	Resources  *v1.ResourceRequirements `json:"resources,omitempty"` // in effect, as reported by the runtime
-	StopSignal *v1.Signal               `json:"stopSignal,omitempty"`
+	User      *v1.ContainerUser        `json:"user,omitempty"`
+	Resources *v1.ResourceRequirements `json:"resources,omitempty"` // in effect, as reported by the runtime
 }
 
 // Alive reports whether the instance may have a process.

@@ -78,7 +78,7 @@ func readyToStartContainers(in Input) v1.PodCondition {
 	switch sandboxes := in.Observed.Sandboxes; {
 	case len(sandboxes) == 0:
 		c.Message = "no pod sandbox exists"
-	case !anyReady(sandboxes):
+	case !anyReady(sandboxes), in.Memory.Terminal != nil: // the pod may be deleted before the stop of its sandbox is reported
 		c.Message = "pod sandbox is not ready"
 	case in.Observed.Volumes != podlife.Present && !anyContainer(in):
 		c.Message = "volumes are not ready"

@@ -77,7 +77,7 @@ func status(in Input, c *v1.Container, previous []v1.ContainerStatus) v1.Contain
 	s.RestartCount = int32(newest.Attempt)
 	s.Image, s.ImageID = firstOf(newest.Image, c.Image), newest.ImageRef
 	s.ContainerID = containerID(in, newest)
-	s.User, s.StopSignal = newest.User, newest.StopSignal
+	s.User = newest.User
 	s.Resources, s.AllocatedResources = containerResources(c, mem, newest), c.Resources.Requests
 	setContainerState(in, c, mem, newest, &s)
 	if s.LastTerminationState.Terminated == nil {

@@ -2,6 +2,7 @@ package podstatus
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -45,6 +46,9 @@ func Generate(in Input) v1.PodStatus {
 		s.EphemeralContainerStatuses = ephemeralStatuses(in)
 	}
 	setPhase(in, &s)
+	if rejected(in.Memory) && !slices.ContainsFunc(s.Conditions, func(c v1.PodCondition) bool { return c.Type == v1.PodReady }) {
+		return s // the pod was never on the node, and has no addresses, resources or readiness to report
+	}
 	terminateAll(in, &s)
 	setResources(in, &s)
 	setAddresses(in, &s)

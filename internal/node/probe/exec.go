@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -22,7 +23,7 @@ func execProbe(ctx context.Context, executor Executor, id string, command []stri
 	out, err := executor.ExecSync(bounded, &runtimeapi.ExecSyncRequest{ContainerId: id, Cmd: command, Timeout: int64(limit / time.Second)})
 	switch {
 	case status.Code(err) == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
-		return failure(fmt.Sprintf("command timed out: %q timed out after %s", command, limit)), nil
+		return failure(fmt.Sprintf("command timed out: %q timed out after %s", strings.Join(command, " "), limit)), nil
 	case err != nil:
 		return attemptResult{}, err
 	}

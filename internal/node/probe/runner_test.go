@@ -143,7 +143,7 @@ func TestExecProbe(t *testing.T) {
 	}{
 		"passes":    {&runtimeapi.ExecSyncResponse{Stdout: []byte("out"), Stderr: []byte("err")}, nil, "Success outerr <nil>"},
 		"fails":     {&runtimeapi.ExecSyncResponse{ExitCode: 1, Stderr: []byte("no such file")}, nil, "Failure no such file <nil>"},
-		"hangs":     {nil, status.Error(codes.DeadlineExceeded, "late"), `Failure command timed out: ["cat"] timed out after 3s <nil>`},
+		"hangs":     {nil, status.Error(codes.DeadlineExceeded, "late"), `Failure command timed out: "cat" timed out after 3s <nil>`},
 		"can't run": {nil, errors.New("no runtime"), "  no runtime"},
 	} {
 		run := executor(func(r *runtimeapi.ExecSyncRequest) (*runtimeapi.ExecSyncResponse, error) {
