@@ -77,7 +77,7 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 		return out, err
 	}
 	podDir, target := m.podDir(pod.UID), filepath.Join(subPathsFolder, vol.Name, c.Name, strconv.Itoa(index))
-	if err := pinSubPath(out.HostPath, subPath, podDir, target); err != nil {
+	if err := pinSubPath(out.HostPath, subPath, podDir, target, propagation); err != nil {
 		return nil, fmt.Errorf("failed to prepare subPath for volumeMount %q of container %q: %w", want.Name, c.Name, err)
 	}
 	out.HostPath = filepath.Join(podDir, target)
@@ -85,13 +85,13 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 }
 
 // pinSubPath mounts what subPath names in the volume at target in podDir, where no later change of links can redirect it.
-func pinSubPath(hostPath, subPath, podDir, target string) error {
+func pinSubPath(hostPath, subPath, podDir, target string, propagation runtimeapi.MountPropagation) error {
 	source, err := openSubPath(hostPath, subPath)
 	if err != nil {
 		return err
 	}
 	defer source.Close()
-	return pin(source, podDir, target)
+	return pin(source, podDir, target, propagation == runtimeapi.MountPropagation_PROPAGATION_BIDIRECTIONAL)
 }
 
 func findVolume(pod *v1.Pod, name string) *v1.Volume {

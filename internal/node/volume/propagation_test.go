@@ -13,6 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/proa-project/proa/internal/node/csi"
 	"github.com/proa-project/proa/internal/node/hostdirs"
 )
 
@@ -29,51 +30,135 @@ func mustMount(t *testing.T, dir string, propagation uintptr) {
 	}
 }
 
-func TestRemovingASubPathKeepsTheHostsMountsBelowIt(t *testing.T) {
-	const target = subPathsFolder + "/host/c/0"
-	for name, remove := range map[string]func(dirs hostdirs.Dirs, podDir, host string) error{
-		"pod deleted":  func(_ hostdirs.Dirs, podDir, _ string) error { return removeVolumes(podDir) },
-		"cluster down": func(dirs hostdirs.Dirs, _, _ string) error { return dirs.Remove() },
-		"source changed": func(_ hostdirs.Dirs, podDir, host string) error {
-			return pinSubPath(host, "other", podDir, target)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			root := t.TempDir()
-			mustMount(t, root, unix.MS_PRIVATE)
-			t.Cleanup(func() { _ = unix.Unmount(root, unix.MNT_DETACH) })
-			at := func(path string) string { return filepath.Join(root, path) }
-			mustMount(t, at("host"), unix.MS_SHARED) // as systemd mounts everything
-			mustMount(t, at("host/sub/early"), unix.MS_SHARED)
-			dirs := hostdirs.Dirs{
-				Root: root, Pods: at("pods"), Plugins: at("a"), Registry: at("b"), DevicePlugins: at("c"), PodResources: at("d"),
-				PodsAPI: at("e"), PodLogs: at("f"), ContainerLogs: at("g"), Lock: at("lock"),
-			}
-			if err := dirs.Provide(); err != nil {
-				t.Fatal(err)
-			}
-			if err := pinSubPath(at("host"), "sub", at("pods/uid"), target); err != nil {
-				t.Fatal(err)
-			}
-			mustMount(t, at("host/sub/late"), unix.MS_SHARED)
+const pinned = subPathsFolder + "/host/c/0"
 
-			if err := remove(dirs, at("pods/uid"), at("host")); err != nil {
-				t.Fatal(err)
+// sharedHost is a host whose mounts are shared, as systemd makes them, with one pod.
+type sharedHost struct {
+	t    *testing.T
+	dirs hostdirs.Dirs
+}
+
+func newSharedHost(t *testing.T) sharedHost {
+	root := t.TempDir()
+	mustMount(t, root, unix.MS_PRIVATE)
+	t.Cleanup(func() { _ = unix.Unmount(root, unix.MNT_DETACH) })
+	at := func(path string) string { return filepath.Join(root, path) }
+	h := sharedHost{t, hostdirs.Dirs{
+		Root: root, Pods: at("pods"), Plugins: at("a"), Registry: at("b"), DevicePlugins: at("c"), PodResources: at("d"),
+		PodsAPI: at("e"), PodLogs: at("f"), ContainerLogs: at("g"), Lock: at("lock"),
+	}}
+	h.mount("host")
+	h.must(h.dirs.Provide())
+	return h
+}
+
+func (h sharedHost) at(path string) string { return filepath.Join(h.dirs.Root, path) }
+func (h sharedHost) mount(path string)     { mustMount(h.t, h.at(path), unix.MS_SHARED) }
+
+func (h sharedHost) must(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func (h sharedHost) pin(subPath string, propagation runtimeapi.MountPropagation) error {
+	return pinSubPath(h.at("host"), subPath, h.at("pods/uid"), pinned, propagation)
+}
+
+func (h sharedHost) wantMounted(paths ...string) {
+	h.t.Helper()
+	for _, path := range paths {
+		if is, err := mounted(h.at(path)); err != nil || !is {
+			h.t.Errorf("%s is not mounted: %v", path, err)
+		}
+	}
+}
+
+// wantPodUnmounted ignores a mount of the subPath "other".
+func (h sharedHost) wantPodUnmounted() {
+	h.t.Helper()
+	left, err := mountinfo.GetMounts(mountinfo.PrefixFilter(h.dirs.Root))
+	h.must(err)
+	for _, m := range left {
+		if strings.Contains(m.Mountpoint, "/pods/uid/") && m.Root != "/other" {
+			h.t.Errorf("%s is still mounted", m.Mountpoint)
+		}
+	}
+}
+
+// idleCSI has nothing to unpublish.
+type idleCSI struct{ CSI }
+
+func (idleCSI) Unmount(context.Context, string) error { return nil }
+
+var subPathRemovals = map[string]func(sharedHost) error{
+	"pod deleted":    func(h sharedHost) error { return removeVolumes(h.at("pods/uid")) },
+	"cluster down":   func(h sharedHost) error { return h.dirs.Remove() },
+	"source changed": func(h sharedHost) error { return h.pin("other", runtimeapi.MountPropagation_PROPAGATION_PRIVATE) },
+	"pod with a CSI volume deleted": func(h sharedHost) error {
+		h.must(os.MkdirAll(filepath.Join(h.at("pods/uid"), volumesFolder, csi.PluginFolder, "data"), 0o700))
+		m := &Manager{cfg: Config{CSI: idleCSI{}}}
+		return m.unmountCSI(context.Background(), h.at("pods/uid"))
+	},
+}
+
+func TestRemovingASubPathKeepsTheHostsMountsBelowIt(t *testing.T) {
+	for name, remove := range subPathRemovals {
+		for _, propagation := range []runtimeapi.MountPropagation{
+			runtimeapi.MountPropagation_PROPAGATION_PRIVATE, runtimeapi.MountPropagation_PROPAGATION_BIDIRECTIONAL,
+		} {
+			t.Run(name+"/"+propagation.String(), func(t *testing.T) {
+				h := newSharedHost(t)
+				h.mount("host/sub/early")
+				h.must(h.pin("sub", propagation))
+				h.mount("host/sub/late")
+				h.wantMounted("pods/uid/" + pinned + "/late")
+
+				h.must(remove(h))
+				h.wantMounted("host/sub/early", "host/sub/late")
+				h.wantPodUnmounted()
+			})
+		}
+	}
+}
+
+func TestRemovingASubPathKeepsTheHostsMountOnItsSource(t *testing.T) {
+	for name, remove := range subPathRemovals {
+		t.Run(name, func(t *testing.T) {
+			h := newSharedHost(t)
+			h.must(h.pin("sub", runtimeapi.MountPropagation_PROPAGATION_HOST_TO_CONTAINER))
+			h.mount("host/sub")
+
+			h.must(remove(h))
+			h.wantMounted("host/sub")
+			h.wantPodUnmounted()
+		})
+	}
+}
+
+func TestMountsInABidirectionalSubPathReachTheHost(t *testing.T) {
+	h := newSharedHost(t)
+	h.must(h.pin("sub", runtimeapi.MountPropagation_PROPAGATION_BIDIRECTIONAL))
+	h.mount("pods/uid/" + pinned + "/new")
+	h.wantMounted("host/sub/new")
+}
+
+func TestRemovingAVolumeKeepsTheHostsMountsThatAreBoundIntoIt(t *testing.T) {
+	const volume = "pods/uid/" + volumesFolder + "/plugin/scratch"
+	for _, medium := range []string{"disk", "memory"} {
+		t.Run(medium, func(t *testing.T) {
+			h := newSharedHost(t)
+			h.mount("host/disk")
+			if medium == "memory" {
+				h.mount(volume)
 			}
-			for _, dir := range []string{"host/sub/early", "host/sub/late"} {
-				if is, err := mounted(at(dir)); err != nil || !is {
-					t.Errorf("%s is no longer mounted: %v", dir, err)
-				}
-			}
-			left, err := mountinfo.GetMounts(mountinfo.PrefixFilter(root))
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, m := range left {
-				if strings.Contains(m.Mountpoint, target) && m.Root != "/other" {
-					t.Errorf("%s is still mounted", m.Mountpoint)
-				}
-			}
+			h.must(os.MkdirAll(h.at(volume+"/host"), 0o700))
+			h.must(unix.Mount(h.at("host"), h.at(volume+"/host"), "", unix.MS_BIND|unix.MS_REC, ""))
+
+			h.must(removeVolumes(h.at("pods/uid")))
+			h.wantMounted("host/disk")
+			h.wantPodUnmounted()
 		})
 	}
 }

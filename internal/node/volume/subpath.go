@@ -121,7 +121,7 @@ func fdPath(file *os.File) string { return fmt.Sprintf("/proc/self/fd/%d", file.
 
 // pin bind mounts source at path in podDir, unless it is mounted there already. Another mount there is replaced: it is what an earlier
 // container got, such as the old file of an updated ConfigMap.
-func pin(source *os.File, podDir, path string) error {
+func pin(source *os.File, podDir, path string, bidirectional bool) error {
 	target := filepath.Join(podDir, path)
 	same, isMount, err := isMountOf(target, source)
 	if err != nil {
@@ -138,15 +138,49 @@ func pin(source *os.File, podDir, path string) error {
 	if err := makeTarget(source, target); err != nil {
 		return err
 	}
+	bind := bindAsSlave
+	if bidirectional {
+		bind = bindAsPeer
+	}
 	// As with the kubelet, mounts below the source are left out. A user namespace may not uncover what they hide.
-	err = unix.Mount(fdPath(source), target, "", unix.MS_BIND, "")
+	err = bind(source, target, false)
 	if errors.Is(err, unix.EINVAL) {
-		err = unix.Mount(fdPath(source), target, "", unix.MS_BIND|unix.MS_REC, "")
+		err = bind(source, target, true)
 	}
 	if err != nil {
 		return fmt.Errorf("bind mount subpath on %s: %w", target, err)
 	}
 	return nil
+}
+
+// bindAsPeer makes a bind mount through which mounts and unmounts propagate to the source, if that is shared.
+func bindAsPeer(source *os.File, target string, recursive bool) error {
+	flags := uintptr(unix.MS_BIND)
+	if recursive {
+		flags |= unix.MS_REC
+	}
+	return unix.Mount(fdPath(source), target, "", flags, "")
+}
+
+// bindAsSlave makes a bind mount that receives the source's mounts and propagates nothing back. It becomes a slave before it is
+// attached, since attaching copies it to /var/lib/kubelet. Kernels before 5.12 cannot do that, and get a peer.
+func bindAsSlave(source *os.File, target string, recursive bool) error {
+	flags := uint(unix.AT_EMPTY_PATH)
+	if recursive {
+		flags |= unix.AT_RECURSIVE
+	}
+	detached, err := unix.OpenTree(int(source.Fd()), "", flags|unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err == nil {
+		defer unix.Close(detached)
+		err = unix.MountSetattr(detached, "", flags, &unix.MountAttr{Propagation: unix.MS_SLAVE})
+	}
+	if errors.Is(err, unix.ENOSYS) {
+		return bindAsPeer(source, target, recursive)
+	}
+	if err != nil {
+		return err
+	}
+	return unix.MoveMount(detached, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH)
 }
 
 func isMountOf(target string, source *os.File) (same, isMount bool, err error) {
