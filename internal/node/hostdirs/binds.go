@@ -67,16 +67,15 @@ func mountsInPod(podDir, path string) ([]*mountinfo.Info, error) {
 	})
 }
 
-// unmountSubPaths unmounts the subPaths of all pods.
-func (d Dirs) unmountSubPaths() error {
+// unmountPods unmounts the subPaths and volumes of all pods.
+func (d Dirs) unmountPods() error {
 	pods, err := os.ReadDir(d.Pods)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	for _, pod := range pods {
-		dir := filepath.Join(d.Pods, pod.Name())
-		if _, missing := os.Stat(filepath.Join(dir, SubPaths)); missing == nil {
-			err = errors.Join(err, UnmountBinds(dir, SubPaths))
+		if pod.IsDir() {
+			err = errors.Join(err, UnmountBinds(filepath.Join(d.Pods, pod.Name()), "."))
 		}
 	}
 	return err

@@ -91,9 +91,9 @@ func (d Dirs) Provided() bool {
 	return true
 }
 
-// Remove unmounts the pods' subPaths, and undoes Share and Provide. It leaves mounts of others alone.
+// Remove unmounts the pods' subPaths and volumes, and undoes Share and Provide. It leaves mounts of others alone.
 func (d Dirs) Remove() error {
-	if err := d.unmountSubPaths(); err != nil {
+	if err := d.unmountPods(); err != nil {
 		return err
 	}
 	unlock, err := d.lock()

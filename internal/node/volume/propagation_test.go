@@ -92,7 +92,7 @@ type idleCSI struct{ CSI }
 
 func (idleCSI) Unmount(context.Context, string) error { return nil }
 
-var subPathRemovals = map[string]func(sharedHost) error{
+var removals = map[string]func(sharedHost) error{
 	"pod deleted":    func(h sharedHost) error { return removeVolumes(h.at("pods/uid")) },
 	"cluster down":   func(h sharedHost) error { return h.dirs.Remove() },
 	"source changed": func(h sharedHost) error { return h.pin("other", runtimeapi.MountPropagation_PROPAGATION_PRIVATE) },
@@ -104,7 +104,7 @@ var subPathRemovals = map[string]func(sharedHost) error{
 }
 
 func TestRemovingASubPathKeepsTheHostsMountsBelowIt(t *testing.T) {
-	for name, remove := range subPathRemovals {
+	for name, remove := range removals {
 		for _, propagation := range []runtimeapi.MountPropagation{
 			runtimeapi.MountPropagation_PROPAGATION_PRIVATE, runtimeapi.MountPropagation_PROPAGATION_BIDIRECTIONAL,
 		} {
@@ -124,7 +124,7 @@ func TestRemovingASubPathKeepsTheHostsMountsBelowIt(t *testing.T) {
 }
 
 func TestRemovingASubPathKeepsTheHostsMountOnItsSource(t *testing.T) {
-	for name, remove := range subPathRemovals {
+	for name, remove := range removals {
 		t.Run(name, func(t *testing.T) {
 			h := newSharedHost(t)
 			h.must(h.pin("sub", runtimeapi.MountPropagation_PROPAGATION_HOST_TO_CONTAINER))
@@ -146,20 +146,22 @@ func TestMountsInABidirectionalSubPathReachTheHost(t *testing.T) {
 
 func TestRemovingAVolumeKeepsTheHostsMountsThatAreBoundIntoIt(t *testing.T) {
 	const volume = "pods/uid/" + volumesFolder + "/plugin/scratch"
-	for _, medium := range []string{"disk", "memory"} {
-		t.Run(medium, func(t *testing.T) {
-			h := newSharedHost(t)
-			h.mount("host/disk")
-			if medium == "memory" {
-				h.mount(volume)
-			}
-			h.must(os.MkdirAll(h.at(volume+"/host"), 0o700))
-			h.must(unix.Mount(h.at("host"), h.at(volume+"/host"), "", unix.MS_BIND|unix.MS_REC, ""))
+	for _, removal := range []string{"pod deleted", "cluster down"} {
+		for _, medium := range []string{"disk", "memory"} {
+			t.Run(removal+"/"+medium, func(t *testing.T) {
+				h := newSharedHost(t)
+				h.mount("host/disk")
+				if medium == "memory" {
+					h.mount(volume)
+				}
+				h.must(os.MkdirAll(h.at(volume+"/host"), 0o700))
+				h.must(unix.Mount(h.at("host"), h.at(volume+"/host"), "", unix.MS_BIND|unix.MS_REC, ""))
 
-			h.must(removeVolumes(h.at("pods/uid")))
-			h.wantMounted("host/disk")
-			h.wantPodUnmounted()
-		})
+				h.must(removals[removal](h))
+				h.wantMounted("host/disk")
+				h.wantPodUnmounted()
+			})
+		}
 	}
 }
 
