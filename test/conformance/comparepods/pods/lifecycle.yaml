@@ -194,7 +194,7 @@
   - debug: {name: short, command: [probe, out done, exit 1]}
   - until: up target=running short=terminated
   - logs: {container: short}
-  racy: "^target: marks" # it dies with its target
+  racy: '^target: marks|^end: .*\[target\]\.state' # it dies with its target
 - name: delete-ignored
   spec: {containers: [{command: [probe, hang]}]}
   steps: [{wait: up}, {delete: 3}]
