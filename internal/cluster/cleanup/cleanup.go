@@ -29,13 +29,11 @@ const cleanupGracePeriod = 2 * time.Second
 // mounts, network links, nftables tables and cgroups; with purge also the data directory. It
 // finds them in the kernel, not in records of the server, so that it works after any crash.
 func Run(ctx context.Context, l layout.Layout, purge bool) error {
-	if _, err := os.Stat(l.Run); err == nil {
-		unlock, err := host.Lock(ctx, l)
-		if err != nil {
-			return err
-		}
-		defer unlock()
+	unlock, err := host.Lock(ctx, l)
+	if err != nil {
+		return err
 	}
+	defer unlock()
 	if err := removeExternalPods(ctx, l); err != nil {
 		slog.Warn("Failed to remove the pods from the container runtime", "err", err)
 	}
@@ -46,7 +44,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	if err := detach(ctx); err != nil {
 		slog.Warn("The CNI plugins did not release the network of all pods", "err", err)
 	}
-	err := errors.Join(
+	err = errors.Join(
 		removeCgroups(ctx, l.Cgroup()),
 		host.Dirs(l).Remove(), // first: unmountBelow would propagate from a subPath to the host's mounts
 		unmountBelow(l.Run, 1),
@@ -83,7 +81,7 @@ func removeData(l layout.Layout) error {
 	if !isEphemeral(l.Data) {
 		return nil
 	}
-	if err := unix.Unmount(l.Data, unix.UMOUNT_NOFOLLOW); err != nil {
+	if err := unix.Unmount(l.Data, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH); err != nil { // the lock keeps it busy
 		return fmt.Errorf("unmount %s: %w", l.Data, err)
 	}
 	return os.Remove(l.Data)
