@@ -9,6 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/backup"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
 // backup writes a backup of the cluster to w.
@@ -31,6 +32,7 @@ func (s *system) backup(ctx context.Context, w io.Writer, volumes bool) error {
 		Layout: s.layout, EncryptionFile: encryption,
 		Info: backup.Info{
 			Format: layout.Format, Version: version.Proa, Cluster: s.cluster.ID, Node: s.cluster.Node, Created: time.Now().UTC(), Volumes: volumes,
+			Servers: join.Servers(s.layout.Node()),
 		},
 		Snapshot: func() (backup.Database, error) { return s.controlPlane.etcd.get().Snapshot() },
 	})

@@ -20,7 +20,7 @@ import (
 )
 
 func (s *system) openEtcd(ctx context.Context) error {
-	if s.controlPlane.etcd.get() != nil { // joining has started it
+	if s.controlPlane.etcd.get() != nil { // see openSharedState
 		return nil
 	}
 	return s.controlPlane.etcd.fill(etcdmember.Open(ctx, s.config, s.cluster))
@@ -52,7 +52,7 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 	if err != nil {
 		return err
 	}
-	if err := s.openServers(ctx, components); err != nil {
+	if err := s.openServers(ctx, components, encryption); err != nil {
 		return err
 	}
 	err = s.controlPlane.api.fill(apiserver.New(ctx, apiserver.Config{
@@ -78,6 +78,7 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 		Audit:             s.auditConfig(),
 		EncryptionFile:    encryption,
 		DisabledAdmission: s.disabledAdmission(),
+		Replica:           s.replica(),
 		Flags:             s.config.Flags,
 		Logger:            s.log,
 	}))
@@ -110,8 +111,12 @@ func (s *system) auditConfig() apiserver.Audit {
 }
 
 // openServers reads which servers the cluster has, and keeps this one's entry until ctx is cancelled.
-func (s *system) openServers(ctx context.Context, components *errgroup.Group) (err error) {
-	err = s.controlPlane.servers.fill(servers.Open(ctx, s.controlPlane.etcd.get().Client(), servers.Server{Node: s.cluster.Node, Address: s.cluster.AdvertisedAddr()}, s.log))
+func (s *system) openServers(ctx context.Context, components *errgroup.Group, encryptionFile string) (err error) {
+	own := servers.Server{Node: s.cluster.Node, Address: s.cluster.AdvertisedAddr()}
+	if own.Encryption, err = servers.EncryptionDigest(encryptionFile); err != nil {
+		return fmt.Errorf("encryption configuration: %w", err)
+	}
+	err = s.controlPlane.servers.fill(servers.Open(ctx, s.controlPlane.etcd.get().Client(), own, s.log))
 	if err != nil {
 		return err
 	}

@@ -16,9 +16,10 @@ import (
 // startServer starts the control plane and a node, and returns when the node is Ready.
 func (s *system) startServer(ctx context.Context, components *errgroup.Group, began time.Time) error {
 	if s.role == RoleJoinedServer && s.cluster.Server != "" { // joining clears Server
-		if err := s.controlPlane.etcd.fill(s.applicant().JoinAsServer(ctx)); err != nil {
-			return err
-		}
+		return s.joinAndStartServer(ctx, components, began)
+	}
+	if err := s.openSharedState(ctx, components); err != nil {
+		return err
 	}
 	if !s.cluster.Pods.IsValid() && !s.cluster.RanBefore(s.layout) {
 		s.cluster.SetPodRanges(s.podRange().Initial()) // saved by etcdmember.Identify
@@ -36,6 +37,9 @@ func (s *system) startServer(ctx context.Context, components *errgroup.Group, be
 	}
 	s.log.Info("Node is ready", "after", time.Since(began))
 	if err := s.await(ctx, s.controlPlane.api.get().Bootstrapped()); err != nil { // usually done already
+		return err
+	}
+	if err := s.takePart(ctx, components); err != nil {
 		return err
 	}
 	s.started(ctx, components)

@@ -26,6 +26,7 @@ func (s *system) status() control.Status {
 			st.Problem = err.Error()
 		}
 	}
+	s.addServerHealth(&st)
 	return st
 }
 

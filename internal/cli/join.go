@@ -12,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/backup"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/controlplane/membership/enroll"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -20,7 +21,8 @@ The server's machine prints the command to use, with everything in it:
 
   proa token create
 
-With a token of "proa token create --server" the machine becomes a server as well.
+With a token of "proa token create --server" the machine becomes a server as well. A
+server whose state is lost or outdated rejoins that way too, and keeps its volumes.
 Server, token and hash are needed once: what is settled then is kept in the data
 folder, and "proa up" starts the node again. The token may also be in the
 environment, as ` + config.TokenEnv + `.`
@@ -34,6 +36,9 @@ func newJoin(findCluster clusterFinder) *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := completeJoin(&c, findCluster); err != nil {
+				return err
+			}
+			if err := enroll.CheckRejoin(cmd.Context(), c); err != nil {
 				return err
 			}
 			return up(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c, serverArguments("agent", c.Layout, cmd.Flags()))

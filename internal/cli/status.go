@@ -36,6 +36,7 @@ func newStatus(findCluster clusterFinder) *cobra.Command {
 			} else if err != nil {
 				return err
 			}
+			status.Ready = status.Ready && !status.NoQuorum
 			if err := printStatus(cmd.OutOrStdout(), status, format); err != nil {
 				return err
 			}
@@ -73,6 +74,8 @@ func stateOf(s control.Status) string {
 	switch {
 	case !s.Running:
 		return "no answer"
+	case s.NoQuorum:
+		return "no quorum"
 	case !s.Ready:
 		return "starting"
 	case s.SafeMode != nil:
@@ -97,16 +100,42 @@ func describe(s control.Status, state string) [][2]string {
 	return append(lines, [2]string{"data", s.DataDir}, [2]string{"processes", processes}, [2]string{"version", s.Version}, [2]string{"expires", expires(s.Expiry)}, [2]string{"problem", s.Problem})
 }
 
-// serversText names the servers of a cluster that has several, with a warning if it needs all
-// of them.
+// serversText describes the servers of a cluster that has several, and how many more may fail.
 func serversText(s control.Status) string {
-	switch {
-	case len(s.Servers) < 2:
+	if len(s.Servers) < 2 {
 		return ""
-	case s.Quorum == len(s.Servers):
-		return strings.Join(s.Servers, ", ") + "; " + twoServers
 	}
-	return strings.Join(s.Servers, ", ")
+	names := s.Servers
+	if len(s.Members) > 0 { // not with an external etcd
+		names = nil
+	}
+	for _, m := range s.Members {
+		names = append(names, m.Name+memberState(m))
+	}
+	text := strings.Join(names, ", ")
+	switch {
+	case s.NoQuorum:
+		return fmt.Sprintf("%s; a quorum needs %d", text, s.Quorum)
+	case s.Quorum == len(s.Servers):
+		return text + "; " + twoServers
+	case len(s.Members) == 0:
+		return text
+	case s.Spare() < 1:
+		return text + "; one more failure stops the API"
+	}
+	return fmt.Sprintf("%s; %d may fail", text, s.Spare())
+}
+
+func memberState(m control.Member) string {
+	switch {
+	case !m.Reachable:
+		return " (unreachable)"
+	case m.Joining:
+		return " (joining)"
+	case m.Leader:
+		return " (leader)"
+	}
+	return ""
 }
 
 const twoServers = "with two, the loss of either stops the API: add a third"

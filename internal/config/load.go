@@ -58,7 +58,7 @@ func (c Cluster) apply(path string, want Config) (Cluster, error) {
 		}
 	}
 	switch {
-	case want.Join.Server != "" && c.Joined != "": // the service still has the flags with which it joined
+	case want.Join.Server != "" && (c.Joined != "" || c.EtcdPort != 0): // it rejoins, or its service still has the flags with which it joined
 	case want.Join.Server != "" && c.Server == "":
 		return Cluster{}, errors.New("the folder holds a cluster of its own: name another with --data-dir, or remove this one with `proa down --purge`")
 	case want.Join.Server != "":

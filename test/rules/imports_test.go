@@ -85,7 +85,8 @@ var procedures = map[string]struct{ why, imports string }{
 	"config": {"cluster.json stores the address ranges", "network/podnet"},
 
 	"cluster/lifecycle": {"it sequences up, down, restore and recover", `cluster/backup cluster/cleanup cluster/control cluster/datadir cluster/host
-		cluster/kubeconfig cluster/rootless cluster/safemode cluster/service cluster/startup cluster/userconfig controlplane/etcd diagnose/doctor`},
+		cluster/kubeconfig cluster/rootless cluster/safemode cluster/service cluster/startup cluster/userconfig controlplane/etcd
+		controlplane/membership/join diagnose/doctor`},
 	"cluster/cleanup":    {"it removes what each component leaves behind", "cluster/host network/cni network/packetfilter network/podnet node runtime"},
 	"cluster/host":       {"clusters share the host's addresses and directories", "network/cni network/podnet node"},
 	"cluster/service":    {"it names a unit after the data directory and follows its startup", "cluster/datadir cluster/startup"},

@@ -20,6 +20,8 @@ type RestoreConfig struct {
 	// state and the volumes.
 	SettingsOnly bool
 	Progress     func(stage string)
+	// Check, if set, can reject the backup once its files are in the staging layout.
+	Check func(info Info, staging layout.Layout) error
 	// Database creates etcd's data directory dir from a snapshot.
 	Database func(file, dir string) error
 }
@@ -71,6 +73,11 @@ func stage(ctx context.Context, c RestoreConfig) (Info, error) {
 	}
 	if err := fits(info, c.Layout); err != nil {
 		return Info{}, err
+	}
+	if c.Check != nil {
+		if err := c.Check(info, layout.Layout{Data: staging}); err != nil {
+			return Info{}, err
+		}
 	}
 	snapshot := filepath.Join(staging, databaseName)
 	if c.SettingsOnly {

@@ -25,6 +25,8 @@ type Info struct {
 	Node    string    `json:"node"`    // the node with the control plane
 	Created time.Time `json:"created"`
 	Volumes bool      `json:"volumes"` // it has the data of volumes
+	// Servers are the cluster's API servers as HOST:PORT, if it has several hosts.
+	Servers []string `json:"servers,omitempty"`
 }
 
 // Database is a snapshot of etcd.

@@ -41,8 +41,11 @@ type Status struct {
 	Kubeconfig string `json:"kubeconfig,omitempty"` // the administrator's; none on a node without the control plane
 	// Servers are the names of the cluster's servers, on one of them. The API needs at least
 	// Quorum of them.
-	Servers   []string `json:"servers,omitempty"`
-	Quorum    int      `json:"quorum,omitempty"`
+	Servers []string `json:"servers,omitempty"`
+	Quorum  int      `json:"quorum,omitempty"`
+	// Members has the health of each server, if there are several with embedded etcd.
+	Members   []Member `json:"members,omitempty"`
+	NoQuorum  bool     `json:"noQuorum,omitempty"` // this server rejects writes
 	DataDir   string   `json:"dataDir"`
 	CRISocket string   `json:"criSocket,omitempty"`
 	Version   string   `json:"version"`

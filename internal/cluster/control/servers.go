@@ -5,6 +5,25 @@ import (
 	"net/http"
 )
 
+// Member is a server of the cluster, as another one sees it.
+type Member struct {
+	Name      string `json:"name"`
+	Reachable bool   `json:"reachable"`
+	Leader    bool   `json:"leader,omitempty"`  // of etcd
+	Joining   bool   `json:"joining,omitempty"` // it has no vote yet
+}
+
+// Spare returns how many more servers may fail before the quorum is lost. It is negative if that has happened.
+func (s Status) Spare() int {
+	voting := 0
+	for _, m := range s.Members {
+		if m.Reachable && !m.Joining {
+			voting++
+		}
+	}
+	return voting - s.Quorum
+}
+
 // HandleServers adds POST /servers/settings, which returns what a new server needs, and POST
 // /servers/leave, which takes this server out of the cluster's etcd.
 func HandleServers(mux *http.ServeMux, settings func(context.Context) ([]byte, error), leave func(context.Context) error) {

@@ -2,11 +2,18 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"path/filepath"
+	"slices"
 
+	"github.com/proa-project/proa/internal/cluster/cleanup"
+	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/startup"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // Foreground runs a server and reports the progress of its start to its parent.
@@ -23,11 +30,41 @@ func Foreground(ctx context.Context, c *config.Config, run RunFunc) error {
 		}
 		report("ready")
 	}
-	if err := run(ctx, *c); err != nil {
+	removeRemains := func(context.Context) {}
+	if c.Join.Server != "" && !c.Layout.HoldsCluster() {
+		removeRemains = remainsOfJoin(c.Layout)
+	}
+	err := run(ctx, *c)
+	removeRemains(context.WithoutCancel(ctx))
+	if err != nil {
 		report(startup.ErrorLine(err))
 		return err
 	}
 	return nil
+}
+
+// remainsOfJoin returns a function that removes what a join has left on this host if it was rolled back, so that it can be repeated.
+// Files that are there now stay.
+func remainsOfJoin(l layout.Layout) func(context.Context) {
+	before, listErr := l.UnknownFiles()
+	return func(ctx context.Context) {
+		if listErr != nil || l.HoldsCluster() || host.Owner(l) != 0 {
+			return
+		}
+		if err := cleanup.Run(ctx, l, false); err != nil {
+			slog.Warn("Failed to clean up after the join", "err", err)
+			return
+		}
+		after, err := l.UnknownFiles()
+		for _, name := range after {
+			if !slices.Contains(before, name) {
+				err = errors.Join(err, tree.Remove(filepath.Join(l.Data, name)))
+			}
+		}
+		if err != nil {
+			slog.Warn("Failed to remove the files of the join", "err", err)
+		}
+	}
 }
 
 // RunFunc runs a server in this process until ctx is cancelled.

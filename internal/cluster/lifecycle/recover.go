@@ -4,20 +4,82 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
 
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// PrepareRecovery stops the server and marks its etcd to become the only member at the next start.
-func PrepareRecovery(ctx context.Context, l layout.Layout) error {
-	if !fspath.Exists(l.Etcd()) {
-		return fmt.Errorf("%s has no embedded etcd: only servers that keep the state in their own etcd can be recovered", l.Data)
+// surveyTimeout is how long a destructive command waits for other servers. It is generous, because a slow one is not a lost one.
+const surveyTimeout = 10 * time.Second
+
+func survey(ctx context.Context, addrs []string, caFile string) []join.Sighting {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	return join.Survey(ctx, addrs, caFile)
+}
+
+// PrepareRecovery stops the server and marks its etcd to become the only member at the next start. Unless forced, it first checks that
+// the other servers are lost. It returns the arguments with which to start the server.
+func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, force bool) (args []string, err error) {
+	status, err := control.Dial(l.Control()).Status(ctx)
+	if err != nil && !errors.Is(err, control.ErrNotRunning) {
+		return nil, err
 	}
+	switch {
+	case !fspath.Exists(l.Etcd()):
+		return nil, fmt.Errorf("%s has no embedded etcd: run `proa recover` on a server that has the cluster's state", l.Data)
+	case !etcd.HasState(l.Etcd()) && !fspath.Exists(l.ForceNewCluster()):
+		return nil, fmt.Errorf("%s has no state to recover: run `proa recover` on another server, or `proa restore latest` here if none has it", l.Etcd())
+	}
+	others := join.OtherServers(l.Node())
+	if !force {
+		local := survey(ctx, []string{strings.TrimPrefix(config.PeekCluster(l).URL(), "https://")}, l.CA())
+		if err := checkRecovery(etcd.CheckCurrent(l.Etcd()), local, survey(ctx, others, l.CA())); err != nil {
+			return nil, fmt.Errorf("%w\nNothing was changed. `proa recover --force` continues with this server's state alone, and discards what only the others have", err)
+		}
+	}
+	if err := ctx.Err(); err != nil { // the survey was cut short
+		return nil, err
+	}
+	fmt.Fprintln(progress, "This server becomes the only one. Changes that only the others had are lost, and they must join again (`proa token create --server`).")
 	if err := atomicfile.Write(l.ForceNewCluster(), nil, 0o600); err != nil {
-		return errors.Join(err, process.ErrNotRoot)
+		return nil, errors.Join(err, process.ErrNotRoot)
 	}
-	return stopServer(ctx, l)
+	return argumentsOf(status.PID, l), stopServer(ctx, l)
+}
+
+// checkRecovery returns an error unless the cluster has lost its quorum and this is the only server that is left.
+func checkRecovery(superseded error, local, others []join.Sighting) error {
+	switch {
+	case slices.ContainsFunc(slices.Concat(local, others), isReady):
+		return errors.New("the cluster has a quorum and needs no recovery. To remove a lost server, run `kubectl delete node NAME`; to start this one, `proa up`")
+	case len(others) > 0:
+		return fmt.Errorf("the server at %s is running and may have newer state. If this one is stopped, `proa up` may restore the quorum. "+
+			"Otherwise choose one server, run `proa down` on the others, and recover the chosen one", others[0].Addr)
+	}
+	return superseded
+}
+
+func isReady(s join.Sighting) bool { return s.Ready }
+
+// argumentsOf returns the arguments of the background server with a PID, so that it keeps its flags, or the default ones. Those of
+// a foreground server may have paths that are relative to its working directory.
+func argumentsOf(pid int, l layout.Layout) []string {
+	if dir, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)); dir == "/" {
+		if args := process.Arguments(pid); isServer(args) {
+			return args[1:]
+		}
+	}
+	return []string{"server", "--data-dir", l.Data}
 }

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/backup"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -19,6 +21,7 @@ type RestoreConfig struct {
 	Layout       layout.Layout
 	File         string
 	SettingsOnly bool
+	Force        bool // restore although other servers of the cluster are running
 	Progress     func(stage string)
 }
 
@@ -27,6 +30,7 @@ type Restored struct {
 	Created  time.Time // when the backup was made
 	Node     string
 	Volumes  bool
+	Shared   bool   // the cluster had other servers
 	Keys     int    // in etcd; 0 if only settings were restored
 	Replaced string // directory with the files that were there before; "" = there were none
 }
@@ -72,10 +76,31 @@ func Restore(ctx context.Context, c RestoreConfig) (Restored, error) {
 	var state etcd.State
 	result, err := backup.Restore(ctx, backup.RestoreConfig{
 		Layout: c.Layout, File: c.File, SettingsOnly: c.SettingsOnly, Progress: c.Progress,
+		Check: func(info backup.Info, staging layout.Layout) error {
+			if c.Force || c.SettingsOnly {
+				return nil
+			}
+			servers := slices.Concat(join.Servers(c.Layout.Node()), info.Servers)
+			slices.Sort(servers)
+			return checkRestore(survey(ctx, slices.Compact(servers), staging.CA()))
+		},
 		Database: func(file, dir string) (err error) {
 			state, err = etcd.Restore(file, dir, slog.New(slog.DiscardHandler))
 			return err
 		},
 	})
-	return Restored{Created: result.Info.Created, Node: result.Info.Node, Volumes: result.Info.Volumes, Keys: state.Keys, Replaced: result.Replaced}, err
+	return Restored{Created: result.Info.Created, Node: result.Info.Node, Volumes: result.Info.Volumes, Shared: len(result.Info.Servers) > 1 || len(join.OtherServers(c.Layout.Node())) > 0, Keys: state.Keys, Replaced: result.Replaced}, err
+}
+
+// checkRestore returns an error if a server of the cluster is running, because a restore next to it splits the cluster.
+func checkRestore(running []join.Sighting) error {
+	const otherwise = "Nothing was changed. To go back to the backup, run `proa down` on all servers first; or use --force, after which they stop as soon as they reach this one"
+	if i := slices.IndexFunc(running, isReady); i >= 0 {
+		return fmt.Errorf("the cluster is running, with a quorum, on the server at %s. To make this host one of its servers, run `proa token create --server` there, "+
+			"and the command that it prints here\n%s", running[i].Addr, otherwise)
+	}
+	if len(running) > 0 {
+		return fmt.Errorf("the server at %s is running without a quorum, and has newer state than the backup. To keep that, run `proa recover` there\n%s", running[0].Addr, otherwise)
+	}
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -44,6 +45,9 @@ func startOnce(ctx context.Context, progress io.Writer, c config.Config, args []
 	client := control.Dial(c.Layout.Control())
 	status, err := client.Status(ctx)
 	switch {
+	case err == nil && c.Join.Server != "" && status.Kubeconfig != "":
+		return control.Status{}, fmt.Errorf("a server already runs in %s. To join it to its cluster again: %s, then the same command again (pods keep running). "+
+			"For another cluster, name another directory with --data-dir, or run `proa down --purge` first", c.Layout.Data, stopCommand(ctx, c.Layout, status.PID))
 	case err == nil && c.Join.Server != "" && status.APIServer != c.Join.Server:
 		return control.Status{}, fmt.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods go on). "+
 			"For another cluster, name another folder with --data-dir, or run `proa down --purge` first",
@@ -101,6 +105,9 @@ func checkHost(w io.Writer, c config.Config) error {
 	return err
 }
 
+// abortTimeout is how long a server whose start has failed or was interrupted may take to exit.
+const abortTimeout = time.Minute
+
 // startDetached starts the server as a background process in a new session, and
 // returns when the node is Ready or the start has failed.
 func startDetached(ctx context.Context, progress io.Writer, c config.Config, args []string) error {
@@ -142,7 +149,8 @@ func startDetached(ctx context.Context, progress io.Writer, c config.Config, arg
 			_ = cmd.Wait()
 			return err
 		}
-		_ = cmd.Process.Kill()
+		_ = cmd.Process.Signal(syscall.SIGTERM) // so that it can roll a join back
+		defer time.AfterFunc(abortTimeout, func() { _ = cmd.Process.Kill() }).Stop()
 		_ = cmd.Wait()
 		return fmt.Errorf("%w\nThe server's log: %s", err, c.Layout.ServerLog())
 	}

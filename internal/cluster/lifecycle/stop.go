@@ -7,14 +7,18 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/cleanup"
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/service"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/process"
 )
 
 // Stop stops the cluster's unit, server and containers, and removes its kernel state. With purge,
@@ -35,7 +39,7 @@ func stopServer(ctx context.Context, l layout.Layout) error {
 	client := control.Dial(l.Control())
 	err := client.Stop(ctx)
 	if errors.Is(err, control.ErrNotRunning) {
-		return nil
+		return stopOwner(ctx, l)
 	}
 	if err != nil {
 		return fmt.Errorf("stop the server: %w", err)
@@ -55,21 +59,52 @@ func stopServer(ctx context.Context, l layout.Layout) error {
 	}
 }
 
-// Leave removes a server from a highly available cluster. If it cannot, it prints how to do that
-// from another server.
-func Leave(ctx context.Context, progress io.Writer, l layout.Layout) {
+// stopOwner stops a server that has the data directory although its control socket is gone.
+func stopOwner(ctx context.Context, l layout.Layout) error {
+	pid := host.Owner(l)
+	if !isServer(process.Arguments(pid)) {
+		return nil // the lock waits for other commands
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
+		return fmt.Errorf("stop the server (PID %d): %w", pid, err)
+	}
+	for host.Owner(l) == pid {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("the server (PID %d) does not stop; see %s", pid, l.ServerLog())
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	return nil
+}
+
+// isServer reports whether the arguments are those of a process that runs a node or a runtime.
+func isServer(args []string) bool {
+	return slices.ContainsFunc(args, func(arg string) bool { return arg == "server" || arg == "agent" || arg == "runtime" })
+}
+
+// Leave removes a server from a highly available cluster and returns the name of its node. If it cannot, it prints
+// how to do that from another server. It returns "" unless the server has left.
+func Leave(ctx context.Context, progress io.Writer, l layout.Layout) (node string) {
 	client := control.Dial(l.Control())
 	status, err := client.Status(ctx)
 	if err == nil && status.Ready && len(status.Servers) < 2 {
-		return
+		return ""
 	}
-	if err != nil || !status.Ready {
+	if err != nil || !status.Ready || status.NoQuorum {
 		if fspath.Exists(filepath.Join(l.PKI(), "etcd-ca.key")) {
 			fmt.Fprintf(progress, "If the cluster has other servers, they still count this one: run `kubectl delete node %s` there\n", cmp.Or(config.PeekCluster(l).Node, "NODE"))
 		}
-		return
+		return ""
 	}
 	if err := client.Leave(ctx); err != nil {
 		fmt.Fprintf(progress, "The other servers still count this one: run `kubectl delete node %s` there (%v)\n", status.Node, err)
+		if len(status.Members) > 0 && status.Spare() < 1 {
+			fmt.Fprintln(progress, "Without it they have no quorum: start the servers that are down, or run `proa recover` on one that is left")
+		}
+		return ""
 	}
+	return status.Node
 }

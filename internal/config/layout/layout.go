@@ -156,6 +156,7 @@ func (l Layout) KubeconfigFiles() string { return filepath.Join(l.Data, "kubecon
 
 func (l Layout) Cluster() string { return filepath.Join(l.Data, "cluster.json") }
 func (l Layout) PKI() string     { return filepath.Join(l.Data, "pki") }
+func (l Layout) CA() string      { return filepath.Join(l.PKI(), "ca.crt") }
 func (l Layout) Etcd() string    { return filepath.Join(l.Data, "etcd") }
 
 // ForceNewCluster is a file that is there until a start has made the embedded etcd the only

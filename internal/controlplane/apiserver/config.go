@@ -53,6 +53,7 @@ type Config struct {
 	// without a connection of their own; nil for others. It may be nil itself.
 	InProcessNode func(node string) http.Handler
 
+	Replica        Replica
 	Flags          flagz.Reader // shown at /flagz; nil is none
 	Audit          Audit
 	EncryptionFile string // an apiserver.config.k8s.io/v1 EncryptionConfiguration; "" stores plain text

@@ -59,7 +59,8 @@ func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	g.BuildHandlerChainFunc = func(api http.Handler, c *genericserver.Config) http.Handler {
 		api = quantities.Patches{TypeOf: s.typeOf, MaxBytes: c.MaxRequestBodyBytes, Codecs: s.scheme.Codecs}.Wrap(api)
 		api = refuseInShortage(s.withAggregatedAPIs(api), memory.Short, c.LongRunningFunc, s.scheme.Codecs)
-		return withoutLocalCompression(genericserver.DefaultBuildHandlerChain(api, c))
+		api = s.config.Replica.endStaleWatches(api, s.scheme.Codecs)
+		return s.config.Replica.withHeader(withoutLocalCompression(genericserver.DefaultBuildHandlerChain(api, c)))
 	}
 	if g.AdmissionControl, err = s.admission(g.Authorization.Authorizer); err != nil {
 		return nil, err

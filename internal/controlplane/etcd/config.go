@@ -25,10 +25,11 @@ type Config struct {
 	Name string
 	// Peers lets the embedded member and those of other servers connect.
 	Peers *Peers
-	// ForceNewCluster makes the embedded member the only one, with the state that it has. It is
-	// for a cluster that has lost the majority of its members; the others must never start again
-	// with their data.
+	// ForceNewCluster makes the embedded member the only one, in a new incarnation with the state
+	// that it has. It is for a cluster that has lost its quorum.
 	ForceNewCluster bool
+	// Incarnation is that of the cluster that Join joins.
+	Incarnation int64
 
 	// NoFsync trades durability for speed; for tests only.
 	NoFsync bool
@@ -36,10 +37,13 @@ type Config struct {
 
 	tick    time.Duration // of the embedded member; 0 = defaultTick
 	limit   int64         // size of the embedded member's database; 0 = defaultLimit
+	contact time.Duration // 0 = defaultContactTimeout
 	initial types.URLsMap // of the members of the cluster that Join joins
 }
 
 func (c Config) name() string { return cmp.Or(c.Name, memberName) }
+
+func (c Config) contactTimeout() time.Duration { return cmp.Or(c.contact, defaultContactTimeout) }
 
 // Validate returns an error unless c names exactly one store.
 func (c Config) Validate() error {

@@ -11,5 +11,5 @@
 // with certificates of a CA of their own.
 //
 //	Start ─▶ lock the directory ─▶ open WAL and database ─▶ become leader, or find it ─▶ ready ─▶ Close
-//	Join  ─▶ learner ─ has caught up ─▶ member with a vote ─▶ ready
+//	Join  ─▶ learner, ready ─ Promote, once the whole server works ─▶ member with a vote
 package etcd

@@ -67,28 +67,19 @@ const (
 // for the only member, and with the majority of several.
 func startEmbedded(ctx context.Context, c Config) (*Store, error) {
 	c.tick, c.limit = cmp.Or(c.tick, defaultTick), cmp.Or(c.limit, defaultLimit)
-	if c.MustExist && !wal.Exist(filepath.Join(c.Dir, "member", "wal")) {
+	if c.MustExist && !c.ForceNewCluster && !HasState(c.Dir) {
 		return nil, fmt.Errorf("%w: %s holds no data", ErrNoState, c.Dir)
 	}
 	unlock, err := lockDir(c.Dir)
 	if err != nil {
 		return nil, err
 	}
-	log := newZapLogger(c.logger())
-	server, err := startMember(c, log)
+	s, err := openMember(ctx, c)
 	if err != nil {
 		unlock()
 		return nil, fmt.Errorf("etcd in %s: %w", c.Dir, err)
 	}
-	s := &Store{member: server, dir: c.Dir, limit: c.limit, log: c.logger(), peers: c.Peers, done: server.StopNotify()}
-	if c.Peers != nil && c.Peers.Listener != nil {
-		s.stop = servePeers(server, c.Peers.Listener, c.Peers.TLS)
-	}
-	if err := awaitLeader(ctx, c, server); err != nil {
-		s.stopPeers()
-		unlock()
-		return nil, fmt.Errorf("etcd in %s: %w", c.Dir, err)
-	}
+	server := s.member
 	if err := s.shrink(c.limit / shrunkAtStart); err != nil {
 		s.log.Warn("etcd's database can't be made smaller", "err", err)
 	}
@@ -96,7 +87,7 @@ func startEmbedded(ctx context.Context, c Config) (*Store, error) {
 	client.Watcher = newWatcher(client, server)
 	guard := &diskGuard{dir: c.Dir}
 	client.KV = guardedKV{
-		KV: lostWritesKV{retryingKV{client.KV}, server},
+		KV: lostWritesKV{fencedKV{retryingKV{client.KV}, s.fenceRevision}, server},
 		check: func(ctx context.Context, puts bool) error {
 			if puts {
 				if err := guard.check(); err != nil {
@@ -123,6 +114,44 @@ func startEmbedded(ctx context.Context, c Config) (*Store, error) {
 	return s, nil
 }
 
+// openMember starts the member in a locked directory, and returns a store without a client.
+func openMember(ctx context.Context, c Config) (*Store, error) {
+	log := newZapLogger(c.logger())
+	if c.ForceNewCluster {
+		if err := reincarnate(ctx, c, log); err != nil {
+			return nil, fmt.Errorf("recover: %w", err)
+		}
+		c.ForceNewCluster = false
+	}
+	if err := CheckCurrent(c.Dir); err != nil {
+		return nil, err
+	}
+	incarnation, err := Incarnation(c.Dir)
+	if err != nil {
+		return nil, err
+	}
+	server, err := startMember(c, log)
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{member: server, dir: c.Dir, limit: c.limit, log: c.logger(), peers: c.Peers, done: server.StopNotify(), incarnation: incarnation}
+	if c.Peers != nil && c.Peers.Listener != nil {
+		s.servePeers(c.Peers.Listener)
+	}
+	if c.initial != nil {
+		err = s.streams.await(ctx, c.contactTimeout())
+	}
+	if err == nil {
+		err = awaitLeader(ctx, c, server)
+	}
+	if err != nil {
+		server.HardStop()
+		s.stopPeers()
+		return nil, err
+	}
+	return s, nil
+}
+
 // awaitLeader returns when the member can answer requests. After an error it has stopped.
 func awaitLeader(ctx context.Context, c Config, server *etcdserver.EtcdServer) error {
 	if c.initial == nil && (c.ForceNewCluster || len(server.Cluster().Members()) < 2) {
@@ -134,10 +163,10 @@ func awaitLeader(ctx context.Context, c Config, server *etcdserver.EtcdServer) e
 	case <-server.ReadyNotify():
 		return nil
 	case <-server.StopNotify():
-		return errors.New("stopped while starting; if the server was taken out of the cluster, `proa down --purge` removes what is left here")
+		return ErrRemoved // nothing else stops a member without a panic
 	case <-ctx.Done():
 		server.HardStop()
-		return ctx.Err()
+		return context.Cause(ctx)
 	}
 }
 

@@ -19,7 +19,7 @@ const (
 )
 
 // errLeaderLost has the delay by which clients of the API know that they should try again. kubectl and client-go do so
-// by themselves. Like any timeout it does not promise that the write has no effect: a leader that was paused may pass it on.
+// by themselves. Like any timeout it does not promise that the write has had no effect; fencedKV keeps it from having one later.
 var errLeaderLost = &apierrors.StatusError{ErrStatus: metav1.Status{
 	Status: metav1.StatusFailure, Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout,
 	Message: "the server that led the cluster's state was lost during this write: try again",

@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/api/v3/version"
-	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -26,60 +24,20 @@ const (
 	noVersion = "not_decided"
 )
 
-// Join makes the embedded member of c, whose directory is empty, a member of the cluster at
-// the URL of another server's member. own is the URL by which others reach this one. Join
-// returns when the member has all data and a vote. After an error the other members know
-// nothing of this one.
-func Join(ctx context.Context, c Config, cluster, own string) (*Store, error) {
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{cluster}, TLS: c.Peers.clientTLS(), DialTimeout: dialTimeout, Logger: newZapLogger(c.logger())})
-	if err != nil {
-		return nil, fmt.Errorf("etcd at %s: %w", cluster, err)
-	}
-	defer client.Close()
-	if err := awaitVersion(ctx, c.Peers.clientTLS(), cluster); err != nil {
-		return nil, fmt.Errorf("join etcd at %s: %w", cluster, err)
-	}
-	added, err := addLearner(ctx, client, cluster, own)
-	if err != nil {
-		return nil, fmt.Errorf("join etcd at %s: %w", cluster, err)
-	}
-	c.initial = types.URLsMap{}
-	for _, m := range added.Members {
-		name := fmt.Sprintf("%x", m.ID)
-		if m.ID == added.Member.ID {
-			name = c.name()
-		}
-		if c.initial[name], err = types.NewURLs(m.PeerURLs); err != nil {
-			return nil, err
-		}
-	}
-	s, err := startEmbedded(ctx, c)
-	if err == nil {
-		err = promote(ctx, client, added.Member.ID)
-	}
-	if err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), memberTimeout)
-		defer cancel()
-		_, removed := whenHealthy(ctx, func() (*clientv3.MemberRemoveResponse, error) { return client.MemberRemove(ctx, added.Member.ID) })
-		if s != nil {
-			removed = errors.Join(removed, s.Close())
-		}
-		return nil, errors.Join(err, removed)
-	}
-	return s, nil
-}
-
 // awaitVersion waits until the members have agreed on the cluster's version, which may take some seconds after the first start
 // of the first one. A new member does not start before.
-func awaitVersion(ctx context.Context, peers *tls.Config, cluster string) error {
+func awaitVersion(ctx context.Context, peers *Peers, cluster string) error {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	transport := &http.Transport{TLSClientConfig: peers}
+	transport := &http.Transport{TLSClientConfig: peers.clientTLS()}
 	defer transport.CloseIdleConnections()
 	for {
 		agreed, err := clusterVersion(ctx, transport, cluster)
-		if err != nil || agreed {
-			return err
+		if err != nil {
+			return fmt.Errorf("%w: allow that TCP port between the servers, and join again", err)
+		}
+		if agreed {
+			return nil
 		}
 		select {
 		case <-ctx.Done():
@@ -107,25 +65,13 @@ func clusterVersion(ctx context.Context, transport http.RoundTripper, cluster st
 	return versions.Cluster != noVersion, nil
 }
 
-func addLearner(ctx context.Context, client *clientv3.Client, cluster, own string) (*clientv3.MemberAddResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
-	defer cancel()
-	have, err := client.MemberList(ctx)
-	if err != nil {
-		return nil, err
+// removeMember removes a member. It is no error if it is gone already.
+func removeMember(ctx context.Context, client *clientv3.Client, id uint64) error {
+	_, err := whenHealthy(ctx, func() (*clientv3.MemberRemoveResponse, error) { return client.MemberRemove(ctx, id) })
+	if errors.Is(err, rpctypes.ErrMemberNotFound) {
+		return nil
 	}
-	for _, m := range have.Members {
-		switch {
-		case slices.Contains(m.PeerURLs, memberURL): // it has been alone until now
-			_, err = client.MemberUpdate(ctx, m.ID, []string{cluster})
-		case m.Name == "" && slices.Contains(m.PeerURLs, own): // of an attempt that was interrupted
-			_, err = client.MemberRemove(ctx, m.ID)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return whenHealthy(ctx, func() (*clientv3.MemberAddResponse, error) { return client.MemberAddAsLearner(ctx, []string{own}) })
+	return err
 }
 
 // whenHealthy repeats a change of the membership that etcd refuses because its members have
@@ -139,24 +85,6 @@ func whenHealthy[T any](ctx context.Context, change func() (T, error)) (T, error
 		select {
 		case <-ctx.Done():
 			return done, err
-		case <-time.After(changeInterval):
-		}
-	}
-}
-
-// promote makes a learner a voting member, as soon as it has caught up.
-func promote(ctx context.Context, client *clientv3.Client, id uint64) error {
-	for {
-		_, err := client.MemberPromote(ctx, id)
-		if err == nil || errors.Is(err, rpctypes.ErrMemberNotLearner) {
-			return nil
-		}
-		if !errors.Is(err, rpctypes.ErrMemberLearnerNotReady) && !errors.Is(err, rpctypes.ErrUnhealthy) {
-			return fmt.Errorf("etcd: make this server a voting member: %w", err)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
 		case <-time.After(changeInterval):
 		}
 	}
@@ -219,8 +147,7 @@ func (s *Store) RemoveMember(ctx context.Context, name string) error {
 			return fmt.Errorf("etcd: hand over leadership: %w", err)
 		}
 	}
-	_, err = whenHealthy(ctx, func() (*clientv3.MemberRemoveResponse, error) { return s.client.MemberRemove(ctx, have.Members[i].ID) })
-	if err != nil {
+	if err := removeMember(ctx, s.client, have.Members[i].ID); err != nil {
 		return fmt.Errorf("etcd: remove member %s: %w", name, err)
 	}
 	return nil

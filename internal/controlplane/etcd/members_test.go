@@ -47,7 +47,9 @@ func startCluster(t *testing.T, members int) (stores []*Store, configs []Config)
 			first = url
 			s, err = Start(t.Context(), c)
 		} else {
-			s, err = Join(t.Context(), c, first, url)
+			if s, err = Join(t.Context(), c, first, url); err == nil {
+				err = s.Promote(t.Context())
+			}
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -8,10 +9,10 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
-	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
 	"go.uber.org/zap"
@@ -35,6 +36,12 @@ func (p *Peers) info() transport.TLSInfo {
 	return transport.TLSInfo{CertFile: p.CertFile, KeyFile: p.KeyFile, TrustedCAFile: p.CAFile, ServerName: p.ServerName}
 }
 
+func (p *Peers) closeListener() {
+	if p != nil && p.Listener != nil {
+		p.Listener.Close()
+	}
+}
+
 // clientTLS returns the configuration for clients of other members. gRPC would look for the
 // address in the certificates, which have the ServerName alone.
 func (p *Peers) clientTLS() *tls.Config {
@@ -54,7 +61,7 @@ func (s *Store) ServePeers(l net.Listener) error {
 		l.Close()
 		return ErrExternal
 	}
-	s.stop = servePeers(s.member, l, s.peers.TLS)
+	s.servePeers(l)
 	return nil
 }
 
@@ -64,11 +71,12 @@ func (s *Store) stopPeers() {
 	}
 }
 
-// servePeers returns a function that ends the service.
-func servePeers(member *etcdserver.EtcdServer, l net.Listener, config *tls.Config) (stop func()) {
-	peers := etcdhttp.NewPeerHandler(member.Logger(), member)
+// servePeers serves until stopPeers.
+func (s *Store) servePeers(l net.Listener) {
+	member := s.member
+	peers := s.streams.count(etcdhttp.NewPeerHandler(member.Logger(), member))
 	rpc := v3rpc.Server(member, nil, nil)
-	config = config.Clone()
+	config := s.peers.TLS.Clone()
 	config.NextProtos = []string{"h2", "http/1.1"}
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -86,7 +94,13 @@ func servePeers(member *etcdserver.EtcdServer, l net.Listener, config *tls.Confi
 			member.Logger().Error("Other servers can't reach this one: " + err.Error())
 		}
 	}()
-	return func() {
+	s.peerPort.Store(int32(l.Addr().(*net.TCPAddr).Port))
+	ctx, cancel := context.WithCancel(context.Background())
+	var following sync.WaitGroup
+	following.Go(func() { s.followLeader(ctx) })
+	s.stop = func() {
+		cancel()
+		following.Wait()
 		_ = server.Close()
 		rpc.Stop()
 	}

@@ -1,17 +1,20 @@
 package etcd
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"sync"
+	"time"
 
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.etcd.io/etcd/server/v3/storage/backend"
-	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.uber.org/zap"
 )
 
 // ErrExternal says that an operation needs the embedded member.
@@ -53,12 +56,6 @@ func (s *Snapshot) Close() error {
 	return s.db.Close()
 }
 
-// revisionBump is how far the revisions of a restored state begin after those of the
-// snapshot. Clients that have seen later revisions than the snapshot's must not meet the
-// same ones again with other content. It is the value that etcd's documentation recommends
-// for Kubernetes.
-const revisionBump = 1_000_000_000
-
 // State describes a database.
 type State struct {
 	Keys     int
@@ -66,23 +63,54 @@ type State struct {
 }
 
 // Restore creates the data directory dir of an embedded member from the snapshot in file,
-// whose checksum it verifies.
+// whose checksum it verifies. The state begins a new incarnation.
 func Restore(file, dir string, log *slog.Logger) (State, error) {
-	wal.SegmentSizeBytes = walSegmentBytes
-	manager := snapshot.NewV3(newZapLogger(log))
-	err := manager.Restore(snapshot.RestoreConfig{
-		SnapshotPath: file, OutputDataDir: dir, Name: memberName, PeerURLs: []string{memberURL},
+	if err := verifyChecksum(file); err != nil {
+		return State{}, fmt.Errorf("restore etcd from %s: %w", file, err)
+	}
+	return restoreDatabase(file, dir, newZapLogger(log))
+}
+
+// verifyChecksum must precede all reading of a snapshot: bbolt panics on corrupt pages.
+func verifyChecksum(file string) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	hash := sha256.New()
+	if _, err := io.CopyN(hash, f, max(0, info.Size()-sha256.Size)); err != nil {
+		return err
+	}
+	want, err := io.ReadAll(f)
+	if err == nil && !bytes.Equal(want, hash.Sum(nil)) {
+		err = errors.New("its checksum does not match")
+	}
+	return err
+}
+
+// restoreDatabase is Restore for a database file that needs no verification.
+func restoreDatabase(file, dir string, log *zap.Logger) (State, error) {
+	configureLibrary()
+	manager := snapshot.NewV3(log)
+	status, err := manager.Status(file)
+	if err != nil {
+		return State{}, fmt.Errorf("check %s: %w", file, err)
+	}
+	first := firstRevision(status.Revision, time.Now())
+	err = manager.Restore(snapshot.RestoreConfig{
+		SnapshotPath: file, SkipHashCheck: true, OutputDataDir: dir, Name: memberName, PeerURLs: []string{memberURL},
 		InitialCluster: memberName + "=" + memberURL,
-		// Another token makes another cluster: servers that still have the old state are refused.
+		// Another token makes another cluster: members that still have the old state are rejected.
 		InitialClusterToken: clusterToken + "-" + rand.Text(),
-		RevisionBump:        revisionBump, MarkCompacted: true,
+		RevisionBump:        uint64(first - status.Revision), MarkCompacted: true,
 	})
 	if err != nil {
 		return State{}, fmt.Errorf("restore etcd from %s: %w", file, err)
 	}
-	status, err := manager.Status(databaseFile(dir))
-	if err != nil {
-		return State{}, fmt.Errorf("check the restored etcd: %w", err)
-	}
-	return State{Keys: status.TotalKey, Revision: status.Revision}, nil
+	return State{Keys: status.TotalKey, Revision: first}, writeIncarnation(dir, first)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/etcdserver"
@@ -25,6 +26,12 @@ type Store struct {
 	once   sync.Once
 	err    error
 
+	incarnation int64
+	joiner      *joiner // nil unless Join has started the member
+	streams     streams
+	peerPort    atomic.Int32                    // 0 unless other servers may connect
+	connected   atomic.Pointer[context.Context] // see Connected; nil unless other servers may connect
+
 	snapshots sync.RWMutex // held for reading by each open Snapshot
 }
 
@@ -36,7 +43,11 @@ func Start(ctx context.Context, c Config) (*Store, error) {
 	if len(c.Endpoints) != 0 {
 		return startExternal(ctx, c)
 	}
-	return startEmbedded(ctx, c)
+	s, err := startEmbedded(ctx, c)
+	if err != nil {
+		c.Peers.closeListener()
+	}
+	return s, err
 }
 
 // Client returns the client that all components share. Close closes it; the callers do

@@ -19,12 +19,12 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
-// controlPlaneRole is the label by which kubeadm marks the nodes of servers; kubectl shows it under ROLES.
-const controlPlaneRole = "node-role.kubernetes.io/control-plane"
+// ControlPlaneRole is the label by which kubeadm marks the nodes of servers; kubectl shows it under ROLES.
+const ControlPlaneRole = "node-role.kubernetes.io/control-plane"
 
 // WithControlPlaneRole returns labels with the role of a server's node. A value that the user has set stays.
 func WithControlPlaneRole(labels map[string]string) map[string]string {
-	out := map[string]string{controlPlaneRole: ""}
+	out := map[string]string{ControlPlaneRole: ""}
 	maps.Copy(out, labels)
 	return out
 }
@@ -45,7 +45,7 @@ func Follow(ctx context.Context, shared informer.Factory, components *errgroup.G
 		if !ok {
 			return []string{""} // a node that was deleted unseen, which may have been a server
 		}
-		return serverAddrs([]*v1.Node{n}, port)
+		return ServerAddrs([]*v1.Node{n}, port)
 	}
 	registration, err := nodes.Informer().AddEventHandler(cache.FilteringResourceEventHandler{
 		FilterFunc: func(node any) bool { return len(addrsOf(node)) > 0 },
@@ -68,7 +68,7 @@ func Follow(ctx context.Context, shared informer.Factory, components *errgroup.G
 		for {
 			all, err := nodes.Lister().List(labels.Everything())
 			if err == nil {
-				err = keep(serverAddrs(all, port))
+				err = keep(ServerAddrs(all, port))
 			}
 			if err != nil {
 				log.Warn("Failed to save the list of the cluster's servers", "err", err)
@@ -83,11 +83,11 @@ func Follow(ctx context.Context, shared informer.Factory, components *errgroup.G
 	return nil
 }
 
-// serverAddrs returns where hosts reach the API servers on the given nodes. A server that
+// ServerAddrs returns where hosts reach the API servers on the given nodes. A server that
 // has always been alone does not publish its address.
-func serverAddrs(nodes []*v1.Node, port string) (addrs []string) {
+func ServerAddrs(nodes []*v1.Node, port string) (addrs []string) {
 	for _, n := range nodes {
-		_, isServer := n.Labels[controlPlaneRole]
+		_, isServer := n.Labels[ControlPlaneRole]
 		if hostAddr := n.Annotations[podnet.MachineAnnotation]; isServer && hostAddr != "" {
 			addrs = append(addrs, net.JoinHostPort(hostAddr, port))
 		}

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,7 +18,6 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
-	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/network/podnet"
@@ -25,64 +25,112 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// JoinAsServer makes this host a server of the cluster at a.Cluster.Server, and rolls back on failure.
-// store is the embedded etcd, if one was started; the caller must close it, even after an error.
-func (a Applicant) JoinAsServer(ctx context.Context) (store *etcd.Store, err error) {
-	at := a.Cluster.Server
-	a.Config.Progress("Joining the cluster at " + at + " as a server")
-	remote, local, err := join.Addresses(ctx, at)
-	if err != nil {
-		return store, err
+// rollBackTimeout bounds the deletion of the Node of a failed join.
+const rollBackTimeout = 15 * time.Second
+
+// Attempt is a join as a server that can still be rolled back.
+type Attempt struct {
+	// Store is the embedded etcd, which is a learner; nil with an external one. The caller closes it.
+	Store *etcd.Store
+
+	files []string             // that the join creates
+	api   kubernetes.Interface // nil until the join has registered its Node
+	node  string
+}
+
+// RollBack removes the etcd member, the Node and the files of the join. If the member has a vote and cannot be removed, everything
+// stays, because the cluster may need it for its quorum.
+func (t *Attempt) RollBack(ctx context.Context) (err error) {
+	if t.Store != nil {
+		if err := t.Store.Withdraw(ctx); err != nil {
+			return fmt.Errorf("%w; `proa up` starts this server again", err)
+		}
+		err = t.Store.Close()
 	}
+	if t.api != nil {
+		ctx, cancel := context.WithTimeout(ctx, rollBackTimeout)
+		defer cancel()
+		if failed := t.api.CoreV1().Nodes().Delete(ctx, t.node, metav1.DeleteOptions{}); !apierrors.IsNotFound(failed) {
+			err = errors.Join(err, failed)
+		}
+	}
+	for _, path := range t.files {
+		err = errors.Join(err, os.RemoveAll(path))
+	}
+	return err
+}
+
+// JoinAsServer makes this host a server of the cluster at a.Cluster.Server, and rolls back on failure.
+func (a Applicant) JoinAsServer(ctx context.Context) (*Attempt, error) {
+	l := a.Config.Layout
+	attempt := &Attempt{files: []string{l.PKI(), l.Etcd(), l.Cluster()}, node: a.Cluster.Node}
+	if !fspath.Exists(l.Encryption()) {
+		attempt.files = append(attempt.files, l.Encryption())
+	}
+	a.Config.Progress("Joining the cluster at " + a.Cluster.Server + " as a server")
+	got, err := a.fetchSettings(ctx, a.Cluster.Server)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.joinAsServer(ctx, got, attempt); err != nil {
+		return nil, errors.Join(err, attempt.RollBack(context.WithoutCancel(ctx)))
+	}
+	return attempt, nil
+}
+
+func (a Applicant) fetchSettings(ctx context.Context, server string) (got newServerSettings, err error) {
+	data, err := join.FetchSettings(ctx, join.Config{Server: server, Token: a.Config.Join.Token, CAHash: a.Config.Join.CAHash})
+	if err != nil {
+		return got, err
+	}
+	if err := json.Unmarshal(data, &got); err != nil {
+		return got, fmt.Errorf("settings of the cluster: %w", err)
+	}
+	return got, got.Cluster.Check(server)
+}
+
+// addresses returns the address of a server's host, and the one at which it reaches this host.
+func (a Applicant) addresses(ctx context.Context, server string) (remote, local netip.Addr, err error) {
+	remote, local, err = join.Addresses(ctx, server)
 	if a.Config.NodeIP.IsValid() {
 		local = a.Config.NodeIP
 	}
-	data, err := join.FetchSettings(ctx, join.Config{Server: at, Token: a.Config.Join.Token, CAHash: a.Config.Join.CAHash})
+	return remote, local, err
+}
+
+// joinAsServer records its steps in attempt.
+func (a Applicant) joinAsServer(ctx context.Context, got newServerSettings, attempt *Attempt) error {
+	at := a.Cluster.Server
+	remote, local, err := a.addresses(ctx, at)
 	if err != nil {
-		return store, err
+		return err
 	}
-	var got newServerSettings
-	if err := json.Unmarshal(data, &got); err != nil {
-		return store, fmt.Errorf("settings of the cluster: %w", err)
-	}
-	if err := got.Cluster.Check(at); err != nil {
-		return store, err
-	}
-	defer func() {
-		if err != nil {
-			_ = etcdmember.Leave(context.WithoutCancel(ctx), store, *a.Cluster)
-			err = errors.Join(err, os.RemoveAll(a.Config.Layout.PKI()), os.RemoveAll(a.Config.Layout.Etcd()), fspath.RemoveIfExists(a.Config.Layout.Cluster()))
-		}
-	}()
 	if err := writeShared(a.Config.Layout, got.Files); err != nil {
-		return store, err
+		return err
 	}
 	api, err := a.adminAt(at)
 	if err != nil {
-		return store, err
+		return err
 	}
+	if err := a.checkNameIsFree(ctx, api); err != nil {
+		return err
+	}
+	attempt.api = api
 	pods, err := a.registerServer(ctx, api, got.Cluster.Node, remote, local)
 	if err != nil {
-		return store, err
+		return err
 	}
-	defer func() {
-		if err != nil {
-			_ = api.CoreV1().Nodes().Delete(context.WithoutCancel(ctx), a.Cluster.Node, metav1.DeleteOptions{})
-		}
-	}()
 	existing := got.Cluster
 	*a.Cluster = config.Cluster{
 		Mark: layout.CurrentMark(), ID: existing.ID, Node: a.Cluster.Node, APIPort: existing.APIPort, Ranges: existing.Ranges, Etcd: localEtcd(a.Config.Layout, existing.Etcd),
 		Joined: at, Runtime: a.Cluster.Runtime, CNI: a.Cluster.CNI, Network: a.Cluster.Network,
 	}
 	a.Cluster.SetPodRanges(pods)
-	if a.Cluster.Etcd == nil {
-		a.Config.Progress("Copying the cluster's state")
-		if store, err = etcdmember.Join(ctx, a.Config, a.Cluster, netip.AddrPortFrom(remote, uint16(existing.EtcdPort)), local); err != nil {
-			return store, err
-		}
+	if a.Cluster.Etcd != nil {
+		return a.Cluster.Save(a.Config.Layout.Cluster())
 	}
-	return store, a.Cluster.Save(a.Config.Layout.Cluster())
+	attempt.Store, err = a.joinEtcd(ctx, at, existing.EtcdPort)
+	return err
 }
 
 func writeShared(l layout.Layout, files map[string][]byte) error {
@@ -131,15 +179,21 @@ func (a Applicant) adminAt(url string) (kubernetes.Interface, error) {
 	return kubernetes.NewForConfig(config)
 }
 
+func (a Applicant) checkNameIsFree(ctx context.Context, api kubernetes.Interface) error {
+	_, err := api.CoreV1().Nodes().Get(ctx, a.Cluster.Node, metav1.GetOptions{})
+	if err == nil {
+		return fmt.Errorf("the cluster has a node %s: name this one with --node-name, or remove that one with `kubectl delete node %[1]s`", a.Cluster.Node)
+	}
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
 // registerServer creates this server's Node and returns its ranges of pod addresses. Nodes
 // find each other by the addresses of their hosts. A cluster's first server does not know
 // its own, so the new one writes it to the first server's Node.
 func (a Applicant) registerServer(ctx context.Context, api kubernetes.Interface, first string, remote, local netip.Addr) ([]netip.Prefix, error) {
-	if _, err := api.CoreV1().Nodes().Get(ctx, a.Cluster.Node, metav1.GetOptions{}); err == nil {
-		return nil, fmt.Errorf("the cluster has a node %s: name this one with --node-name, or remove that one with `kubectl delete node %[1]s`", a.Cluster.Node)
-	} else if !apierrors.IsNotFound(err) {
-		return nil, err
-	}
 	node, err := a.waitForPodCIDR(ctx, api)
 	if err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 func Identify(ctx context.Context, store *etcd.Store, l layout.Layout, saved *config.Cluster) error {
 	id, err := store.Identify(ctx, saved.ID, saved.RanBefore(l))
 	if err != nil {
-		return explainMissingState(err, l, *saved)
+		return Explain(err, l, *saved)
 	}
 	if id == saved.ID {
 		return nil
@@ -23,8 +23,8 @@ func Identify(ctx context.Context, store *etcd.Store, l layout.Layout, saved *co
 	return saved.Save(l.Cluster())
 }
 
-// explainMissingState adds the next step for the user to an error from etcd.
-func explainMissingState(err error, l layout.Layout, saved config.Cluster) error {
+// Explain adds the next step for the user to an error from the etcd of a cluster's only server.
+func Explain(err error, l layout.Layout, saved config.Cluster) error {
 	switch {
 	case errors.Is(err, etcd.ErrDamaged):
 		return fmt.Errorf("%w\nThe cluster's state can't be read. `proa restore latest` goes back to the latest snapshot, and `proa restore` lists all of them", err)

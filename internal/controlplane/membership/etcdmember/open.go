@@ -16,6 +16,12 @@ import (
 // Open starts the embedded etcd or connects to the external one. The caller must close a store that
 // is not nil, even after an error.
 func Open(ctx context.Context, cfg config.Config, saved config.Cluster) (*etcd.Store, error) {
+	store, err := Start(ctx, cfg, saved)
+	return store, Explain(err, cfg.Layout, saved)
+}
+
+// Start is Open without advice in its errors.
+func Start(ctx context.Context, cfg config.Config, saved config.Cluster) (*etcd.Store, error) {
 	c, err := etcdConfig(cfg, saved)
 	if err != nil {
 		return nil, err
@@ -26,7 +32,7 @@ func Open(ctx context.Context, cfg config.Config, saved config.Cluster) (*etcd.S
 	}
 	store, err := etcd.Start(ctx, c)
 	if err != nil {
-		return nil, explainMissingState(err, cfg.Layout, saved)
+		return nil, err
 	}
 	return store, fspath.RemoveIfExists(cfg.Layout.ForceNewCluster())
 }
@@ -55,7 +61,7 @@ func etcdConfig(cfg config.Config, saved config.Cluster) (etcd.Config, error) {
 func Supervise(ctx context.Context, store *etcd.Store) error {
 	select {
 	case <-store.Done():
-		return errors.New("etcd has stopped. If this server was taken out of the cluster, `proa down --purge` removes what is left here")
+		return errors.New("etcd has stopped. If this server was removed from the cluster, `proa join` with a new server token adds it again, and `proa down --purge` removes what is left here")
 	case <-ctx.Done():
 		return nil
 	}

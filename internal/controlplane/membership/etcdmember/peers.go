@@ -2,6 +2,7 @@ package etcdmember
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
 // DefaultEtcdPort is where a server's etcd listens for the other members, unless the port is in use.
@@ -46,14 +48,21 @@ func etcdPeers(l layout.Layout, saved config.Cluster) (*etcd.Peers, error) {
 	return p, nil
 }
 
-// Join starts the embedded etcd as a member of the cluster with a member at remote.
-func Join(ctx context.Context, cfg config.Config, saved *config.Cluster, remote netip.AddrPort, local netip.Addr) (*etcd.Store, error) {
+// Join starts the embedded etcd as a learner of the cluster in the given incarnation that has a member at remote. It saves cluster.json
+// first, so that a start after a crash finds its way back.
+func Join(ctx context.Context, cfg config.Config, saved *config.Cluster, remote netip.AddrPort, local netip.Addr, incarnation int64) (*etcd.Store, error) {
 	c, err := etcdConfig(cfg, *saved)
 	if err != nil {
 		return nil, err
 	}
-	c.MustExist = false
-	if c.Peers.Listener, saved.EtcdPort, err = listenForPeers(); err != nil {
+	c.Incarnation = incarnation
+	if c.Peers.Listener == nil {
+		if c.Peers.Listener, saved.EtcdPort, err = listenForPeers(); err != nil {
+			return nil, err
+		}
+	}
+	if err := errors.Join(saved.Save(cfg.Layout.Cluster()), fspath.RemoveIfExists(cfg.Layout.ForceNewCluster())); err != nil {
+		c.Peers.Listener.Close()
 		return nil, err
 	}
 	return etcd.Join(ctx, c, "https://"+remote.String(), "https://"+netip.AddrPortFrom(local, uint16(saved.EtcdPort)).String())

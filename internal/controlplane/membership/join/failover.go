@@ -26,9 +26,13 @@ type doubt int
 const (
 	failed   doubt = iota // a request got an error of the server, or no answer in time
 	diskFull              // the server refuses writes, although it is ready
+	outdated              // the server is in an earlier incarnation
 )
 
-var errDiskFull = errors.New("its disk is full")
+var (
+	errDiskFull = errors.New("its disk is full")
+	errOutdated = errors.New("it has the state from before a restore or recovery")
+)
 
 // observe returns a transport that reports to supervise when the server fails requests.
 func (s *servers) observe(next http.RoundTripper) http.RoundTripper {
@@ -46,14 +50,21 @@ func (t observedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	slow := time.AfterFunc(slowAnswer, func() { t.servers.report(failed) })
 	defer slow.Stop()
 	resp, err := t.next.RoundTrip(req)
+	if err != nil { // the connection is lost, and the next one goes to a server that accepts it
+		return nil, err
+	}
+	if err := t.servers.latest.admit(resp); err != nil {
+		resp.Body.Close()
+		t.servers.report(outdated)
+		return nil, err
+	}
 	switch {
-	case err != nil: // the connection is lost, and the next one goes to a server that accepts it
 	case resp.StatusCode == http.StatusInsufficientStorage:
 		t.servers.report(diskFull)
 	case resp.StatusCode >= http.StatusInternalServerError:
 		t.servers.report(failed)
 	}
-	return resp, err
+	return resp, nil
 }
 
 func (s *servers) report(d doubt) {
@@ -91,6 +102,9 @@ func (s *servers) leaveIfFailing(ctx context.Context, d doubt, ready func(contex
 		return
 	}
 	cause := errDiskFull
+	if d == outdated {
+		cause = errOutdated
+	}
 	if d == failed {
 		if cause = ready(ctx, addrs[0]); cause == nil {
 			return

@@ -35,6 +35,8 @@ const (
 type Server struct {
 	Node    string     `json:"node"`
 	Address netip.Addr `json:"address"` // of the node, for pods
+	// Encryption identifies the encryption configuration, see EncryptionDigest. Older releases leave it empty.
+	Encryption string `json:"encryption,omitempty"`
 }
 
 // Registry has the entries of all servers.

@@ -1,0 +1,55 @@
+package apiserver
+
+import (
+	"context"
+	"maps"
+	"net/http"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/apiserver/pkg/endpoints/handlers/responsewriters"
+	"k8s.io/apiserver/pkg/endpoints/request"
+)
+
+// Replica is what a server needs that may be one of several. The zero value is for a single one.
+type Replica struct {
+	// Header is added to every response.
+	Header http.Header
+	// Connected returns a context that is cancelled while the server's etcd has no quorum.
+	Connected func() context.Context
+}
+
+func (r Replica) withHeader(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		maps.Copy(w.Header(), r.Header)
+		next.ServeHTTP(w, req)
+	})
+}
+
+// endStaleWatches ends and rejects watches while there is no quorum. They would stay silent, and their clients would not move to a server
+// that has the changes. Components in this process have no other server, so theirs stay.
+func (r Replica) endStaleWatches(next http.Handler, codecs runtime.NegotiatedSerializer) http.Handler {
+	if r.Connected == nil {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		info, _ := request.RequestInfoFrom(req.Context())
+		caller, _ := request.UserFrom(req.Context())
+		if info == nil || info.Verb != "watch" || caller != nil && caller.GetName() == user.APIServerUser {
+			next.ServeHTTP(w, req)
+			return
+		}
+		connected := r.Connected()
+		if connected.Err() != nil {
+			err := apierrors.NewServiceUnavailable("this server can't reach most of the cluster's servers and receives no changes: watch through another one")
+			responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Version: "v1"}, w, req)
+			return
+		}
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		defer context.AfterFunc(connected, cancel)()
+		next.ServeHTTP(w, req.WithContext(ctx))
+	})
+}

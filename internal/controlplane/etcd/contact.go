@@ -1,0 +1,116 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
+)
+
+// probeTimeout is how long another member may take to respond.
+const probeTimeout = 2 * time.Second
+
+var errUnreachable = errors.New("the other servers cannot connect to this one")
+
+// streams counts the raft streams that other members have opened to this one. Every member keeps some open to each member that it can reach.
+type streams struct{ open atomic.Int64 }
+
+func (s *streams) count(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, rafthttp.RaftStreamPrefix) {
+			s.open.Add(1)
+			defer s.open.Add(-1)
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// await returns nil as soon as a stream is open, and errUnreachable after the timeout.
+func (s *streams) await(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errUnreachable)
+	defer cancel()
+	for s.open.Load() == 0 {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(leaderRetryInterval):
+		}
+	}
+	return nil
+}
+
+// responds reports whether a member responds at one of the URLs.
+func (p *Peers) responds(ctx context.Context, urls []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	transport := &http.Transport{TLSClientConfig: p.clientTLS(), DisableKeepAlives: true}
+	return slices.ContainsFunc(urls, func(url string) bool {
+		_, err := clusterVersion(ctx, transport, url)
+		return err == nil
+	})
+}
+
+// MemberState is what this member observes of one of its cluster's.
+type MemberState struct {
+	Name                       string
+	Reachable, Leader, Learner bool
+}
+
+// MemberStates probes the members that have started, and returns them by name. It returns nil for an external cluster.
+func (s *Store) MemberStates(ctx context.Context) []MemberState {
+	if s.member == nil {
+		return nil
+	}
+	members := s.member.Cluster().Members()
+	states := make([]MemberState, len(members))
+	var probes sync.WaitGroup
+	for i, m := range members {
+		probes.Go(func() {
+			reachable := m.ID == s.member.MemberID() || s.peers.responds(ctx, m.PeerURLs)
+			states[i] = MemberState{Name: m.Name, Reachable: reachable, Leader: m.ID == s.member.Leader(), Learner: m.IsLearner}
+		})
+	}
+	probes.Wait()
+	slices.SortFunc(states, func(a, b MemberState) int { return strings.Compare(a.Name, b.Name) })
+	return slices.DeleteFunc(states, func(m MemberState) bool { return m.Name == "" })
+}
+
+// moveTimeout is how long no member must have connected before this one counts as moved.
+const moveTimeout = 3 * time.Second
+
+// PeerURLs returns the URL at which the cluster expects this member, and those of the others. others is empty for a single
+// member and for an external cluster.
+func (s *Store) PeerURLs() (own string, others []string) {
+	if s.member == nil {
+		return "", nil
+	}
+	for _, m := range s.member.Cluster().Members() {
+		if m.ID == s.member.MemberID() {
+			own = m.PeerURLs[0]
+		} else {
+			others = append(others, m.PeerURLs...)
+		}
+	}
+	return own, others
+}
+
+// PeerPort returns the port at which other members connect, or 0 if they cannot.
+func (s *Store) PeerPort() uint16 { return uint16(s.peerPort.Load()) }
+
+// MoveIfUnreachable tells the cluster to reach this member at url, unless another member connects to it at its current URL, which
+// may be a translated address.
+func (s *Store) MoveIfUnreachable(ctx context.Context, url string) (moved bool, err error) {
+	if s.isLearner() || !errors.Is(s.streams.await(ctx, moveTimeout), errUnreachable) || s.member.Leader() == 0 {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	_, err = s.client.MemberUpdate(ctx, uint64(s.member.MemberID()), []string{url})
+	return err == nil, err
+}

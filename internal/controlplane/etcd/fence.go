@@ -1,0 +1,80 @@
+package etcd
+
+import (
+	"context"
+	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// fenceKey is written by each new leader.
+const fenceKey = "proa.dev/leader-fence"
+
+// fencedKV voids transactions that were submitted under an earlier leader. A paused or partitioned member may hand such a
+// transaction to the new leader long after its client has timed out, and it would then re-create what has been deleted since.
+type fencedKV struct {
+	clientv3.KV
+	// revision returns the member's current revision, or 0 if no fence is needed.
+	revision func() int64
+}
+
+func (f fencedKV) Txn(ctx context.Context) clientv3.Txn { return &fencedTxn{kv: f, ctx: ctx} }
+
+type fencedTxn struct {
+	kv              fencedKV
+	ctx             context.Context
+	conditions      []clientv3.Cmp
+	then, otherwise []clientv3.Op
+}
+
+func (t *fencedTxn) If(conditions ...clientv3.Cmp) clientv3.Txn {
+	t.conditions = conditions
+	return t
+}
+
+func (t *fencedTxn) Then(ops ...clientv3.Op) clientv3.Txn {
+	t.then = ops
+	return t
+}
+
+func (t *fencedTxn) Else(ops ...clientv3.Op) clientv3.Txn {
+	t.otherwise = ops
+	return t
+}
+
+// Commit submits a voided transaction again, as its caller is still waiting.
+func (t *fencedTxn) Commit() (*clientv3.TxnResponse, error) {
+	for {
+		submitted := t.kv.revision()
+		if submitted == 0 || slices.ContainsFunc(t.otherwise, func(op clientv3.Op) bool { return !op.IsGet() }) {
+			return t.kv.KV.Txn(t.ctx).If(t.conditions...).Then(t.then...).Else(t.otherwise...).Commit()
+		}
+		done, voided, err := t.commitFenced(submitted)
+		if !voided {
+			return done, err
+		}
+	}
+}
+
+// commitFenced commits unless the fence was written after the revision submitted.
+func (t *fencedTxn) commitFenced(submitted int64) (done *clientv3.TxnResponse, voided bool, err error) {
+	done, err = t.kv.KV.Txn(t.ctx).
+		If(append(slices.Clip(t.conditions), clientv3.Compare(clientv3.ModRevision(fenceKey), "<", submitted+1))...).
+		Then(t.then...).
+		Else(append(slices.Clip(t.otherwise), clientv3.OpGet(fenceKey))...).
+		Commit()
+	if err != nil || done.Succeeded {
+		return done, false, err
+	}
+	fence := done.Responses[len(t.otherwise)].GetResponseRange().Kvs
+	done.Responses = done.Responses[:len(t.otherwise)]
+	return done, len(fence) > 0 && fence[0].ModRevision > submitted, nil
+}
+
+// fenceRevision is fencedKV.revision for the embedded member, which needs no fence before it has peers.
+func (s *Store) fenceRevision() int64 {
+	if s.PeerPort() == 0 {
+		return 0
+	}
+	return s.member.KV().Rev()
+}

@@ -1,0 +1,141 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.uber.org/zap"
+
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// An incarnation is one line of a cluster's history. Restore and recovery begin a new one, which is identified
+// by its first revision; a cluster that has had neither is in incarnation 0. See docs/adr/0012-cluster-incarnations.md.
+//
+// The files below are in the member directory, so that they are replaced atomically with the state.
+const (
+	incarnationFile = "incarnation"
+	supersededFile  = "superseded"
+)
+
+// ErrSuperseded means that the cluster continues in a later incarnation than this member's.
+var ErrSuperseded = errors.New("the cluster was restored or recovered without this server")
+
+func memberDir(dir string) string { return filepath.Join(dir, "member") }
+
+// Incarnation returns the incarnation of the state in a data directory of etcd.
+func Incarnation(dir string) (int64, error) {
+	path := filepath.Join(memberDir(dir), incarnationFile)
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
+	}
+	return n, nil
+}
+
+// Incarnation returns the incarnation of the embedded member's state, and 0 for an external cluster.
+func (s *Store) Incarnation() int64 { return s.incarnation }
+
+func writeIncarnation(dir string, n int64) error {
+	if err := os.MkdirAll(memberDir(dir), 0o700); err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(memberDir(dir), incarnationFile), fmt.Appendln(nil, n), 0o600)
+}
+
+// Supersede records that the server at an address has a later incarnation, and returns ErrSuperseded. From then on the
+// state in dir starts only with ForceNewCluster.
+func Supersede(dir, server string) error {
+	if err := atomicfile.Write(filepath.Join(memberDir(dir), supersededFile), []byte(server), 0o600); err != nil {
+		return errors.Join(supersededBy(server), err)
+	}
+	return supersededBy(server)
+}
+
+// CheckCurrent returns ErrSuperseded if Supersede was called for the state in dir.
+func CheckCurrent(dir string) error {
+	server, err := os.ReadFile(filepath.Join(memberDir(dir), supersededFile))
+	if err != nil {
+		return nil
+	}
+	return supersededBy(string(server))
+}
+
+func supersededBy(server string) error {
+	return fmt.Errorf("%w, and continues on the server at %s", ErrSuperseded, server)
+}
+
+// HasState reports whether a member has run in dir.
+func HasState(dir string) bool {
+	return wal.Exist(filepath.Join(memberDir(dir), "wal"))
+}
+
+// minRevisionBump is the distance that etcd's documentation recommends for Kubernetes.
+const minRevisionBump = 1_000_000_000
+
+// firstRevision returns where an incarnation begins that continues from the given revision. Clients must never see a revision
+// twice with different content, and the revisions of other incarnations are unknown here. The time in microseconds is above
+// all of them, also when one backup is restored twice. The fixed distance is for a clock that is behind.
+func firstRevision(last int64, now time.Time) int64 {
+	if first := now.UnixMicro(); first > last {
+		return first
+	}
+	return last + minRevisionBump
+}
+
+// reincarnate replaces the state in c.Dir by a copy of it that has this member alone and a new incarnation. It may be called again
+// after an interruption.
+func reincarnate(ctx context.Context, c Config, log *zap.Logger) error {
+	staging, previous := filepath.Join(c.Dir, "recovering"), filepath.Join(c.Dir, "recovering", "previous")
+	if fspath.Exists(memberDir(c.Dir)) || !fspath.Exists(previous) {
+		if err := replayAlone(ctx, c, log); err != nil {
+			return err
+		}
+		if err := os.RemoveAll(staging); err != nil {
+			return err
+		}
+		if _, err := restoreDatabase(databaseFile(c.Dir), staging, log); err != nil {
+			return err
+		}
+		if err := os.Rename(memberDir(c.Dir), previous); err != nil {
+			return err
+		}
+	}
+	if err := os.Rename(memberDir(staging), memberDir(c.Dir)); err != nil {
+		return err
+	}
+	return os.RemoveAll(staging)
+}
+
+// replayAlone applies the write-ahead log to the database, without contact to other members.
+func replayAlone(ctx context.Context, c Config, log *zap.Logger) error {
+	if !HasState(c.Dir) {
+		return ErrNoState
+	}
+	c.Peers = nil
+	server, err := startMember(c, log)
+	if err != nil {
+		return err
+	}
+	if err := awaitLeader(ctx, c, server); err != nil {
+		return err
+	}
+	server.HardStop()
+	return nil
+}

@@ -1,0 +1,198 @@
+package etcd
+
+import (
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// relisten returns the configuration with a new listener, and its URL.
+func relisten(t *testing.T, c Config) (Config, string) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	peers := *c.Peers
+	peers.Listener, c.Peers = l, &peers
+	return c, "https://" + l.Addr().String()
+}
+
+// newcomer returns the configuration and URL of a new member with the keys of c.
+func newcomer(t *testing.T, c Config, name string) (Config, string) {
+	t.Helper()
+	c.Dir, c.Name = t.TempDir(), name
+	return relisten(t, c)
+}
+
+func urlOf(c Config) string { return "https://" + c.Peers.Listener.Addr().String() }
+
+func revision(t *testing.T, s *Store) int64 {
+	t.Helper()
+	got, err := s.Client().Get(t.Context(), "any")
+	must(t, err)
+	return got.Header.Revision
+}
+
+func TestAServerThatFailsAfterJoiningCostsNoQuorumAndBlocksNoJoin(t *testing.T) {
+	stores, configs := startCluster(t, 1)
+	c, own := newcomer(t, configs[0], "fails")
+	failed, err := Join(t.Context(), c, urlOf(configs[0]), own)
+	must(t, err)
+	defer failed.Close()
+	put(t, failed, "/by-the-learner")
+	kill(failed)
+	put(t, stores[0], "/after")
+
+	c, own = newcomer(t, configs[0], "next")
+	c.contact = 5 * time.Second
+	next, err := Join(t.Context(), c, urlOf(configs[0]), own)
+	must(t, err)
+	defer next.Close()
+	must(t, next.Promote(t.Context()))
+	must(t, next.Withdraw(t.Context()))
+	put(t, stores[0], "/alone")
+	if got := stores[0].Members(); !slices.Equal(got, []string{"m0"}) {
+		t.Errorf("members %v", got)
+	}
+}
+
+func TestAJoinWithAnUnreachablePeerPortFailsAndNamesIt(t *testing.T) {
+	stores, configs := startCluster(t, 1)
+	c, closed := newcomer(t, configs[0], "unreachable")
+	c.Peers.closeListener()
+	c, _ = relisten(t, c)
+	c.contact = time.Second
+	if _, err := Join(t.Context(), c, urlOf(configs[0]), closed); !errors.Is(err, errUnreachable) || !strings.Contains(err.Error(), closed) {
+		t.Fatalf("got %v, want an error that names %s", err, closed)
+	}
+	if _, others := stores[0].PeerURLs(); len(others) != 0 || HasState(c.Dir) {
+		t.Errorf("the join left members %v, or state", others)
+	}
+}
+
+func TestAMemberIsReplacedOnlyWhenDownAndFoundAfterAMove(t *testing.T) {
+	stores, configs := startCluster(t, 3)
+	put(t, stores[0], "/a")
+	c, own := newcomer(t, configs[2], "m2")
+	if _, err := Join(t.Context(), c, urlOf(configs[0]), own); err == nil || !strings.Contains(err.Error(), "is running") {
+		t.Fatalf("a join with the name of a running member: %v", err)
+	}
+	if moved, err := stores[2].MoveIfUnreachable(t.Context(), own); moved || err != nil {
+		t.Fatalf("a reachable member moved: %v", err)
+	}
+
+	must(t, stores[2].Close())
+	if states := stores[0].MemberStates(t.Context()); len(states) != 3 || !states[0].Reachable || states[2].Reachable {
+		t.Errorf("states with m2 down: %+v", states)
+	}
+	c, own = relisten(t, c)
+	replacement, err := Join(t.Context(), c, urlOf(configs[0]), own)
+	must(t, err)
+	must(t, replacement.Promote(t.Context()))
+	if !has(t, replacement, "/a") || len(replacement.Members()) != 3 {
+		t.Errorf("the replacement lacks the state, or members are %v", replacement.Members())
+	}
+
+	must(t, replacement.Close())
+	c, own = relisten(t, c)
+	moved, err := Start(t.Context(), c)
+	must(t, err)
+	defer moved.Close()
+	_, err = moved.MoveIfUnreachable(t.Context(), own)
+	must(t, err)
+	put(t, stores[1], "/b")
+	if _, others := stores[1].PeerURLs(); !slices.Contains(others, own) {
+		t.Errorf("the others are at %v, want %s among them", others, own)
+	}
+}
+
+func TestRecoveryNeverReusesARevision(t *testing.T) {
+	stores, configs := startCluster(t, 3)
+	put(t, stores[2], "/kept")
+	must(t, stores[2].Close())
+	for range 20 {
+		put(t, stores[0], "/lost")
+	}
+	seen := revision(t, stores[0])
+	kill(stores[0])
+	kill(stores[1])
+
+	c, _ := relisten(t, configs[2])
+	c.ForceNewCluster = true
+	s, err := Start(t.Context(), c)
+	must(t, err)
+	defer s.Close()
+	if now := revision(t, s); now <= seen || s.Incarnation() != now || !has(t, s, "/kept") {
+		t.Errorf("revision %d after %d, incarnation %d", now, seen, s.Incarnation())
+	}
+	if got := <-s.Client().Watch(t.Context(), "/lost", clientv3.WithRev(seen+1)); !errors.Is(got.Err(), rpctypes.ErrCompacted) {
+		t.Errorf("a watch from before the recovery: %v, want it to be told to list again", got.Err())
+	}
+}
+
+func TestEachRestoreOfOneSnapshotIsALaterIncarnation(t *testing.T) {
+	stores, _ := startCluster(t, 1)
+	put(t, stores[0], "/a")
+	snapshot, err := stores[0].Snapshot()
+	must(t, err)
+	file, err := os.Create(filepath.Join(t.TempDir(), "db"))
+	must(t, err)
+	_, err = snapshot.WriteTo(file)
+	must(t, errors.Join(err, snapshot.Close(), file.Close()))
+	last := stores[0].Incarnation()
+	for range 2 {
+		dir := t.TempDir()
+		_, err := Restore(file.Name(), dir, slog.Default())
+		must(t, err)
+		now, err := Incarnation(dir)
+		if err != nil || now <= last {
+			t.Fatalf("incarnation %d after %d: %v", now, last, err)
+		}
+		last = now
+	}
+	if got := firstRevision(last, time.Unix(0, 0)); got <= last {
+		t.Errorf("with a clock that is behind: %d after %d", got, last)
+	}
+}
+
+func TestSupersededStateStartsOnlyByRecovery(t *testing.T) {
+	c := Config{Dir: t.TempDir(), NoFsync: true}
+	s, err := Start(t.Context(), c)
+	must(t, err)
+	put(t, s, "/a")
+	must(t, s.Close())
+	_ = Supersede(c.Dir, "192.0.2.1:6443")
+	if _, err := Start(t.Context(), c); !errors.Is(err, ErrSuperseded) || !strings.Contains(err.Error(), "192.0.2.1") {
+		t.Fatalf("got %v", err)
+	}
+	c.ForceNewCluster = true
+	s, err = Start(t.Context(), c)
+	must(t, err)
+	must(t, s.Close())
+
+	// A recovery that was interrupted between its two renames continues.
+	staging := filepath.Join(c.Dir, "recovering")
+	must(t, os.MkdirAll(filepath.Join(staging, "previous"), 0o700))
+	must(t, os.Rename(memberDir(c.Dir), memberDir(staging)))
+	s, err = Start(t.Context(), c)
+	must(t, err)
+	defer s.Close()
+	if !has(t, s, "/a") {
+		t.Error("the state is lost")
+	}
+}

@@ -1,0 +1,93 @@
+package enroll
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"net/url"
+	"time"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+)
+
+// superviseInterval is the time between two checks of the incarnation, and of the address.
+const superviseInterval = 5 * time.Second
+
+// SuperviseIncarnation returns etcd.ErrSuperseded as soon as another server is in a later incarnation, and nil when ctx is cancelled.
+// It probes only while complete, which reports whether all servers take part in this one, returns false.
+func SuperviseIncarnation(ctx context.Context, l layout.Layout, complete func() bool) error {
+	if err := awaitSuperseded(ctx, l, complete); err != nil {
+		return fmt.Errorf("%w\n%s", err, rejoinAdvice)
+	}
+	return nil
+}
+
+func awaitSuperseded(ctx context.Context, l layout.Layout, complete func() bool) error {
+	for pause(ctx) {
+		if complete() {
+			continue
+		}
+		if err := checkIncarnation(l, survey(ctx, l, join.OtherServers(l.Node()))); errors.Is(err, etcd.ErrSuperseded) {
+			return err
+		}
+	}
+	return nil
+}
+
+// FollowAddress calls UpdateAddress until ctx is cancelled.
+func FollowAddress(ctx context.Context, c config.Config, store *etcd.Store, log *slog.Logger) {
+	for pause(ctx) {
+		UpdateAddress(ctx, c, store, log)
+	}
+}
+
+// UpdateAddress tells etcd this host's current address if the other members look for it at another one in vain.
+func UpdateAddress(ctx context.Context, c config.Config, store *etcd.Store, log *slog.Logger) {
+	registered, others := store.PeerURLs()
+	if len(others) == 0 {
+		return
+	}
+	addr := c.NodeIP
+	if !addr.IsValid() {
+		addr = localAddress(ctx, registered, others)
+	}
+	current := "https://" + netip.AddrPortFrom(addr, store.PeerPort()).String()
+	if !addr.IsValid() || current == registered {
+		return
+	}
+	if moved, err := store.MoveIfUnreachable(ctx, current); err != nil && ctx.Err() == nil {
+		log.Warn("Failed to tell the other servers this one's new address", "url", current, "err", err)
+	} else if moved {
+		log.Info("Told the other servers this one's new address", "from", registered, "to", current)
+	}
+}
+
+// localAddress returns the address in the registered URL if this host still has it, or else the one that leads to the others.
+func localAddress(ctx context.Context, registered string, others []string) netip.Addr {
+	if u, err := url.Parse(registered); err == nil {
+		if addr, err := netip.ParseAddr(u.Hostname()); err == nil && join.IsLocal(addr) {
+			return addr
+		}
+	}
+	for _, other := range others {
+		if _, local, err := join.Addresses(ctx, other); err == nil && !local.IsLoopback() {
+			return local
+		}
+	}
+	return netip.Addr{}
+}
+
+// pause waits for superviseInterval, and returns false if ctx is cancelled first.
+func pause(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(superviseInterval):
+		return true
+	}
+}

@@ -1,0 +1,138 @@
+package join
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// incarnationHeader has the server's incarnation (see package etcd) in every response of the API. Older releases do not send it.
+const incarnationHeader = "Proa-Incarnation"
+
+// IncarnationHeader returns the response header of a server in the given incarnation.
+func IncarnationHeader(incarnation int64) http.Header {
+	return http.Header{incarnationHeader: {strconv.FormatInt(incarnation, 10)}}
+}
+
+func incarnationOf(resp *http.Response) (n int64, known bool) {
+	n, err := strconv.ParseInt(resp.Header.Get(incarnationHeader), 10, 64)
+	return n, err == nil
+}
+
+// latestIncarnation is the latest incarnation that a node has seen. It is kept in a file.
+type latestIncarnation struct {
+	path string
+
+	mu sync.Mutex
+	n  int64
+}
+
+func openLatestIncarnation(path string) *latestIncarnation {
+	l := &latestIncarnation{path: path}
+	if data, err := os.ReadFile(path); err == nil {
+		l.n, _ = strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64) // without it, the next response sets it
+	}
+	return l
+}
+
+// admit returns an error for the response of an earlier incarnation, and records a later one.
+func (l *latestIncarnation) admit(resp *http.Response) error {
+	n, known := incarnationOf(resp)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case !known:
+	case n < l.n:
+		return fmt.Errorf("the server has the state from before the cluster was restored or recovered: join it to the current cluster (`proa token create --server` there); "+
+			"or, to return this node to that state, remove %s and restart proa here", l.path)
+	case n > l.n:
+		l.n = n
+		_ = atomicfile.Write(l.path, fmt.Appendln(nil, n), 0o600) // a full disk must not cut the node off
+	}
+	return nil
+}
+
+// Sighting is a server of the cluster that has responded.
+type Sighting struct {
+	Addr        string // HOST:PORT
+	Ready       bool   // it serves, which needs a quorum
+	Incarnation int64
+}
+
+// Survey concurrently probes the API servers at addrs, which are HOST:PORT, until ctx is cancelled. It returns those that respond with a
+// certificate of the CA in caFile.
+func Survey(ctx context.Context, addrs []string, caFile string) []Sighting {
+	if len(addrs) == 0 {
+		return nil
+	}
+	roots := x509.NewCertPool()
+	if ca, err := os.ReadFile(caFile); err != nil || !roots.AppendCertsFromPEM(ca) {
+		return nil // no server can prove that it belongs to the cluster
+	}
+	isServer := func(s tls.ConnectionState) error { return pki.RejectNode(s.PeerCertificates[0]) }
+	transport := &http.Transport{
+		DialContext:       (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSClientConfig:   &tls.Config{RootCAs: roots, ServerName: ServerName, MinVersion: tls.VersionTLS12, VerifyConnection: isServer},
+		DisableKeepAlives: true,
+	}
+	seen := make([]Sighting, len(addrs))
+	var probes sync.WaitGroup
+	for i, addr := range addrs {
+		probes.Go(func() { seen[i] = sight(ctx, transport, addr) })
+	}
+	probes.Wait()
+	return slices.DeleteFunc(seen, func(s Sighting) bool { return s.Addr == "" })
+}
+
+// sight returns the zero value if there is no response.
+func sight(ctx context.Context, transport http.RoundTripper, addr string) Sighting {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr+"/readyz", http.NoBody)
+	if err != nil {
+		return Sighting{}
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return Sighting{}
+	}
+	defer resp.Body.Close()
+	incarnation, _ := incarnationOf(resp)
+	return Sighting{Addr: addr, Ready: resp.StatusCode == http.StatusOK, Incarnation: incarnation}
+}
+
+// OtherServers returns the servers kept in dir that are on other hosts, as HOST:PORT.
+func OtherServers(dir string) []string {
+	return slices.DeleteFunc(Servers(dir), func(server string) bool {
+		addr, err := netip.ParseAddrPort(server)
+		return err == nil && IsLocal(addr.Addr())
+	})
+}
+
+// IsLocal reports whether an interface of this host has the address.
+func IsLocal(addr netip.Addr) bool {
+	all, _ := net.InterfaceAddrs() // none are known then
+	return slices.ContainsFunc(all, func(a net.Addr) bool {
+		prefix, ok := a.(*net.IPNet)
+		return ok && prefix.IP.Equal(addr.AsSlice())
+	})
+}
+
+// HostPort returns the HOST:PORT of a server's URL.
+func HostPort(server string) (string, error) {
+	u, err := parseServer(server)
+	if err != nil {
+		return "", err
+	}
+	return hostPort(u), nil
+}
