@@ -24,7 +24,8 @@ func newBackup(findCluster clusterFinder) *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Write a backup of the running cluster to a file",
 		Long: `Write a backup of the running cluster to a file: its state, its keys and its
-settings, and with --volumes the data of all volumes of the default storage class.
+settings, and with --volumes the data of this node's volumes of the default storage
+class; volumes on other nodes are not in it, and are listed.
 The file is read back and checked. It holds the cluster's private keys and Secrets:
 keep it where only you can read it. "proa restore FILE" brings the cluster back.`,
 		Args: cobra.ExactArgs(1),
@@ -36,7 +37,7 @@ keep it where only you can read it. "proa restore FILE" brings the cluster back.
 			return writeBackup(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), l, args[0], volumes)
 		},
 	}
-	cmd.Flags().BoolVar(&volumes, "volumes", false, "with the data of volumes of the default storage class")
+	cmd.Flags().BoolVar(&volumes, "volumes", false, "with the data of this node's volumes of the default storage class")
 	return cmd
 }
 
@@ -54,8 +55,15 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "%s is written and checked (%s)\n", path, bytesText(size))
-	return err
+	if _, err = fmt.Fprintf(out, "%s is written and checked (%s)\n", path, bytesText(size)); err != nil || !volumes {
+		return err
+	}
+	all, err := listVolumes(ctx, l)
+	if err != nil {
+		return fmt.Errorf("it has this node's volumes only, and those of other nodes could not be listed; `kubectl get pv` shows them: %w", err)
+	}
+	reportMissingVolumes(progress, all, l.Storage())
+	return nil
 }
 
 // progressInterval is the time between two lines about the progress of a backup.
@@ -112,6 +120,7 @@ folder. With --settings only lost settings and keys come back; the state is kept
 		},
 	}
 	cmd.Flags().BoolVar(&c.SettingsOnly, "settings", false, "restore settings and keys only, and keep the state")
+	cmd.Flags().BoolVar(&c.Force, "force", false, "restore although other servers of the cluster are running")
 	return cmd
 }
 
@@ -146,9 +155,12 @@ func runRestore(ctx context.Context, out, progress io.Writer, c lifecycle.Restor
 	if c.SettingsOnly {
 		what = what[1:]
 	} else if done.Volumes {
-		what = append(what, "volumes")
+		what = append(what, "volumes of this node")
 	}
 	fmt.Fprintf(out, "restored of node %s, as of %s: %s\n", done.Node, done.Created.Local().Format(time.DateTime), strings.Join(what, ", "))
+	if done.Shared && !c.SettingsOnly {
+		fmt.Fprintln(out, "this is now the only server; once it runs, the others must join again with the command of `proa token create --server`")
+	}
 	if done.Replaced != "" {
 		fmt.Fprintf(out, "what was there before is in %s; remove it when all is well\n", done.Replaced)
 	}

@@ -29,7 +29,7 @@ func newDown(findCluster clusterFinder) *cobra.Command {
 			return down(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), l, purge)
 		},
 	}
-	cmd.Flags().BoolVar(&purge, "purge", false, "remove the data folder too")
+	cmd.Flags().BoolVar(&purge, "purge", false, "remove the data directory too, with this node's volumes")
 	return cmd
 }
 
@@ -41,8 +41,12 @@ func down(ctx context.Context, out, progress io.Writer, l layout.Layout, purge b
 		fmt.Fprintf(out, "there is no cluster in %s\n", l.Data)
 		return nil
 	}
+	deleteNode := func(context.Context, io.Writer) {}
 	if purge {
-		lifecycle.Leave(ctx, progress, l)
+		reportDeletedVolumes(ctx, progress, l)
+		if node := lifecycle.Leave(ctx, progress, l); node != "" {
+			deleteNode = prepareNodeDeletion(l, node)
+		}
 	}
 	contexts, err := userconfig.Files(l)
 	if err != nil {
@@ -51,6 +55,7 @@ func down(ctx context.Context, out, progress io.Writer, l layout.Layout, purge b
 	if err := withNotice(progress, "Stopping", func() error { return lifecycle.Stop(ctx, l, purge) }); err != nil {
 		return err
 	}
+	deleteNode(ctx, progress) // only now: a running node would register again
 	if purge {
 		defer userconfig.RemoveContexts(ctx, out, progress, l, contexts)
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/kubeconfig"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
-	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
 func newKubeconfig(findCluster clusterFinder) *cobra.Command {
@@ -30,7 +29,7 @@ the addresses of all servers, name it with --server: kubectl then uses any that 
 			if err != nil {
 				return err
 			}
-			urls, err := userconfig.ServerURLs(access.Server, server, join.Servers(l.Node()))
+			urls, err := userconfig.ServerURLs(access.Server, server, currentServers(cmd.Context(), l))
 			if err != nil {
 				return err
 			}

@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
+)
+
+// serverTimeout bounds a request to one server.
+const serverTimeout = 5 * time.Second
+
+// currentServers returns the cluster's servers as HOST:PORT. The list on disk follows the Nodes, so after a restore or recovery
+// it also has former servers; it is used if the local server cannot tell them apart.
+func currentServers(ctx context.Context, l layout.Layout) []string {
+	saved := join.Servers(l.Node())
+	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
+	defer cancel()
+	access, err := connect.Local(ctx, l)
+	if err != nil || access.API == nil || len(saved) <= len(access.LocalStatus.Servers) || len(access.LocalStatus.Servers) == 0 {
+		return saved
+	}
+	local, err := url.Parse(access.LocalStatus.APIServer)
+	if err != nil || config.PeekCluster(l).Etcd != nil { // with an external etcd, the status lacks servers that are down
+		return saved
+	}
+	nodes, err := access.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0", LabelSelector: discovery.ControlPlaneRole})
+	if err != nil {
+		return saved
+	}
+	var members []*v1.Node
+	for _, n := range nodes.Items {
+		if slices.Contains(access.LocalStatus.Servers, n.Name) {
+			members = append(members, &n)
+		}
+	}
+	return discovery.ServerAddrs(members, local.Port())
+}
+
+// prepareNodeDeletion returns a function that deletes the Node of a server that has left, through another server. The function
+// does not need the data directory.
+func prepareNodeDeletion(l layout.Layout, node string) func(ctx context.Context, progress io.Writer) {
+	var others []*connect.Cluster
+	for _, addr := range join.OtherServers(l.Node()) {
+		if access, err := connect.FromKubeconfig(l.Kubeconfig(), addr); err == nil {
+			others = append(others, access)
+		}
+	}
+	return func(ctx context.Context, progress io.Writer) {
+		deleted := slices.ContainsFunc(others, func(other *connect.Cluster) bool {
+			ctx, cancel := context.WithTimeout(ctx, serverTimeout)
+			defer cancel()
+			err := other.API.CoreV1().Nodes().Delete(ctx, node, metav1.DeleteOptions{})
+			return err == nil || apierrors.IsNotFound(err)
+		})
+		if !deleted {
+			fmt.Fprintf(progress, "The cluster still has this server's Node: run `kubectl delete node %s` on another server\n", node)
+		}
+	}
+}

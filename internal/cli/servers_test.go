@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/kube/localpath"
+)
+
+func TestStatusShowsEachServersHealth(t *testing.T) {
+	leader, up, down := control.Member{Name: "a", Reachable: true, Leader: true}, control.Member{Name: "b", Reachable: true}, control.Member{Name: "c"}
+	for want, s := range map[string]control.Status{
+		"a (leader), b, b; 1 may fail":                                   {Members: []control.Member{leader, up, up}},
+		"a (leader), b, c (unreachable); one more failure stops the API": {Members: []control.Member{leader, up, down}},
+		"b, c (unreachable), c (unreachable); a quorum needs 2":          {Members: []control.Member{up, down, down}, NoQuorum: true},
+	} {
+		s.Servers, s.Quorum = []string{"a", "b", "c"}, 2
+		if got := serversText(s); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestVolumesThatABackupLacksOrAPurgeDeletesAreNamed(t *testing.T) {
+	l := layout.Layout{Data: t.TempDir(), Run: t.TempDir()}
+	if err := os.MkdirAll(filepath.Join(l.Storage(), "pvc-near"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	var volumes []v1.PersistentVolume
+	for _, name := range []string{"near", "far"} {
+		volumes = append(volumes, v1.PersistentVolume{
+			ObjectMeta: metav1.ObjectMeta{Name: "pvc-" + name, Annotations: map[string]string{storagehelpers.AnnDynamicallyProvisioned: localpath.Provisioner}},
+			Spec: v1.PersistentVolumeSpec{
+				PersistentVolumeSource: v1.PersistentVolumeSource{Local: &v1.LocalVolumeSource{Path: "/data/storage/pvc-" + name}},
+				ClaimRef:               &v1.ObjectReference{Namespace: "default", Name: name},
+				NodeAffinity: &v1.VolumeNodeAffinity{Required: &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{{
+					MatchExpressions: []v1.NodeSelectorRequirement{{Key: v1.LabelHostname, Values: []string{name + "-node"}}},
+				}}}},
+			},
+		})
+	}
+	var backup, purge strings.Builder
+	reportMissingVolumes(&backup, volumes, l.Storage())
+	if got := backup.String(); !strings.Contains(got, "pvc-far (claim default/far) on node far-node, in /data/storage/pvc-far") || strings.Contains(got, "near") {
+		t.Errorf("backup: %s", got)
+	}
+	reportDeletedVolumes(t.Context(), &purge, l)
+	if !strings.Contains(purge.String(), "pvc-near") {
+		t.Errorf("purge: %s", purge.String())
+	}
+}
