@@ -22,12 +22,15 @@ func newBackup(findCluster clusterFinder) *cobra.Command {
 	var volumes bool
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Write a backup of the running cluster to a file",
-		Long: `Write a backup of the running cluster to a file: its state, its keys and its
-settings, and with --volumes the data of this node's volumes of the default storage
-class; volumes on other nodes are not in it, and are listed.
-The file is read back and checked. It holds the cluster's private keys and Secrets:
-keep it where only you can read it. "proa restore FILE" brings the cluster back.`,
+		Short: "Back up the running cluster to a file",
+		Long: `Back up the running cluster's state, keys and settings to a file, and verify the
+file. With --volumes, include the data of this node's local-path volumes. Volumes on
+other nodes are listed, but not included.
+
+The file contains the cluster's private keys and Secrets, so store it securely.
+Use "proa restore" to restore it.`,
+		Example: `  proa backup cluster.tar.zst
+  proa backup cluster.tar.zst --volumes`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			l, err := findCluster()
@@ -37,7 +40,7 @@ keep it where only you can read it. "proa restore FILE" brings the cluster back.
 			return writeBackup(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), l, args[0], volumes)
 		},
 	}
-	cmd.Flags().BoolVar(&volumes, "volumes", false, "with the data of this node's volumes of the default storage class")
+	cmd.Flags().BoolVar(&volumes, "volumes", false, "include the data of this node's local-path volumes")
 	return cmd
 }
 
@@ -97,14 +100,17 @@ func newRestore(findCluster clusterFinder) *cobra.Command {
 	var c lifecycle.RestoreConfig
 	cmd := &cobra.Command{
 		Use:   "restore [FILE | SNAPSHOT | latest]",
-		Short: "Bring a cluster back from a backup or a snapshot",
-		Long: `Bring a cluster back from a file of "proa backup", or from one of the snapshots that a
-running cluster writes to its data folder every few hours. Without an argument it
-lists the snapshots.
+		Short: "Restore the cluster from a backup or snapshot",
+		Long: `Restore the cluster from a backup file, or from one of the snapshots that a running
+cluster writes to its data directory. Without an argument, list the snapshots.
 
-The cluster must be stopped ("proa down"). On another machine, name the file; the
-node keeps its name. What was there before stays in the folder "replaced" of the data
-folder. With --settings only lost settings and keys come back; the state is kept.`,
+Stop the cluster first with "proa down". A backup can be restored on another host;
+the node keeps its name. The previous files are moved to "replaced" in the data
+directory.`,
+		Example: `  proa restore                    # list the snapshots
+  proa restore latest
+  proa restore cluster.tar.zst
+  proa restore --settings`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if c.Layout, err = findCluster(); err != nil {
@@ -119,8 +125,8 @@ folder. With --settings only lost settings and keys come back; the state is kept
 			return runRestore(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c)
 		},
 	}
-	cmd.Flags().BoolVar(&c.SettingsOnly, "settings", false, "restore settings and keys only, and keep the state")
-	cmd.Flags().BoolVar(&c.Force, "force", false, "restore although other servers of the cluster are running")
+	cmd.Flags().BoolVar(&c.SettingsOnly, "settings", false, "restore only settings and keys, and keep the current state")
+	cmd.Flags().BoolVar(&c.Force, "force", false, "restore even if other servers of the cluster are running")
 	return cmd
 }
 

@@ -19,8 +19,12 @@ func newDown(findCluster clusterFinder) *cobra.Command {
 	var purge bool
 	cmd := &cobra.Command{
 		Use:   "down",
-		Short: "Stop the cluster and everything that runs in it",
-		Args:  cobra.NoArgs,
+		Short: "Stop the cluster and all its pods",
+		Long: `Stop the cluster and all its pods on this host, and disable its systemd service.
+Objects, images and volumes are kept for the next "proa up" unless --purge is set.`,
+		Example: `  proa down
+  proa down --purge`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {
@@ -29,7 +33,7 @@ func newDown(findCluster clusterFinder) *cobra.Command {
 			return down(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), l, purge)
 		},
 	}
-	cmd.Flags().BoolVar(&purge, "purge", false, "remove the data directory too, with this node's volumes")
+	cmd.Flags().BoolVar(&purge, "purge", false, "also delete the data directory, including this node's volumes")
 	return cmd
 }
 

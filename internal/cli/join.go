@@ -17,23 +17,21 @@ import (
 )
 
 const joinLong = `
-The server's machine prints the command to use, with everything in it:
+Run "proa token create" on a server to get the complete join command. With a token
+from "proa token create --server", the host also becomes a server. A server whose
+state is lost or outdated rejoins in the same way, and keeps its volumes.
 
-  proa token create
-
-With a token of "proa token create --server" the machine becomes a server as well. A
-server whose state is lost or outdated rejoins that way too, and keeps its volumes.
-Server, token and hash are needed once: what is settled then is kept in the data
-folder, and "proa up" starts the node again. The token may also be in the
-environment, as ` + config.TokenEnv + `.`
+The URL, token and CA hash are needed only once; afterwards "proa up" starts the node.
+The token can also be passed in $` + config.TokenEnv + `.`
 
 func newJoin(findCluster clusterFinder) *cobra.Command {
 	var c config.Config
 	cmd := &cobra.Command{
-		Use:   "join",
-		Short: "Make this machine a node of a cluster elsewhere; returns when it is Ready",
-		Long:  "Make this machine a node of a cluster whose control plane runs elsewhere, and\nreturn when the node is Ready.\n" + joinLong,
-		Args:  cobra.NoArgs,
+		Use:     "join",
+		Short:   "Join this host to an existing cluster",
+		Long:    "Join this host to an existing cluster, and wait until its node is Ready.\n" + joinLong,
+		Example: "  proa join --server https://192.0.2.10:6443 --token TOKEN --ca-hash sha256:HASH",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := completeJoin(&c, findCluster); err != nil {
 				return err
@@ -53,9 +51,11 @@ func newAgent(findCluster clusterFinder, run func(context.Context, config.Config
 	var c config.Config
 	cmd := &cobra.Command{
 		Use:   "agent",
-		Short: "Run a node of a cluster elsewhere in the foreground",
-		Long:  "Run a node of a cluster whose control plane runs elsewhere, in the foreground.\n" + joinLong,
-		Args:  cobra.NoArgs,
+		Short: "Run a joined node in the foreground",
+		Long:  "Run a node of an existing cluster in the foreground. It joins first, if necessary.\n" + joinLong,
+		Example: `  proa agent --server https://192.0.2.10:6443 --token TOKEN --ca-hash sha256:HASH
+  proa agent                      # after the node has joined`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c.Flags = flagsOf(cmd)
 			if err := completeJoin(&c, findCluster); err != nil {
@@ -69,11 +69,11 @@ func newAgent(findCluster clusterFinder, run func(context.Context, config.Config
 }
 
 func joinFlags(f *pflag.FlagSet, c *config.Config) {
-	f.StringVar(&c.Join.Server, "server", "", "URL of the cluster's API server (default: the one joined before)")
-	f.StringVar(&c.Join.Token, tokenFlag, "", "token of `proa token create`, to join with (default: $"+config.TokenEnv+")")
+	f.StringVar(&c.Join.Server, "server", "", "URL of the cluster's API server (default: the previous value)")
+	f.StringVar(&c.Join.Token, tokenFlag, "", "join token (default: $"+config.TokenEnv+")")
 	keepSecret(f, tokenFlag)
-	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "for a server: kubeconfig file to add the cluster to (default: ~/.kube/config of the user who runs this)")
-	f.StringVar(&c.Join.CAHash, "ca-hash", "", "sha256:HASH by which the server's authority is known, to join with")
+	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "when joining as a server, kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)")
+	f.StringVar(&c.Join.CAHash, "ca-hash", "", "hash of the cluster's CA key, as sha256:HASH, used to verify the server")
 	nodeFlags(f, c)
 	// These are for a host that joins as a server. `proa up` has flags for them.
 	c.SnapshotInterval, c.Audit.LogMiB = backup.Interval, auditLogMiB

@@ -11,14 +11,16 @@ func newRecover(findCluster clusterFinder) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Continue with this server alone, when most servers of the cluster are lost",
-		Long: `Continue with this server alone, when most servers of the cluster are lost for good.
+		Short: "Recover from a permanent loss of quorum",
+		Long: `Make this server the only one of its cluster after a permanent loss of quorum.
 
-The server becomes the only one of the cluster, with the state that it has; pods keep
-running. Changes that only the lost servers had are gone. The command is rejected
-while another server responds. Servers that return must join again, with the command that
-"proa token create --server" prints here; their volumes stay.`,
-		Args: cobra.NoArgs,
+The server continues with its own copy of the state, and pods keep running. Writes
+that reached only the lost servers are gone. To bring another server back, join it
+again with a token from "proa token create --server"; its volumes are kept.
+
+The command is rejected while another server responds, unless --force is set.`,
+		Example: "  proa recover",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c := config.Config{}
 			var err error
@@ -32,6 +34,6 @@ while another server responds. Servers that return must join again, with the com
 			return up(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c, args)
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "recover although other servers are running; they stop, and what only they have is lost")
+	cmd.Flags().BoolVar(&force, "force", false, "recover even if other servers are running; they stop, and writes that only they have are lost")
 	return cmd
 }

@@ -11,11 +11,13 @@ func newKubeconfig(findCluster clusterFinder) *cobra.Command {
 	var server string
 	cmd := &cobra.Command{
 		Use:   "kubeconfig",
-		Short: "Print a kubeconfig file for other machines",
-		Long: `Print a kubeconfig file with which kubectl on another machine administers the cluster.
+		Short: "Print an admin kubeconfig for use on other hosts",
+		Long: `Print a kubeconfig with administrator credentials for use on other hosts.
 
-It has a context for each of the cluster's servers: proa, proa-2, proa-3. If a name leads to
-the addresses of all servers, name it with --server: kubectl then uses any that answers.`,
+It has one context per server: proa, proa-2, proa-3. If a DNS name resolves to all
+servers, pass it as --server to get a single context that fails over between them.`,
+		Example: `  proa kubeconfig > cluster.yaml
+  proa kubeconfig --server api.example.com > cluster.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
@@ -41,6 +43,6 @@ the addresses of all servers, name it with --server: kubectl then uses any that 
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&server, "server", "", "URL, name or address of the API server, as the other machine reaches it (default: the addresses of all servers)")
+	cmd.Flags().StringVar(&server, "server", "", "URL, hostname or IP address at which clients reach the API server (default: the addresses of all servers)")
 	return cmd
 }

@@ -52,14 +52,18 @@ func Main(args []string, servers Servers) int {
 
 func newRoot(servers Servers) *cobra.Command {
 	root := &cobra.Command{
-		Use:           "proa",
-		Short:         "Kubernetes Pods from one binary",
+		Use:   "proa",
+		Short: "Kubernetes-compatible clusters from one binary",
+		Long: `proa runs a Kubernetes-compatible cluster from one binary: API server, etcd,
+scheduler, controllers, node agent, container runtime and network.`,
+		Example: `  sudo proa up
+  proa kubectl get nodes`,
 		Version:       versionText(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
 	var data string
-	root.PersistentFlags().StringVar(&data, "data-dir", layout.DefaultData, "folder that holds the cluster")
+	root.PersistentFlags().StringVar(&data, "data-dir", layout.DefaultData, "the cluster's data directory")
 	findCluster := func() (layout.Layout, error) {
 		if data == layout.DefaultData {
 			return layout.For(datadir.Default())
@@ -95,6 +99,7 @@ func newRoot(servers Servers) *cobra.Command {
 	)
 	root.AddCommand(newRootlessCommands()...)
 	rejectUnknownCommands(root)
+	root.SetUsageFunc(printUsage)
 	return root
 }
 

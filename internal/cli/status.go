@@ -20,8 +20,12 @@ func newStatus(findCluster clusterFinder) *cobra.Command {
 	var nodes nodeSelection
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Say whether the cluster runs, and where",
-		Args:  cobra.NoArgs,
+		Short: "Show the status of the cluster",
+		Long: `Show the status of this host's node, or of other nodes. Exits with 1 unless all
+selected nodes are ready.`,
+		Example: `  proa status
+  proa status --all-nodes -o json`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if nodes.given() {
 				return statusOfNodes(cmd.Context(), cmd.OutOrStdout(), findCluster, nodes, format)

@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// helpGroup is a section of the help text: a title, and the names of its commands or flags in order.
+type helpGroup struct{ title, names string }
+
+// commandGroups are the sections of `proa --help`. Commands that are not listed come last.
+var commandGroups = []helpGroup{
+	{"Cluster commands", "up down status quickstart kubectl kubeconfig image"},
+	{"Troubleshooting commands", "why timeline ui doctor resume"},
+	{"Multi-node commands", "token join node"},
+	{"Backup and recovery commands", "backup restore recover"},
+	{"Foreground commands, for service managers", "server agent runtime"},
+}
+
+// flagGroups are the sections in the help of commands that start a node. Flags that are not listed come first.
+var flagGroups = []helpGroup{
+	{"Ephemeral cluster flags", "ephemeral api-only"},
+	{"Network flags", "api-port cluster-cidr service-cidr node-ip pod-mtu pod-encryption cni-conf-dir cni-bin-dir"},
+	{"Node flags", "config node-name node-labels register-with-taints max-pods eviction-hard pod-manifest-path manifest-url manifest-url-header"},
+	{"Container runtime flags", "container-runtime-endpoint image-credential-provider-config image-credential-provider-bin-dir"},
+	{"Control plane flags", "controllers snapshot-interval encryption-provider-config etcd-servers etcd-cafile etcd-certfile etcd-keyfile"},
+	{"Audit flags", "audit-policy-file audit-log-path audit-log-maxsize audit-log-maxage audit-log-maxbackup audit-webhook-config-file"},
+}
+
+// section is a titled list of commands or flags.
+type section[T any] struct {
+	title string
+	items []T
+}
+
+// divide sorts items into groups by name. It returns the non-empty groups and the remaining items.
+func divide[T any](items []T, groups []helpGroup, nameOf func(T) string) (sections []section[T], rest []T) {
+	rest = slices.Clone(items)
+	for _, g := range groups {
+		s := section[T]{title: g.title}
+		for name := range strings.FieldsSeq(g.names) {
+			if i := slices.IndexFunc(rest, func(item T) bool { return nameOf(item) == name }); i >= 0 {
+				s.items = append(s.items, rest[i])
+				rest = slices.Delete(rest, i, i+1)
+			}
+		}
+		if len(s.items) > 0 {
+			sections = append(sections, s)
+		}
+	}
+	return sections, rest
+}
+
+// commandSections returns the visible subcommands of cmd.
+func commandSections(cmd *cobra.Command) []section[*cobra.Command] {
+	visible := slices.DeleteFunc(slices.Clone(cmd.Commands()), func(c *cobra.Command) bool { return !c.IsAvailableCommand() })
+	switch {
+	case len(visible) == 0:
+		return nil
+	case cmd.HasParent():
+		return []section[*cobra.Command]{{"Commands", visible}}
+	}
+	sections, rest := divide(visible, commandGroups, (*cobra.Command).Name)
+	return append(sections, section[*cobra.Command]{"Other commands", rest})
+}
+
+// flagSections returns the visible flags of a set.
+func flagSections(flags *pflag.FlagSet) []section[*pflag.Flag] {
+	var visible []*pflag.Flag
+	flags.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			visible = append(visible, f)
+		}
+	})
+	const shortList = 10 // is easier to read without groups
+	var sections []section[*pflag.Flag]
+	if len(visible) > shortList {
+		sections, visible = divide(visible, flagGroups, func(f *pflag.Flag) string { return f.Name })
+	}
+	if len(visible) > 0 {
+		sections = slices.Insert(sections, 0, section[*pflag.Flag]{"Flags", visible})
+	}
+	return sections
+}
+
+// printUsage replaces cobra's usage text, which sorts commands by name and cannot group flags.
+func printUsage(cmd *cobra.Command) error {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Usage:\n  %s\n", useLine(cmd))
+	if len(cmd.Aliases) > 0 {
+		fmt.Fprintf(&b, "\nAliases:\n  %s\n", cmd.NameAndAliases())
+	}
+	if cmd.HasExample() {
+		fmt.Fprintf(&b, "\nExamples:\n%s\n", cmd.Example)
+	}
+	for _, s := range commandSections(cmd) {
+		fmt.Fprintf(&b, "\n%s:\n", s.title)
+		for _, c := range s.items {
+			fmt.Fprintf(&b, "  %-*s %s\n", c.NamePadding(), c.Name(), c.Short)
+		}
+	}
+	width := terminalStyle().Width
+	for _, s := range flagSections(cmd.LocalFlags()) {
+		set := pflag.NewFlagSet(s.title, pflag.ContinueOnError)
+		set.SortFlags = false
+		for _, f := range s.items {
+			set.AddFlag(f)
+		}
+		fmt.Fprintf(&b, "\n%s:\n%s", s.title, set.FlagUsagesWrapped(width))
+	}
+	if cmd.HasAvailableInheritedFlags() {
+		fmt.Fprintf(&b, "\nGlobal flags:\n%s", cmd.InheritedFlags().FlagUsagesWrapped(width))
+	}
+	if cmd.HasAvailableSubCommands() {
+		fmt.Fprintf(&b, "\nRun \"%s COMMAND --help\" for more information about a command.\n", cmd.CommandPath())
+	}
+	_, err := io.WriteString(cmd.OutOrStderr(), b.String())
+	return err
+}
+
+func useLine(cmd *cobra.Command) string {
+	if cmd.HasAvailableSubCommands() {
+		return cmd.CommandPath() + " COMMAND [flags]"
+	}
+	return cmd.UseLine()
+}
