@@ -88,7 +88,7 @@ fix: ## format, and what the linter can mend itself
 	gofmt -w cmd internal pkg test
 	go run $(LINTER) run --fix ./...
 
-# PAGE=docs/bench.md writes the last results' page, ONLY=pods,memory measures a part.
+# PAGE=docs/reference/benchmarks.md writes the last results' page, ONLY=pods,memory measures a part.
 # ONLY=density runs 500 pods on this machine.
 # ONLY=scale simulates a large cluster; NODES=n and PODS=n are its size.
 # ONLY=churn measures the memory that stays after 1,800 pods.
