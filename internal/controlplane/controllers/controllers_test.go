@@ -63,6 +63,11 @@ func start(t *testing.T) *cluster {
 		cancel()
 		t.Fatal(err)
 	}
+	for _, l := range loops {
+		if controllers.NameOf(l.Name) == "" {
+			t.Errorf("--controllers has no name for the loop %s", l.Name)
+		}
+	}
 	startInformers()
 	done := make(chan error, len(loops))
 	for _, l := range loops {

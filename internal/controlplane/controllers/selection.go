@@ -40,7 +40,7 @@ var controllerNames = map[string]string{
 	"pvcprotection":                       "persistentvolumeclaim-protection-controller",
 	"pvprotection":                        "persistentvolume-protection-controller",
 	"replicaset":                          "replicaset-controller",
-	"replicationcontroller":               "replicationcontroller-controller",
+	"replicationmanager":                  "replicationcontroller-controller",
 	"resourceclaim":                       "resourceclaim-controller",
 	"resourceclaimrelease":                "resourceclaim-controller",
 	"resourcequota_primary":               "resourcequota-controller",
