@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
 // MachineAnnotation of a Node is the address of its machine, where other machines reach
@@ -21,7 +23,7 @@ import (
 const MachineAnnotation = "proa.dev/machine-address"
 
 // KeyAnnotation of a Node is the public key by which other nodes encrypt packets to its pods.
-const KeyAnnotation = "proa.dev/wireguard-key"
+const KeyAnnotation = nodemeta.WireGuardKey
 
 // answerPeriod is how soon it is seen that a peer answers by the encrypted link. After answerChecks it
 // is looked at every addressPeriod.

@@ -6,8 +6,11 @@ import (
 	"net/netip"
 	"slices"
 
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
 // AddressRanges limits the addresses that nodes claim for themselves.
@@ -16,13 +19,15 @@ type AddressRanges struct {
 	Reserved []netip.Prefix // services and the server's own pods
 }
 
-// restrictNodeIdentity keeps a node from claiming the hostname, addresses or pod CIDR of another. Certificates, routes, load
-// balancers and local volumes rely on them. Only changes are checked, so a heartbeat never fails.
+// restrictNodeIdentity keeps a node from claiming the hostname, addresses, pod CIDR or WireGuard key of another.
+// Certificates, routes, load balancers and local volumes rely on them. Only changes are checked, so a heartbeat never fails.
 func restrictNodeIdentity(ctx context.Context, o NodeObjects, now, old *corev1.Node) error {
 	hostnames := hostnamesOf(now).Difference(hostnamesOf(old)).Delete(now.Name)
 	addresses := addressesOf(now).Difference(addressesOf(old))
 	setsCIDRs := len(old.Spec.PodCIDRs) == 0 && len(now.Spec.PodCIDRs) > 0 // validation rejects later changes
-	if len(hostnames) == 0 && len(addresses) == 0 && !setsCIDRs {
+	registers, key := old.Name == "", wireGuardKeyOf(now)
+	setsKey := key != wgtypes.Key{} && key != wireGuardKeyOf(old)
+	if len(hostnames) == 0 && len(addresses) == 0 && !setsCIDRs && !setsKey && !registers {
 		return nil
 	}
 	nodes, err := o.Nodes(ctx)
@@ -33,6 +38,12 @@ func restrictNodeIdentity(ctx context.Context, o NodeObjects, now, old *corev1.N
 	for _, other := range others {
 		if taken := hostnames.Intersection(hostnamesOf(other).Insert(other.Name)); len(taken) > 0 {
 			return fmt.Errorf("node %q cannot use the hostname %q of node %q", now.Name, sets.List(taken)[0], other.Name)
+		}
+		if registers && other.Labels[corev1.LabelHostname] == now.Name {
+			return fmt.Errorf("node %q cannot use the hostname label of node %q as its name", now.Name, other.Name)
+		}
+		if setsKey && key == wireGuardKeyOf(other) {
+			return fmt.Errorf("node %q cannot use the WireGuard key of node %q", now.Name, other.Name)
 		}
 	}
 	if setsCIDRs && o.Ranges.Pods != nil {
@@ -82,6 +93,13 @@ func (r AddressRanges) checkAddresses(node *corev1.Node, addresses sets.Set[neti
 		}
 	}
 	return nil
+}
+
+// wireGuardKeyOf returns the zero key if the node has no valid one. Keys are compared decoded, because base64 has
+// several spellings of one value.
+func wireGuardKeyOf(node *corev1.Node) wgtypes.Key {
+	key, _ := wgtypes.ParseKey(node.Annotations[nodemeta.WireGuardKey])
+	return key
 }
 
 func hostnamesOf(node *corev1.Node) sets.Set[string] {

@@ -22,6 +22,7 @@ func nodeWrites(t *testing.T, subresource string, obj, old runtime.Object) strin
 		Node: func(context.Context, string) (*corev1.Node, error) {
 			return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n", UID: "u"}}, nil
 		},
+		Nodes: func(context.Context) ([]*corev1.Node, error) { return nil, nil },
 	}).(admission.MutationInterface)
 	resource, operation := "pods", admission.Update
 	if _, is := obj.(*corev1.Node); is {
