@@ -114,8 +114,8 @@ func withReinvocation(chain admission.Interface) (admission.Interface, error) {
 	return plugins.NewFromPlugins([]string{name}, noConfig, admission.PluginInitializers{}, nil)
 }
 
-// informedNode returns a getter that finds a node as the scheduler has seen it, which is cheaper than a read of the store.
-// It asks the store for a node that the informer does not have yet.
+// informedNode returns a getter that reads a node from the informer cache shared with the scheduler, which is cheaper
+// than a storage read. It falls back to storage on a cache miss.
 func (s *Server) informedNode() func(context.Context, string) (*corev1.Node, error) {
 	nodes, stored := informer.Nodes(s.Informers()).Lister(), getter[*corev1.Node](s, "nodes")
 	return func(ctx context.Context, name string) (*corev1.Node, error) {
@@ -126,8 +126,8 @@ func (s *Server) informedNode() func(context.Context, string) (*corev1.Node, err
 	}
 }
 
-// quotaPlugin returns the ResourceQuota plugin. It is the last of the chain, so that a
-// request that another plugin refuses is not counted.
+// quotaPlugin returns the ResourceQuota plugin. It is the last of the chain, so that a request that another plugin
+// rejects is not counted.
 func (s *Server) quotaPlugin() (admission.Interface, error) {
 	plugin, counts, err := admit.ResourceQuota(time.Now, quota.ResourceClaims{
 		Classes: func() ([]*resourceapi.DeviceClass, error) {
@@ -149,8 +149,7 @@ func (s *Server) quotaPlugin() (admission.Interface, error) {
 	return plugin, plugin.ValidateInitialization()
 }
 
-// namespaceLifecycle refuses to create objects in a namespace that does not exist or is
-// being deleted.
+// namespaceLifecycle rejects the creation of objects in a namespace that does not exist or is being deleted.
 func (s *Server) namespaceLifecycle() (admission.Interface, error) {
 	l, err := lifecycle.NewLifecycle(sets.New(metav1.NamespaceDefault, metav1.NamespaceSystem, metav1.NamespacePublic))
 	if err != nil {

@@ -28,8 +28,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
 
-// policyPlugins returns the library's plugins by which users decide on requests: CEL
-// policies and webhooks, the mutating ones before the validating ones.
+// policyPlugins returns the k8s.io/apiserver plugins for user-defined admission: CEL policies and webhooks, mutating
+// before validating.
 func (s *Server) policyPlugins(a authorizer.Authorizer) ([]admission.Interface, error) {
 	config := rest.CopyConfig(s.LoopbackConfig())
 	config.ContentType, config.AcceptContentTypes = "application/json", "application/json"
@@ -44,7 +44,7 @@ func (s *Server) policyPlugins(a authorizer.Authorizer) ([]admission.Interface, 
 
 	var out []admission.Interface
 	for _, p := range []struct {
-		resource string // whose objects configure the plugin
+		resource string // the resource whose objects configure the plugin
 		create   func() (admission.Interface, error)
 	}{
 		{"mutatingadmissionpolicies", func() (admission.Interface, error) { return policymutating.NewPlugin(nil) }},

@@ -133,12 +133,12 @@ func (d *aggregatedDiscovery) updateGroupList() {
 	d.s.groups.set(fromAPIServices, versions)
 }
 
-// localAPIServicesDelay keeps the APIServices of local APIs out of the busy first
-// seconds. Nothing waits for them.
+// localAPIServicesDelay defers creating the APIServices of local APIs until after the busy startup. Nothing waits for
+// them.
 const localAPIServicesDelay = 2 * time.Second
 
-// maintainLocalAPIServices creates and deletes the APIService objects that stand for
-// APIs of this server, until ctx ends.
+// maintainLocalAPIServices creates and deletes the APIService objects that stand for APIs of this server, until ctx is
+// canceled.
 func (s *Server) maintainLocalAPIServices(ctx context.Context) {
 	defer s.signalChanges(ctx, s.definitionsChanged, apiServices)() // one that is deleted is created again
 	for wait := localAPIServicesDelay; ; wait = 0 {

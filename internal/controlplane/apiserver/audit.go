@@ -19,11 +19,11 @@ import (
 	auditwebhook "k8s.io/apiserver/plugin/pkg/audit/webhook"
 )
 
-// Audit says which requests are audited and where audit events are written.
+// Audit configures which requests are audited and where audit events are written.
 type Audit struct {
 	PolicyFile string // an audit.k8s.io/v1 Policy; "" turns auditing off
 
-	LogFile    string // one JSON object a line; "-" is standard output, "" no file
+	LogFile    string // one JSON object per line; "-" is standard output, "" disables the log
 	LogDays    int    // rotated files are deleted after this many days; 0: never
 	LogBackups int    // how many rotated files are kept; 0: all
 	LogMiB     int    // size at which the file is rotated; 0: never

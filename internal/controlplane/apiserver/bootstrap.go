@@ -20,8 +20,7 @@ import (
 // systemNamespaces are created in every cluster.
 var systemNamespaces = []string{metav1.NamespaceDefault, metav1.NamespaceSystem, metav1.NamespacePublic, corev1.NamespaceNodeLease}
 
-// bootstrapWorkers is how many objects are written at a time; etcd commits them to disk
-// together.
+// bootstrapWorkers is the number of concurrent writes; etcd batches them into one disk commit.
 const bootstrapWorkers = 16
 
 // bootstrap creates the objects that must exist before the first client connects.
@@ -109,7 +108,7 @@ func (s *Server) bootstrapRoles(ctx context.Context) error {
 	return s.awaitRoles(ctx, roles, bindings)
 }
 
-// awaitRoles returns when the authorizer knows the roles and their bindings, which it learns by watches.
+// awaitRoles blocks until the roles and bindings appear in the authorizer's informer caches.
 func (s *Server) awaitRoles(ctx context.Context, roles []rbacv1.ClusterRole, bindings []rbacv1.ClusterRoleBinding) error {
 	return poll(ctx, func() bool {
 		for i := range roles {

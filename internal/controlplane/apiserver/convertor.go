@@ -8,9 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// patchConvertor is the convertor of strategic merge patches and of the field manager. It leaves the managed fields out
-// of the stored object that they work on. A patch would decode and encode them, though they are the larger part of a running
-// pod, and the field manager takes the stored ones anyway, unless a request has its own.
+// patchConvertor is the convertor for strategic merge patches and the field manager. It strips managedFields from the
+// stored object they work on. Otherwise every patch would decode and encode them, although they are most of a running
+// pod's size and the field manager uses the stored ones anyway, unless the request sets its own.
 type patchConvertor struct{ runtime.ObjectConvertor }
 
 func (c patchConvertor) ConvertToVersion(in runtime.Object, target runtime.GroupVersioner) (runtime.Object, error) {
@@ -21,7 +21,7 @@ func (c patchConvertor) ConvertToVersion(in runtime.Object, target runtime.Group
 	if typed, ok := out.(metav1.ObjectMetaAccessor); !ok || typed.GetObjectMeta().GetManagedFields() == nil {
 		return out, nil
 	}
-	shallow := reflect.New(reflect.TypeOf(out).Elem()) // out may be in itself
+	shallow := reflect.New(reflect.TypeOf(out).Elem()) // copy, because out may alias in
 	shallow.Elem().Set(reflect.ValueOf(out).Elem())
 	shallow.Interface().(metav1.Object).SetManagedFields(nil)
 	return shallow.Interface().(runtime.Object), nil

@@ -42,8 +42,8 @@ func (s *Server) newCustomResourceServer(g *genericserver.Config) (*extensionser
 			AuthResolverWrapper:  webhook.NewDefaultAuthenticationInfoResolverWrapper(nil, nil, s.LoopbackConfig(), tracing.NewNoopTracerProvider()),
 		},
 	}
-	// A path that is unknown is answered with 503 until all paths are known, and with
-	// 404 from then on: controllers take a 404 for "deleted".
+	// Unknown paths return 503 until all paths are registered, and 404 only after that, because controllers interpret a
+	// 404 as "deleted".
 	unknownPath := notfoundhandler.New(s.scheme.Codecs, filters.NoMuxAndDiscoveryIncompleteKey)
 	crds, err := config.Complete().New(genericserver.NewEmptyDelegateWithCustomHandler(unknownPath))
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *Server) watchCustomGroups(changed func()) error {
 	update := func() {
 		now := time.Now()
 		s.definitionChangeAt.Store(&now)
-		if all, err := informer.Lister().List(labels.Everything()); err == nil { // a lister in memory has no errors
+		if all, err := informer.Lister().List(labels.Everything()); err == nil { // an in-memory lister never fails
 			s.groups.set(fromCustomResources, customGroups(all))
 			changed()
 		}

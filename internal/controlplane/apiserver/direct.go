@@ -18,8 +18,9 @@ import (
 // loopbackUser is the user of LoopbackConfig.
 var loopbackUser = &user.DefaultInfo{Name: user.APIServerUser, Groups: []string{user.SystemPrivilegedGroup, user.AllAuthenticated}}
 
-// Binder returns a function that has the effect of a request for pods/binding by a client of LoopbackConfig, with its admission,
-// at two thirds of the cost (docs/adr/0007). It may change the binding. Binder returns nil while requests are audited.
+// Binder returns a fast path equivalent to a pods/binding request from a LoopbackConfig client, including admission, at
+// two thirds of the cost (docs/adr/0007). The function may modify the binding. Binder returns nil if auditing is
+// enabled.
 func (s *Server) Binder() func(context.Context, *corev1.Binding) error {
 	own := s.ownWrites.Load()
 	if own == nil {

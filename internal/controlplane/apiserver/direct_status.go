@@ -18,8 +18,8 @@ import (
 // statusTimeout limits the update of a status, as the handlers do for a request.
 const statusTimeout = 30 * time.Second
 
-// PodStatusUpdater is like Binder, for a request that gives a pod a new status: it fails if the pod has changed since its
-// resource version. The function changes neither argument. manager is the writer's name in the managed fields.
+// PodStatusUpdater is like Binder, for pod status updates. The returned function fails if the pod's resource version is
+// stale, and modifies neither argument. manager is the field manager name.
 func (s *Server) PodStatusUpdater(manager string) (func(context.Context, *corev1.Pod, *corev1.PodStatus) (*corev1.Pod, error), error) {
 	own := s.ownWrites.Load()
 	if own == nil {

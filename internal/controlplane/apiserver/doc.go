@@ -5,7 +5,7 @@
 //
 // The package of an API group (core, apps, batch …) describes its resources as values of
 // package resource. Package registry creates their storage, package routing their
-// routes and discovery. What is more than storing objects has its own package: subresource
+// routes and discovery. Everything beyond object storage has its own package: subresource
 // (binding, eviction, exec, scale …), authn, authz, admit (admission), alloc (cluster IPs and
 // node ports), aggregation, openapi.
 //

@@ -5,8 +5,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// prepareFirstPod converts a pod as a patch does. The library remembers the name of each field that it has converted,
-// and copies all that it has remembered for each new one, which the first pod would wait 25 ms for.
+// prepareFirstPod warms the unstructured converter's field cache by converting a pod as a patch does. The cache is
+// copied for every new field, which would delay the first pod by 25 ms.
 func prepareFirstPod() {
 	if fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(usualPod()); err == nil {
 		_ = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &v1.Pod{})

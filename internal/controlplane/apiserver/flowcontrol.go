@@ -24,8 +24,8 @@ const (
 // concurrency requests at the same time.
 func (s *Server) newFlowControl(concurrency int) (flowcontrol.Interface, error) {
 	config := s.LoopbackConfig()
-	// The dispatcher writes the status of its objects without a context, and would go on
-	// trying after the server has ended.
+	// The dispatcher writes the status of its objects without a context, and would keep retrying after the server
+	// stops.
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(r *http.Request) (*http.Response, error) {
 			if err := s.lifetime.Err(); err != nil {
@@ -84,9 +84,8 @@ func (s *Server) bootstrapFlowControl(ctx context.Context) error {
 	return g.Wait()
 }
 
-// updateSpec sets have to want if the object is updated automatically, which its
-// annotation says, or for an object without it the fact that nobody has changed it.
-// It reports whether anything changed.
+// updateSpec sets have to want if the object is auto-updated: it is mandatory, its annotation enables that, or it has
+// no annotation and was never modified. It reports whether anything changed.
 func updateSpec[T any](obj metav1.Object, mandatory bool, have, want *T) bool {
 	annotations := obj.GetAnnotations()
 	auto, err := strconv.ParseBool(annotations[flowcontrolv1.AutoUpdateAnnotationKey])

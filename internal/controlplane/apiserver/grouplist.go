@@ -9,7 +9,7 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/discovery"
 )
 
-// groupSource says where groups that are added and removed at run time come from.
+// groupSource identifies the origin of groups that are added and removed at run time.
 type groupSource string
 
 const (
@@ -64,7 +64,7 @@ func (l *groupList) set(source groupSource, versions map[string][]string) {
 	}
 }
 
-// aggregatedGroup returns a group that an APIService brings.
+// aggregatedGroup returns a group provided by an APIService.
 func (l *groupList) aggregatedGroup(name string) (metav1.APIGroup, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 
 var errNotFinished = errors.New("not finished")
 
-// startChecks returns the health checks that upstream has for the steps of its start.
-// Monitoring asks for them by name; each reports the step here that does the same.
+// startChecks returns health checks named after upstream's startup hooks, because monitoring queries them by name. Each
+// reports the equivalent startup step of this server.
 func (s *Server) startChecks() []healthz.HealthChecker {
 	steps := []struct {
 		done  <-chan struct{}

@@ -33,8 +33,8 @@ func (f storeInformers) Informer(r schema.GroupVersionResource) cache.SharedInde
 	return f.s.informer(r)
 }
 
-// The groups and resources that admission, authorization and flow control request informers for. They ask client-go's
-// factory, which makes informers that send requests, unless it has one already.
+// The groups and resources whose informers admission, authorization and flow control use. They are registered in
+// advance, because client-go's factory would otherwise create informers that send API requests.
 var (
 	chainGroups    = []string{"admissionregistration.k8s.io", "flowcontrol.apiserver.k8s.io", "rbac.authorization.k8s.io"}
 	chainResources = []string{"namespaces", "resourcequotas"}
@@ -50,8 +50,8 @@ func (s *Server) buildInformers() {
 	}
 }
 
-// informer returns the shared informer of a resource, or nil if there can be none. It reads the store, except for a
-// version that the handlers convert to.
+// informer returns the shared informer of a resource, or nil if it cannot have one. The informer reads storage
+// directly, except for versions that require conversion by the handlers.
 func (s *Server) informer(gvr schema.GroupVersionResource) cache.SharedIndexInformer {
 	_, converted := hubs[gvr]
 	for _, r := range s.config.Resources {
@@ -74,8 +74,8 @@ func (s *Server) newInformer(resource string) cache.SharedIndexInformer {
 	return i
 }
 
-// forCache returns an object as informers keep it: with its own type, and without the managed fields, which no
-// component reads and which are a large part of it.
+// forCache prepares an object for an informer cache: it unwraps it to its concrete type and strips managedFields, which
+// are large and which no component reads.
 func forCache(obj any) (any, error) {
 	if shared, ok := obj.(runtime.CacheableObject); ok {
 		obj = shared.GetObject()
@@ -86,7 +86,7 @@ func forCache(obj any) (any, error) {
 	return obj, nil
 }
 
-// watchStore lists and watches one of the server's own stores, past the handler chain. The object of an event may be a
+// watchStore lists and watches one of the server's stores, bypassing the handler chain. An event's object may be a
 // runtime.CacheableObject, which the watch cache shares between watchers.
 func (s *Server) watchStore(resource string) *cache.ListWatch {
 	return &cache.ListWatch{

@@ -133,7 +133,8 @@ func (s *Server) typeOf(info *request.RequestInfo) reflect.Type {
 	return reflect.TypeOf(storage.New()).Elem()
 }
 
-// roomyCreater is what the library calls first in the goroutine that creates an object.
+// roomyCreater grows the goroutine's stack up front. It is the first call that the library makes in the goroutine that
+// creates an object.
 type roomyCreater struct{ runtime.ObjectCreater }
 
 func (c roomyCreater) New(kind schema.GroupVersionKind) (runtime.Object, error) {

@@ -27,8 +27,8 @@ const (
 	kubernetesPort = 443
 	httpsName      = "https"
 
-	// kubernetesSyncInterval is how often changes by others are undone. A check that finds
-	// none costs a few map look-ups.
+	// kubernetesSyncInterval is how often external changes are reverted. A check that finds none costs a few map
+	// lookups.
 	kubernetesSyncInterval = 10 * time.Second
 )
 
@@ -48,7 +48,7 @@ func (s *Server) ensureServiceCIDR(ctx context.Context) error {
 	})
 }
 
-// maintainKubernetesService restores the Service and its endpoints until ctx ends.
+// maintainKubernetesService restores the Service and its endpoints until ctx is canceled.
 func (s *Server) maintainKubernetesService(ctx context.Context) {
 	tick := time.NewTicker(kubernetesSyncInterval)
 	defer tick.Stop()
@@ -125,9 +125,8 @@ func (s *Server) kubernetesServiceObject(port int32) *corev1.Service {
 	}
 }
 
-// serverAddresses returns the sorted addresses of all servers that pods can reach, and a
-// channel that is closed when they change. The API refuses loopback addresses in endpoints;
-// without a reachable address there are no endpoints.
+// serverAddresses returns the sorted addresses of all servers that pods can reach, and a channel that is closed when
+// they change. The API rejects loopback addresses in endpoints; without a reachable address there are no endpoints.
 func (s *Server) serverAddresses() (addrs []netip.Addr, changed <-chan struct{}) {
 	if s.config.ServerAddresses != nil {
 		addrs, changed = s.config.ServerAddresses()

@@ -8,9 +8,8 @@ import (
 	metricsfeatures "k8s.io/component-base/metrics/features"
 )
 
-// enableNativeHistograms makes histograms available in Prometheus' native form besides the classic
-// one, as the feature gate says. It must come before the first histogram is registered. The registry
-// belongs to the process.
+// enableNativeHistograms exposes Prometheus native histograms alongside classic ones, subject to the feature gate. It
+// must run before the first histogram is registered. The registry is process-wide.
 var enableNativeHistograms = sync.OnceFunc(func() {
 	utilruntime.Must(metricsfeatures.AddFeatureGates(utilfeature.DefaultMutableFeatureGate))
 	metricsfeatures.ApplyFeatureGates(utilfeature.DefaultFeatureGate)

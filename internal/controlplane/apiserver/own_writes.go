@@ -12,20 +12,20 @@ import (
 	genericfilters "k8s.io/apiserver/pkg/server/filters"
 )
 
-// ownWrites serves the writes of the server's own components to built-in resources, past the filters that would do nothing for
-// them: their user is known, may do everything and is exempt from flow control (docs/adr/0007). Admission, validation, managed
-// fields and the metrics of requests belong to the handlers behind the filters.
+// ownWrites is a fast path for writes to built-in resources by in-process components. It skips the filters that are
+// no-ops for them: their user is already authenticated, fully authorized and exempt from flow control (docs/adr/0007).
+// Admission, validation, managed fields and request metrics still apply, because the handlers implement them.
 type ownWrites struct {
 	resolver    request.RequestInfoResolver
 	longRunning request.LongRunningRequestCheck
 	builtIn     func(*request.RequestInfo) bool
 	next        http.Handler
 
-	admission admission.Interface // for create, as is objects
+	admission admission.Interface // this and objects are used by create
 	objects   admission.ObjectInterfaces
 }
 
-// newOwnWrites returns nil while requests are audited, which a filter does.
+// newOwnWrites returns nil if auditing is enabled, because the fast path would skip the audit filter.
 func (s *Server) newOwnWrites(c *genericserver.Config) *ownWrites {
 	if c.AuditBackend != nil {
 		return nil
@@ -42,10 +42,10 @@ func (s *Server) newOwnWrites(c *genericserver.Config) *ownWrites {
 	}
 }
 
-// writeVerbs are the verbs whose handlers limit their own time, and answer with one object.
+// writeVerbs are the verbs whose handlers enforce their own timeout and respond with a single object.
 var writeVerbs = []string{"create", "update", "patch", "delete"}
 
-// handlerFor returns the handler of a request of a user; nil if it must pass all filters.
+// handlerFor returns the fast path handler for a user's request, or nil if the request must pass all filters.
 func (o *ownWrites) handlerFor(r *http.Request, u user.Info) http.Handler {
 	if r.Method == http.MethodGet || !slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup) || r.Header.Get("Impersonate-User") != "" {
 		return nil

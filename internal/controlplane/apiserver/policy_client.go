@@ -9,10 +9,10 @@ import (
 	"k8s.io/client-go/openapi"
 )
 
-// policyClient is the client of the admission plugins. The one of mutating policies asks for the index of the OpenAPI
-// documents every five seconds, and for the index each document that has changed is made anew. While many custom
-// resources are being defined, that took a fifth of the CPU time. So the plugin gets the last index until the definitions
-// have settled, unless there is a policy that may need a new one.
+// policyClient is the client of the admission plugins. The mutating policy plugin fetches the OpenAPI index every five
+// seconds, which rebuilds every changed document and can take a fifth of the CPU time while many CRDs are being
+// created. The plugin therefore gets a cached index until the CRDs have settled, unless a policy exists that may need a
+// fresh one.
 type policyClient struct {
 	kubernetes.Interface
 	unsettled func() bool
@@ -48,7 +48,7 @@ func (s *settledOpenAPI) Paths() (map[string]openapi.GroupVersion, error) {
 	return paths, err
 }
 
-// settlingTime is how long no definition has changed when they have settled.
+// settlingTime is how long CRDs must be unchanged to count as settled.
 const settlingTime = 5 * time.Second
 
 // schemasUnsettled reports whether definitions of custom resources are being changed, and no mutating policy exists.

@@ -10,8 +10,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Ready is closed when every request can be answered: the default objects exist
-// and all API paths are known, those of custom resources included.
+// Ready is closed when the server can serve every request: the default objects exist and all API paths are registered,
+// including those of custom resources.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
 // Bootstrapped is closed when the default roles exist too; /readyz succeeds from then on.
@@ -26,7 +26,7 @@ func (s *Server) Run(parent context.Context) error {
 	var wg sync.WaitGroup
 	defer func() {
 		cancel(nil)
-		close(s.stopped) // ends the informers of policies' parameters, for which Shutdown waits too
+		close(s.stopped) // stops the policy parameter informers, which Shutdown also waits for
 		s.crds.Informers.Shutdown()
 		s.informers.Shutdown()
 		wg.Wait()
@@ -51,7 +51,7 @@ func (s *Server) Run(parent context.Context) error {
 		}
 	})
 	err := prepared.RunWithContext(ctx)
-	if err == nil && parent.Err() == nil { // it did not end because the caller asked for it
+	if err == nil && parent.Err() == nil { // it stopped although the caller did not cancel it
 		err = context.Cause(ctx)
 	}
 	if err != nil {
@@ -60,12 +60,12 @@ func (s *Server) Run(parent context.Context) error {
 	return nil
 }
 
-// startWriteInterval is how long a start waits for somebody to write; most are over by then.
+// startWriteInterval is the interval of writeUntilStarted. Most startups finish before the first write.
 const startWriteInterval = 500 * time.Millisecond
 
-// writeUntilStarted changes a key of etcd from time to time while the server starts. Reads from a watch cache wait
-// until etcd says that the cache has seen all. It does not say so before something was written after the last watch
-// began, and while a server starts there may be nobody else who writes.
+// writeUntilStarted periodically writes an etcd key during startup. Reads from a watch cache block until an etcd
+// progress notification confirms that the cache is current. etcd sends none until something is written after the last
+// watch began, and during startup there may be no other writer.
 func (s *Server) writeUntilStarted(ctx context.Context) {
 	tick := time.NewTicker(startWriteInterval)
 	defer tick.Stop()
@@ -81,9 +81,8 @@ func (s *Server) writeUntilStarted(ctx context.Context) {
 	}
 }
 
-// fillCaches reads what is stored into the watch caches, starts the informers and
-// waits for the CustomResourceDefinitions. The start hooks of the library poll for
-// those every 100 ms; they run afterwards and find them at the first look.
+// fillCaches fills the watch caches, starts the informers and waits for the CRD informer to sync. The library's
+// post-start hooks poll for that every 100 ms; because they run afterwards, their first poll succeeds.
 func (s *Server) fillCaches(ctx context.Context) error {
 	if err := s.backend.WaitReady(ctx); err != nil {
 		return s.explainUnreadable(err)
@@ -97,13 +96,13 @@ func (s *Server) fillCaches(ctx context.Context) error {
 	return nil
 }
 
-// bootstrapAndMaintain creates the objects that every cluster has, declares the
-// server ready, and keeps the server's own objects up to date until ctx ends.
+// bootstrapAndMaintain creates the objects that every cluster has, declares the server ready, and keeps the server's
+// own objects up to date until ctx is canceled.
 func (s *Server) bootstrapAndMaintain(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer func() {
-		cancel() // after an error the others would go on for ever
+		cancel() // after an error, the other goroutines would run forever
 		wg.Wait()
 	}()
 	wg.Go(func() { s.aggregator.Run(ctx) })
@@ -132,8 +131,8 @@ func (s *Server) bootstrapAndMaintain(ctx context.Context) error {
 	return nil
 }
 
-// pollInterval is how often poll looks at what gives no signal, such as the library's
-// start hooks, which have only a health check.
+// pollInterval is the interval for polling conditions that have no signal, such as the library's post-start hooks,
+// which expose only a health check.
 const pollInterval = 2 * time.Millisecond
 
 // poll returns when done reports true.
@@ -153,9 +152,8 @@ func poll(ctx context.Context, done func() bool) error {
 // customResourceHooks are the checks of the hooks that publish custom resources.
 var customResourceHooks = []string{"poststarthook/start-apiextensions-controllers", "poststarthook/crd-informer-synced"}
 
-// waitForPaths returns when no API path can be missing any more: the start hooks,
-// which publish custom resources, have finished, and the aggregator knows which
-// APIs are served elsewhere.
+// waitForPaths blocks until all API paths are registered: the post-start hooks that publish custom resources have
+// finished, and the aggregator has synced.
 func (s *Server) waitForPaths(ctx context.Context) error {
 	select {
 	case <-s.aggregator.Synced():

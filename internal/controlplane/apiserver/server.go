@@ -43,14 +43,14 @@ type Server struct {
 	stores    map[string]*registry.Store // by "resource.group"; read-only once New has returned
 	client    kubernetes.Interface       // in process, as system:apiserver
 	informers informers.SharedInformerFactory
-	mapper    apimeta.RESTMapper // by discovery, at the first use
+	mapper    apimeta.RESTMapper // discovery-based, initialized lazily
 	rbac      *authz.RBAC
 	issuer    *token.Issuer
 	tokens    *token.Authenticator
 	nodePorts *alloc.Ports
 	lookup    token.Stores // set when the stores have been created
 	handler   deferredHandler
-	ownWrites atomic.Pointer[ownWrites] // nil until the handler is set, and with an audit log
+	ownWrites atomic.Pointer[ownWrites] // nil until the handler is set, and if auditing is enabled
 	router    routing.Router
 	serving   servingCert
 
@@ -60,13 +60,13 @@ type Server struct {
 	builtinVersions    map[schema.GroupVersion]publishedVersion // built-in group versions; read-only once New has returned
 	aggregator         *aggregation.Aggregator
 	definitionsChanged chan struct{}             // buffered: one pending signal
-	definitionChangeAt atomic.Pointer[time.Time] // when the last one has changed; nil: none has
+	definitionChangeAt atomic.Pointer[time.Time] // time of the last CRD change; nil if there was none
 	ready              chan struct{}
 	bootstrapped       chan struct{} // closed when the default roles exist too
-	pathsKnown         chan struct{} // closed when no API path can be missing any more
-	stopped            chan struct{} // closed when all requests are answered
+	pathsKnown         chan struct{} // closed when all API paths are registered
+	stopped            chan struct{} // closed when all requests have completed
 	lifetime           context.Context
-	endLifetime        context.CancelFunc // ends lifetime
+	endLifetime        context.CancelFunc // cancels lifetime
 }
 
 // New creates a server. When it returns, clients of LoopbackConfig may be created;
@@ -96,7 +96,7 @@ func (s *Server) build(context.Context) (err error) {
 		return err
 	}
 	s.converter = openapi.NewConverter(s.scheme.Scheme)
-	go func() { // uses the processor that is free until the server runs
+	go func() { // uses a CPU that is idle until the server runs
 		_ = s.converter.Warm() // Run reports the error
 		prepareFirstPod()
 	}()
@@ -195,8 +195,8 @@ func (s *Server) signalDefinitionsChanged() {
 // its own UserAgent: managedFields shows it as the writer.
 func (s *Server) LoopbackConfig() *rest.Config {
 	c := s.ConfigFor(user.APIServerUser, user.SystemPrivilegedGroup)
-	// By this user agent the library goes on to serve the client while the server stops. Requests that still run depend on it, such as those that
-	// look for a namespace.
+	// The library keeps serving this user agent during shutdown. In-flight requests depend on that, for example to look
+	// up a namespace.
 	c.UserAgent = "kube-apiserver/" + version.Kubernetes
 	return c
 }

@@ -67,8 +67,8 @@ func (s *Server) serviceRanges(ctx context.Context) ([]netip.Prefix, error) {
 	return ranges, nil
 }
 
-// repairNodePorts makes the record of allocated node ports agree with the Services, unless
-// another server may be creating one.
+// repairNodePorts reconciles the node port allocations with the Services. It does nothing with multiple servers,
+// because another one may be creating a Service.
 func (s *Server) repairNodePorts(ctx context.Context) error {
 	if all, _ := s.serverAddresses(); len(all) > 1 {
 		return nil

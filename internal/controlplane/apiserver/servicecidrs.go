@@ -20,8 +20,7 @@ const serviceCIDRsResource = "servicecidrs.networking.k8s.io"
 // retryDelay is the delay before something that failed is tried again.
 const retryDelay = time.Second
 
-// maintainServiceCIDRs keeps the conditions and finalizers of ServiceCIDR objects up to
-// date until ctx ends.
+// maintainServiceCIDRs keeps the conditions and finalizers of ServiceCIDR objects up to date until ctx is canceled.
 func (s *Server) maintainServiceCIDRs(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	defer s.signalChanges(ctx, changed, serviceCIDRsResource, addressesResource)()
@@ -44,8 +43,8 @@ func (s *Server) maintainServiceCIDRs(ctx context.Context) {
 	}
 }
 
-// signalChanges sends to changed, which has a buffer of one, after every change of an
-// object of the resources, until ctx ends. wait returns when all watches have ended.
+// signalChanges sends to changed, which has a buffer of one, after every change of an object of the resources, until
+// ctx is canceled. wait returns when all watches have ended.
 func (s *Server) signalChanges(ctx context.Context, changed chan<- struct{}, resources ...string) (wait func()) {
 	var watches sync.WaitGroup
 	for _, r := range resources {
@@ -77,8 +76,8 @@ func (s *Server) signalWhileWatching(ctx context.Context, changed chan<- struct{
 	}
 }
 
-// syncServiceCIDRs carries out what servicecidr.Decide says. It returns when to call it
-// again though nothing has changed; 0 means never.
+// syncServiceCIDRs applies the decisions of servicecidr.Decide. It returns the delay after which to requeue even
+// without a change; 0 means never.
 func (s *Server) syncServiceCIDRs(ctx context.Context) (again time.Duration, err error) {
 	all, err := list[*networkingv1.ServiceCIDR](ctx, s, serviceCIDRsResource, "")
 	if err != nil {

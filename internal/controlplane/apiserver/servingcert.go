@@ -17,8 +17,8 @@ type servingCert struct {
 
 var _ dynamiccertificates.CertKeyContentProvider = (*servingCert)(nil)
 
-// SetServingCert replaces the server's certificate and key (PEM). New connections get the
-// new one; those that exist go on.
+// SetServingCert replaces the server's certificate and key (PEM). New connections use the new certificate; existing
+// ones are unaffected.
 func (s *Server) SetServingCert(cert, key []byte) error {
 	if _, err := tls.X509KeyPair(cert, key); err != nil {
 		return fmt.Errorf("serving certificate: %w", err)

@@ -148,7 +148,7 @@ func (s *Server) addIdentity(all storageByVersion) {
 	all.add(authorization, "selfsubjectrulesreviews", review.SelfRules(s.rbac))
 }
 
-// preventEscalation has writes of roles and bindings checked for privilege escalation.
+// preventEscalation enables the privilege escalation check on writes of roles and bindings.
 func (s *Server) preventEscalation() {
 	guard := authz.EscalationGuard{RBAC: s.rbac, Authorizer: s.generic.Authorizer}
 	for _, name := range []string{"roles", "clusterroles", "rolebindings", "clusterrolebindings"} {

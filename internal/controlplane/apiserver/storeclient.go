@@ -66,11 +66,11 @@ func ensureThrough[T runtime.Object](ctx context.Context, d storeClient, resourc
 	})
 }
 
-// answerInterval is the time between two tries of untilAnswered.
+// answerInterval is the retry interval of untilAnswered.
 const answerInterval = 200 * time.Millisecond
 
-// untilAnswered calls f again as long as it fails because etcd or a watch cache is too slow, as on a small machine that has much
-// to do while a server starts.
+// untilAnswered retries f while it fails because etcd or a watch cache is too slow, as happens on a small, busy host
+// during startup.
 func untilAnswered(ctx context.Context, f func() error) error {
 	for {
 		err := f()

@@ -13,14 +13,13 @@ import (
 // EtcdServerName is the DNS name in the certificates of etcd's members.
 const EtcdServerName = "etcd"
 
-// EtcdFiles are the files with which the etcd members of several servers know each other.
-// They have a CA of their own, because whoever has a certificate of it may change all of the
-// cluster's state.
+// EtcdFiles are the TLS files with which etcd members authenticate each other. They use a dedicated CA, because any
+// certificate it signs grants write access to all cluster state.
 type EtcdFiles struct{ CA, Cert, Key string }
 
-// OpenEtcd returns the files of this member. The CA is the one in dir, where several servers
-// keep it. A cluster with one server has none there: its CA is made in run, which a reboot
-// empties, and KeepEtcd stores it when another server is to join.
+// OpenEtcd returns this member's TLS files. It uses the CA in dir, where high-availability clusters persist it. A
+// single-server cluster has none there: its CA is created in run, which a reboot clears, and KeepEtcd persists it when
+// another server is about to join.
 func OpenEtcd(dir, run string) (EtcdFiles, error) {
 	if _, err := os.Stat(filepath.Join(dir, etcdCA+".key")); err != nil {
 		dir = run
@@ -52,12 +51,12 @@ func OpenEtcd(dir, run string) (EtcdFiles, error) {
 
 const etcdCA = "etcd-ca"
 
-// KeepEtcd stores the CA of etcd's members in dir unless it is there.
+// KeepEtcd copies the etcd CA from run to dir, unless dir already has it.
 func KeepEtcd(dir, run string) error {
 	if _, err := os.Stat(filepath.Join(dir, etcdCA+".key")); err == nil {
 		return nil
 	}
-	for _, extension := range []string{".crt", ".key"} { // the key is the last: it says that both are there
+	for _, extension := range []string{".crt", ".key"} { // write the key last: its presence implies that both files exist
 		data, err := os.ReadFile(filepath.Join(run, etcdCA+extension))
 		if err != nil {
 			return err

@@ -6,7 +6,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/quantity"
 )
 
-// bandwidth is the value of the capability of that name, in bits and bits per second.
+// bandwidth is the argument of the CNI "bandwidth" capability. Rates are in bits per second, bursts in bits.
 type bandwidth struct {
 	IngressRate  uint64 `json:"ingressRate,omitempty"`
 	IngressBurst uint64 `json:"ingressBurst,omitempty"`
@@ -14,8 +14,8 @@ type bandwidth struct {
 	EgressBurst  uint64 `json:"egressBurst,omitempty"`
 }
 
-// bandwidthOf returns what the annotations kubernetes.io/ingress-bandwidth and
-// kubernetes.io/egress-bandwidth ask for; nil without them.
+// bandwidthOf returns the limits set by the kubernetes.io/ingress-bandwidth and kubernetes.io/egress-bandwidth
+// annotations, or nil if there are none.
 func bandwidthOf(annotations map[string]string) *bandwidth {
 	rate := func(name string) uint64 {
 		q, err := quantity.Parse(annotations["kubernetes.io/"+name+"-bandwidth"])

@@ -1,10 +1,11 @@
-// Package cni attaches pods to the network by CNI plugins, in place of internal/network/podnet.
+// Package cni attaches pods to the network with CNI plugins, as an alternative to internal/network/podnet.
 //
-// In: a folder of network configurations, of which the first by name counts, as for other
-// container runtimes; folders of plugins. Out: what the plugins make, and the pod's addresses.
-// State: a file for each attached sandbox, written before the first plugin runs, so that what a
-// crash has interrupted is removed by the same plugins with the same configuration. The files
-// outlive a reboot, as the plugins' own records of used addresses do.
+// Its inputs are the plugin directories and a directory of network configurations. As in other container runtimes, the
+// first configuration by file name is used. Its outputs are whatever the plugins set up and the pod's addresses.
+//
+// Each attached sandbox has a state file, written before the first plugin runs, so that an attachment interrupted by a
+// crash is torn down by the same plugins with the same configuration. The files survive a reboot, like the plugins' own
+// IPAM records.
 //
 //	Attach ─▶ file ─▶ ADD of each plugin ─▶ file with the addresses
 //	Detach ─▶ DEL of each plugin, in reverse ─▶ no file

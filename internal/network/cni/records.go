@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// record is what a sandbox was attached with. Later versions read it.
+// record is the persisted configuration that a sandbox was attached with. Later releases must be able to read it.
 type record struct {
 	PluginDirs []string           `json:"pluginDirs"`
 	Network    network            `json:"network"`
@@ -54,7 +54,7 @@ func (r record) live() bool {
 	return unix.Statfs(r.Runtime.NetNS, &fs) == nil && fs.Type == unix.NSFS_MAGIC
 }
 
-// records has a file for each sandbox, and below results those that libcni keeps for plugins.
+// records stores one file per sandbox. libcni caches plugin results in the "results" subdirectory.
 type records struct{ dir string }
 
 func (s records) path(sandboxID string) string { return filepath.Join(s.dir, sandboxID+".json") }
@@ -100,8 +100,8 @@ func (s records) plugins(dirs []string) *libcni.CNIConfig {
 	return libcni.NewCNIConfigWithCacheDir(dirs, s.dir, nil)
 }
 
-// check returns an error if the plugins find the sandbox's network damaged. Networks before
-// version 0.4.0 of the specification can't be checked.
+// check runs CNI CHECK and returns an error if the sandbox's network is broken. Networks older than CNI 0.4.0 do not
+// support CHECK and always pass.
 func (s records) check(ctx context.Context, r record) error {
 	list, err := r.Network.list()
 	if err == nil {
@@ -119,7 +119,7 @@ func (s records) detach(ctx context.Context, r record) error {
 		return err
 	}
 	if !r.live() {
-		r.Runtime.NetNS = "" // plugins then release what is not in the namespace
+		r.Runtime.NetNS = "" // plugins then release only the resources outside the namespace
 	}
 	if err := s.plugins(r.PluginDirs).DelNetworkList(ctx, list, &r.Runtime); err != nil {
 		return fmt.Errorf("CNI network %s: %w", list.Name, err)

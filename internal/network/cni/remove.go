@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// Attached returns how many sandboxes with a record in stateDir have not ended.
+// Attached returns the number of sandboxes recorded in stateDir whose network namespace still exists.
 func Attached(stateDir string) (sandboxes int) {
 	all, _ := records{stateDir}.all() // those that can't be read are logged by New
 	for _, r := range all {
@@ -18,8 +18,8 @@ func Attached(stateDir string) (sandboxes int) {
 	return sandboxes
 }
 
-// PrepareDetach returns a function that detaches all sandboxes with a record in stateDir. Until that is called it
-// keeps their network namespaces open, so that the plugins find them although the pods have ended in between.
+// PrepareDetach returns a function that detaches all sandboxes recorded in stateDir. Their network namespaces are held
+// open until it is called, so the plugins can still enter them after the pods have exited.
 func PrepareDetach(stateDir string) (detach func(context.Context) error) {
 	s := records{stateDir}
 	all, err := s.all()

@@ -1,8 +1,7 @@
-// Package conntrack removes UDP flows that lead to the wrong place.
+// Package conntrack deletes stale UDP conntrack entries.
 //
-// UDP has no connections of its own: the kernel remembers where a client's first packet
-// went, and a client that goes on sending from one socket would stay with a pod that is
-// gone, or with the answer that there is none, as long as it sends.
+// UDP is connectionless, so the kernel pins a flow to the destination of its first packet. A client that keeps sending
+// from one socket would otherwise stay pinned to a deleted pod, or to having no endpoint, indefinitely.
 package conntrack
 
 import (
@@ -17,19 +16,17 @@ import (
 	"github.com/proa-project/proa/internal/network/netdump"
 )
 
-// tries is how often the kernel is asked. Its list is incomplete, and the call fails, when
-// flows come and go while it is read.
+// tries is the maximum number of attempts. A conntrack dump is incomplete, and fails, if flows change while it is read.
 const tries = 5
 
-// Flow is what a client sends to, and who answers.
+// Flow is a conntrack entry's original destination and reply source.
 type Flow struct {
 	To     netip.AddrPort
-	ToNode bool // To is an address of this machine
+	ToNode bool // To is an address of this host
 	Answer netip.AddrPort
 }
 
-// DeleteUDP has the kernel forget the flows of IPv4 or IPv6 that match. Their next packet
-// is looked at as the first of a new one.
+// DeleteUDP deletes the matching IPv4 or IPv6 conntrack entries. The next packet of such a flow starts a new one.
 func DeleteUDP(ipv6 bool, matches func(Flow) bool) error {
 	family := netlink.InetFamily(unix.AF_INET)
 	if ipv6 {

@@ -11,7 +11,7 @@ import (
 const (
 	// maxCached is the number of entries; beyond it a random one is evicted.
 	maxCached = 4096
-	// maxCachedSize bounds an entry, in bytes without compression. Whoever runs a domain chooses the size.
+	// maxCachedSize limits the uncompressed size of an entry in bytes, because the domain's owner controls that size.
 	maxCachedSize = 8 << 10
 	// maxPositive and maxNegative bound upstream's own TTLs (RFC 8767, RFC 2308).
 	maxPositive = 5 * time.Minute
@@ -75,7 +75,7 @@ func (c *answerCache) put(k cacheKey, m *dns.Msg, now time.Time) {
 	c.entries[k] = cachedAnswer{m.Copy(), now, now.Add(life)}
 }
 
-// lifetime returns how long an answer may be cached; 0 = not at all.
+// lifetime returns how long a response may be cached, or 0 if it must not be.
 func lifetime(m *dns.Msg) time.Duration {
 	switch {
 	case m.Truncated:

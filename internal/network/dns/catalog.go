@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Catalog looks up the cluster's objects for a Zone. They must not be changed.
+// Catalog looks up cluster objects for a Zone. Callers must not modify the returned objects.
 type Catalog interface {
 	Namespace(name string) bool
 	Service(namespace, name string) (*v1.Service, bool)

@@ -10,6 +10,6 @@
 //	                 │                └─ ExternalName (CNAME) ─┐
 //	                 └─ other name ─▶ forwarder ─▶ cache ─▶ upstream
 //
-// Every node runs one, so names resolve while the control plane is away, and a query never
+// Every node runs one, so names resolve while the control plane is down, and a query never
 // crosses the network (docs/adr/0005-own-resolver.md).
 package dns

@@ -11,7 +11,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 )
 
-// maxRecords is more than fit into a message of 64 KiB. A response with as many is truncated anyway.
+// maxRecords exceeds what fits in a 64 KiB message, so a response that reaches it is truncated anyway.
 const maxRecords = 4096
 
 // host is what a service's name resolves to: its cluster IP, or one address of an endpoint.
@@ -26,7 +26,7 @@ type hostPort struct {
 	number      uint16
 }
 
-// hosts returns the hosts that n names.
+// hosts returns the hosts that n resolves to.
 func (z *Zone) hosts(n name, s *v1.Service) []host {
 	var all []host
 	if n.kind == endpointName || s.Spec.ClusterIP == v1.ClusterIPNone {
@@ -92,7 +92,7 @@ func (z *Zone) endpointHosts(slice *discovery.EndpointSlice, ports []hostPort) (
 		for _, text := range e.Addresses {
 			a, err := netip.ParseAddr(text)
 			if err != nil {
-				continue // a slice of domain names
+				continue // an FQDN EndpointSlice
 			}
 			label := cmp.Or(deref(e.Hostname, ""), addressLabel(a))
 			hosts = append(hosts, host{name: label + "." + service, addrs: []netip.Addr{a}, ports: ports})

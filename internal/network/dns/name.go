@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// kind says what a name below the cluster's domain stands for.
+// kind classifies a name under the cluster domain.
 type kind int
 
 const (
@@ -25,7 +25,7 @@ const (
 type name struct {
 	kind                                      kind
 	namespace, service, endpoint, port, proto string
-	addr                                      netip.Addr // of a pod's name
+	addr                                      netip.Addr // set for podName
 }
 
 // parse reads the labels below the cluster's domain, which must be in lower case.

@@ -12,22 +12,22 @@ import (
 // specification is the version of the DNS specification that dns-version returns.
 const specification = "1.1.0"
 
-// versionTTL is that of the dns-version record, in seconds.
+// versionTTL is the TTL of the dns-version record, in seconds.
 const versionTTL = 28800
 
 // maxAliases bounds a chain of ExternalName services.
 const maxAliases = 11
 
-// Zone answers for the names of a cluster.
+// Zone is the authoritative DNS zone for cluster names.
 type Zone struct {
-	Domain        string         // of the cluster, without dots at its ends
+	Domain        string         // cluster domain, without leading or trailing dots
 	Servers       []netip.Addr   // cluster IPs of the resolver
-	ClusterRanges []netip.Prefix // of pods and services; reverse queries for them are never forwarded
+	ClusterRanges []netip.Prefix // pod and Service CIDRs; reverse queries for them are never forwarded
 	TTL           uint32         // seconds
 	Catalog       Catalog
 }
 
-// Answer to a query for a name of the cluster.
+// Answer is the result of a query for a cluster name.
 type Answer struct {
 	Rcode   int
 	Records []dns.RR
@@ -127,7 +127,7 @@ func (z *Zone) service(q dns.Question, n name, s *v1.Service, aliases int) Answe
 	}
 	hosts := z.hosts(n, s)
 	if len(hosts) == 0 {
-		return Answer{Rcode: dns.RcodeNameError} // also a headless service without ready endpoints, says the specification
+		return Answer{Rcode: dns.RcodeNameError} // per the specification, also for a headless Service without ready endpoints
 	}
 	if q.Qtype == dns.TypeSRV {
 		return z.ports(q, hosts)
@@ -169,7 +169,7 @@ func (z *Zone) alias(q dns.Question, target string, aliases int) Answer {
 	return next
 }
 
-// reverse answers a query for the name of an address.
+// reverse answers a reverse (PTR) lookup of addr.
 func (z *Zone) reverse(q dns.Question, addr netip.Addr) (Answer, bool) {
 	names := z.namesOf(addr)
 	if len(names) == 0 {
@@ -199,7 +199,7 @@ func (z *Zone) namesOf(addr netip.Addr) (names []string) {
 			if !slices.Contains(h.addrs, addr) {
 				continue
 			}
-			// The service's name is a label value here, which may be missing or no valid domain name.
+			// The Service name comes from a label value, which may be missing or an invalid domain name.
 			if _, valid := dns.IsDomainName(h.name); valid {
 				names = append(names, h.name)
 			}

@@ -15,7 +15,7 @@ const resolvConfPeriod = 2 * time.Second
 
 // upstreams are the resolvers in the node's resolv.conf.
 type upstreams struct {
-	path     string       // resolv.conf; servers on loopback addresses are asked, too
+	path     string       // resolv.conf; loopback servers are queried too
 	excluded []netip.Addr // our own addresses: the node may use its cluster's resolver
 
 	mu      sync.Mutex
@@ -57,7 +57,7 @@ func readServers(path string, own []netip.Addr) (servers []netip.AddrPort) {
 	return servers
 }
 
-// failed moves a server that did not answer to the end.
+// failed moves an unresponsive server to the end of the list.
 func (u *upstreams) failed(server netip.AddrPort) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -1,5 +1,4 @@
-// Package netdump reads lists of links, addresses and routes from the kernel while other programs
-// change them.
+// Package netdump reads consistent netlink dumps of links, addresses and routes while other processes modify them.
 package netdump
 
 import (
@@ -8,11 +7,11 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// attempts bounds the repetitions. On a busy machine one list in some thousands is interrupted.
+// attempts limits retries. On a busy host, about one dump in a few thousand is interrupted.
 const attempts = 20
 
-// Consistent returns the list that read returns. It reads again if a change has interrupted the kernel, since
-// the list may lack entries then.
+// Consistent returns the result of read. It retries if a concurrent change interrupted the dump, which may then be
+// incomplete.
 func Consistent[T any](read func() ([]T, error)) (list []T, err error) {
 	for range attempts {
 		if list, err = read(); !errors.Is(err, netlink.ErrDumpInterrupted) {

@@ -12,8 +12,7 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// New makes a namespace with a loopback link that is up, and returns its path. It goes
-// with the test.
+// New creates a network namespace with loopback up and returns its path. It is deleted when the test ends.
 func New(t testing.TB, name string) (path string) {
 	t.Helper()
 	name = fmt.Sprintf("proatest-%d-%s-%s", os.Getpid(), strings.ReplaceAll(t.Name(), "/", "-"), name)
@@ -24,7 +23,7 @@ func New(t testing.TB, name string) (path string) {
 		}
 		defer ns.Close()
 		t.Cleanup(func() { _ = netns.DeleteNamed(name) })
-		// IPv6 addresses are usable at once: nobody else can have them.
+		// Disable duplicate address detection so that IPv6 addresses are usable immediately.
 		if err := os.WriteFile("/proc/sys/net/ipv6/conf/default/accept_dad", []byte("0"), 0); err != nil {
 			return err
 		}
@@ -40,8 +39,8 @@ func New(t testing.TB, name string) (path string) {
 	return "/run/netns/" + name
 }
 
-// Inside calls do in a namespace. What do opens stays there; goroutines that it starts
-// don't.
+// Inside calls do in the network namespace at path. Sockets that do opens stay in that namespace; goroutines that it
+// starts run outside it.
 func Inside(path string, do func() error) error {
 	return away(func() error {
 		ns, err := netns.GetFromPath(path)
@@ -56,7 +55,7 @@ func Inside(path string, do func() error) error {
 	})
 }
 
-// away calls f, which may leave this namespace, and comes back.
+// away calls f on a locked thread and then restores the thread's network namespace, which f may change.
 func away(f func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -67,7 +66,7 @@ func away(f func() error) error {
 	defer own.Close()
 	err = f()
 	if err := netns.Set(own); err != nil {
-		panic(err) // the thread is of no use to anybody any more
+		panic(err) // the thread is stuck in the wrong namespace
 	}
 	return err
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// Node is a machine with pods and a neighbour, each a network namespace of its own:
-// nothing leaves them, and the machine's own tables stay as they are.
+// Node simulates a host, its pods and an outside neighbor, each in a separate network namespace. No traffic leaves
+// them, and the real host's tables are not modified.
 //
 //	outside 192.0.2.100 ── 192.0.2.1 node ── pods 10.42.0.2, 10.42.0.3 (fd00:42::2, …)
 type Node struct {
@@ -23,7 +23,7 @@ type Node struct {
 	Pods          []string
 }
 
-// Addresses of the Node and its neighbour on the link between them.
+// Addresses of the Node and its neighbor on the link between them.
 const (
 	NodeAddr    = "192.0.2.1"
 	OutsideAddr = "192.0.2.100"
@@ -35,7 +35,7 @@ func PodAddr(i int) string { return fmt.Sprintf("10.42.0.%d", i+2) }
 // PodAddr6 is the IPv6 address of a pod by its number.
 func PodAddr6(i int) string { return fmt.Sprintf("fd00:42::%d", i+2) }
 
-// NewNode makes a Node with so many pods. It goes with the test.
+// NewNode creates a Node with the given number of pods. It is deleted when the test ends.
 func NewNode(t testing.TB, pods int) *Node {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -56,7 +56,7 @@ func NewNode(t testing.TB, pods int) *Node {
 				return err
 			}
 		}
-		// A range with no neighbours behind it: what is not translated ends there.
+		// The Service range routes to an empty bridge, which discards packets that were not DNATed.
 		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "services", Flags: net.FlagUp}}); err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func up(name string, cidrs ...string) error {
 		if err != nil {
 			return err
 		}
-		a.Flags = 2 // IFA_F_NODAD: nobody else has the address
+		a.Flags = 2 // IFA_F_NODAD: the address is known to be unique
 		if err := netlink.AddrAdd(l, a); err != nil {
 			return fmt.Errorf("%s on %s: %w", c, name, err)
 		}
@@ -103,7 +103,7 @@ func up(name string, cidrs ...string) error {
 	return netlink.LinkSetUp(l)
 }
 
-// connect a namespace to the node by a link, with routes both ways.
+// connect joins a namespace to the node with a veth pair and adds routes in both directions.
 func (n *Node) connect(to, link, here, there, here6, there6 string) {
 	n.Helper()
 	n.Within(n.Path, func() error {
@@ -143,7 +143,7 @@ func (n *Node) connect(to, link, here, there, here6, there6 string) {
 	n.Within(n.Path, func() error { return hostRoutes(link, there, there6) })
 }
 
-// hostRoutes lead to those of the addresses that are a single host's.
+// hostRoutes adds a route over link for each single-IP prefix in addrs.
 func hostRoutes(link string, addrs ...string) error {
 	l, err := netlink.LinkByName(link)
 	if err != nil {
@@ -162,7 +162,7 @@ func hostRoutes(link string, addrs ...string) error {
 	return nil
 }
 
-// Within calls do in a namespace and ends the test if it fails.
+// Within calls do in a namespace and fails the test if it returns an error.
 func (n *Node) Within(path string, do func() error) {
 	n.Helper()
 	if err := Inside(path, do); err != nil {
@@ -213,7 +213,7 @@ func (n *Node) Serve(path, name, addr string) {
 	})
 }
 
-// Ask connects by TCP and returns the server's name and the address by which it sees us.
+// Ask connects over TCP and returns the server's name and the client address that the server observed.
 func Ask(from, addr string) (server, seen string, err error) {
 	err = Inside(from, func() error {
 		c, err := net.DialTimeout("tcp", addr, 500*time.Millisecond)

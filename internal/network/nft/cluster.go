@@ -1,8 +1,8 @@
 package nft
 
-// What the pod network and the packet filter, which opens other firewalls for it, must agree on.
+// Constants shared by the pod network and by the packet filter, which opens other firewalls for it.
 const (
-	// VXLANPort is IANA's. WireGuardPort is next to it, so that one rule of a firewall covers both.
+	// VXLANPort is the IANA-assigned port. WireGuardPort is adjacent, so that one firewall rule covers both.
 	VXLANPort, WireGuardPort = 4789, 4790
 	// TunnelPeers is the name of the set with the host addresses of other nodes.
 	TunnelPeers = "peers"
@@ -11,7 +11,7 @@ const (
 // IsTunnelPort reports whether a UDP port of the hosts carries the traffic between nodes.
 func IsTunnelPort(port uint16) bool { return port == VXLANPort || port == WireGuardPort }
 
-// PodLinkPrefix begins the names of a cluster's pod links. A link name holds 15 bytes.
+// PodLinkPrefix returns the name prefix of a cluster's pod links. Link names are limited to 15 bytes.
 func PodLinkPrefix(clusterID string) string { return "p" + clusterID[:min(5, len(clusterID))] + "_" }
 
 // VXLANLink is the name of a cluster's plaintext link to other nodes.

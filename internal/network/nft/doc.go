@@ -1,9 +1,8 @@
-// Package nft holds nftables rules as values.
+// Package nft represents nftables rules as values.
 //
-// Components compile what they want into a Change of a Table; internal/network/packetfilter
-// applies it to the kernel and keeps it there. Every statement carries its text in
-// the syntax of nft(8) beside its kernel expressions, so a test reads what a
-// compiler prints.
+// Components compile their desired rules into a Change of a Table; internal/network/packetfilter applies it to the
+// kernel and reconciles it. Every statement carries its nft(8) text alongside its kernel expressions, so tests can
+// assert on readable output.
 //
 //	ip.Saddr().In(pods)                    ip saddr 10.42.0.0/16
 //	VerdictMap("services", ip.Daddr(), …)  ip daddr . meta l4proto . th dport vmap @services

@@ -118,16 +118,16 @@ var (
 	Return = VerdictTarget{true, expr.VerdictReturn, ""}
 )
 
-// Goto goes on in a chain and does not come back.
+// Goto continues in a chain without returning.
 func Goto(chain string) VerdictTarget { return VerdictTarget{true, expr.VerdictGoto, chain} }
 
-// Jump goes on in a chain and comes back if it gives no verdict.
+// Jump continues in a chain and returns if that chain issues no verdict.
 func Jump(chain string) VerdictTarget { return VerdictTarget{true, expr.VerdictJump, chain} }
 
-// Do is the verdict as the last statement of a rule.
+// Do returns the verdict as a rule's final statement.
 func (v VerdictTarget) Do() Statement {
 	return Statement{v.String(), []expr.Any{v.Expr()}}
 }
 
-// Expr is the verdict as the kernel wants it.
+// Expr returns the verdict's kernel expression.
 func (v VerdictTarget) Expr() *expr.Verdict { return &expr.Verdict{Kind: v.kind, Chain: v.chain} }

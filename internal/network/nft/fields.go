@@ -13,16 +13,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Registers hold four bytes each. A concatenation takes several in a row; the first
-// four are one register of sixteen bytes too, and so on (nf_tables.h).
+// Registers hold four bytes each, and a concatenation uses consecutive ones. Each group of four also aliases one
+// 16-byte register (nf_tables.h).
 const (
 	firstRegister = unix.NFT_REG32_00
-	// ScratchRegister and those after it are not used by this package's statements:
-	// statements of a component's own keep values there from one to the next.
+	// ScratchRegister and higher registers are unused by this package. A component's custom statements can use them to
+	// pass values to one another.
 	ScratchRegister = firstRegister + 8
 )
 
-// Family is what IPv4 and IPv6 differ in.
+// Family holds the parameters that differ between IPv4 and IPv6.
 type Family struct {
 	Table       nftables.TableFamily
 	Loopback    netip.Prefix
@@ -44,7 +44,7 @@ var (
 	}
 )
 
-// Has reports whether an address is of the family.
+// Has reports whether an address belongs to the family.
 func (f *Family) Has(a netip.Addr) bool { return a.Is4() == (f == IPv4) }
 
 // FamilyOf returns the family of an address.
@@ -55,21 +55,21 @@ func FamilyOf(a netip.Addr) *Family {
 	return IPv6
 }
 
-// Only returns those ranges that are of the family.
+// Only returns the ranges that belong to the family.
 func (f *Family) Only(ranges []netip.Prefix) []netip.Prefix {
 	return slices.DeleteFunc(slices.Clone(ranges), func(p netip.Prefix) bool { return !f.Has(p.Addr()) })
 }
 
 func (f *Family) String() string { return familyNames[f.Table] }
 
-// Field is a part of a packet that statements can look at.
+// Field is a packet field that statements can match on.
 type Field struct {
 	Text string
 	Type nftables.SetDatatype
 	Load func(register uint32) expr.Any
 }
 
-// Registers that the field's value takes.
+// Registers returns the number of registers that the field's value occupies.
 func (f Field) Registers() uint32 { return (f.Type.Bytes + 3) / 4 }
 
 // Saddr is the source address.

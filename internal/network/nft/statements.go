@@ -11,13 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Bits of a packet's mark. They never leave the machine.
+// Packet mark (fwmark) bits. They are local to the host.
 const (
-	// MasqueradeMark is what Kubernetes' proxies mark packets with whose source is to
-	// be rewritten on the way out.
+	// MasqueradeMark marks packets for source NAT on egress. It is the bit that kube-proxy uses.
 	MasqueradeMark = 0x4000
-	// AcceptMark is on packets of pods and services that other firewalls of the
-	// machine must let through; see internal/network/packetfilter.
+	// AcceptMark marks pod and Service packets that the host's other firewalls must accept; see
+	// internal/network/packetfilter.
 	AcceptMark = 0x1000
 )
 
@@ -36,7 +35,8 @@ func inSet(set string, invert bool, fields []Field) Statement {
 	return Statement{text + sign + set, append(exprs, &expr.Lookup{SourceRegister: firstRegister, SetName: set, Invert: invert})}
 }
 
-// VerdictMap gives the verdict that the map holds for the fields' values. Without one, the next rule follows.
+// VerdictMap applies the verdict that the map holds for the fields' values. On a miss, evaluation continues with the
+// next rule.
 func VerdictMap(name string, fields ...Field) Statement {
 	text, exprs := load(fields)
 	return Statement{text + " vmap @" + name, append(exprs, &expr.Lookup{SourceRegister: firstRegister, IsDestRegSet: true, SetName: name})}
@@ -99,13 +99,13 @@ func Masquerade() Statement {
 	return Statement{"masquerade fully-random", []expr.Any{&expr.Masq{FullyRandom: true}}}
 }
 
-// ToThisNode matches packets to an address of this machine.
+// ToThisNode matches packets to an address of this host.
 func ToThisNode() Statement {
 	return Statement{"fib daddr type local", addressType(&expr.Fib{Register: firstRegister, FlagDADDR: true, ResultADDRTYPE: true})}
 }
 
-// ToReachableNode is ToThisNode without the loopback address of IPv6: the kernel drops replies
-// to that address that come from another machine, so a connection to it must stay on this one.
+// ToReachableNode is like ToThisNode but excludes the IPv6 loopback address. The kernel drops replies to ::1 that come
+// from another host, so connections to it must stay local.
 func (f *Family) ToReachableNode() Statement {
 	here := ToThisNode()
 	if f == IPv4 {
@@ -115,7 +115,7 @@ func (f *Family) ToReachableNode() Statement {
 	return Statement{remote.Text + " " + here.Text, append(remote.Exprs, here.Exprs...)}
 }
 
-// FromThisNode matches packets from an address of this machine.
+// FromThisNode matches packets from an address of this host.
 func FromThisNode() Statement {
 	return Statement{"fib saddr type local", addressType(&expr.Fib{Register: firstRegister, FlagSADDR: true, ResultADDRTYPE: true})}
 }
@@ -124,15 +124,15 @@ func addressType(e *expr.Fib) []expr.Any {
 	return []expr.Any{e, &expr.Cmp{Op: expr.CmpOpEq, Register: firstRegister, Data: binaryutil.NativeEndian.PutUint32(unix.RTN_LOCAL)}}
 }
 
-// FromLinks matches packets that come in by a link whose name begins so.
+// FromLinks matches packets whose input interface name starts with prefix.
 func FromLinks(prefix string) Statement {
 	return Statement{fmt.Sprintf("iifname %q", prefix+"*"), []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyIIFNAME, Register: firstRegister},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: firstRegister, Data: []byte(prefix)}, // shorter than a name: a match of its beginning
+		&expr.Cmp{Op: expr.CmpOpEq, Register: firstRegister, Data: []byte(prefix)}, // no terminating NUL, so this is a prefix match
 	}}
 }
 
-// ToLink matches packets that go out by a link.
+// ToLink matches packets whose output interface is name.
 func ToLink(name string) Statement {
 	return Statement{fmt.Sprintf("oifname %q", name), []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyOIFNAME, Register: firstRegister},
@@ -196,24 +196,24 @@ func changeMark(bit, to uint32) []expr.Any {
 // Unreachable is the ICMP code that the sender of a rejected packet gets.
 type Unreachable string
 
-// Reasons, as nft(8) calls them.
+// ICMP unreachable codes, named as in nft(8).
 const (
 	HostUnreachable Unreachable = "host-unreachable"
 	PortUnreachable Unreachable = "port-unreachable"
 )
 
-// Reject refuses a packet with an ICMP error.
+// Reject rejects a packet with an ICMP error.
 func (f *Family) Reject(why Unreachable) Statement {
 	return Statement{"reject with icmp " + string(why), []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_ICMP_UNREACH, Code: f.unreachable[why]}}}
 }
 
-// ResetTCP refuses a TCP connection as a host does on a port without a listener.
+// ResetTCP rejects a TCP connection with a RST, like a closed port.
 func ResetTCP() Statement {
 	return Statement{"reject with tcp reset", []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}}
 }
 
-// NoReversePath matches packets that arrive by another link than the one that their source address is routed to. It is
-// valid on the prerouting hook.
+// NoReversePath matches packets that fail a strict reverse path check: they arrive on a link other than the one their
+// source address is routed to. It is valid in the prerouting hook.
 func NoReversePath() Statement {
 	return Statement{"fib saddr . iif oif 0", []expr.Any{
 		&expr.Fib{Register: firstRegister, FlagSADDR: true, FlagIIF: true, ResultOIF: true},

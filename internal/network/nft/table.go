@@ -48,33 +48,33 @@ type Statement struct {
 	Exprs []expr.Any
 }
 
-// Set is a named set, map or verdict map. Its description never changes under one name.
+// Set is a named set, map or verdict map. A set's definition must not change without a change of name.
 type Set struct {
 	Name     string
 	Key      []nftables.SetDatatype // more than one is a concatenation
-	Value    []nftables.SetDatatype // of a map; nil for a set
-	Verdicts bool                   // of a verdict map
-	Interval bool                   // elements are ranges: see Range
-	// Size is the number of elements of a set that never changes once it is filled:
-	// the kernel then takes the small kind of hash table. 0 = elements come and go.
+	Value    []nftables.SetDatatype // value type of a map; nil for a set
+	Verdicts bool                   // true for a verdict map
+	Interval bool                   // elements are ranges; see RangeSet
+	// Size is the element count of a set that never changes once filled, which lets the kernel use a compact hash
+	// table. It is 0 for mutable sets.
 	Size uint32
-	// Dynamic sets are filled by rules, up to so many elements, which time out.
+	// Dynamic is the capacity of a set that rules populate with expiring elements.
 	Dynamic uint32
 }
 
-// Element of a Set.
+// Element is an element of a Set.
 type Element struct {
-	Key     string        // as the kernel compares it; see Key
-	Value   string        // of a map
-	Verdict VerdictTarget // of a verdict map
-	End     bool          // of an interval set: the first key behind a range
+	Key     string        // in the kernel's encoding; see Key
+	Value   string        // for maps
+	Verdict VerdictTarget // for verdict maps
+	End     bool          // for interval sets: Key is the exclusive end of a range
 }
 
 // VerdictTarget is what happens to a packet. The zero value is no verdict.
 type VerdictTarget struct {
-	given bool // a drop is the kernel's number 0
+	given bool // distinguishes the zero value from drop, which is 0 in the kernel
 	kind  expr.VerdictKind
-	chain string // of goto and jump
+	chain string // target of goto and jump
 }
 
 // Change is a set of additions, replacements and deletions in a table. What it does not name
@@ -91,7 +91,7 @@ func NewChange(t TableID) *Change {
 	return &Change{Table: t, Chains: map[string]*Chain{}, Sets: map[string]*Set{}, Elements: map[string]map[string]*Element{}}
 }
 
-// Empty reports whether the change names nothing.
+// Empty reports whether the change is a no-op.
 func (c *Change) Empty() bool { return len(c.Chains)+len(c.Sets)+len(c.Elements) == 0 }
 
 // PutChain adds a chain, or replaces the one with its name.
@@ -127,7 +127,7 @@ func (c *Change) element(set, id string, e *Element) {
 	c.Elements[set][id] = e
 }
 
-// id is unique within a set: a range may begin where another one ends, so it contains that bit too.
+// id is unique within a set. It includes the End flag because one range may start where another ends.
 func (e Element) id() string {
 	if e.End {
 		return e.Key + "]"
@@ -148,8 +148,8 @@ func NewTable(id TableID) *Table {
 	return &Table{ID: id, Chains: map[string]*Chain{}, Sets: map[string]*Set{}, Elements: map[string]map[string]*Element{}}
 }
 
-// Apply makes the change in t and returns those parts that made a difference, as two changes:
-// what was added and what was removed. An object that was replaced is in both.
+// Apply applies c to t and returns the effective difference as two changes: what was added and what was removed. A
+// replaced object appears in both.
 func (t *Table) Apply(c *Change) (added, removed *Change) {
 	added, removed = NewChange(t.ID), NewChange(t.ID)
 	for name, want := range c.Sets {
@@ -177,7 +177,7 @@ func (t *Table) Apply(c *Change) (added, removed *Change) {
 		}
 	}
 	for set, elements := range c.Elements {
-		if t.Sets[set] != nil { // the elements of a set that is not wanted go with it
+		if t.Sets[set] != nil { // deleting a set implicitly deletes its elements
 			t.applyElements(set, elements, added, removed)
 		}
 	}
@@ -206,12 +206,12 @@ func (t *Table) applyElements(set string, elements map[string]*Element, added, r
 	}
 }
 
-// All returns the change that makes an empty table this one.
+// All returns the change that builds t from an empty table.
 func (t *Table) All() *Change {
 	return &Change{Table: t.ID, Chains: t.Chains, Sets: t.Sets, Elements: t.Elements}
 }
 
-// Replace returns the change that makes a table that holds old hold t.
+// Replace returns the change that transforms old into t.
 func (t *Table) Replace(old *Table) *Change {
 	c := NewChange(t.ID)
 	maps.Copy(c.Chains, t.Chains)
@@ -286,7 +286,7 @@ func (r Rule) String() string {
 	return strings.Join(texts, " ")
 }
 
-// Exprs returns the rule as the kernel wants it.
+// Exprs returns the rule's kernel expressions.
 func (r Rule) Exprs() (all []expr.Any) {
 	for _, s := range r {
 		all = append(all, s.Exprs...)

@@ -1,20 +1,16 @@
-// Package packetfilter keeps a cluster's nftables rules in the kernel.
+// Package packetfilter installs a cluster's nftables rules and keeps them in sync.
 //
-// In: changes of the wanted rules, as values (internal/network/nft), from the compilers
-// of services, host ports and network policies. Out: the kernel's tables, changed in
-// one transaction at a time. State: the wanted tables, in memory; what an earlier run
-// left in the kernel stays in force until a table's first change of this run
-// replaces it.
+// The compilers for Services, host ports and network policies submit changes to the desired rules
+// (internal/network/nft). The kernel's tables are updated one transaction at a time. The desired tables are held in
+// memory; a table left by a previous run stays in force until this run's first change to it replaces it.
 //
 //	Apply(change) ─▶ wanted tables ─▶ difference ─▶ one transaction ─▶ kernel
 //	                      ▲                                             │
 //	                      └── repair ◀── changes made by others ◀── nftables monitor
 //
-// Other programs own tables too, and a packet must pass all of them: an accept in
-// our table does not undo a drop in docker's, ufw's or firewalld's. So packets of pods
-// and services carry nft.AcceptMark, and a rule that accepts the mark stands in every
-// foreign base chain that can drop or reject (firewalls.go). These rules bear the
-// cluster's name as their comment, are put back when the firewall is reloaded or
-// starts later, and are removed by Remove. firewalld 2.2 and newer lets nobody else change
-// its table, and is configured through D-Bus instead (firewalld.go).
+// Other software owns tables too, and a packet must pass all of them: an accept in our table does not override a drop
+// by Docker, ufw or firewalld. Pod and Service packets therefore carry nft.AcceptMark, and a rule accepting that mark
+// is inserted into every foreign base chain that can drop or reject (firewalls.go). These rules have the cluster's name
+// as their comment, are restored when the firewall reloads or starts later, and are deleted by Remove. firewalld 2.2
+// and newer owns its table exclusively, so it is configured through D-Bus instead (firewalld.go).
 package packetfilter

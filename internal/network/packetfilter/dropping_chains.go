@@ -9,9 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// DroppingChains returns the base chains of other programs that can drop a packet of a pod
-// although openFirewalls has done its work: those at other hooks, and those that see the
-// packet before it has its mark.
+// DroppingChains returns the foreign base chains that can still drop pod traffic after openFirewalls: those on other
+// hooks, and those that run before the packet is marked.
 func DroppingChains() ([]string, error) {
 	conn, err := nftables.New()
 	if err != nil {

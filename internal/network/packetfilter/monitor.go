@@ -14,13 +14,12 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// bufferSize bounds the sockets' buffers, in bytes: the first transaction of a node in
-// a cluster with tens of thousands of services is megabytes, and so are its answers.
-// Memory is taken only as it is used.
+// bufferSize is the socket buffer limit in bytes. With tens of thousands of Services, a node's first transaction and
+// its responses are megabytes each. Memory is allocated only as needed.
 const bufferSize = 128 << 20
 
-// socketOptions prepare the sockets of transactions and remember their ports, by which
-// the monitor knows our own changes.
+// socketOptions configures transaction sockets and records their netlink port IDs, so that the monitor can recognize
+// our own changes.
 type socketOptions struct {
 	mu    sync.Mutex
 	ports map[uint32]bool
@@ -56,7 +55,8 @@ func (s *socketOptions) prepare(c *netlink.Conn) error {
 	return nil
 }
 
-// isOwn reports whether a transaction came from one of our sockets, each of which makes one.
+// isOwn reports whether a transaction came from one of our sockets. Each socket sends only one, so its port is then
+// forgotten.
 func (s *socketOptions) isOwn(port uint32) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,7 +74,7 @@ func (s tableSet) addTo(all map[nft.TableID]bool) {
 	}
 }
 
-// monitor reports transactions by others until ctx ends; then the channel is closed.
+// monitor reports transactions by other processes. The channel is closed when ctx is canceled.
 func (f *Filter) monitor(ctx context.Context) (<-chan tableSet, error) {
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{NetNS: f.config.NetNS})
 	if err != nil {
@@ -109,7 +109,7 @@ func (f *Filter) receive(ctx context.Context, conn *netlink.Conn, reports chan<-
 			continue
 		}
 		if err != nil {
-			return // closed because ctx has ended, or broken
+			return // ctx was canceled, or the socket failed
 		}
 		for _, m := range messages {
 			if m.Header.Type != unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_NEWGEN {
@@ -127,7 +127,7 @@ func (f *Filter) receive(ctx context.Context, conn *netlink.Conn, reports chan<-
 	}
 }
 
-// missing are tables that the kernel no longer has, for when reports were lost.
+// missing returns our tables that no longer exist in the kernel. It is used when notifications were lost.
 func (f *Filter) missing() tableSet {
 	gone := tableSet{}
 	conn, err := f.connect()
@@ -149,8 +149,8 @@ func (f *Filter) missing() tableSet {
 	return gone
 }
 
-// changedTable of a message about any kind of object: the table's name is always the
-// first attribute (NFTA_TABLE_NAME, NFTA_CHAIN_TABLE, … are 1), behind the family.
+// changedTable returns the table that a notification refers to. For every object type, the table name is the first
+// attribute after the family (NFTA_TABLE_NAME, NFTA_CHAIN_TABLE, … are all 1).
 func changedTable(m netlink.Message) (nft.TableID, bool) {
 	const header = 4 // struct nfgenmsg
 	if m.Header.Type>>8 != unix.NFNL_SUBSYS_NFTABLES || len(m.Data) < header {

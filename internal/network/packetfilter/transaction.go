@@ -15,7 +15,7 @@ import (
 // elementsPerMessage keeps a netlink attribute below its limit of 64 KiB.
 const elementsPerMessage = 200
 
-// transaction collects messages that the kernel applies together or not at all.
+// transaction collects messages that the kernel applies atomically.
 type transaction struct {
 	conn *nftables.Conn
 	errs []error
@@ -33,7 +33,7 @@ func (tx *transaction) commit() error {
 	return tx.conn.Flush()
 }
 
-// install replaces whatever the kernel has of the table.
+// install replaces the kernel's copy of the table.
 func (tx *transaction) install(t *nft.Table) {
 	table := kernelTable(t.ID)
 	tx.conn.AddTable(table) // so that deleting it can't fail
@@ -42,7 +42,7 @@ func (tx *transaction) install(t *nft.Table) {
 	tx.update(t.All(), nft.NewChange(t.ID))
 }
 
-// update adds objects before others refer to them, and removes them after.
+// update adds objects before anything references them, and deletes objects only after their references are gone.
 func (tx *transaction) update(added, removed *nft.Change) {
 	table := kernelTable(added.Table)
 	sets := map[string]*nftables.Set{}
@@ -134,7 +134,7 @@ func kernelSet(t *nftables.Table, s *nft.Set) *nftables.Set {
 	return set
 }
 
-// kernelElements are sorted: the kernel wants the beginning of a range before its end.
+// kernelElements returns the elements sorted, because the kernel requires a range's start before its end.
 func kernelElements(elements map[string]*nft.Element) []nftables.SetElement {
 	sorted := slices.SortedFunc(maps.Values(elements), func(a, b *nft.Element) int { return strings.Compare(a.Key, b.Key) })
 	all := make([]nftables.SetElement, len(sorted))

@@ -8,11 +8,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/sysctl"
 )
 
-// conntrackSettings is the folder of the kernel's settings of connection tracking.
+// conntrackSettings is the directory of the conntrack sysctls.
 const conntrackSettings = "/proc/sys/net/netfilter"
 
-// raiseConntrackLimits raises the limits that are lower than kube-proxy's. With the kernel's own a
-// connection to a service that one side has closed is forgotten after a minute, and hangs.
+// raiseConntrackLimits raises any limits that are below kube-proxy's. With the kernel's defaults, a half-closed Service
+// connection expires after a minute and then hangs.
 func raiseConntrackLimits(dir string) error {
 	return errors.Join(
 		sysctl.Raise(filepath.Join(dir, "nf_conntrack_tcp_timeout_close_wait"), 3600),

@@ -28,7 +28,8 @@ func guardChains(c Config, s Subnet) []nft.Chain {
 	if c.ForeignPods {
 		return chains
 	}
-	// The host's other networks must not pose as pods. A peer may use either tunnel, whichever one we route to it by.
+	// Drop spoofed pod addresses from the host's other networks. A peer may send over either tunnel, regardless of
+	// which one we route to it.
 	return append(chains, base("impostors", nftables.ChainTypeFilter, nftables.ChainHookPrerouting, nftables.ChainPriorityMangle,
 		nft.Rule{nft.Established(), nft.Accept.Do()},
 		nft.Rule{nft.FromLinks(plain), nft.Accept.Do()},

@@ -2,9 +2,8 @@ package podnet
 
 import "net/netip"
 
-// ipam allocates the addresses of a range in turn. An address that was released is
-// the last to be allocated again, so a client that still uses it does not reach
-// another pod.
+// ipam allocates the addresses of a range round-robin. A released address is reused as late as possible, so that a
+// client that still uses it does not reach another pod.
 type ipam struct {
 	pod  netip.Prefix
 	last netip.Addr
@@ -33,13 +32,12 @@ func (p *ipam) allocate() (netip.Addr, bool) {
 			return a, true
 		}
 		if a == p.last {
-			return netip.Addr{}, false // all the way round
+			return netip.Addr{}, false // wrapped around: the range is full
 		}
 	}
 }
 
-// successor returns the next address; after the last but one, which is followed by the
-// broadcast address, the range begins again.
+// successor returns the next address, wrapping around before the broadcast address.
 func (p *ipam) successor(a netip.Addr) netip.Addr {
 	if a = a.Next(); p.pod.Contains(a.Next()) {
 		return a

@@ -13,8 +13,8 @@ const (
 	MinMTU, MaxMTU = 576, 65535
 )
 
-// Addresses for documentation (RFC 5737, RFC 3849). Nobody has a route of their own to them, so a lookup finds the way
-// to the internet, through a VPN's rules and half routes too. No packet is sent.
+// Documentation addresses (RFC 5737, RFC 3849). No host has a specific route to them, so a route lookup yields the path
+// to the internet, honoring a VPN's policy rules and /1 routes. No packet is sent.
 var (
 	internet4 = netip.MustParseAddr("203.0.113.1")
 	internet6 = netip.MustParseAddr("2001:db8:ffff::1")

@@ -15,18 +15,18 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// Config of a node's network. ClusterID, Subnets, StateDir and Filter are required.
+// Config configures a node's network. ClusterID, Subnets, StateDir and Filter are required.
 type Config struct {
-	ClusterID string   // 8 hex digits; part of every name given to the kernel
-	Subnets   []Subnet // one for each IP family, the primary one first
-	StateDir  string   // below the run folder
+	ClusterID string   // 8 hex digits; part of every kernel object's name
+	Subnets   []Subnet // one per IP family, the primary one first
+	StateDir  string   // below the run directory
 	Filter    PacketFilter
-	// NodePorts are TCP ports of the node itself that the cluster needs: the API server's
-	// and the kubelet's. Other firewalls of the machine let pods and nodes reach them.
+	// NodePorts are the node's own TCP ports that the cluster needs (API server and kubelet). The host's other
+	// firewalls are opened so that pods and nodes can reach them.
 	NodePorts []uint16
 	// ReservedPorts are TCP ports of the node that no host port may take over.
 	ReservedPorts []uint16
-	// MTU of pod links; 0 = that of the host's path to the internet, at most 1500.
+	// MTU is the MTU of pod links. If 0, the MTU of the host's path to the internet is used, capped at 1500.
 	MTU int
 	// ForeignPods is true if CNI plugins or an external runtime attach the pods, by links and routes of their own.
 	ForeignPods bool
@@ -34,16 +34,16 @@ type Config struct {
 
 // Subnet has the address ranges of one IP family.
 type Subnet struct {
-	Pods    netip.Prefix // this node's; the first address is the node's own
-	Cluster netip.Prefix // the pods of all nodes
-	Service netip.Prefix // invalid if services have no addresses of the family
+	Pods    netip.Prefix // this node's pod CIDR; the first address is the node's own
+	Cluster netip.Prefix // the cluster CIDR, covering all nodes' pods
+	Service netip.Prefix // the Service CIDR; invalid if there is none in this family
 }
 
 func (s Subnet) node() netip.Addr { return nodeAddr(s.Pods) }
 
 func (s Subnet) family() *nft.Family { return nft.FamilyOf(s.Pods.Addr()) }
 
-// Validate names the field that is wrong.
+// Validate returns an error that names the invalid field.
 func (c Config) Validate() error {
 	switch {
 	case len(c.ClusterID) != 8:
@@ -66,7 +66,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// HostPort sends traffic for a port of the node to a port of the pod.
+// HostPort maps a port of the node to a port of the pod.
 type HostPort struct {
 	Protocol      string     `json:"protocol"` // "tcp", "udp" or "sctp"
 	HostIP        netip.Addr `json:"hostIP"`   // invalid = every address of the node
@@ -80,17 +80,17 @@ type Network struct {
 	config Config
 
 	mu    sync.Mutex // guards the fields below; not held during kernel calls
-	ipams []*ipam    // one for each subnet
+	ipams []*ipam    // one per subnet
 	pods  map[string]attachment
 	locks map[string]*sync.Mutex // serializes calls for one sandbox
 
-	hostPorts sync.Mutex // orders the changes of host ports; taken before mu
+	hostPorts sync.Mutex // serializes host port changes; acquired before mu
 }
 
-// attachment is what a file of the state folder holds.
+// attachment is the content of a sandbox's state file.
 type attachment struct {
 	Addr      netip.Addr `json:"addr"`
-	Second    netip.Addr `json:"second,omitzero"` // of the second subnet
+	Second    netip.Addr `json:"second,omitzero"` // address in the second subnet (dual-stack only)
 	Link      string     `json:"link"`            // host end of the veth
 	HostPorts []HostPort `json:"hostPorts,omitempty"`
 }
@@ -103,7 +103,7 @@ func (a attachment) addrs() []netip.Addr {
 	return []netip.Addr{a.Addr}
 }
 
-// addrIn returns the address of a family. It is false if the pod has none.
+// addrIn returns the pod's address in a family, or false if it has none.
 func (a attachment) addrIn(f *nft.Family) (netip.Addr, bool) {
 	for _, addr := range a.addrs() {
 		if f.Has(addr) {
@@ -172,7 +172,7 @@ func (n *Network) NodeAddrs() (addrs []netip.Addr) {
 
 func nodeAddr(podCIDR netip.Prefix) netip.Addr { return podCIDR.Masked().Addr().Next() }
 
-// Grow replaces the node's pod ranges by larger ones that begin with the same address. Pods keep theirs.
+// Grow replaces the node's pod CIDRs with larger ones that start at the same address. Pods keep their addresses.
 func (n *Network) Grow(pods []netip.Prefix) error {
 	var changes []*nft.Change
 	for i, s := range n.config.Subnets {
@@ -194,9 +194,8 @@ func (n *Network) Grow(pods []netip.Prefix) error {
 	return nil
 }
 
-// Attach gives the network namespace at the path netns a link and an address of each subnet,
-// and makes the host ports lead there. A second call for a sandbox returns the first one's
-// addresses.
+// Attach gives the network namespace at path netns a link and one address per subnet, and forwards the host ports to
+// it. It is idempotent: a repeated call for a sandbox returns the same addresses.
 func (n *Network) Attach(_ context.Context, sandboxID, netns string, ports []HostPort) ([]netip.Addr, error) {
 	if err := n.CheckHostPorts(ports); err != nil {
 		return nil, err
@@ -231,8 +230,7 @@ func (c Config) reserves(p HostPort) bool {
 	return p.Protocol == "tcp" && slices.Contains(c.ReservedPorts, p.HostPort) || p.Protocol == "udp" && nft.IsTunnelPort(p.HostPort)
 }
 
-// Detach releases the address and removes the host ports and the route. A sandbox that is
-// not attached is no error.
+// Detach releases the address and removes the host ports and the route. It returns nil if the sandbox is not attached.
 func (n *Network) Detach(_ context.Context, sandboxID string) error {
 	defer n.lock(sandboxID)()
 	return n.release(sandboxID)
@@ -246,8 +244,8 @@ func (n *Network) Status(context.Context) error {
 	return nil
 }
 
-// reserve saves what the sandbox gets before the kernel is changed: after a crash in
-// between, Detach finds the file and cleans up. done is true if the sandbox had it already.
+// reserve allocates and persists the sandbox's attachment before the kernel is modified, so that Detach can clean up
+// after a crash. done is true if the attachment already existed.
 func (n *Network) reserve(sandboxID string, ports []HostPort) (a attachment, done bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -288,8 +286,8 @@ func (n *Network) release(sandboxID string) error {
 	if err := n.setHostPorts(a, false); err != nil {
 		return fmt.Errorf("host ports of sandbox %s: %w", shortID(sandboxID), err)
 	}
-	// The link goes with its namespace, asynchronously and 100 times cheaper than
-	// by hand. What must not stay is the route: the address may be given again.
+	// The kernel deletes the link with its namespace, asynchronously and 100 times more cheaply than an explicit
+	// delete. The route must be removed now, because the address may be reused.
 	if err := deletePodRoutes(a); err != nil {
 		return fmt.Errorf("remove route of sandbox %s: %w", shortID(sandboxID), err)
 	}
@@ -303,8 +301,8 @@ func (n *Network) release(sandboxID string) error {
 	return nil
 }
 
-// setHostPorts adds or removes the host ports of a pod. UDP clients that go on sending from
-// one socket are then sent where new ones are.
+// setHostPorts adds or removes a pod's host ports. It also deletes stale conntrack entries, so that existing UDP flows
+// go to the same destination as new ones.
 func (n *Network) setHostPorts(a attachment, add bool) error {
 	if len(a.HostPorts) == 0 {
 		return nil
@@ -358,8 +356,8 @@ func (n *Network) hostPortChange(f *nft.Family, a attachment, add bool) (*nft.Ch
 	return change, nil
 }
 
-// otherHostPorts returns what the host ports of all pods but one add to the sets, by set and
-// key. A pod that has ended may still be attached when its successor has the port already.
+// otherHostPorts returns the host port elements of all other pods, by set and key. A terminated pod may still be
+// attached after its successor has taken the port.
 func (n *Network) otherHostPorts(f *nft.Family, than attachment) (map[string]map[string]nft.Element, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -384,8 +382,8 @@ func (n *Network) otherHostPorts(f *nft.Family, than attachment) (map[string]map
 	return others, nil
 }
 
-// deleteStaleFlows removes the UDP flows of a pod's host ports that lead elsewhere than to
-// the pod, or if it has gone, those that lead to it.
+// deleteStaleFlows deletes UDP conntrack entries for a pod's host ports: those that point elsewhere if the pod is
+// attached, and those that point to it otherwise.
 func deleteStaleFlows(f *nft.Family, a attachment, attached bool) error {
 	ports := map[uint16]bool{}
 	for _, p := range a.HostPorts {
@@ -413,8 +411,7 @@ func (n *Network) Sandboxes() []string {
 	return ids
 }
 
-// Remove deletes the links of a cluster with their routes. Its sandboxes must have
-// ended.
+// Remove deletes a cluster's links and their routes. Its sandboxes must already have stopped.
 func Remove(clusterID string) error {
 	return errors.Join(removeRoutingRules(nodeLinkName(clusterID)), removeLink(wireguardName(clusterID)), removeLink(tunnelName(clusterID)), removeLink(nodeLinkName(clusterID)))
 }

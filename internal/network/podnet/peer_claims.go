@@ -12,8 +12,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// claims checks what other nodes say about themselves. A node writes its own Node object, so every field is untrusted:
-// a wrong one may cut off that node, but must not redirect or disturb the traffic of any other.
+// claims validates what other nodes publish about themselves. A node writes its own Node object, so every field is
+// untrusted: a bad value may isolate that node, but must not redirect or disrupt any other node's traffic.
 type claims struct {
 	self    string
 	own     []netip.Prefix // this node's pod ranges

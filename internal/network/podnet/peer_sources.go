@@ -20,7 +20,7 @@ const (
 	controlPlaneLabel = "node-role.kubernetes.io/control-plane"
 )
 
-// sources are further addresses that a peer's packets may come from. Unused elements are invalid.
+// sources are additional source addresses of a peer's packets. Unused elements are invalid.
 type sources [maxSources + 1]netip.Addr
 
 // senders returns all addresses that the peer's packets may come from.

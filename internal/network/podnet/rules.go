@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// PacketFilter keeps the wanted rules in the kernel.
+// PacketFilter keeps the desired rules installed in the kernel.
 type PacketFilter interface {
 	Apply(...*nft.Change) error
 }
@@ -93,9 +93,8 @@ func clampChains(s Subnet) []nft.Chain {
 		nft.Rule{nft.TCPSyn(), f.Saddr().In(s.Cluster), nft.ClampMSS()}, nft.Rule{nft.TCPSyn(), f.Daddr().In(s.Cluster), nft.ClampMSS()})}
 }
 
-// acceptChains mark what other firewalls of the machine must let through: all that pods
-// send and get, and of what reaches the node itself only responses, services and the
-// control plane's ports.
+// acceptChains mark the packets that the host's other firewalls must accept: all pod traffic and, of the traffic to the
+// node itself, only replies, Services and control plane ports.
 func acceptChains(c Config, s Subnet) []nft.Chain {
 	f := s.family()
 	saddr, daddr, accept := f.Saddr(), f.Daddr(), nft.SetMark(nft.AcceptMark)
@@ -116,14 +115,12 @@ func acceptChains(c Config, s Subnet) []nft.Chain {
 	}
 }
 
-// refuseChains answer for cluster addresses that nobody has: their routes end at the
-// cluster's own link.
+// refuseChains reject packets to unassigned cluster addresses, which are routed to the node link.
 func refuseChains(c Config, s Subnet) (chains []nft.Chain) {
 	f, unused := s.family(), nft.ToLink(nodeLinkName(c.ClusterID))
-	// To a hook on output, a packet of the node's own that was translated to a pod's
-	// address still leaves by the link it had before.
+	// In the output hook, a local packet that was DNATed to a pod still shows its original output link.
 	rules := []nft.Rule{{nft.DestinationTranslated(), nft.Accept.Do()}}
-	if s.Service.IsValid() { // a service has no such port
+	if s.Service.IsValid() { // no Service has this address and port
 		rules = append(rules, nft.Rule{unused, f.Daddr().In(s.Service), f.Reject(nft.PortUnreachable)})
 	}
 	rules = append(rules, nft.Rule{unused, f.Reject(nft.HostUnreachable)})

@@ -10,14 +10,14 @@ import (
 	networking "k8s.io/api/networking/v1"
 )
 
-// namespaceBudget is how many times the limits of one policy all policies of a namespace may use together. The
-// namespaces share one table, so the time that the kernel takes for one delays the others.
+// namespaceBudget is the multiple of the per-policy limits that all policies of a namespace may use together.
+// Namespaces share one table, so a slow update for one delays the others.
 const namespaceBudget = 5
 
 var errOverBudget = fmt.Errorf("with the older policies of its namespace it needs more than %d packet filter rules, %d sets or %d selectors",
 	namespaceBudget*maxRules, namespaceBudget*maxSets, namespaceBudget*maxSelectors)
 
-// cost is what a policy uses of the limits.
+// cost is a policy's usage, counted against the limits.
 type cost struct{ rules, sets, selectors int }
 
 func (c cost) plus(o cost) cost {

@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// direction of connections, as a pod sees them.
+// direction is the direction of a connection, from the pod's point of view.
 type direction string
 
 const (
@@ -28,20 +28,20 @@ var directions = []direction{egress, ingress}
 
 // Limits of one policy. Addresses and single ports are set elements, and bounded by the size of an API object alone.
 const (
-	maxRules     = 20_000 // nftables rules: a packet is compared with each
+	maxRules     = 20_000 // nftables rules; each is evaluated per packet
 	maxSets      = 2_000  // the kernel finds a set by linear search
-	maxSelectors = 10_000 // of peers: every change of a pod is compared with each
+	maxSelectors = 10_000 // peer selectors; each is evaluated on every pod change
 )
 
-// policy is a NetworkPolicy as rules.
+// policy is a NetworkPolicy compiled to nftables rules.
 type policy struct {
 	name    string // namespace/name
 	object  *networking.NetworkPolicy
 	cost    cost
 	selects selector
 	chains  map[direction]nft.Chain // for the directions that it isolates
-	sets    map[string]filledSet    // of this policy alone
-	podSets map[string]podSet       // that its rules look up
+	sets    map[string]filledSet    // sets owned by this policy
+	podSets map[string]podSet       // shared sets that its rules look up
 }
 
 type filledSet struct {
@@ -49,7 +49,7 @@ type filledSet struct {
 	elements []nft.Element
 }
 
-// compiler of one policy.
+// compiler compiles one policy.
 type compiler struct {
 	*policy
 	family *nft.Family
@@ -142,7 +142,7 @@ func appliesTo(o *networking.NetworkPolicy, d direction) bool {
 	return slices.Contains(o.Spec.PolicyTypes, kind)
 }
 
-// maxChainName is NFT_CHAIN_MAXNAMELEN without the zero at its end.
+// maxChainName is NFT_CHAIN_MAXNAMELEN minus the terminating NUL.
 const maxChainName = 255
 
 func chainName(d direction, policy string) string {

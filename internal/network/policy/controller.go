@@ -20,32 +20,32 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// PacketFilter keeps the wanted rules in the kernel.
+// PacketFilter keeps the desired rules installed in the kernel.
 type PacketFilter interface {
 	Apply(...*nft.Change) error
 }
 
-// Config of a Controller. All fields are required.
+// Config configures a Controller. All fields are required.
 type Config struct {
 	ClusterID string
 	Node      string
-	Informers informer.Factory          // of policies and namespaces
-	Pods      cache.SharedIndexInformer // of all nodes
-	DNS       []Resolver                // one for each IP family of the cluster
+	Informers informer.Factory          // for NetworkPolicies and Namespaces
+	Pods      cache.SharedIndexInformer // pods on all nodes
+	DNS       []Resolver                // one per IP family of the cluster
 	Filter    PacketFilter
 	Recorder  record.EventRecorder
 	Log       *slog.Logger
 }
 
-// Controller keeps the table in step with the policies.
+// Controller keeps the nftables table in sync with the NetworkPolicies.
 type Controller struct {
 	config  Config
 	synced  []cache.DoneChecker
 	changed chan struct{}
 	ready   chan struct{} // closed when the first table is in force
 
-	mu       sync.Mutex            // guards models and attached, and orders the changes that Filter gets
-	models   []*Model              // one for each IP family
+	mu       sync.Mutex            // guards models and attached, and serializes calls to Filter
+	models   []*Model              // one per IP family
 	attached map[string]Attachment // the pods with a network on this node, by ID
 }
 
@@ -66,7 +66,7 @@ func New(c Config) (*Controller, error) {
 	)
 }
 
-// watch calls set for every object that is new, changed or gone.
+// watch calls set for every added, updated or deleted object.
 func watch[T metav1.Object](p *Controller, informer cache.SharedIndexInformer, set func(o T, exists bool)) error {
 	update := func(o any, exists bool) {
 		object := o.(T)
@@ -92,9 +92,9 @@ func watch[T metav1.Object](p *Controller, informer cache.SharedIndexInformer, s
 	return err
 }
 
-// setPod updates a pod in the model. The addresses of this node's pods are those of their
-// attachments: the API learns them later, and may name one that another pod has by now. A
-// pod that is attached counts until its network is gone, also after its deletion.
+// setPod updates a pod in the model. Local pods take their addresses from their attachments, because the API lags
+// behind and may list an address that has been reassigned. An attached pod stays in the model until it is detached,
+// even after its deletion.
 func (p *Controller) setPod(o *v1.Pod, exists bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -159,7 +159,7 @@ func (p *Controller) reject(o *networking.NetworkPolicy, reason error) {
 	p.config.Recorder.Eventf(o, v1.EventTypeWarning, "RulesRejected", "The policy isolates its pods and allows no connections: %v", reason)
 }
 
-// Run enforces the policies until ctx ends. The table stays.
+// Run enforces the policies until ctx is canceled. The table remains in place after it returns.
 func (p *Controller) Run(ctx context.Context) error {
 	if !cache.WaitFor(ctx, "", p.synced...) {
 		return nil
@@ -182,8 +182,8 @@ func (p *Controller) Run(ctx context.Context) error {
 	}
 }
 
-// apply hands over what changed in the models, in one transaction. It does so even if nothing has changed, so that it
-// fails while an earlier change is not in force. The caller holds the lock.
+// apply submits the models' pending changes in one transaction. It calls the filter even if there are none, so that it
+// keeps failing until earlier changes are installed. The caller holds the lock.
 func (p *Controller) apply() error {
 	changes := make([]*nft.Change, len(p.models))
 	for i, m := range p.models {
@@ -202,11 +202,11 @@ type Attachment struct {
 	Namespace string
 	Name      string
 	Labels    map[string]string
-	Static    bool // from a manifest: it must run before anything is known of the API
+	Static    bool // static pod, which must be able to start before the informers sync
 	Addrs     []netip.Addr
 }
 
-// Restore adds the pods that an earlier run attached. It must be called before Run.
+// Restore adds the pods that a previous run attached. It must be called before Run.
 func (p *Controller) Restore(all []Attachment) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -215,7 +215,7 @@ func (p *Controller) Restore(all []Attachment) {
 	}
 }
 
-// Attach has the policies apply to a pod before its first packet.
+// Attach applies the policies to a pod before it sends its first packet.
 func (p *Controller) Attach(ctx context.Context, a Attachment) error {
 	if !a.Static {
 		select {

@@ -1,26 +1,23 @@
 // Package policy enforces NetworkPolicies for the pods of a node.
 //
-// In: NetworkPolicies, Namespaces and Pods, by the shared informers; the address of
-// each pod that is being started here. Out: one nftables table a family, proa-policy-<cluster>,
-// as changes for internal/network/packetfilter. State: the model of all of these, in memory.
+// It reads NetworkPolicies, Namespaces and Pods from the shared informers, and is told the addresses of pods that start
+// on this node. From an in-memory model it produces one nftables table per IP family, proa-policy-<cluster>, as changes
+// for internal/network/packetfilter.
 //
 //	policy ─▶ compile (pure) ─▶ chains and sets of one policy ─┐
 //	pod, namespace ─▶ members of the sets ─────────────────────┴▶ model (pure) ─▶ change of the table
 //
-// A packet of a new connection passes two base chains, of which the second is only
-// reached when the first lets the packet through:
+// A packet of a new connection passes two base chains, and reaches the second only if the first accepts it:
 //
 //	egress   ip saddr ─▶ the pod's policies, one after the other ─▶ accepted by one, or dropped
 //	ingress  ip daddr ─▶ the same
 //
-// Packets from a pod to its node pass a chain of their own, with the egress rules alone.
+// Packets from a pod to its node pass a separate chain with only the egress rules.
 //
-// Pods are found by a verdict map and peers by sets, so a packet pays for the policies
-// of its own two pods and not for others. A policy that selects no pod of this node is
-// not in the kernel at all.
+// Pods are looked up in a verdict map and peers in sets, so a packet's cost depends only on the policies of its two
+// pods. A policy that selects no pod on this node is not installed at all.
 //
-// What Kubernetes asks for and follows from the hooks (forward, input): a node reaches its
-// own pods, so probes work whatever policies say. Pods in the node's network are the node.
-// Answers pass, because their connection did. The node's DNS server is selected as if it
-// were a pod; see Resolver.
+// The choice of hooks (forward, input) gives the behavior that Kubernetes requires: a node can always reach its own
+// pods, so probes work regardless of policies, and hostNetwork pods count as the node. Replies on an allowed connection
+// are accepted. The node's DNS server is selected as if it were a pod; see Resolver.
 package policy

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// Connection is what policies are asked about.
+// Connection is a connection to evaluate against policies.
 type Connection struct {
 	From, To Peer
 	Port     Port // Number 0 = any port: a rule for some ports only does not match
@@ -21,13 +21,13 @@ type Connection struct {
 
 // Peer is one end of a connection.
 type Peer struct {
-	Pod       *Pod // nil: not a pod with a network of its own
+	Pod       *Pod // nil unless the peer is a pod without hostNetwork
 	Namespace labels.Set
 	Addr      netip.Addr
-	Node      string // of a pod; "" = outside of the cluster
+	Node      string // the pod's node; "" if outside the cluster
 }
 
-// PeerOf a pod, in a namespace with these labels.
+// PeerOf returns the Peer for a pod whose namespace has the given labels.
 func PeerOf(p *v1.Pod, namespace labels.Set) Peer {
 	peer := Peer{Pod: podOf(p, p.Spec.NodeName), Namespace: namespace, Node: p.Spec.NodeName}
 	if len(p.Status.PodIPs) > 0 { // none before the pod has started
@@ -36,10 +36,10 @@ func PeerOf(p *v1.Pod, namespace labels.Set) Peer {
 	return peer
 }
 
-// Decision is what the policies of one end say.
+// Decision is the verdict of the policies at one end of a connection.
 type Decision struct {
 	Direction string   `json:"direction"`           // "egress" or "ingress"
-	Policies  []string `json:"policies,omitempty"`  // that isolate the pod; none: everything is allowed
+	Policies  []string `json:"policies,omitempty"`  // policies that isolate the pod; if empty, everything is allowed
 	AllowedBy string   `json:"allowedBy,omitempty"` // the first of them that allows the connection; "" = none does
 	Exempt    bool     `json:"exempt,omitempty"`    // no policy applies from a pod to itself, or from a node to its pods
 }
@@ -47,8 +47,8 @@ type Decision struct {
 // Allowed reports whether this end lets the connection through.
 func (d Decision) Allowed() bool { return d.Exempt || len(d.Policies) == 0 || d.AllowedBy != "" }
 
-// Explain says which policies allow a connection and which don't, by the API's rules
-// alone: it is also what the compiled tables are tested against.
+// Explain reports which policies allow a connection and which do not, using only the API's semantics. It is also the
+// reference that the compiled tables are tested against.
 func Explain(policies []*networking.NetworkPolicy, c Connection) []Decision {
 	decisions := []Decision{decide(policies, c, egress), decide(policies, c, ingress)}
 	toItself := c.From.Pod != nil && c.To.Pod != nil && c.From.Pod.ID == c.To.Pod.ID
@@ -135,7 +135,7 @@ func portMatches(ports []networking.NetworkPolicyPort, c Connection) bool {
 	})
 }
 
-// String says it in words.
+// String returns a human-readable explanation.
 func (d Decision) String() string {
 	switch {
 	case d.Exempt:

@@ -13,41 +13,41 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// Model holds what is known of the cluster and says what the table of one family must
-// hold. It touches nothing; Changes returns what is new since the last call.
+// Model holds the known cluster state and computes the desired table for one IP family. It has no side effects; Changes
+// returns the difference since the last call.
 type Model struct {
 	family     *nft.Family
 	dns        Resolver
 	namespaces map[string]labels.Set
 	pods       map[string]*Pod               // by ID
 	compiled   map[string]map[string]*policy // by namespace and name
-	policies   map[string]map[string]*policy // the same as they take effect; see admit
+	policies   map[string]map[string]*policy // like compiled, but as enforced; see admit
 	overBudget []*networking.NetworkPolicy
 	change     *nft.Change
 
 	isolated map[string]map[direction][]*policy // by pod: the policies that apply to it here
-	users    map[*policy]int                    // isolated pods of a policy
+	users    map[*policy]int                    // number of pods that each policy isolates
 	podSets  map[string]*members                // by name
-	unused   map[string]bool                    // podSets that go with the next change unless a policy looks them up again
-	chains   map[string]int                     // users of the chains that pods have in common
+	unused   map[string]bool                    // podSets to delete with the next change, unless a policy references them again
+	chains   map[string]int                     // reference counts of the chains shared between pods
 	stale    map[string]bool                    // namespaces whose policies have changed since their pods were isolated
-	owners   map[string]string                  // by address: the pod that has it
+	owners   map[string]string                  // pod ID by address
 }
 
-// members of a podSet.
+// members tracks the contents of a podSet.
 type members struct {
 	podSet
-	users int                      // policies that look it up
+	users int                      // number of policies that reference it
 	byPod map[string][]nft.Element // by ID
-	count map[nft.Element]int      // pods that an element comes from
+	count map[nft.Element]int      // number of pods that contribute each element
 }
 
 const (
 	selfSet = "isolated_pods" // pairs of an isolated pod's address with itself
-	podMap  = "_pods"         // behind a direction: verdict map by address
+	podMap  = "_pods"         // suffix after a direction: verdict map by address
 )
 
-// NewModel returns a model whose first change makes the whole table.
+// NewModel returns a model whose first change creates the whole table.
 func NewModel(table nft.TableID, f *nft.Family, dns Resolver) *Model {
 	m := &Model{
 		family: f, dns: dns, namespaces: map[string]labels.Set{}, pods: map[string]*Pod{}, policies: map[string]map[string]*policy{}, change: nft.NewChange(table),
@@ -63,7 +63,7 @@ func NewModel(table nft.TableID, f *nft.Family, dns Resolver) *Model {
 			Hook: &nft.Hook{Type: nftables.ChainTypeFilter, Number: *nftables.ChainHookForward, Priority: *nftables.ChainPriorityFilter + nftables.ChainPriority(i)},
 			Rules: []nft.Rule{
 				{nft.Established(), nft.Accept.Do()},
-				{nft.InSet(selfSet, f.Saddr(), f.Daddr()), nft.Accept.Do()}, // a pod that reaches itself by its service
+				{nft.InSet(selfSet, f.Saddr(), f.Daddr()), nft.Accept.Do()}, // hairpin: a pod reaching itself through its Service
 				{nft.VerdictMap(string(d)+podMap, address)},
 			},
 		})
@@ -163,7 +163,7 @@ func (m *Model) setCompiled(namespace, name string, p *policy) {
 	m.stale[namespace] = true
 }
 
-// isolate has the policies that select a pod of this node apply to it.
+// isolate applies to a local pod the policies that select it.
 func (m *Model) isolate(id string, p *Pod) {
 	old, now := m.isolated[id], map[direction][]*policy{}
 	if p != nil && p.Local {
@@ -179,7 +179,7 @@ func (m *Model) isolate(id string, p *Pod) {
 	for d := range now {
 		slices.SortFunc(now[d], func(a, b *policy) int { return strings.Compare(a.name, b.name) })
 	}
-	// What is still used is first used once more, so that it never goes and comes back.
+	// Acquire the new references before releasing the old ones, so that shared objects are not deleted and recreated.
 	for _, d := range directions {
 		m.use(now[d], d)
 	}
@@ -194,7 +194,7 @@ func (m *Model) isolate(id string, p *Pod) {
 	}
 }
 
-// sharedChain is that of all pods to which the same policies apply.
+// sharedChain returns the name of the chain shared by all pods that these policies apply to.
 func sharedChain(policies []*policy, d direction) string {
 	names := make([]string, len(policies))
 	for i, p := range policies {
@@ -251,7 +251,7 @@ func (m *Model) install(p *policy) {
 	}
 }
 
-// uninstall removes them, but for what the policy's successor of the same name has in its place.
+// uninstall removes a policy's rules, except for objects that its successor of the same name has taken over.
 func (m *Model) uninstall(p *policy) {
 	namespace, name, _ := strings.Cut(p.name, "/")
 	successor := m.policies[namespace][name]
@@ -293,7 +293,7 @@ func (m *Model) releasePodSet(s podSet) {
 	}
 }
 
-// updateMember puts what a pod adds to a set in place of what it added before.
+// updateMember replaces the elements that a pod contributes to a set.
 func (m *Model) updateMember(s *members, id string, p *Pod) {
 	var now []nft.Element
 	if p != nil && s.matches(p, m.namespaces[p.Namespace]) {

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// Pod is what policies look at. Pods in their node's network have no Pod.
+// Pod holds the pod fields that policies depend on. hostNetwork pods have no Pod.
 type Pod struct {
 	ID        string // see idOf
 	Namespace string
@@ -21,13 +21,13 @@ type Pod struct {
 	Local     bool // runs on this node
 }
 
-// NamedPort is a port that a container has given a name.
+// NamedPort is a named container port.
 type NamedPort struct {
 	Name string
 	Port
 }
 
-// Port is a port of a protocol.
+// Port is a protocol and port number.
 type Port struct {
 	Protocol uint8 // IPPROTO_*
 	Number   uint16
@@ -41,8 +41,7 @@ func idOf(p *v1.Pod) string {
 // podID includes the namespace and name because any author of a pod can put any UID into the mirror annotation.
 func podID(namespace, name, uid string) string { return namespace + "/" + name + "/" + uid }
 
-// podOf returns nil for a pod that has no network of its own, or has ended: its address
-// may be another pod's by now.
+// podOf returns nil for a hostNetwork pod, and for a terminated pod, whose address may have been reassigned.
 func podOf(p *v1.Pod, node string) *Pod {
 	if p.Spec.HostNetwork || p.Status.Phase == v1.PodSucceeded || p.Status.Phase == v1.PodFailed {
 		return nil
@@ -69,8 +68,8 @@ func podOf(p *v1.Pod, node string) *Pod {
 	return pod
 }
 
-// TrimPod drops all of a pod but what policies look at. It is a transform for an informer of
-// which this package is the only user.
+// TrimPod strips a pod down to the fields that policies depend on. It is a transform for an informer that only this
+// package uses.
 func TrimPod(o any) (any, error) {
 	p, ok := o.(*v1.Pod)
 	if !ok {

@@ -33,7 +33,7 @@ func (s podSet) dependsOnNamespaceLabels() bool {
 	return slices.ContainsFunc(s.selectors, func(one selector) bool { return one.namespaces != nil })
 }
 
-// elements that a pod adds to the set, if the selector picks it.
+// elements returns the elements that a selected pod contributes to the set.
 func (s podSet) elements(p *Pod, f *nft.Family) (all []nft.Element) {
 	for _, addr := range p.Addrs {
 		if !f.Has(addr) {

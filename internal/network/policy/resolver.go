@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// Resolver is the cluster's DNS server on this node. It is not a pod, but egress rules select it as
-// if it were one, with the labels of its Service: so do the policies that people write.
+// Resolver is the cluster DNS server on this node. It is not a pod, but commonly written egress rules expect one, so
+// they select it as if it were a pod with the labels of its Service.
 type Resolver struct {
 	Namespace string
 	Labels    map[string]string

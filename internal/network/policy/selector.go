@@ -15,7 +15,7 @@ type selector struct {
 	pods       labels.Selector
 }
 
-// everyPod of the cluster.
+// everyPod selects all pods in the cluster.
 var everyPod = selector{namespaces: labels.Everything(), pods: labels.Everything()}
 
 func inNamespace(namespace string, pods *metav1.LabelSelector) (selector, error) {
@@ -23,7 +23,7 @@ func inNamespace(namespace string, pods *metav1.LabelSelector) (selector, error)
 	return selector{namespace: namespace, pods: s}, err
 }
 
-// selectorOf a peer that is not an ipBlock, in a policy of a namespace.
+// selectorOf returns the selector of a non-ipBlock peer of a policy in the given namespace.
 func selectorOf(peer networking.NetworkPolicyPeer, namespace string) (selector, error) {
 	pods := peer.PodSelector
 	if pods == nil {
@@ -45,7 +45,7 @@ func (s selector) matches(p *Pod, namespace labels.Set) bool {
 	return s.pods.Matches(labels.Set(p.Labels)) && s.namespaces.Matches(namespace)
 }
 
-// String returns a key that differs between selectors.
+// String returns a key that uniquely identifies the selector.
 func (s selector) String() string {
 	if s.namespaces == nil {
 		return fmt.Sprintf("namespace %s, pods %q", s.namespace, s.pods)

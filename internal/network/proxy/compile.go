@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// FrontendKind says which destination addresses a frontend has.
+// FrontendKind specifies which destination addresses a frontend matches.
 type FrontendKind string
 
 const (
@@ -22,8 +22,7 @@ const (
 	OneAddress FrontendKind = ""
 	// NodePort is every address of this node.
 	NodePort FrontendKind = "node"
-	// LoadBalancerPort is every address of this node except loopback, whose ports
-	// belong to the node's own programs.
+	// LoadBalancerPort is every address of this node except loopback, whose ports are left to host processes.
 	LoadBalancerPort FrontendKind = "balancer"
 )
 
@@ -36,19 +35,18 @@ type Frontend struct {
 	Port     uint16
 }
 
-// Action says what happens to the packets of a frontend.
+// Action specifies how a frontend's packets are handled.
 type Action struct {
 	Pool string // name of the endpoints that packets go to; "" = none
-	// InternalPool is used instead of Pool for clients inside the cluster: pods and this
-	// node's own programs. "" = Pool is for everybody. The two differ for
-	// externalTrafficPolicy: Local, where Pool holds the endpoints of this node only.
+	// InternalPool replaces Pool for in-cluster clients (pods and this node's processes); if "", Pool serves all
+	// clients. The two differ for externalTrafficPolicy: Local, where Pool holds only this node's endpoints.
 	InternalPool string
-	Masquerade   bool     // rewrite the source, so that an endpoint on another node answers by way of this one
-	Fallback     Fallback // for packets that no endpoint gets
-	Firewall     string   // name of the source ranges that are let in; "" = everybody
+	Masquerade   bool     // SNAT, so that an endpoint on another node replies through this one
+	Fallback     Fallback // for packets without an endpoint
+	Firewall     string   // name of the allowed source ranges; "" allows all
 }
 
-// Fallback says what happens to packets that no endpoint gets.
+// Fallback specifies how packets without an endpoint are handled.
 type Fallback string
 
 // Fallbacks of an Action. Pass means that every packet has an endpoint.
@@ -62,13 +60,13 @@ const (
 type Pool struct {
 	Name      string // a hash of the contents: a pool never changes under one name
 	Endpoints []netip.AddrPort
-	// Affinity is the service's port whose clients stay with their endpoints, for as long as
-	// AffinityTimeout after their last connection. "" = no session affinity.
+	// Affinity identifies the Service port for session affinity: clients stick to their endpoint until AffinityTimeout
+	// after their last connection. "" disables session affinity.
 	Affinity        string
 	AffinityTimeout time.Duration
 }
 
-// Rules is what the nftables tables say about one service.
+// Rules is the compiled nftables state of one Service.
 type Rules struct {
 	Pools          map[string]Pool
 	Frontends      map[Frontend]Action
@@ -76,25 +74,24 @@ type Rules struct {
 	ClusterIPs     []netip.Addr
 	LocalEndpoints []netip.Addr // endpoints on this node, which may be their own clients
 	HealthCheck    *HealthCheck
-	// Rejected says why the service, or the first of some of its frontends, has no rules.
+	// Rejected is the reason why the Service has no rules, or the first reason why some of its frontends have none.
 	Rejected error
 }
 
-// HealthCheck is the answer on a service's healthCheckNodePort.
+// HealthCheck is the response served on a Service's healthCheckNodePort.
 type HealthCheck struct {
 	Port           uint16
 	Namespace      string
 	Name           string
-	LocalEndpoints int // ready ones
+	LocalEndpoints int // number of ready local endpoints
 }
 
-// Node is what services depend on of the node that the proxy runs on.
+// Node holds the properties of the local node that Service rules depend on.
 type Node struct {
 	Name      string
 	Zone      string
-	Addresses []netip.Addr // that load balancers of the cluster itself are reached by
-	// UsedPorts are listened on by programs of the node. A load balancer does not take
-	// them over.
+	Addresses []netip.Addr // addresses at which the built-in load balancers are reached
+	// UsedPorts are the ports that host processes listen on. A load balancer does not take them over.
 	UsedPorts map[ProtocolPort]bool
 	Protected Protected
 }
@@ -117,7 +114,7 @@ func (n Node) equal(o Node) bool {
 	return n.Name == o.Name && n.Zone == o.Zone && slices.Equal(n.Addresses, o.Addresses)
 }
 
-// ProtocolPort is a port of a machine.
+// ProtocolPort is a port of a host.
 type ProtocolPort struct {
 	Protocol v1.Protocol
 	Port     uint16
@@ -164,7 +161,7 @@ func newRules() Rules {
 	return Rules{Pools: map[string]Pool{}, Frontends: map[Frontend]Action{}, Firewalls: map[string][]netip.Prefix{}}
 }
 
-// of returns the rules of one address family.
+// of returns the rules for one IP family.
 func (r Rules) of(f *nft.Family) Rules {
 	some := newRules()
 	for name, ranges := range r.Firewalls {
@@ -188,16 +185,16 @@ func (r Rules) of(f *nft.Family) Rules {
 	return some
 }
 
-// otherProxyLabel names the proxy of a service that this one leaves alone.
+// otherProxyLabel marks a Service as handled by another proxy, so this one ignores it.
 const otherProxyLabel = "service.kubernetes.io/service-proxy-name"
 
-// isProxied reports whether a service has an address that is for this proxy to serve.
+// isProxied reports whether a Service has a cluster IP that this proxy must serve.
 func isProxied(s *v1.Service) bool {
 	_, other := s.Labels[otherProxyLabel]
 	return !other && s.Spec.Type != v1.ServiceTypeExternalName && s.Spec.ClusterIP != "" && s.Spec.ClusterIP != v1.ClusterIPNone
 }
 
-// isHeadless reports whether the endpoints are for DNS alone, whatever their service is.
+// isHeadless reports whether a slice is labeled as headless, and so is only for DNS regardless of its Service.
 func isHeadless(s *discovery.EndpointSlice) bool {
 	_, is := s.Labels[v1.IsHeadlessService]
 	return is
@@ -210,16 +207,16 @@ func addressType(a netip.Addr) discovery.AddressType {
 	return discovery.AddressTypeIPv6
 }
 
-// compiler of one service in one family.
+// compiler compiles one Service for one IP family.
 type compiler struct {
 	*Rules
 	service *v1.Service
-	addr    netip.Addr // the cluster address
+	addr    netip.Addr // the cluster IP
 	node    Node
 	family  discovery.AddressType
 
 	externalIPs, balancers []netip.Addr
-	firewall               string // of the load balancers
+	firewall               string // name of the load balancers' source range filter
 }
 
 func (c *compiler) port(p *v1.ServicePort, index slicesByPort) {
@@ -247,8 +244,8 @@ func (c *compiler) port(p *v1.ServicePort, index slicesByPort) {
 	}
 }
 
-// withFallback completes an action. Packets are refused if the service has no endpoint at
-// all, and dropped if it has some, but none that this node may use.
+// withFallback sets an action's fallback. Packets are rejected if the Service has no endpoints at all, and dropped if
+// it has some but none that this node may use.
 func withFallback(f Action, exist bool) Action {
 	switch {
 	case !exist:
@@ -327,9 +324,9 @@ func (c *compiler) addressesIn(texts []string) (addrs []netip.Addr) {
 	return addrs
 }
 
-// sourceRanges returns loadBalancerSourceRanges of the compiler's family, or nil if every client is let in. If all of
-// them are of the other family, it returns a range that no client has. A node that may use the load
-// balancer may do so by each of its addresses, which are its own source where it has them.
+// sourceRanges returns the loadBalancerSourceRanges in the compiler's family, or nil if all clients are allowed. If all
+// ranges are in the other family, it returns a range that matches no client. If this node is allowed, the load
+// balancer's addresses are allowed too, because the node uses them as its source address when they are local.
 func (c *compiler) sourceRanges() (ranges []netip.Prefix) {
 	if len(c.service.Spec.LoadBalancerSourceRanges) == 0 || len(c.balancers) == 0 {
 		return nil
@@ -375,7 +372,7 @@ func (c *compiler) pool(p *v1.ServicePort, to []netip.AddrPort) Pool {
 	pool := Pool{Endpoints: to}
 	port := fmt.Sprintf("%s/%s %s %d %s", c.service.Namespace, c.service.Name, p.Protocol, p.Port, c.family)
 	if c.service.Spec.SessionAffinity == v1.ServiceAffinityClientIP {
-		// Not the pool: a client stays with its endpoint while others come and go.
+		// Keyed by port, not by pool, so that affinity survives endpoint changes.
 		pool.Affinity = nft.Hash(port, string(c.service.UID))
 		pool.AffinityTimeout = affinityOf(c.service)
 	}

@@ -1,15 +1,14 @@
-// Package proxy makes the addresses of services work on a node.
+// Package proxy implements Service addresses on a node, in place of kube-proxy.
 //
-// In: Services, EndpointSlices and this node's Node object, by the shared
-// informers. Out: changes of one nftables table a family, proa-svc-<cluster>, for
-// internal/network/packetfilter; the answers at services' health check ports. State: the
-// rules of all services, in memory.
+// It reads Services, EndpointSlices and Nodes from the shared informers and keeps the rules of all Services in memory.
+// It produces changes to one nftables table per IP family, proa-svc-<cluster>, for internal/network/packetfilter, and
+// serves the Services' health check node ports.
 //
 //	service, slices, node ─▶ Compile (pure) ─▶ Rules of one service
 //	                                             │
 //	                             model (pure): all services ─▶ change of the table
 //
-// A packet's way through the table:
+// A packet's path through the table:
 //
 //	firewall, …_output      loadBalancerSourceRanges
 //	prerouting, output      address . protocol . port ─▶ pool-… ─▶ DNAT to an endpoint
@@ -18,8 +17,7 @@
 //	no_endpoints (filters)  services without endpoints: refused or dropped
 //	postrouting             masquerade what ext-… marked, and pods that reach themselves
 //
-// Only what changed is written: a service whose endpoints move costs a few
-// messages, however many services there are. A chain is named by a hash of its
-// contents and never changes: a packet sees the old rules or the new ones, never a
+// Updates are incremental: an endpoint change costs a few netlink messages regardless of the number of Services. Chains
+// are immutable and named by a hash of their contents, so a packet sees either the old rules or the new ones, never a
 // mixture.
 package proxy

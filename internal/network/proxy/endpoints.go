@@ -15,7 +15,7 @@ type endpoint struct {
 	node        string
 	ready       bool
 	terminating bool     // and still serving
-	nodes       []string // hints: the nodes and zones that should use it
+	nodes       []string // topology hints: the nodes and zones that should use it
 	zones       []string
 }
 
@@ -62,8 +62,8 @@ func (index slicesByPort) of(s *v1.Service) (all [][]slicePort) {
 	return all
 }
 
-// endpointsOf returns the endpoints at these ports. It skips addresses that the kernel would reject, together with
-// the rules of all other services, and loopback addresses, which would expose the node's own.
+// endpointsOf returns the endpoints at these ports. It skips addresses that the kernel would reject, which would fail
+// the transaction for all Services, and loopback addresses, which would expose the node's loopback.
 func endpointsOf(ports []slicePort) (found endpoints) {
 	for _, p := range ports {
 		if p.addresses == 0 {
@@ -175,7 +175,7 @@ func (all endpoints) addrs() []netip.AddrPort {
 	return slices.Compact(addrs)
 }
 
-// readyOn counts the addresses on a node that are ready, whatever their ports.
+// readyOn counts the ready endpoint addresses on a node, regardless of port.
 func readyOn(all []*discovery.EndpointSlice, node string) int {
 	seen := map[string]bool{}
 	for _, s := range all {

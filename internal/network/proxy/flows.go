@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// deleteStaleFlows removes the UDP flows of frontends that changed, except to the
-// endpoints that they have now. When it fails it is due again.
+// deleteStaleFlows deletes the UDP conntrack entries of changed frontends that no longer point to a current endpoint.
+// After a failure, the next call retries.
 func (m *model) deleteStaleFlows() error {
 	if len(m.changedUDP) == 0 {
 		return nil
@@ -29,7 +29,7 @@ func (m *model) deleteStaleFlows() error {
 	return err
 }
 
-// frontendOf a flow, among those that changed.
+// frontendOf returns the changed frontend that a flow belongs to.
 func (m *model) frontendOf(f conntrack.Flow, changed map[Frontend]map[netip.AddrPort]bool) (at Frontend, found bool) {
 	at = Frontend{OneAddress, f.To.Addr(), v1.ProtocolUDP, f.To.Port()}
 	if _, found = changed[at]; found || !f.ToNode {

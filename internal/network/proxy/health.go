@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// healthServers answer external load balancers that ask whether this node has endpoints of a
-// service (healthCheckNodePort). A port that is in use is tried again with the next change.
+// healthServers serve each Service's healthCheckNodePort, which tells external load balancers whether this node has
+// endpoints. A port that is in use is retried on the next change.
 type healthServers struct {
 	log *slog.Logger
 
@@ -31,7 +31,7 @@ func newHealthServers(log *slog.Logger) *healthServers {
 	return &healthServers{log: log, servers: map[uint16]*healthServer{}}
 }
 
-// sync starts and stops servers until they are the wanted ones, by port.
+// sync starts and stops servers to match want, which is keyed by port.
 func (h *healthServers) sync(want map[uint16]HealthCheck) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,7 +74,7 @@ func serve(address string, handler http.Handler) (stop func(), err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = server.Serve(listener) // ends when it is closed
+		_ = server.Serve(listener) // returns when the server is closed
 	}()
 	return func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -92,7 +92,7 @@ func (s *healthServer) set(check HealthCheck) {
 	s.check = check
 }
 
-// ServeHTTP answers in the form that cloud providers' checks know.
+// ServeHTTP responds in the format that cloud providers' health checks expect.
 func (s *healthServer) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	s.mu.Lock()
 	check := s.check

@@ -6,7 +6,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Limits of one Service. Its rules grow with products of its lists, so a small object could need gigabytes.
+// Per-Service limits. The rule count is a product of a Service's list lengths, so a small object could need gigabytes.
 const (
 	maxPorts         = 5_000   // each has a set, and the kernel finds a set by linear search
 	maxFrontends     = 100_000 // ports × addresses

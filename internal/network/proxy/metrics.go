@@ -21,13 +21,14 @@ var (
 	})
 )
 
-// Metrics returns the figures of the proxy, for any number of registries.
+// Metrics returns the proxy's collectors, which may be registered with any number of registries.
 func Metrics() []prometheus.Collector {
 	return []prometheus.Collector{syncDuration, programmingDuration}
 }
 
-// countProgrammed records, for services whose rules were just applied, the time since the change of a pod or of the
-// service that their endpoints follow from. Every change counts once, those from before the start never.
+// countProgrammed records the network programming latency of Services whose rules were just applied: the time since the
+// pod or Service change that triggered the update. Each change is counted once; changes from before startup are
+// ignored.
 func (p *Proxy) countProgrammed(keys []string) {
 	for _, key := range keys {
 		changed := lastChange(p.slicesOf(key))

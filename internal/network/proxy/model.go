@@ -10,31 +10,31 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// model says what the nftables table of one family holds for all services. It touches
-// nothing: what a call changes is added to change.
+// model computes the nftables table of one IP family for all Services. It has no side effects: updates accumulate in
+// change.
 type model struct {
 	family   *nft.Family
-	pods     []netip.Prefix // of all nodes
-	reserved []uint16       // TCP ports of this host that no frontend gets
+	pods     []netip.Prefix // pod CIDRs of all nodes
+	reserved []uint16       // TCP ports of this host that no frontend may use
 	change   *nft.Change
 
 	services map[string]rankedRules
 	claims   map[Frontend][]claim
-	actions  map[Frontend]Action // of the first claim
+	actions  map[Frontend]Action // the winning claim's action
 	pools    map[string]Pool
-	uses     map[string]int // references to chains, sets and elements, by name
-	// changedUDP are the UDP frontends whose flows may lead elsewhere by now.
+	uses     map[string]int // reference counts of chains, sets and elements, by name
+	// changedUDP are the UDP frontends whose conntrack entries may be stale.
 	changedUDP map[Frontend]bool
 }
 
-// rankedRules of a service. The order decides where services want the same frontend.
+// rankedRules are a Service's rules with its order, which breaks ties when Services claim the same frontend.
 type rankedRules struct {
 	Rules
 	order string
 }
 
-// claim of a service on a frontend. Several may want one, by their external addresses:
-// the first in order has it until it lets go.
+// claim is a Service's claim on a frontend. Several Services may claim one through their external addresses; the first
+// in order holds it until it releases it.
 type claim struct {
 	order  string
 	action Action
@@ -82,13 +82,13 @@ func (m *model) setService(service, order string, r Rules) {
 	}
 }
 
-// first counts one more user of an object, and reports whether it is the first.
+// first increments an object's reference count and reports whether this is the first reference.
 func (m *model) first(name string) bool {
 	m.uses[name]++
 	return m.uses[name] == 1
 }
 
-// last counts one user less, and reports whether it was the last.
+// last decrements an object's reference count and reports whether it reached zero.
 func (m *model) last(name string) bool {
 	m.uses[name]--
 	if m.uses[name] > 0 {
@@ -153,7 +153,7 @@ func (m *model) release(r Rules) {
 	}
 }
 
-// claim adds or removes one, and gives the frontend to whoever is first then.
+// claim adds or removes a claim, and assigns the frontend to the first remaining one.
 func (m *model) claim(at Frontend, c claim, add bool) {
 	all := slices.Clone(m.claims[at])
 	if add {
@@ -180,7 +180,7 @@ func (m *model) claim(at Frontend, c claim, add bool) {
 	}
 }
 
-// useChains puts the chains that an action needs besides its pools.
+// useChains adds the chains that an action needs besides its pools.
 func (m *model) useChains(a Action) {
 	if e, ok := a.external(); ok && m.first(e.Name()) {
 		m.change.PutChain(m.externalChain(e))
@@ -193,15 +193,13 @@ func (m *model) releaseChains(a Action) {
 	}
 }
 
-// external returns the chain between a frontend and its pools. It is false where packets go
-// straight to the pool.
+// external returns the chain between a frontend and its pools, or false if packets go straight to the pool.
 func (a Action) external() (External, bool) {
 	e := External{a.Pool, a.InternalPool, a.Masquerade}
 	return e, a.InternalPool != "" || a.Masquerade && a.Pool != ""
 }
 
-// chain returns the name of the chain that packets of the frontend are sent to; "" if no
-// endpoint gets them.
+// chain returns the name of the chain for the frontend's packets, or "" if it has no endpoints.
 func (a Action) chain() string {
 	if e, ok := a.external(); ok {
 		return e.Name()
@@ -209,11 +207,11 @@ func (a Action) chain() string {
 	return a.Pool
 }
 
-// External says how packets of external clients go on to pools, see Action.
+// External specifies how external clients' packets are dispatched to pools; see Action.
 type External struct {
 	Pool, InternalPool string
 	Masquerade         bool
 }
 
-// Name of its chain, a hash of the contents.
+// Name returns the chain's name, a hash of its contents.
 func (e External) Name() string { return "ext-" + nft.Hash(e.Pool, e.InternalPool, e.Masquerade) }

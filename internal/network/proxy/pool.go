@@ -12,8 +12,7 @@ import (
 // targetsSet names the map of a pool's endpoints by number.
 func targetsSet(p Pool) string { return "targets-" + p.Name }
 
-// addPool adds the chain that sends packets on to one of the endpoints, by chance or as
-// before.
+// addPool adds the chain that picks an endpoint, at random or by session affinity.
 func (m *model) addPool(p Pool) {
 	if p.Affinity != "" {
 		m.addStickyPool(p)
@@ -34,10 +33,9 @@ func (m *model) deletePool(p Pool) {
 	m.change.DeleteSet(targetsSet(p))
 }
 
-// addStickyPool adds a chain that asks every endpoint whether it knows the client. One map of
-// clients and endpoints would do without the search, but nft(8) has no words for rules that look
-// up what they have just looked up: some versions abort when they list them, and with them all
-// programs that list the machine's rules.
+// addStickyPool adds a chain that checks each endpoint's affinity set for the client. A single client-to-endpoint map
+// would avoid the linear search, but nft(8) has no syntax for chained lookups: some versions abort when listing such
+// rules, which breaks every tool that lists the host's ruleset.
 func (m *model) addStickyPool(p Pool) {
 	count, c := uint32(len(p.Endpoints)), nft.Chain{Name: p.Name}
 	targets := make([]nft.Element, count)
@@ -58,7 +56,7 @@ type stickyEndpoint struct {
 	addr     netip.AddrPort
 }
 
-// stickyEndpoints returns those of a pool with session affinity, and nothing for others.
+// stickyEndpoints returns the endpoints of a pool with session affinity, and nil for other pools.
 func (p Pool) stickyEndpoints() (all []stickyEndpoint) {
 	if p.Affinity == "" {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// Protected is what no Service may take over by a node port, an external IP or a load balancer. The rules outlive the
-// process, so a Service that captured the API server's address could not even be deleted.
+// Protected lists the addresses and ports that no Service may capture with a node port, external IP or load balancer.
+// The rules outlive the process, so a Service that captured the API server's address could not even be deleted.
 type Protected struct {
 	Ports map[uint16]bool         // TCP ports of the API server, the node API and etcd
 	Hosts map[netip.Addr]bool     // addresses of all nodes and control plane hosts

@@ -25,29 +25,28 @@ import (
 )
 
 const (
-	// syncDelay is how long changes are collected before they are applied together.
+	// syncDelay is how long changes are batched before they are applied.
 	syncDelay = 5 * time.Millisecond
-	// retryDelay is the pause after the kernel refused a transaction.
+	// retryDelay is the backoff after the kernel rejects a transaction.
 	retryDelay = time.Second
-	// usedPortsPeriod is how often a load balancer's port is checked that a program of
-	// the node listens on.
+	// usedPortsPeriod is the interval for rechecking a load balancer port that conflicts with a host process.
 	usedPortsPeriod = 30 * time.Second
 )
 
 // byService is the name of our index of the shared EndpointSlice informer.
 const byService = "proxy.service"
 
-// PacketFilter keeps the wanted rules in the kernel.
+// PacketFilter keeps the desired rules installed in the kernel.
 type PacketFilter interface {
 	Apply(...*nft.Change) error
 }
 
-// Config of a Proxy. All fields but ReservedPorts, APIServers, Etcd and HostAnnotation are required.
+// Config configures a Proxy. All fields except ReservedPorts, APIServers, Etcd and HostAnnotation are required.
 type Config struct {
 	ClusterID string
 	Node      string
-	Pods      []netip.Prefix // of all nodes' pods, a range or more a family
-	Services  []netip.Prefix // says which families there are
+	Pods      []netip.Prefix // cluster CIDRs, at least one per IP family
+	Services  []netip.Prefix // Service CIDRs; they determine the IP families
 	// ReservedPorts are the TCP ports of the API server, the node API and etcd. No service gets them on a node's address.
 	ReservedPorts []uint16
 	// APIServers are the addresses by which this node reaches a control plane on other hosts.
@@ -62,7 +61,7 @@ type Config struct {
 	Log            *slog.Logger
 }
 
-// Validate names the field that is wrong.
+// Validate returns an error that names the invalid field.
 func (c Config) Validate() error {
 	switch {
 	case c.ClusterID == "" || c.Node == "":
@@ -75,10 +74,10 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Proxy keeps the nftables tables in step with the services.
+// Proxy keeps the nftables tables in sync with the Services.
 type Proxy struct {
 	config   Config
-	models   []*model // one a family
+	models   []*model // one per IP family
 	health   *healthServers
 	services corelisters.ServiceLister
 	nodes    corelisters.NodeLister
@@ -90,11 +89,11 @@ type Proxy struct {
 	mu              sync.Mutex // guards the fields of this block
 	changedServices map[string]bool
 	allChanged      bool
-	hostsChanged    bool // the addresses of some node
+	hostsChanged    bool // some node's addresses have changed
 
 	// Used by Run only.
 	node          Node
-	portConflicts map[string]bool   // services whose load balancer's port a program listens on
+	portConflicts map[string]bool   // Services whose load balancer port is used by a host process
 	rejections    map[string]string // by service, the last one reported
 	panicked      map[string]bool   // services to compile again
 	healthChecks  map[string]HealthCheck
@@ -193,8 +192,7 @@ func (p *Proxy) notify() {
 	}
 }
 
-// Run applies changes until ctx ends. The rules stay: connections go on while
-// the server is replaced.
+// Run applies changes until ctx is canceled. The rules remain in place, so connections survive a server restart.
 func (p *Proxy) Run(ctx context.Context) error {
 	defer p.health.close()
 	if !cache.WaitFor(ctx, "", p.synced...) {
@@ -228,7 +226,8 @@ func (p *Proxy) Run(ctx context.Context) error {
 	}
 }
 
-// retry marks the services whose rules are incomplete for a reason that no event reports the end of.
+// retry requeues the Services whose rules are incomplete because of a panic or port conflict, since no event signals
+// that those are resolved.
 func (p *Proxy) retry() {
 	for key := range p.panicked {
 		p.markChanged(key)
@@ -239,7 +238,7 @@ func (p *Proxy) retry() {
 	}
 }
 
-// sync compiles the services that changed and applies what comes of it.
+// sync compiles the changed Services and applies the result.
 func (p *Proxy) sync() error {
 	began := time.Now()
 	keys, err := p.takeChanged()
@@ -260,8 +259,8 @@ func (p *Proxy) sync() error {
 	return err
 }
 
-// apply hands over what changed in the models, in one transaction. UDP flows are looked at
-// once the new rules are in force: from then on no packet makes another one of the old kind.
+// apply submits the models' pending changes in one transaction. Stale UDP conntrack entries are deleted only
+// afterwards, when the old rules can no longer create new ones.
 func apply(filter PacketFilter, models []*model) (failed []error) {
 	changes := make([]*nft.Change, len(models))
 	for i, m := range models {
@@ -276,8 +275,8 @@ func apply(filter PacketFilter, models []*model) (failed []error) {
 	return failed
 }
 
-// takeChanged returns the keys of the services to compile: all if this Node has changed, and those with external
-// addresses if what is protected has.
+// takeChanged returns the keys of the Services to compile. That includes all Services if this Node changed, and those
+// with external addresses if Protected changed.
 func (p *Proxy) takeChanged() (keys []string, err error) {
 	node := Node{Name: p.config.Node}
 	if n, err := p.nodes.Get(p.config.Node); err == nil {
@@ -346,7 +345,7 @@ func (p *Proxy) report(key string, s *v1.Service, rejected error) {
 func (p *Proxy) slicesOf(key string) []*discovery.EndpointSlice {
 	objects, err := p.slices.ByIndex(byService, key)
 	if err != nil {
-		return nil // the index is there: we made it
+		return nil // unreachable: New adds the index
 	}
 	all := make([]*discovery.EndpointSlice, len(objects))
 	for i, o := range objects {
@@ -355,8 +354,8 @@ func (p *Proxy) slicesOf(key string) []*discovery.EndpointSlice {
 	return all
 }
 
-// usedPorts returns the ports that programs listen on, if the service has a load balancer on
-// this node; else nil. A conflict is reported by an event once, and checked again later.
+// usedPorts returns the ports that host processes listen on if the Service has a load balancer on this node, and nil
+// otherwise. A conflict is reported once as an event and rechecked later.
 func (p *Proxy) usedPorts(key string, s *v1.Service) map[ProtocolPort]bool {
 	if !isProxied(s) || !slices.ContainsFunc(loadBalancerIPs(s), func(text string) bool {
 		a, err := netip.ParseAddr(text)

@@ -22,11 +22,10 @@ const (
 	affinityLimit = 65535     // clients that are remembered for one endpoint
 )
 
-// lookup is a point on a packet's way where its frontend is looked up, in one verdict map
-// for each kind of frontend.
+// lookup is a stage in the packet path that looks up the frontend, with one verdict map per frontend kind.
 type lookup struct {
 	name    string
-	verdict func(Action) nft.VerdictTarget // the zero value: none
+	verdict func(Action) nft.VerdictTarget // the zero value means no verdict
 }
 
 var lookups = []lookup{
@@ -61,7 +60,7 @@ func (a Action) filter() nft.VerdictTarget {
 	return nft.Goto(a.Firewall)
 }
 
-// setFrontend writes what becomes of packets for a frontend into the verdict maps.
+// setFrontend writes a frontend's action into the verdict maps.
 func (m *model) setFrontend(at Frontend, a Action) {
 	key := nft.Key(protocolNumber(at.Protocol), at.Port)
 	if at.Kind == OneAddress {
@@ -105,14 +104,14 @@ func (m *model) addBase() {
 	for name, hook := range map[string]*nftables.ChainHook{
 		"forward": nftables.ChainHookForward, "input": nftables.ChainHookInput, "output": nftables.ChainHookOutput,
 	} {
-		// Before the rule of the network for addresses that nobody has.
+		// Run before podnet's rule that rejects unassigned addresses.
 		m.base("no_endpoints_"+name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityFilter-10, append([]nft.Rule{translated}, m.rulesOf("no_endpoints", nft.NewConnection())...))
 	}
 }
 
 func (m *model) addNATChains() {
 	f := m.family
-	// A client outside that uses a cluster IP is answered by way of this node.
+	// Masquerade external clients of a cluster IP, so that replies return through this node.
 	var fromOutside nft.Rule
 	for _, pods := range m.pods {
 		fromOutside = append(fromOutside, f.Saddr().NotIn(pods))
@@ -123,8 +122,8 @@ func (m *model) addNATChains() {
 	}
 	m.base("postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, *nftables.ChainPriorityNATSource, []nft.Rule{
 		{nft.Marked(nft.MasqueradeMark), nft.ClearMark(nft.MasqueradeMark), nft.Masquerade()},
-		// A pod that reaches itself by a service must not see its own address, or it
-		// would answer itself past the translation.
+		// Hairpin: a pod that reaches itself through a Service must not see its own source address, or its reply would
+		// bypass the NAT.
 		{nft.InSet(hairpin, f.Saddr(), f.Daddr()), nft.Masquerade()},
 	})
 }
@@ -133,7 +132,7 @@ func (m *model) base(name string, kind nftables.ChainType, hook *nftables.ChainH
 	m.change.PutChain(nft.Chain{Name: name, Hook: &nft.Hook{Type: kind, Number: *hook, Priority: priority}, Rules: rules})
 }
 
-// rulesOf a lookup, in packets that match first.
+// rulesOf returns the rules of a lookup, each preceded by the matches in first.
 func (m *model) rulesOf(lookup string, first ...nft.Statement) []nft.Rule {
 	daddr := m.family.Daddr()
 	rule := func(s ...nft.Statement) nft.Rule { return append(append(nft.Rule{}, first...), s...) }
@@ -149,7 +148,7 @@ func (m *model) rulesOf(lookup string, first ...nft.Statement) []nft.Rule {
 	)
 }
 
-// externalChain sends on the packets of external clients, see Action.
+// externalChain returns the chain that dispatches external clients' packets; see Action.
 func (m *model) externalChain(e External) nft.Chain {
 	c := nft.Chain{Name: e.Name()}
 	if e.InternalPool != "" {

@@ -11,8 +11,7 @@ import (
 
 const tcpListen = 10 // TCP_LISTEN of tcp_states.h
 
-// portsInUse returns the ports that programs of this node listen on, except those on
-// loopback only.
+// portsInUse returns the ports that processes on this node listen on, except those bound only to loopback.
 func portsInUse() (map[ProtocolPort]bool, error) {
 	taken := map[ProtocolPort]bool{}
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {

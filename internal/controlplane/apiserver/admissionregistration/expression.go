@@ -19,9 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// expressions validates the CEL expressions of one object. Stored expressions are
-// compiled with everything that any release allowed, new ones with what the oldest
-// supported server knows.
+// expressions validates the CEL expressions of one object. Stored expressions are compiled with the features of any
+// release; new ones only with those of the oldest supported server.
 type expressions struct {
 	compiler plugincel.Compiler
 	compose  *plugincel.CompositedCompiler // used instead if the object has variables

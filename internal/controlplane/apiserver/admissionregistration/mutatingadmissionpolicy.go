@@ -16,8 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// mutatingAdmissionPolicies describes the MutatingAdmissionPolicy, which changes
-// requested objects by CEL expressions.
+// mutatingAdmissionPolicies describes the MutatingAdmissionPolicy, which mutates objects with CEL expressions.
 func mutatingAdmissionPolicies() resource.Resource {
 	return resource.Resource{
 		GroupVersion: admissionv1.SchemeGroupVersion,

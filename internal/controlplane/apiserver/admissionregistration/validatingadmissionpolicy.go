@@ -18,8 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// validatingAdmissionPolicies describes the ValidatingAdmissionPolicy, which refuses
-// requests by CEL expressions.
+// validatingAdmissionPolicies describes the ValidatingAdmissionPolicy, which rejects requests by CEL expressions.
 func validatingAdmissionPolicies() resource.Resource {
 	return resource.Resource{
 		GroupVersion: admissionv1.SchemeGroupVersion,

@@ -56,8 +56,7 @@ var sideEffects, noSideEffects = []admissionv1.SideEffectClass{
 
 var reviewVersions = []string{"v1", "v1beta1"}
 
-// leniency says which rules a stored object violates already, so that they are not
-// enforced.
+// leniency records which rules a stored object already violates, so that they are not enforced on update.
 type leniency struct {
 	sideEffects, versions, names, conditions bool
 	selector                                 *metav1.LabelSelector // a stored selector with an invalid value

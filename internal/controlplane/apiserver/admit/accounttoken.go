@@ -12,11 +12,11 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 )
 
-// TokenSecrets is what ServiceAccountToken fills Secrets with.
+// TokenSecrets provides the data that ServiceAccountToken writes into Secrets.
 type TokenSecrets struct {
 	Account func(ctx context.Context, namespace, name string) (*corev1.ServiceAccount, error)
 	Sign    func(*corev1.ServiceAccount, *corev1.Secret) (string, error)
-	CA      []byte // by which the token's user verifies the API server
+	CA      []byte // CA that the token's user verifies the API server with
 }
 
 // ServiceAccountToken puts the token of a service account into each Secret of type kubernetes.io/service-account-token
@@ -43,7 +43,7 @@ func (t TokenSecrets) fill(ctx context.Context, r Request[*corev1.Secret]) error
 		return fmt.Errorf("service account %s/%s of a token: %w", r.GetNamespace(), name, err)
 	}
 	if uid := s.Annotations[corev1.ServiceAccountUIDKey]; uid != "" && uid != string(account.UID) {
-		return nil // of a deleted account with the same name
+		return nil // the Secret belongs to a deleted account with the same name
 	}
 	signed, err := t.Sign(account, s)
 	if err != nil {

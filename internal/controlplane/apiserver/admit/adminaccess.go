@@ -13,12 +13,12 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Claims with admin access use devices beside the pods that have them. Only namespaces with the label
-// resource.kubernetes.io/admin-access=true may hold such claims, and templates of them.
+// Claims with admin access can use devices that are allocated to other pods. Only namespaces labeled
+// resource.kubernetes.io/admin-access=true may contain such claims or their templates.
 
 type namespaceGetter = func(ctx context.Context, name string) (*corev1.Namespace, error)
 
-// ClaimAdminAccess refuses ResourceClaims with admin access in all other namespaces.
+// ClaimAdminAccess rejects ResourceClaims with admin access in namespaces without the admin-access label.
 func ClaimAdminAccess(namespace namespaceGetter) admission.Interface {
 	return Plugin[*resourceapi.ResourceClaim]{Name: "DRAAdminAccess", Resource: resourceapi.Resource("resourceclaims"), Operations: onCreate,
 		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaim]) error {
@@ -26,7 +26,8 @@ func ClaimAdminAccess(namespace namespaceGetter) admission.Interface {
 		}}
 }
 
-// ClaimTemplateAdminAccess refuses ResourceClaimTemplates with admin access in all other namespaces.
+// ClaimTemplateAdminAccess rejects ResourceClaimTemplates with admin access in namespaces without the admin-access
+// label.
 func ClaimTemplateAdminAccess(namespace namespaceGetter) admission.Interface {
 	return Plugin[*resourceapi.ResourceClaimTemplate]{Name: "DRAAdminAccess", Resource: resourceapi.Resource("resourceclaimtemplates"), Operations: onCreate,
 		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaimTemplate]) error {
@@ -34,7 +35,8 @@ func ClaimTemplateAdminAccess(namespace namespaceGetter) admission.Interface {
 		}}
 }
 
-// AllocationAdminAccess rejects allocations with admin access in all other namespaces. An allocation is immutable once set.
+// AllocationAdminAccess rejects allocations with admin access in namespaces without the admin-access label. An
+// allocation is immutable once set.
 func AllocationAdminAccess(namespace namespaceGetter) admission.Interface {
 	return Plugin[*resourceapi.ResourceClaim]{Name: "DRAAdminAccess", Resource: resourceapi.Resource("resourceclaims"), Subresources: []string{"status"}, Operations: onUpdate,
 		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaim]) error {

@@ -74,8 +74,7 @@ func subresource(plugin, name string, check func(context.Context, Request[*certi
 		}}
 }
 
-// CertificateSubjectRestriction refuses requests for client certificates of the group
-// system:masters.
+// CertificateSubjectRestriction rejects requests for client certificates of the group system:masters.
 func CertificateSubjectRestriction() admission.Interface {
 	return Plugin[*certificatesv1.CertificateSigningRequest]{Name: "CertificateSubjectRestriction", Resource: signingRequests, Operations: onCreate,
 		Check: func(_ context.Context, r Request[*certificatesv1.CertificateSigningRequest]) error {
@@ -126,7 +125,7 @@ func isMetadataOnly[T interface {
 	return equality.Semantic.DeepEqual(a, b)
 }
 
-// isAuthorizedForSigner asks for the verb on the signer, then on all signers of its
+// isAuthorizedForSigner checks whether the user is allowed the verb on the signer, or else on all signers of its
 // domain.
 func isAuthorizedForSigner(ctx context.Context, a authorizer.UnconditionalAuthorizer, u user.Info, verb, signer string) bool {
 	domain, _, _ := strings.Cut(signer, "/")

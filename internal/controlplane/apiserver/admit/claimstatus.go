@@ -20,8 +20,8 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/handlers/responsewriters"
 )
 
-// ClaimStatus asks for more than the right to write the status of a ResourceClaim: who allocates or reserves one needs a right to
-// resourceclaims/binding, and who reports on devices a right to resourceclaims/driver with the name of their driver.
+// ClaimStatus requires additional permissions for ResourceClaim status updates: resourceclaims/binding to allocate or
+// reserve a claim, and resourceclaims/driver, with the driver's name, to report device status.
 func ClaimStatus(a authorizer.UnconditionalAuthorizer) admission.Interface {
 	return Plugin[*resourceapi.ResourceClaim]{Name: "DRAStatusAuthorization", Resource: resourceapi.Resource("resourceclaims"), Subresources: []string{"status"}, Operations: onUpdate,
 		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaim]) error {
@@ -55,7 +55,7 @@ func mayBind(ctx context.Context, a authorizer.UnconditionalAuthorizer, now, old
 func mayReport(ctx context.Context, a authorizer.UnconditionalAuthorizer, now, old *resourceapi.ResourceClaimStatus) (refused field.ErrorList) {
 	drivers := changedDrivers(now.Devices, old.Devices)
 	if now.Allocation == nil || len(drivers) == 0 {
-		return nil // the reports on devices end with their allocation
+		return nil // device statuses are removed together with their allocation
 	}
 	at := field.NewPath("status", "devices")
 	request, err := filters.GetAuthorizerAttributes(ctx)
@@ -90,7 +90,7 @@ func changedDrivers(now, old []resourceapi.AllocatedDeviceStatus) (drivers []str
 	return slices.Compact(drivers)
 }
 
-// nodeOf returns the node whose devices are allocated, or nothing if several nodes could use them.
+// nodeOf returns the node whose devices are allocated, or "" if several nodes could use them.
 func nodeOf(a *resourceapi.AllocationResult) string {
 	if a.NodeSelector == nil || len(a.NodeSelector.NodeSelectorTerms) != 1 {
 		return ""
@@ -136,7 +136,7 @@ func authorize(ctx context.Context, a authorizer.UnconditionalAuthorizer, p part
 	return responsewriters.ForbiddenStatusError(p, reason)
 }
 
-// part is a request for a part of what another request asks for.
+// part holds the authorization attributes for one part of a request.
 type part struct {
 	authorizer.Attributes
 	verb, subresource, namespace, name string

@@ -1,6 +1,6 @@
-// Package admit has the admission plugins that no library publishes. They complete or
-// refuse objects depending on other objects of the cluster.
+// Package admit implements the admission plugins that no upstream library exports. They mutate or reject objects based
+// on other objects in the cluster.
 //
-// There is one file for each concern. A plugin is a function of the object and of what it
-// looks up through a small interface; plugin.go adapts it to the library's interfaces.
+// There is one file per concern. A plugin is a function of the object and of what it looks up through a small
+// interface; plugin.go adapts it to the k8s.io/apiserver interfaces.
 package admit

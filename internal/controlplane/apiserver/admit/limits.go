@@ -21,8 +21,7 @@ const limitAnnotation = "kubernetes.io/limit-ranger"
 // LimitRanges lists the LimitRange objects of a namespace.
 type LimitRanges func(ctx context.Context, namespace string) ([]*corev1.LimitRange, error)
 
-// PodLimitRanger sets the namespace's default requests and limits on pods and refuses
-// pods that exceed its LimitRanges.
+// PodLimitRanger sets the namespace's default requests and limits on pods and rejects pods that exceed its LimitRanges.
 func PodLimitRanger(list LimitRanges) admission.Interface {
 	each := func(ctx context.Context, r Request[*corev1.Pod], f func(*corev1.LimitRange) error) error {
 		resize := r.GetSubresource() == "resize"
@@ -50,8 +49,7 @@ func PodLimitRanger(list LimitRanges) admission.Interface {
 	}
 }
 
-// ClaimLimitRanger refuses PersistentVolumeClaims that exceed the LimitRanges of their
-// namespace.
+// ClaimLimitRanger rejects PersistentVolumeClaims that exceed the LimitRanges of their namespace.
 func ClaimLimitRanger(list LimitRanges) admission.Interface {
 	return Plugin[*corev1.PersistentVolumeClaim]{Name: "LimitRanger", Resource: claims, Operations: onWrite,
 		Check: func(ctx context.Context, r Request[*corev1.PersistentVolumeClaim]) error {
@@ -81,8 +79,8 @@ func claimResources(claim *corev1.PersistentVolumeClaim) *corev1.ResourceRequire
 	return &corev1.ResourceRequirements{Requests: claim.Spec.Resources.Requests}
 }
 
-// ofChanges returns item with the limits of those resources whose request or limit is not the same before and after an update. Objects that were
-// there before a LimitRange can so be changed in other ways, and be deleted although they have finalizers. For a new object, old is nil.
+// ofChanges returns item restricted to the resources whose request or limit the update changes. Objects that predate a
+// LimitRange can thus still be updated in other ways, including the removal of finalizers. old is nil for a new object.
 func ofChanges(item corev1.LimitRangeItem, old, now *corev1.ResourceRequirements) corev1.LimitRangeItem {
 	if old == nil {
 		return item
@@ -149,7 +147,7 @@ func orderedContainers(pod *corev1.Pod) func(func(string, []corev1.Container) bo
 	}
 }
 
-// checkPodLimits checks a new pod, or what differs from the old one.
+// checkPodLimits checks a new pod, or on update only the changed resources.
 func checkPodLimits(l *corev1.LimitRange, pod, old *corev1.Pod) error {
 	var errs []error
 	before := containerResources(old)

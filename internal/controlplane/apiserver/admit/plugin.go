@@ -70,8 +70,8 @@ func forbidField(a admission.Attributes, path *field.Path, detail string) error 
 	return apierrors.NewInvalid(a.GetKind().GroupKind(), a.GetName(), field.ErrorList{field.Forbidden(path, detail)})
 }
 
-// notFound reports whether a lookup failed because there is no such object. Storage answers "bad request" for a name that no object
-// can have.
+// notFound reports whether a lookup failed because the object does not exist. Storage returns BadRequest for an invalid
+// name.
 func notFound(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsBadRequest(err) }
 
 var (

@@ -13,14 +13,14 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 )
 
-// Causes for which a resize is refused.
+// Causes for which a resize is rejected.
 const (
 	causeCapacity metav1.CauseType = "NodeCapacity"
 	causePlatform metav1.CauseType = "UnsupportedPlatform"
 )
 
-// PodResize refuses resizes that exceed the capacity of the pod's node. The node itself
-// defers those that only have to wait for other pods.
+// PodResize rejects resizes that exceed the capacity of the pod's node. The node itself defers those that only have to
+// wait for other pods.
 func PodResize(node func(context.Context, string) (*corev1.Node, error)) admission.Interface {
 	return Plugin[*corev1.Pod]{Name: "PodResizeValidator", Resource: pods, Subresources: []string{"resize"},
 		Operations: []admission.Operation{admission.Update},
@@ -43,7 +43,7 @@ func PodResize(node func(context.Context, string) (*corev1.Node, error)) admissi
 	}
 }
 
-// fitsNode compares the pod with the node's whole capacity, since other pods may end.
+// fitsNode compares the pod with the node's total capacity, since other pods may terminate.
 func fitsNode(pod *corev1.Pod, node corev1.ResourceList) error {
 	wants := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
 	var lacks []string

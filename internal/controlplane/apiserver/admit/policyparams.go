@@ -69,7 +69,8 @@ func (p PolicyParams) checkBinding(ctx context.Context, a admission.Attributes, 
 	return forbidField(a, field.NewPath("spec", "paramRef"), detail)
 }
 
-// requestFor returns a request to get objects of a kind. What cannot be resolved yet may later be anything, so it is a wildcard.
+// requestFor returns the attributes of a request to get objects of a kind. A kind that cannot be resolved yet could
+// later map to any resource, so it becomes a wildcard.
 func (p PolicyParams) requestFor(a admission.Attributes, kind *registrationv1.ParamKind) authorizer.AttributesRecord {
 	request := authorizer.AttributesRecord{User: a.GetUserInfo(), Verb: "get", APIGroup: "*", APIVersion: "*", Resource: "*"}
 	if kind == nil {

@@ -75,8 +75,7 @@ func priorityClassOf(ctx context.Context, r Request[*corev1.Pod], get func(conte
 	return *class, nil
 }
 
-// defaultClass returns the default class. If there are several by mistake, the one with
-// the lowest value counts.
+// defaultClass returns the default class. If there are several by mistake, the one with the lowest value wins.
 func defaultClass(classes []*schedulingv1.PriorityClass) (d *schedulingv1.PriorityClass) {
 	for _, c := range classes {
 		if c.GlobalDefault && (d == nil || c.Value < d.Value) {
@@ -86,7 +85,7 @@ func defaultClass(classes []*schedulingv1.PriorityClass) (d *schedulingv1.Priori
 	return d
 }
 
-// SingleDefaultPriorityClass refuses a second default PriorityClass.
+// SingleDefaultPriorityClass rejects a second default PriorityClass.
 func SingleDefaultPriorityClass(list PriorityClasses) admission.Interface {
 	return Plugin[*schedulingv1.PriorityClass]{
 		Name: "Priority", Resource: priorityClasses, Operations: onWrite,
@@ -106,7 +105,7 @@ func SingleDefaultPriorityClass(list PriorityClasses) admission.Interface {
 	}
 }
 
-// ProtectSystemPriorityClasses refuses to delete the classes that every cluster has. Their names have a reserved prefix.
+// ProtectSystemPriorityClasses rejects deletion of the system PriorityClasses, whose names have a reserved prefix.
 func ProtectSystemPriorityClasses() admission.Interface {
 	return Plugin[*schedulingv1.PriorityClass]{Name: "Priority", Resource: priorityClasses, Operations: []admission.Operation{admission.Delete},
 		Check: func(_ context.Context, r Request[*schedulingv1.PriorityClass]) error {

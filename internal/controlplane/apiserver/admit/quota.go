@@ -20,11 +20,11 @@ import (
 	"github.com/proa-project/proa/internal/kube/quota"
 )
 
-// quotaWorkers is how many requests are checked against quotas at a time.
+// quotaWorkers is the number of requests that are checked against quotas concurrently.
 const quotaWorkers = 5
 
-// ResourceQuota returns the library's quota plugin and the configuration that says what
-// each kind uses. The caller sets the plugin's dependencies.
+// ResourceQuota returns the library's quota plugin and the configuration with each kind's usage evaluator. The caller
+// sets the plugin's dependencies.
 func ResourceQuota(now func() time.Time, devices quota.ResourceClaims) (*resourcequota.QuotaAdmission, library.Configuration, error) {
 	plugin, err := resourcequota.NewResourceQuota(nil, quotaWorkers)
 	if err != nil {
@@ -96,8 +96,7 @@ func claimUsageChanges(a admission.Attributes) bool {
 	return a.GetSubresource() == "" || a.GetSubresource() == "status"
 }
 
-// checkPodComplete refuses containers without requests or limits for what a quota
-// limits.
+// checkPodComplete rejects containers without requests or limits for what a quota limits.
 func checkPodComplete(pod *corev1.Pod, limited []corev1.ResourceName) error {
 	missing := quota.MissingFromPod(pod, limited)
 	if len(missing) == 0 {
@@ -115,9 +114,9 @@ type evaluator[T runtime.Object] struct {
 	resource schema.GroupResource
 	usage    func(T) (corev1.ResourceList, error)
 	handles  func(admission.Attributes) bool
-	counts   func(corev1.ResourceName) bool                         // the kind counts for this resource
-	inScope  func(T, corev1.ScopedResourceSelectorRequirement) bool // nil: in none
-	complete func(object T, limited []corev1.ResourceName) error    // nil: always
+	counts   func(corev1.ResourceName) bool                         // whether the kind counts toward this quota resource
+	inScope  func(T, corev1.ScopedResourceSelectorRequirement) bool // if nil, objects match no scope
+	complete func(object T, limited []corev1.ResourceName) error    // if nil, objects always pass
 }
 
 var _ library.Evaluator = evaluator[*corev1.Pod]{}

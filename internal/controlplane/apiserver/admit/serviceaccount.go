@@ -33,12 +33,12 @@ const (
 	defaultAccount = "default"
 	tokenPath      = "/var/run/secrets/kubernetes.io/serviceaccount"
 	tokenVolume    = "kube-api-access-"
-	tokenLifetime  = 3607 // odd on purpose: see package token
+	tokenLifetime  = 3607 // deliberately unusual; see package token
 	rootCA         = "kube-root-ca.crt"
 
 	mountableAnnotation = "kubernetes.io/enforce-mountable-secrets"
 
-	// A controller creates the default account of a new namespace.
+	// The default account of a new namespace is created asynchronously by a controller.
 	defaultAccountWait = 2 * time.Second
 	defaultAccountPoll = 5 * time.Millisecond
 )
@@ -200,8 +200,7 @@ func projectsToken(v corev1.Volume) bool {
 	return v.Projected != nil && slices.ContainsFunc(v.Projected.Sources, func(s corev1.VolumeProjection) bool { return s.ServiceAccountToken != nil })
 }
 
-// checkMountable refuses secrets that the service account does not list, if the account
-// is limited to those.
+// checkMountable rejects secrets that the service account does not list, if the account is limited to those.
 func checkMountable(account *corev1.ServiceAccount, pod *corev1.Pod, ephemeral bool) error {
 	allowed := map[string]bool{}
 	for _, s := range account.Secrets {

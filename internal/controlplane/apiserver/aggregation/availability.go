@@ -16,9 +16,8 @@ func condition(status registrationv1.ConditionStatus, reason, message string) re
 
 var availableCondition = condition(registrationv1.ConditionTrue, "Passed", "all checks passed")
 
-// unreachableCondition says, in upstream's wording, why the service has no endpoint
-// that could be asked. It returns nil if there is one. service is nil if it does not
-// exist.
+// unreachableCondition returns a condition that explains, in upstream's wording, why the Service has no usable
+// endpoint, or nil if it has one. service is nil if it does not exist.
 func unreachableCondition(ref *registrationv1.ServiceReference, service *corev1.Service, endpoints []*discoveryv1.EndpointSlice) *registrationv1.APIServiceCondition {
 	no := func(reason, format string, args ...any) *registrationv1.APIServiceCondition {
 		c := condition(registrationv1.ConditionFalse, reason, fmt.Sprintf(format, args...))

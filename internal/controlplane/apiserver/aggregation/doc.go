@@ -1,5 +1,4 @@
-// Package aggregation forwards the requests for aggregated APIs to their servers, as
-// APIService objects say.
+// Package aggregation proxies requests for aggregated APIs to the servers that APIService objects specify.
 //
 //	APIService ──▶ monitor (one goroutine for each that names a Service)
 //	                 │ every few seconds: is there a ready endpoint, does it answer?
@@ -7,6 +6,6 @@
 //	                 ├──▶ routes ──▶ Handler: requests are forwarded with the name of their user
 //	                 └──▶ discovery: its resources are listed with the built-in ones
 //
-// Without such an APIService no monitor runs, and a request for a built-in group costs one
-// look into an empty map. localapi.go computes the APIServices of this server's own APIs.
+// Without such an APIService no monitor runs, and a request for a built-in group costs one lookup in an empty map.
+// localapi.go computes the APIServices of this server's own APIs.
 package aggregation

@@ -9,15 +9,15 @@ import (
 	registrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 )
 
-// managedLabel marks the APIServices that the server maintains for its own APIs: created
-// at its start, or kept up to date all the time. Objects without it belong to users.
+// managedLabel marks the APIServices that the server maintains for its own APIs, either created at startup or
+// continuously reconciled. Objects without it belong to users.
 const (
 	managedLabel = "kube-aggregator.kubernetes.io/automanaged"
 	onStart      = "onstart"
 	always       = "true"
 )
 
-// LocalAPI is a group version that this server answers itself.
+// LocalAPI is a group version that this server serves itself.
 type LocalAPI struct {
 	schema.GroupVersion
 	GroupPriority, VersionPriority int32

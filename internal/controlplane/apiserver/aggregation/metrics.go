@@ -7,8 +7,7 @@ import (
 	"k8s.io/kube-aggregator/pkg/controllers/status/metrics"
 )
 
-// availability returns upstream's metrics of which APIServices are unavailable. They belong to the process, like those
-// of the libraries.
+// availability returns upstream's APIService availability metrics. Like the libraries' metrics, they are process-wide.
 var availability = sync.OnceValue(func() *metrics.Metrics {
 	m := metrics.New()
 	if err := m.Register(legacyregistry.Register, legacyregistry.CustomRegister); err != nil {

@@ -84,7 +84,7 @@ func (a *Aggregator) endpointURL(s registrationv1.ServiceReference) (*url.URL, e
 	return &url.URL{Scheme: "https", Host: u.Host}, nil
 }
 
-// responder answers 503 when the other server can't be reached.
+// responder responds with 503 when the other server is unreachable.
 type responder struct{}
 
 var _ proxy.ErrorResponder = responder{}

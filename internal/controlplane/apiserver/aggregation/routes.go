@@ -16,8 +16,7 @@ type target struct {
 	available bool
 }
 
-// routes maps group versions to the servers that answer for them. A map is never
-// changed, only replaced.
+// routes maps group versions to their servers. It is copy-on-write: a map is replaced, never modified.
 type routes map[schema.GroupVersion]target
 
 func (r routes) with(gv schema.GroupVersion, t target) routes {

@@ -32,8 +32,8 @@ func (e errPortRange) Error() string {
 // allocator reserves a port, or any free port for 0.
 type allocator func(port int) (int, error)
 
-// Allocate reserves the ports that choose asks for with a single write, and returns them. It reserves none if choose fails, and calls
-// choose again after a conflict.
+// Allocate reserves the ports that choose requests in a single write, and returns them. It reserves none if choose
+// fails, and calls choose again after a conflict.
 func (p *Ports) Allocate(ctx context.Context, owner string, dry bool, choose func(allocator) error) (taken []int, err error) {
 	err = p.update(ctx, dry, func(used map[int]string) (bool, error) {
 		taken = nil
@@ -88,8 +88,8 @@ func (p *Ports) Release(ctx context.Context, ports ...int) error {
 	})
 }
 
-// Repair makes the record agree with the services. A crash between two writes leaves a
-// port allocated to a service that does not use it.
+// Repair reconciles the allocation record with the Services. A crash between two writes can leave a port allocated to a
+// Service that does not use it.
 func (p *Ports) Repair(ctx context.Context, owners map[int]string) error {
 	return p.update(ctx, false, func(used map[int]string) (bool, error) {
 		changed := false
@@ -109,8 +109,7 @@ func (p *Ports) Repair(ctx context.Context, owners map[int]string) error {
 	})
 }
 
-// update applies f to the record with a compare-and-swap, repeated until no other
-// writer interferes.
+// update applies f to the record with a compare-and-swap, retrying on conflict.
 func (p *Ports) update(ctx context.Context, dry bool, f func(used map[int]string) (changed bool, err error)) error {
 	for {
 		got, err := p.Client.Get(ctx, p.Key)

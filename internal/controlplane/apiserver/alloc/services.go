@@ -24,30 +24,29 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// Services allocates and releases around the writing of Service objects.
+// Services allocates and releases addresses and ports as Service objects are written.
 type Services struct {
 	Addresses *Addresses
 	Ports     *Ports
-	Families  []corev1.IPFamily // of the cluster; the primary one first
+	Families  []corev1.IPFamily // the cluster's IP families, primary first
 	Log       *slog.Logger
 }
 
-// releaseTimeout limits a release. It does not depend on the context of the request,
-// which may have been cancelled.
+// releaseTimeout limits a release. It does not depend on the context of the request, which may have been canceled.
 const releaseTimeout = 10 * time.Second
 
 // BeginCreate allocates what a new service needs.
 func (a *Services) BeginCreate(ctx context.Context, obj runtime.Object, o *metav1.CreateOptions) (genericregistry.FinishFunc, error) {
 	s := obj.(*corev1.Service)
-	if s.Name == "" || len(path.IsValidPathSegmentName(s.Name)) > 0 { // the validation, which comes next, says so
+	if s.Name == "" || len(path.IsValidPathSegmentName(s.Name)) > 0 { // validation runs next and reports the invalid name
 		return func(context.Context, bool) {}, nil
 	}
 	core.SyncClusterIPs(s, nil)
 	return a.begin(ctx, s, nil, dryrun.IsDryRun(o.DryRun))
 }
 
-// BeginUpdate allocates what a changed service needs in addition. What it no longer
-// uses is released once the object is stored.
+// BeginUpdate allocates whatever an updated Service newly needs. Anything it no longer uses is released once the object
+// is stored.
 func (a *Services) BeginUpdate(ctx context.Context, obj, old runtime.Object, o *metav1.UpdateOptions) (genericregistry.FinishFunc, error) {
 	s, was := obj.(*corev1.Service), old.(*corev1.Service)
 	core.KeepAllocated(s, was)
@@ -66,7 +65,7 @@ func (a *Services) AfterDelete(obj runtime.Object, o *metav1.DeleteOptions) {
 	t.finish(context.Background(), true)
 }
 
-// transaction records what was allocated for a write and what the write makes free.
+// transaction records what a write allocated and what it frees.
 type transaction struct {
 	a            *Services
 	taken, freed holding
@@ -97,8 +96,7 @@ func (a *Services) begin(ctx context.Context, s, old *corev1.Service, dry bool) 
 	return t.finish, nil
 }
 
-// finish releases what a successful write made free, or what was allocated for a failed
-// one.
+// finish releases what a successful write freed, or what a failed write allocated.
 func (t *transaction) finish(_ context.Context, success bool) {
 	h := t.taken
 	if success {

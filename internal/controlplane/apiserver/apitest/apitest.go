@@ -1,5 +1,5 @@
-// Package apitest starts a real API server on a real etcd for a test: in a
-// temporary folder, on a free loopback port, gone when the test ends.
+// Package apitest starts a real API server and etcd for a test, in a temporary directory and on a free loopback port.
+// Both are cleaned up when the test ends.
 package apitest
 
 import (
@@ -28,12 +28,12 @@ import (
 // Server is a running API server.
 type Server struct {
 	*apiserver.Server
-	Client     kubernetes.Interface // in process, may do everything
-	Dir        string               // etcd's and the kubeconfig's folder
+	Client     kubernetes.Interface // in-process client with full permissions
+	Dir        string               // directory of etcd's data and the kubeconfig
 	Address    string               // host:port
-	CA         []byte               // PEM, of the server's and all clients' certificates
-	ProxyCA    []byte               // PEM, of who may ask on behalf of others
-	Kubeconfig string               // path, of an administrator over TLS
+	CA         []byte               // PEM; signs the server's and all clients' certificates
+	ProxyCA    []byte               // PEM; the front proxy CA
+	Kubeconfig string               // path to an administrator's kubeconfig (TLS)
 
 	proxies *authority
 	ca      *authority
@@ -44,7 +44,7 @@ type Server struct {
 	done    <-chan error
 }
 
-// ProxyName is the common name with which the server asks on behalf of others.
+// ProxyName is the common name of the server's front proxy client certificate.
 const ProxyName = "front-proxy-client"
 
 const startTimeout = 30 * time.Second
@@ -61,8 +61,8 @@ func Start(t testing.TB, change ...func(*apiserver.Config)) *Server {
 	return s
 }
 
-// Restart stops the server and its etcd and starts them again on the same state,
-// at another port. Clients made before are of no use after; Client is renewed.
+// Restart restarts the server and its etcd with the same state, on another port. Existing clients stop working; Client
+// is replaced.
 func (s *Server) Restart(t testing.TB) {
 	t.Helper()
 	s.stop(t)
@@ -95,7 +95,7 @@ func (s *Server) start(t testing.TB) {
 func (s *Server) prepare(t testing.TB) apiserver.Config {
 	t.Helper()
 	var err error
-	_, measured := t.(*testing.B) // benchmarks wait for the disk, as a server does
+	_, measured := t.(*testing.B) // benchmarks fsync, like a real server
 	if s.store, err = etcd.Start(t.Context(), etcd.Config{Dir: filepath.Join(s.Dir, "etcd"), NoFsync: !measured}); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func (s *Server) prepare(t testing.TB) apiserver.Config {
 	return c
 }
 
-// stop ends the server, then etcd.
+// stop stops the server, then etcd.
 func (s *Server) stop(t testing.TB) {
 	t.Helper()
 	if s.cancel != nil {
@@ -140,8 +140,8 @@ func (s *Server) stop(t testing.TB) {
 	s.store = nil
 }
 
-// run starts the API server on a running etcd. It returns when the server is ready,
-// or with the error that the server ended with.
+// run starts the API server on a running etcd. It returns when the server is ready, or returns the error that it exited
+// with.
 func (s *Server) run(t testing.TB, c apiserver.Config) error {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -180,7 +180,7 @@ func (s *Server) waitBootstrapped(t testing.TB) {
 	}
 }
 
-// TLSConfig is a client over TLS, with a certificate for name and groups.
+// TLSConfig returns a client configuration with a certificate for name and groups.
 func (s *Server) TLSConfig(t testing.TB, name string, groups ...string) *rest.Config {
 	t.Helper()
 	cert, key := s.ca.issue(t, name, groups)
@@ -190,13 +190,13 @@ func (s *Server) TLSConfig(t testing.TB, name string, groups ...string) *rest.Co
 	}
 }
 
-// ServingCertificate is one that CA is of, for a server of the test's own.
+// ServingCertificate returns a certificate signed by CA, for a server that the test runs.
 func (s *Server) ServingCertificate(t testing.TB, hosts ...string) tls.Certificate {
 	t.Helper()
 	return must(tls.X509KeyPair(s.ca.issue(t, hosts[0], nil, hosts...)))(t)
 }
 
-// ProxyTLSConfig is a client over TLS that may ask on behalf of others, by headers.
+// ProxyTLSConfig returns the client configuration of a front proxy, which may set the user in request headers.
 func (s *Server) ProxyTLSConfig(t testing.TB) *rest.Config {
 	t.Helper()
 	cert, key := s.proxies.issue(t, ProxyName, nil)
@@ -222,8 +222,8 @@ func (s *Server) WriteKubeconfig(t testing.TB, name string, groups ...string) st
 	return path
 }
 
-// Informers is a factory over the in-process client. The caller asks for what it
-// needs and starts it; it stops with the test.
+// Informers returns a factory for the in-process client. The caller requests informers and then calls start; they stop
+// when the test ends.
 func (s *Server) Informers(t testing.TB) (f informer.Factory, start func()) {
 	f = informer.New(s.Client)
 	stop := make(chan struct{})

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// checkStatefulSpec validates a spec; old is nil at creation. What can't change is validated at creation only.
+// checkStatefulSpec validates a spec; old is nil at creation. Immutable fields are validated only at creation.
 func checkStatefulSpec(s, old *appsv1.StatefulSet) field.ErrorList {
 	path, spec := field.NewPath("spec"), &s.Spec
 	errs := append(checkPodManagement(path.Child("podManagementPolicy"), spec.PodManagementPolicy), checkStatefulStrategy(path.Child("updateStrategy"), &spec.UpdateStrategy)...)
@@ -109,8 +109,8 @@ func checkStatefulStrategy(path *field.Path, strategy *appsv1.StatefulSetUpdateS
 	return field.ErrorList{field.Invalid(path, strategy, fmt.Sprintf("must be '%s' or '%s'", appsv1.RollingUpdateStatefulSetStrategyType, appsv1.OnDeleteStatefulSetStrategyType))}
 }
 
-// checkStatefulSetUpdate refuses changes of everything that identifies the pods and
-// their claims. An invalid template that is stored already is accepted.
+// checkStatefulSetUpdate rejects changes to everything that identifies the pods and their claims. An invalid template
+// that is stored already is accepted.
 func checkStatefulSetUpdate(s, old *appsv1.StatefulSet) field.ErrorList {
 	errs := checkStatefulSpec(s, old)
 	if len(errs) > 0 && len(checkStatefulSpec(old, old)) > 0 {

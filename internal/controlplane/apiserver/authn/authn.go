@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/inprocess"
 )
 
-// Config says which credentials are accepted.
+// Config specifies which credentials are accepted.
 type Config struct {
 	ClientCA []byte              // PEM; issuer of client certificates
 	Tokens   authenticator.Token // authenticates bearer tokens

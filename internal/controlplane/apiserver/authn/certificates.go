@@ -12,14 +12,14 @@ import (
 
 const (
 	// certificateCacheTime is how long a verified client certificate is accepted without another check. Each check also
-	// counts for the metric of the certificates' expiry, whose alerts look at the last five minutes.
+	// updates the certificate expiration metric, whose alerts cover the last five minutes.
 	certificateCacheTime = time.Minute
-	// certificateCacheSize is the most certificates that are remembered.
+	// certificateCacheSize is the maximum number of cached certificates.
 	certificateCacheSize = 4096
 )
 
-// rememberedCertificates authenticates a request by its client certificate, whose chain it verifies once a minute and not
-// for every request. The holder has proved the possession of the key when the connection was made.
+// rememberedCertificates authenticates a request by its client certificate, verifying the chain once per minute instead
+// of on every request. The TLS handshake has already proved possession of the key.
 type rememberedCertificates struct {
 	authenticator.Request
 	known *cache.LRUExpireCache
@@ -44,11 +44,11 @@ func (r rememberedCertificates) AuthenticateRequest(req *http.Request) (*authent
 	return response, ok, err
 }
 
-// fingerprint of all that the client presented.
+// fingerprint returns a hash of the whole chain that the client presented.
 func fingerprint(certificates []*x509.Certificate) [sha256.Size]byte {
 	h := sha256.New()
 	for _, c := range certificates {
-		h.Write(c.Raw) // DER has its own length in front
+		h.Write(c.Raw) // DER is length-prefixed, so concatenation is unambiguous
 	}
 	return [sha256.Size]byte(h.Sum(nil))
 }
@@ -62,8 +62,8 @@ func validity(certificates []*x509.Certificate) time.Duration {
 	return left
 }
 
-// withUserHeader passes on requests that name a user in a header, as those of front proxies do, and has no opinion on others.
-// Without it the certificate of every client would be held against the authority of the proxies first.
+// withUserHeader runs the wrapped authenticator only for requests with a front proxy user header, and has no opinion on
+// others. Without it, every client certificate would first be verified against the front proxy CA.
 type withUserHeader struct{ authenticator.Request }
 
 func (n withUserHeader) AuthenticateRequest(req *http.Request) (*authenticator.Response, bool, error) {

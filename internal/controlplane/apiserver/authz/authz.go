@@ -9,8 +9,8 @@ import (
 	"k8s.io/apiserver/pkg/authorization/union"
 )
 
-// New returns the authorizer of all requests. It asks in turn for superusers, for what
-// every user may do, the node authorizer, and RBAC. Their names are in the reasons of denials.
+// New returns the authorizer of all requests. It consults, in order: superusers, permissions granted to everyone, the
+// node authorizer, and RBAC. Their names appear in denial reasons.
 func New(node *Node, rbac *RBAC) (authorizer.Authorizer, error) {
 	return union.New(
 		union.NamedAuthorizer{AuthorizerName: "kubernetes.io/system-privileged-group", Authorizer: authorizerfactory.NewPrivilegedGroups(user.SystemPrivilegedGroup)},

@@ -187,8 +187,8 @@ var defaultRoles = []defaultRole{
 
 const nodeServices = "proa:node-services"
 
-// aggregatedRoles include the rules of the roles that are labelled for them. Each is
-// itself part of the next greater one.
+// aggregatedRoles include the rules of the roles labeled for them. Each is itself aggregated into the next more
+// privileged one.
 var aggregatedRoles = []struct{ name, partOf string }{{"view", "edit"}, {"edit", "admin"}, {"admin", ""}}
 
 // defaultBindings lists who has a default role from the start: "g:" marks a group, "u:"

@@ -98,7 +98,7 @@ func (g EscalationGuard) role(ctx context.Context, u user.Info, resource string,
 func (g EscalationGuard) binding(ctx context.Context, u user.Info, resource string, obj metav1.Object, ref rbacv1.RoleRef) error {
 	of := map[string]string{"Role": "roles", "ClusterRole": "clusterroles"}[ref.Kind]
 	if of == "" || g.isAllowed(ctx, u, "bind", of, obj.GetNamespace(), ref.Name) {
-		return nil // validation refuses other kinds
+		return nil // validation rejects other kinds
 	}
 	rules, err := g.RBAC.RulesOf(ref, obj.GetNamespace())
 	if err != nil {

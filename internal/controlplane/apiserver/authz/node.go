@@ -67,7 +67,7 @@ func (n *Node) Authorize(ctx context.Context, a authorizer.Attributes) (authoriz
 	return authorizer.DecisionAllow, "", nil
 }
 
-// denialReason says why the request is denied; "" allows it.
+// denialReason returns why the request is denied, or "" if it is allowed.
 func (n *Node) denialReason(ctx context.Context, node string, a authorizer.Attributes) string {
 	if a.IsResourceRequest() {
 		if rule, ok := nodeRules[a.GetAPIGroup()+"/"+a.GetResource()]; ok {
@@ -203,8 +203,8 @@ func csiNodesRule(_ context.Context, _ *Node, node string, a authorizer.Attribut
 	return ownObjectRule("CSINode", node, a)
 }
 
-// selectedByNode allows the verbs of many, such as list/watch, with a field selector that
-// names the node, and the given verbs on single objects that are related to the node.
+// selectedByNode allows the collection verbs in many, such as list/watch, if a field selector names the node, and the
+// given verbs on single objects related to the node.
 func selectedByNode(many, field, also string, verbs ...string) nodeRule {
 	single := verbIs(verbs...)
 	return func(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {
@@ -238,7 +238,7 @@ func selects(a authorizer.Attributes, node string, fields ...string) bool {
 	return false
 }
 
-// nodesRule allows access to Node objects. Admission refuses changes of other nodes.
+// nodesRule allows access to Node objects. Admission rejects changes to other nodes.
 func nodesRule(_ context.Context, _ *Node, node string, a authorizer.Attributes) string {
 	switch verb := a.GetVerb(); a.GetSubresource() {
 	case "":

@@ -102,7 +102,7 @@ func (r NodeRelations) boundVolume(ctx context.Context, namespace, name string) 
 	return volume
 }
 
-// OwnsVolume reports whether the volume is one of the built-in provisioner on the node.
+// OwnsVolume reports whether the volume belongs to the node's built-in provisioner.
 func (r NodeRelations) OwnsVolume(ctx context.Context, node string, volume *corev1.PersistentVolume) bool {
 	object, err := r.Node(ctx, node)
 	if err != nil || !localpath.IsOnNode(volume, object) {

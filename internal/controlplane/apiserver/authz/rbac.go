@@ -66,7 +66,7 @@ func (r *RBAC) Rules(u user.Info, namespace string) (rules []rbacv1.PolicyRule, 
 	return rules, err
 }
 
-// RulesFor returns what rules allow u. Nodes may do more, which no rule says.
+// RulesFor returns the rules that apply to u. Nodes have additional permissions that are not expressed as rules.
 func (r *RBAC) RulesFor(_ context.Context, u user.Info, namespace string) (resources []authorizer.ResourceRuleInfo, urls []authorizer.NonResourceRuleInfo, incomplete bool, err error) {
 	rules, err := r.Rules(u, namespace)
 	for _, rule := range rules {

@@ -73,7 +73,7 @@ func checkMetrics(path *field.Path, spec *autoscalingv2.HorizontalPodAutoscalerS
 		return m.Object != nil && checkAPIVersion(m.Object.DescribedObject.APIVersion, true) != nil
 	})
 	var errs field.ErrorList
-	outside := false // a metric that exists without pods, so that scaling to zero is possible
+	outside := false // has a metric that exists without pods, which scaling to zero requires
 	for i := range spec.Metrics {
 		errs = append(errs, checkMetric(path.Index(i), &spec.Metrics[i], anyVersion)...)
 		t := spec.Metrics[i].Type

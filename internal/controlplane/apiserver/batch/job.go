@@ -30,7 +30,7 @@ func jobs() resource.Resource {
 		Namespaced:      true,
 		New:             func() runtime.Object { return &batchv1.Job{} },
 		NewList:         func() runtime.Object { return &batchv1.JobList{} },
-		OrphanByDefault: true, // as it was before there were propagation policies
+		OrphanByDefault: true, // the behavior from before propagation policies existed
 		OrphanWarning: "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them " +
 			"or set propagationPolicy=Orphan to suppress this warning",
 		Generation: true,
@@ -120,9 +120,8 @@ const (
 	oldControllerUIDLabel = "controller-uid"
 )
 
-// prepareJob generates a selector and labels from the job's UID, unless manualSelector
-// is set, so that no two jobs select the same pod. Validation refuses conflicting
-// labels.
+// prepareJob generates a selector and labels from the job's UID, unless manualSelector is set, so that no two jobs
+// select the same pod. Validation rejects conflicting labels.
 func prepareJob(j *batchv1.Job) {
 	dropDisabledFields(&j.Spec)
 	if meta.Deref(j.Spec.ManualSelector, false) {

@@ -210,8 +210,8 @@ func checkRestartPolicy(path *field.Path, spec *batchv1.JobSpec) field.ErrorList
 	}
 }
 
-// checkJobUpdate refuses changes of the pod template and the policies. The scheduling
-// directives and resources of a suspended job may change.
+// checkJobUpdate rejects changes to the pod template and the policies. The scheduling directives and resources of a
+// suspended job may change.
 func checkJobUpdate(j, old *batchv1.Job) field.ErrorList {
 	path := field.NewPath("spec")
 	return meta.Join(

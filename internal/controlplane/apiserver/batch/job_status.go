@@ -147,7 +147,7 @@ func brokenIndexes(j *batchv1.Job) field.ErrorList {
 	return errs
 }
 
-// checkTransitions refuses changes of a finished job's result.
+// checkTransitions rejects changes to a finished job's result.
 func checkTransitions(j, old *batchv1.Job) field.ErrorList {
 	var errs field.ErrorList
 	path := field.NewPath("status")

@@ -90,7 +90,7 @@ func prepareCSRStatus(ctx context.Context, obj, before runtime.Object) {
 	for _, t := range decisions {
 		was, is := indexes(old, t), indexes(r, t)
 		if len(was) != len(is) {
-			continue // refused by validation
+			continue // rejected by validation
 		}
 		for i := range was {
 			r.Status.Conditions[is[i]] = old.Status.Conditions[was[i]]

@@ -132,7 +132,7 @@ func checkIssued(r, old *certificatesv1.CertificateSigningRequest) field.ErrorLi
 	return nil
 }
 
-// checkChain refuses PEM data other than certificates.
+// checkChain rejects PEM data other than certificates.
 func checkChain(data []byte) error {
 	block, rest := pem.Decode(data)
 	if block == nil {

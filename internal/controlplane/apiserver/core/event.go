@@ -34,7 +34,7 @@ func events() resource.Resource {
 		New:          func() runtime.Object { return &corev1.Event{} },
 		NewList:      func() runtime.Object { return &corev1.EventList{} },
 		Check:        checkEventCreation,
-		CheckName:    func(string, bool) []string { return nil }, // events have never had a rule for names
+		CheckName:    func(string, bool) []string { return nil }, // event names have never been validated
 		Update: resource.Update{
 			CheckUpdate:    checkEventUpdate,
 			Unconditional:  true,

@@ -10,8 +10,8 @@ import (
 
 const frozen = "field is immutable when `immutable` is set"
 
-// checkStaysImmutable refuses to reset immutable: true. Nodes stop watching an
-// immutable ConfigMap or Secret, so it must not change until it is deleted.
+// checkStaysImmutable rejects unsetting immutable: true. Nodes stop watching an immutable ConfigMap or Secret, so it
+// must not change until it is deleted.
 func checkStaysImmutable(immutable *bool) field.ErrorList {
 	if meta.Deref(immutable, false) {
 		return nil
@@ -19,7 +19,7 @@ func checkStaysImmutable(immutable *bool) field.ErrorList {
 	return field.ErrorList{field.Forbidden(field.NewPath("immutable"), frozen)}
 }
 
-// checkFrozen refuses changes of a field of an immutable ConfigMap or Secret.
+// checkFrozen rejects changes to a field of an immutable ConfigMap or Secret.
 func checkFrozen(name string, value, old any) field.ErrorList {
 	if reflect.DeepEqual(value, old) {
 		return nil

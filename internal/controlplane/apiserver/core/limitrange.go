@@ -42,7 +42,7 @@ func limitRanges() served.Resource {
 	}
 }
 
-// nameLimitRange names a LimitRange that has neither a name nor a generateName. Other kinds refuse such an object.
+// nameLimitRange names a LimitRange that has neither a name nor a generateName. Other kinds reject such an object.
 func nameLimitRange(l *corev1.LimitRange) {
 	if l.Name == "" {
 		l.Name = string(l.UID)

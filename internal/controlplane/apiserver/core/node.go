@@ -72,7 +72,7 @@ func defaultNode(node *v1.Node) {
 	meta.RoundUp(node.Status.Allocatable)
 }
 
-// defaultPodCIDR keeps podCIDR and podCIDRs equal. If they differ, podCIDR counts.
+// defaultPodCIDR keeps podCIDR and podCIDRs in sync. If they differ, podCIDR wins.
 func defaultPodCIDR(spec *v1.NodeSpec) {
 	switch {
 	case spec.PodCIDR == "" && len(spec.PodCIDRs) > 0:

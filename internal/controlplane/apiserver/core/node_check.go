@@ -40,8 +40,8 @@ func checkNode(node *v1.Node) field.ErrorList {
 	)
 }
 
-// checkPodCIDRsUpdate refuses to change the pod CIDRs once they are set. Only the cluster itself may
-// replace them by larger ones, which begin with the same addresses.
+// checkPodCIDRsUpdate rejects changes to the pod CIDRs once they are set. Only the cluster itself may replace them by
+// larger ones, which begin with the same addresses.
 func checkPodCIDRsUpdate(ctx context.Context, node, old *v1.Node) field.ErrorList {
 	before, now := old.Spec.PodCIDRs, node.Spec.PodCIDRs
 	u, ok := request.UserFrom(ctx)
@@ -58,7 +58,7 @@ func growsTo(now, before string) bool {
 	return err == nil && err2 == nil && larger.Addr() == smaller.Addr() && larger.Bits() <= smaller.Bits()
 }
 
-// checkNodeUpdate refuses to change the provider ID once it is set.
+// checkNodeUpdate rejects changes to the provider ID once it is set.
 func checkNodeUpdate(node, old *v1.Node) field.ErrorList {
 	spec := field.NewPath("spec")
 	errs := meta.Join(

@@ -111,8 +111,7 @@ func checkAttributesClass(at *field.Path, spec *corev1.PersistentVolumeSpec) fie
 	return errs
 }
 
-// checkMountOptions refuses the annotation for mount options on volume types that don't
-// support it.
+// checkMountOptions rejects the annotation for mount options on volume types that don't support it.
 func checkMountOptions(v *corev1.PersistentVolume) field.ErrorList {
 	s := &v.Spec
 	reads := s.GCEPersistentDisk != nil || s.AWSElasticBlockStore != nil || s.Glusterfs != nil || s.NFS != nil || s.RBD != nil || s.Quobyte != nil ||
@@ -123,8 +122,8 @@ func checkMountOptions(v *corev1.PersistentVolume) field.ErrorList {
 	return field.ErrorList{field.Forbidden(field.NewPath("metadata", "annotations", corev1.MountOptionAnnotation), "may not specify mount options for this volume type")}
 }
 
-// checkPersistentVolumeUpdate refuses to change the source of a volume. Only the secret
-// for expansion may be added, and the node affinity if there is none.
+// checkPersistentVolumeUpdate rejects changes to the source of a volume. Only the secret for expansion may be added,
+// and the node affinity if there is none.
 func checkPersistentVolumeUpdate(v, old *corev1.PersistentVolume) field.ErrorList {
 	lenient := old.Spec.NodeAffinity != nil && meta.LenientNodeSelector(old.Spec.NodeAffinity.Required)
 	errs := append(checkVolumeSpec(v, lenient), checkMountOptions(v)...)

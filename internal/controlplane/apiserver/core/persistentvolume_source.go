@@ -11,19 +11,19 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// faultyAt has the names under which upstream reports the faults of a source, where they are not the source's own.
+// faultyAt maps a volume source to the field name under which upstream reports its errors, where the two differ.
 var faultyAt = map[string]string{"cephFS": "cephfs", "gcePersistentDisk": "persistentDisk"}
 
-// source is one volume type. Only hostPath, local, nfs, iscsi, fc and csi are still
-// supported; the others are validated, so that old manifests get the expected answers.
+// source is one volume type. Only hostPath, local, nfs, iscsi, fc and csi are still supported; the others are validated
+// so that old manifests get the expected responses.
 type source struct {
 	name  string
 	set   bool
 	check func(at *field.Path) field.ErrorList
 }
 
-// checkVolumeSource validates that a volume has exactly one source, and the source
-// itself. A flexVolume beside another one is accepted, as it has always been.
+// checkVolumeSource validates that a volume has exactly one source, and the source itself. For compatibility, a
+// flexVolume is accepted alongside another source.
 func checkVolumeSource(at *field.Path, v *corev1.PersistentVolume) field.ErrorList {
 	var errs field.ErrorList
 	found := ""
@@ -94,7 +94,7 @@ func volumeSources(v *corev1.PersistentVolume) []source {
 	}
 }
 
-// requireAll refuses empty values. pairs alternate between field name and value.
+// requireAll rejects empty values. pairs alternate between field name and value.
 func requireAll(at *field.Path, pairs ...string) field.ErrorList {
 	var errs field.ErrorList
 	for i := 0; i < len(pairs); i += 2 {

@@ -84,9 +84,8 @@ func checkDataSource(path *field.Path, apiGroup *string, kind, name string, leni
 	return errs
 }
 
-// checkPersistentVolumeClaimUpdate refuses most changes, so that quotas and limits
-// can't be bypassed. A claim may be bound once; a bound claim may grow and change its
-// VolumeAttributesClass.
+// checkPersistentVolumeClaimUpdate rejects most changes, so that quotas and limits can't be bypassed. A claim may be
+// bound once; a bound claim may grow and change its VolumeAttributesClass.
 func checkPersistentVolumeClaimUpdate(c, old *corev1.PersistentVolumeClaim) field.ErrorList {
 	path := field.NewPath("spec")
 	errs := CheckClaimSpec(path, &c.Spec, &old.Spec)
@@ -197,7 +196,7 @@ func notBelowZero(path *field.Path, list corev1.ResourceList, name corev1.Resour
 	return nil
 }
 
-// checkClaimResource refuses Kubernetes' own resources except storage.
+// checkClaimResource rejects Kubernetes' own resources except storage.
 func checkClaimResource(path *field.Path, name corev1.ResourceName) field.ErrorList {
 	if wrong := meta.QualifiedName(path, string(name)); len(wrong) > 0 {
 		return wrong

@@ -198,7 +198,7 @@ func podFields(pod *v1.Pod) fields.Set {
 	}
 	return fields.Set{
 		"spec.nodeName":            pod.Spec.NodeName,
-		"spec.host":                pod.Spec.NodeName, // its first name
+		"spec.host":                pod.Spec.NodeName, // legacy name of spec.nodeName
 		"spec.restartPolicy":       string(pod.Spec.RestartPolicy),
 		"spec.schedulerName":       pod.Spec.SchedulerName,
 		"spec.serviceAccountName":  pod.Spec.ServiceAccountName,

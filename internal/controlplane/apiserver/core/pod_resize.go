@@ -22,9 +22,8 @@ func podResize() resource.Update {
 	}
 }
 
-// prepareResize takes resources and resize policies from the request and everything
-// else from the stored pod. Containers that were added, removed, renamed or reordered
-// are kept for checkResize to refuse.
+// prepareResize takes resources and resize policies from the request and everything else from the stored pod.
+// Containers that were added, removed, renamed or reordered are kept so that checkResize rejects them.
 func prepareResize(pod, old *v1.Pod) {
 	if len(pod.Spec.Containers) == len(old.Spec.Containers) && len(pod.Spec.InitContainers) == len(old.Spec.InitContainers) {
 		requested := pod.Spec
@@ -160,7 +159,7 @@ func removes(list, old v1.ResourceList) bool {
 	return false
 }
 
-// checkOnlyResized refuses changes of anything but the containers' CPU and memory.
+// checkOnlyResized rejects changes to anything but the containers' CPU and memory.
 func checkOnlyResized(pod, old *v1.Pod, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for i := range pod.Spec.Containers {

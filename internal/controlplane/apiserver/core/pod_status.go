@@ -148,7 +148,7 @@ func checkNominated(pod, old *v1.Pod, at *field.Path) field.ErrorList {
 	return errs
 }
 
-// checkTransitions refuses to restart containers that have terminated for good.
+// checkTransitions rejects restarts of containers that have terminated permanently.
 func checkTransitions(pod, old *v1.Pod, at *field.Path) field.ErrorList {
 	never := func(v1.ContainerStatus) bool { return false }
 	mayRestart := func(containers []v1.Container) func(v1.ContainerStatus) bool {

@@ -32,8 +32,8 @@ const mayChange = "`spec.containers[*].image`,`spec.initContainers[*].image`,`sp
 	"`spec.tolerations` (only additions to existing tolerations)," +
 	"`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"
 
-// checkPodUpdate refuses changes of the spec except images, a shorter deadline,
-// additional tolerations and, while scheduling gates are set, stricter node placement.
+// checkPodUpdate rejects changes to the spec except images, a shorter deadline, additional tolerations and, while
+// scheduling gates are set, stricter node placement.
 func checkPodUpdate(pod, old *v1.Pod) field.ErrorList {
 	spec := field.NewPath("spec")
 	opts := tolerating(old)
@@ -68,7 +68,7 @@ func checkPodUpdate(pod, old *v1.Pod) field.ErrorList {
 	return errs
 }
 
-// checkPodAnnotations refuses changes of annotations that are fixed at creation.
+// checkPodAnnotations rejects changes to annotations that are fixed at creation.
 func checkPodAnnotations(pod, old *v1.Pod, opts podspec.Options) field.ErrorList {
 	at := field.NewPath("metadata", "annotations")
 	guarded := func(key string) (name string, is bool) {

@@ -31,7 +31,7 @@ func replicationControllers() resource.Resource {
 		Namespaced:      true,
 		New:             func() runtime.Object { return &corev1.ReplicationController{} },
 		NewList:         func() runtime.Object { return &corev1.ReplicationControllerList{} },
-		OrphanByDefault: true, // as it was before there were propagation policies
+		OrphanByDefault: true, // the behavior from before propagation policies existed
 		Generation:      true,
 		Default:         meta.Default(defaultReplicationController),
 		CheckName:       checkReplicationControllerName,
@@ -81,7 +81,7 @@ func defaultReplicationController(c *corev1.ReplicationController) {
 	podspec.DefaultTemplate(c.Spec.Template)
 }
 
-// checkReplicationControllerName validates the name only: a generateName beside one has never had a rule.
+// checkReplicationControllerName validates only the name; an accompanying generateName has never been validated.
 func checkReplicationControllerName(name string, prefix bool) []string {
 	if prefix {
 		return nil

@@ -153,7 +153,7 @@ func checkScopeSelector(path *field.Path, spec *corev1.ResourceQuotaSpec) field.
 
 func checkScopeOperator(path *field.Path, r corev1.ScopedResourceSelectorRequirement) field.ErrorList {
 	var errs field.ErrorList
-	switch r.ScopeName { // all scopes but the classes by name either exist or not
+	switch r.ScopeName { // only the scopes that select a class by name take values; the others can only exist
 	case corev1.ResourceQuotaScopeBestEffort, corev1.ResourceQuotaScopeNotBestEffort, corev1.ResourceQuotaScopeTerminating,
 		corev1.ResourceQuotaScopeNotTerminating, corev1.ResourceQuotaScopeCrossNamespacePodAffinity:
 		if r.Operator != corev1.ScopeSelectorOpExists {

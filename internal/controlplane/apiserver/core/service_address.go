@@ -56,8 +56,8 @@ func inCluster(t corev1.ServiceType) bool {
 	return t == corev1.ServiceTypeClusterIP || t == corev1.ServiceTypeNodePort || t == corev1.ServiceTypeLoadBalancer
 }
 
-// SyncClusterIPs makes clusterIP and clusterIPs agree for clients that know only the
-// older, singular field. Contradictions are left for validation to refuse.
+// SyncClusterIPs keeps clusterIP and clusterIPs in sync for clients that know only the older, singular field. Conflicts
+// are left for validation to reject.
 func SyncClusterIPs(s, old *corev1.Service) {
 	if old == nil {
 		if s.Spec.ClusterIP != "" && len(s.Spec.ClusterIPs) == 0 {
@@ -183,8 +183,8 @@ func inferPolicy(s, old *corev1.Service) *corev1.IPFamilyPolicy {
 	return &policy
 }
 
-// resolveReduction removes the second address and family if the policy changes to
-// SingleStack, and refuses to remove them without that change.
+// resolveReduction removes the second address and family if the policy changes to SingleStack, and rejects their
+// removal without that change.
 func resolveReduction(s, old *corev1.Service) field.ErrorList {
 	if old == nil {
 		return nil

@@ -12,9 +12,8 @@ const fixed = "may not change once set"
 // A service keeps its addresses for life. A second family may be added, and
 // released again with policy SingleStack; a change from or to ExternalName is like a creation.
 
-// checkAddressChange refuses to change cluster IPs. The second one may be added, and
-// released with the policy SingleStack; a change from or to ExternalName allows
-// everything.
+// checkAddressChange rejects changes to cluster IPs. The second one may be added, and released with the policy
+// SingleStack; a change from or to ExternalName allows everything.
 func checkAddressChange(s, old *corev1.Service) field.ErrorList {
 	if !NeedsClusterIP(s) || !NeedsClusterIP(old) || Headless(s) && Headless(old) {
 		return nil

@@ -15,9 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// priorityLevelConfigurations describes the PriorityLevelConfiguration, which limits
-// the requests of one level that run at the same time and says what happens to further
-// ones.
+// priorityLevelConfigurations describes the PriorityLevelConfiguration, which limits the concurrent requests of one
+// level and specifies how excess requests are handled.
 func priorityLevelConfigurations() resource.Resource {
 	queuing := flowcontrolv1.QueuingConfiguration{}.SwaggerDoc()
 	return resource.Resource{

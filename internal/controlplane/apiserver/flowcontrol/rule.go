@@ -121,7 +121,7 @@ func checkURLRule(path *field.Path, rule *flowcontrolv1.NonResourcePolicyRule) f
 	return errs
 }
 
-// checkAlternatives requires at least one value, and refuses others beside "*".
+// checkAlternatives requires at least one value, and rejects other values alongside "*".
 func checkAlternatives(path *field.Path, values []string, none, others string) field.ErrorList {
 	switch {
 	case len(values) == 0:
@@ -159,7 +159,7 @@ func urlFault(url string) string {
 	return ""
 }
 
-// checkConditionTypes refuses two conditions of the same type.
+// checkConditionTypes rejects two conditions of the same type.
 func checkConditionTypes(types []string) field.ErrorList {
 	var errs field.ErrorList
 	seen := sets.New[string]()

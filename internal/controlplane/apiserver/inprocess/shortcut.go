@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/stack"
 )
 
-// serveAtOnce runs a handler in the caller's goroutine and returns its whole answer. The handler must return soon after the
-// request's context has ended.
+// serveAtOnce runs a handler in the caller's goroutine and returns its complete response. The handler must return
+// promptly once the request's context is canceled.
 func serveAtOnce(h http.Handler, req *http.Request) (resp *http.Response, err error) {
 	stack.Grow()
 	in := asReceived(req.Context(), req)
@@ -28,7 +28,7 @@ func serveAtOnce(h http.Handler, req *http.Request) (resp *http.Response, err er
 	return newResponse(req, w.status, w.header, io.NopCloser(&w.body)), nil
 }
 
-// recorder keeps an answer in memory.
+// recorder buffers a response in memory.
 type recorder struct {
 	header http.Header
 	status int

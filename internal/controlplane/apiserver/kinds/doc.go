@@ -1,4 +1,3 @@
-// Package kinds holds what is true of every kind that the API serves, as tests:
-// testdata is the stock API server's answers to objects of each, and the
-// properties are what the server relies on.
+// Package kinds tests the properties that the server relies on for every kind that it serves. testdata holds the
+// upstream API server's responses for objects of each kind.
 package kinds

@@ -61,7 +61,7 @@ func QualifiedName(path *field.Path, value string) field.ErrorList {
 	return Invalid(path, value, validation.IsQualifiedName(value))
 }
 
-// Required refuses an empty string.
+// Required rejects an empty string.
 func Required(path *field.Path, value string) field.ErrorList {
 	if value == "" {
 		return field.ErrorList{field.Required(path, "")}
@@ -78,7 +78,7 @@ func PathSegment(path *field.Path, value, required string) field.ErrorList {
 	return Invalid(path, value, content.IsPathSegmentName(value))
 }
 
-// OneOf refuses a value that is not allowed, and reports an empty value as missing.
+// OneOf rejects a value that is not allowed, and reports an empty value as missing.
 func OneOf[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
 	if value == "" {
 		return field.ErrorList{field.Required(path, "")}
@@ -86,7 +86,7 @@ func OneOf[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
 	return Supported(path, value, allowed...)
 }
 
-// Supported refuses a value that is not allowed, also an empty one.
+// Supported rejects a value that is not allowed, also an empty one.
 func Supported[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
 	if slices.Contains(allowed, value) {
 		return nil
@@ -94,12 +94,12 @@ func Supported[T ~string](path *field.Path, value T, allowed ...T) field.ErrorLi
 	return field.ErrorList{field.NotSupported(path, value, slices.Sorted(slices.Values(allowed)))}
 }
 
-// NonNegative refuses a negative number.
+// NonNegative rejects a negative number.
 func NonNegative[T ~int32 | ~int64](path *field.Path, value T) field.ErrorList {
 	return apivalidation.ValidateNonnegativeField(int64(value), path)
 }
 
-// Positive refuses a number below one.
+// Positive rejects a number below one.
 func Positive[T ~int32 | ~int64](path *field.Path, value T) field.ErrorList {
 	if value > 0 {
 		return nil
@@ -107,7 +107,7 @@ func Positive[T ~int32 | ~int64](path *field.Path, value T) field.ErrorList {
 	return field.ErrorList{field.Invalid(path, int64(value), "must be greater than 0")}
 }
 
-// Quantity refuses a negative quantity.
+// Quantity rejects a negative quantity.
 func Quantity(path *field.Path, value resource.Quantity) field.ErrorList {
 	if value.Sign() >= 0 {
 		return nil
@@ -115,7 +115,7 @@ func Quantity(path *field.Path, value resource.Quantity) field.ErrorList {
 	return field.ErrorList{field.Invalid(path, value.String(), apivalidation.IsNegativeErrorMsg)}
 }
 
-// PositiveQuantity refuses a quantity that is not greater than zero.
+// PositiveQuantity rejects a quantity that is not greater than zero.
 func PositiveQuantity(path *field.Path, value resource.Quantity) field.ErrorList {
 	if value.Sign() > 0 {
 		return nil
@@ -156,7 +156,7 @@ func IsZero(value intstr.IntOrString) bool {
 	return value.IntValue() == 0
 }
 
-// AtMostAll refuses a percentage above 100%.
+// AtMostAll rejects a percentage above 100%.
 func AtMostAll(path *field.Path, value intstr.IntOrString) field.ErrorList {
 	if percent, ok := Percent(value); ok && percent > 100 {
 		return field.ErrorList{field.Invalid(path, value, "must not be greater than 100%")}
@@ -177,7 +177,7 @@ func Percent(value intstr.IntOrString) (int, bool) {
 	return n, true
 }
 
-// Unchanged refuses a change of an immutable field.
+// Unchanged rejects a change of an immutable field.
 func Unchanged(path *field.Path, value, old any) field.ErrorList {
 	if equality.Semantic.DeepEqual(value, old) {
 		return nil
@@ -185,7 +185,7 @@ func Unchanged(path *field.Path, value, old any) field.ErrorList {
 	return field.ErrorList{field.Invalid(path, value, Immutable)}
 }
 
-// Selector validates a label selector by today's rules.
+// Selector validates a label selector with the current rules.
 func Selector(path *field.Path, selector *metav1.LabelSelector) field.ErrorList {
 	return metavalidation.ValidateLabelSelector(selector, metavalidation.LabelSelectorValidationOptions{}, path)
 }

@@ -17,8 +17,7 @@ func Finalizers(path *field.Path, names []string) field.ErrorList {
 	return errs
 }
 
-// Finalizer refuses a name without a domain, unless it is one of Kubernetes' own
-// finalizers.
+// Finalizer rejects a name without a domain, unless it is one of Kubernetes' own finalizers.
 func Finalizer(path *field.Path, name string) field.ErrorList {
 	switch name {
 	case string(corev1.FinalizerKubernetes), metav1.FinalizerOrphanDependents, metav1.FinalizerDeleteDependents:

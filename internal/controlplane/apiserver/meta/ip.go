@@ -22,7 +22,7 @@ func CIDR(path *field.Path, value string, stored ...string) field.ErrorList {
 	return validation.IsValidCIDRForLegacyField(path, value, true, stored)
 }
 
-// EndpointIP refuses addresses that other hosts can't send traffic to.
+// EndpointIP rejects addresses that other hosts can't send traffic to.
 func EndpointIP(path *field.Path, value string) field.ErrorList {
 	ip := netutils.ParseIPSloppy(value)
 	if ip == nil {

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// DeprecatedNodeLabels has what warnings say about labels that nodes no longer have, or will not have.
+// DeprecatedNodeLabels maps deprecated or removed node labels to their warning text.
 var DeprecatedNodeLabels = map[string]string{
 	"beta.kubernetes.io/arch":                       `deprecated since v1.14; use "kubernetes.io/arch" instead`,
 	"beta.kubernetes.io/os":                         `deprecated since v1.14; use "kubernetes.io/os" instead`,
@@ -91,8 +91,7 @@ func nodeFields(path *field.Path, r corev1.NodeSelectorRequirement) field.ErrorL
 	return errs
 }
 
-// LenientNodeSelector reports whether a stored selector has label values that are
-// invalid by today's rules.
+// LenientNodeSelector reports whether a stored selector has label values that are invalid under the current rules.
 func LenientNodeSelector(selector *corev1.NodeSelector) bool {
 	if selector == nil {
 		return false

@@ -98,8 +98,7 @@ func ContainerCells(containers []corev1.Container) (names, images string) {
 	return strings.Join(ns, ","), strings.Join(is, ",")
 }
 
-// FirstOf joins the first n entries and says how many were left out. It returns ""
-// for no entries.
+// FirstOf joins the first n entries and appends the number omitted. It returns "" for no entries.
 func FirstOf(entries []string, n int) string {
 	if len(entries) <= n {
 		return strings.Join(entries, ",")

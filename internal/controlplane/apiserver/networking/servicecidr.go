@@ -61,8 +61,8 @@ func checkServiceCIDR(c *networkingv1.ServiceCIDR) field.ErrorList {
 	return errs
 }
 
-// checkServiceCIDRUpdate refuses to change a range, because its addresses may be in
-// use. A range of the other IP family may be added.
+// checkServiceCIDRUpdate rejects changes to a range, because its addresses may be in use. A range of the other IP
+// family may be added.
 func checkServiceCIDRUpdate(c, old *networkingv1.ServiceCIDR) field.ErrorList {
 	path, cidrs, before := field.NewPath("spec", "cidrs"), c.Spec.CIDRs, old.Spec.CIDRs
 	added := len(before) == 1 && len(cidrs) == 2

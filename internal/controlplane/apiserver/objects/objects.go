@@ -1,5 +1,5 @@
-// Package objects reads the server's storage for authentication, authorization and
-// admission. It reads from the watch cache, and single objects that are not there from etcd.
+// Package objects reads the server's storage for authentication, authorization and admission. It reads from the watch
+// cache, falling back to etcd for single objects on a cache miss.
 package objects
 
 import (
@@ -24,7 +24,7 @@ func Get[T runtime.Object](ctx context.Context, from rest.Getter, namespace, nam
 	return obj.(T), nil
 }
 
-// GetLatest returns one object from etcd, for callers who know that the cache is behind.
+// GetLatest reads one object from etcd, for callers that know the cache may be stale.
 func GetLatest[T runtime.Object](ctx context.Context, from rest.Getter, namespace, name string) (T, error) {
 	obj, err := from.Get(inside(ctx, from, namespace), name, &metav1.GetOptions{})
 	if err != nil {
@@ -56,8 +56,8 @@ func ListMatching[T runtime.Object](ctx context.Context, from rest.Lister, names
 // described is a store that knows which resource it holds.
 type described interface{ Resource() resource.Resource }
 
-// inside returns a context for a call of the store from that is independent of the request being served. Errors of the
-// store name its own resource.
+// inside returns a context for calling the store from, detached from the current request's RequestInfo so that the
+// store's errors name its own resource.
 func inside(ctx context.Context, from any, namespace string) context.Context {
 	info := &request.RequestInfo{}
 	if store, ok := from.(described); ok {

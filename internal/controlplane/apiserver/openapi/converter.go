@@ -38,8 +38,9 @@ func (c *Converter) Warm() error {
 	return c.err
 }
 
-// ObjectToTyped returns obj with its schema. What a client applies is validated. Objects of Go types are not, because they have
-// no fields that the schema lacks: the library has them validated before and after each write, which takes as long as their comparison.
+// ObjectToTyped returns obj with its schema. Configurations that clients apply are validated. Typed Go objects are not,
+// because they cannot have fields outside the schema, and the library would validate them before and after each write,
+// which costs as much as comparing them.
 func (c *Converter) ObjectToTyped(obj runtime.Object, o ...typed.ValidationOptions) (*typed.TypedValue, error) {
 	if err := c.Warm(); err != nil {
 		return nil, err

@@ -87,8 +87,7 @@ func emptyV2() *spec.Swagger {
 // EmptyV2 returns the document to which the CRD server adds custom resources.
 func EmptyV2() *spec.Swagger { return emptyV2() }
 
-// encoding is a media type of a document, with the extension of its file and the Accept
-// types that it answers to.
+// encoding is a document media type, with its file extension and the Accept types that select it.
 type encoding struct {
 	ending, contentType string
 	accepts             []string
@@ -155,8 +154,8 @@ func (h *Handler) serveV2(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(merged))
 }
 
-// leastDefinitions is less than the size of a document with any custom resource, in either encoding, and more than that of
-// an empty one.
+// leastDefinitions is a size threshold: in either encoding, an empty document is smaller and one with any custom
+// resource is larger.
 const leastDefinitions = 200
 
 // merge adds the specifications of custom resources to the prebuilt document. Protobuf
@@ -168,7 +167,7 @@ func merge(e *encoding, staticGzip, custom []byte) ([]byte, error) {
 		return nil, err
 	}
 	if e.ending == "pb" {
-		return append(custom, static...), nil // in protobuf the last title and version count
+		return append(custom, static...), nil // in protobuf, the last title and version win
 	}
 	var a, b map[string]json.RawMessage
 	if err := json.Unmarshal(static, &a); err != nil {

@@ -26,7 +26,7 @@ func podDisruptionBudgets() resource.Resource {
 		New:          func() runtime.Object { return &policyv1.PodDisruptionBudget{} },
 		NewList:      func() runtime.Object { return &policyv1.PodDisruptionBudgetList{} },
 		Generation:   true,
-		CheckName:    path.ValidatePathSegmentName, // budgets have never had a rule for names
+		CheckName:    path.ValidatePathSegmentName, // budget names only need to be valid path segments
 		Check:        meta.Check(func(b *policyv1.PodDisruptionBudget) field.ErrorList { return checkPodDisruptionBudget(b, nil) }),
 		Update: resource.Update{
 			CheckUpdate: meta.CheckUpdate(checkPodDisruptionBudget),

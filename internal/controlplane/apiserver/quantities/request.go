@@ -83,7 +83,8 @@ func (d decoder) typeOf(kind schema.GroupVersionKind, defaults *schema.GroupVers
 // protobufPrefix precedes the envelope of an object.
 const protobufPrefix = "k8s\x00"
 
-// open returns the kind that data names and its check as a given type. What cannot be read here fails in the serializer as well.
+// open returns the kind that data declares, and a function that checks data as a given type. Data that is unreadable
+// here also fails in the serializer.
 func (d decoder) open(data []byte) (kind schema.GroupVersionKind, check func(reflect.Type) error) {
 	switch d.mediaType {
 	case runtime.ContentTypeProtobuf:
@@ -107,7 +108,7 @@ type Patches struct {
 	Codecs   runtime.NegotiatedSerializer
 }
 
-// Wrap returns a handler that passes all other requests, and patches without such quantities, to next.
+// Wrap returns a handler that rejects patches with out-of-range quantities and passes all other requests to next.
 func (p Patches) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if info, ok := request.RequestInfoFrom(r.Context()); ok && r.Method == http.MethodPatch {

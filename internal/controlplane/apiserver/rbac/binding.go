@@ -67,8 +67,7 @@ func checkRoleRef(ref rbacv1.RoleRef, kinds ...string) field.ErrorList {
 	return append(errs, meta.Invalid(path.Child("name"), ref.Name, content.IsPathSegmentName(ref.Name))...)
 }
 
-// checkSameRole refuses to change the role of a binding: its subjects were given that
-// role and no other.
+// checkSameRole rejects changes to the role of a binding: its subjects were given that role and no other.
 func checkSameRole(ref, old rbacv1.RoleRef) field.ErrorList {
 	if ref == old {
 		return nil

@@ -53,7 +53,7 @@ func checkClusterRole(r, old *rbacv1.ClusterRole) field.ErrorList {
 	return errs
 }
 
-// lenientSelector returns a stored selector that is invalid by today's rules.
+// lenientSelector returns a stored selector that is invalid under the current rules.
 func lenientSelector(old *rbacv1.ClusterRole) *metav1.LabelSelector {
 	if old == nil || old.AggregationRule == nil {
 		return nil

@@ -59,8 +59,7 @@ func defaultAPIService(s *registrationv1.APIService) {
 	}
 }
 
-// prepareAPIService marks an APIService without a Service as available: this server
-// answers for it.
+// prepareAPIService marks an APIService without a Service as available, because this server serves it.
 func prepareAPIService(s *registrationv1.APIService) {
 	if s.Spec.Service == nil {
 		s.Status.Conditions = []registrationv1.APIServiceCondition{{
@@ -96,7 +95,7 @@ func checkAPIService(s *registrationv1.APIService) (errs field.ErrorList) {
 	return append(errs, checkRemote(&s.Spec, spec)...)
 }
 
-// checkNames refuses names other than version.group, also as the beginning of a generated name.
+// checkNames rejects names other than version.group, also as the beginning of a generated name.
 func checkNames(s *registrationv1.APIService) field.ErrorList {
 	want := s.Spec.Version + "." + s.Spec.Group
 	return meta.Names(s, func(name string, _ bool) []string {

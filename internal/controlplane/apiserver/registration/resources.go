@@ -1,5 +1,5 @@
-// Package registration describes the resources of apiregistration.k8s.io. An APIService says
-// which server answers for a version of an API group.
+// Package registration describes the resources of apiregistration.k8s.io. An APIService specifies which server serves a
+// version of an API group.
 package registration
 
 import (

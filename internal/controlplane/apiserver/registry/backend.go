@@ -38,7 +38,7 @@ type Backend struct {
 	compactor stoppableCompactor
 	leases    etcd3.LeaseManagerConfig
 
-	// Transformer returns what encrypts the values of a resource in etcd. Nil stores plain text.
+	// Transformer returns the encryption-at-rest transformer of a resource. If nil, values are stored in plaintext.
 	Transformer func(schema.GroupResource) value.Transformer
 
 	mu      sync.Mutex
@@ -63,11 +63,11 @@ func NewBackend(client *clientv3.Client) *Backend {
 	}
 }
 
-// Stop ends the compaction of etcd. The storages must have been destroyed before.
+// Stop stops the etcd compactor. The storages must be destroyed first.
 func (b *Backend) Stop() { b.compactor.Stop() }
 
-// WaitReady returns when every watch cache made since the last call has its content, or an
-// UnreadableError if one of them can't be filled.
+// WaitReady blocks until every watch cache created since the last call is initialized. It returns an UnreadableError if
+// one of them cannot be filled.
 func (b *Backend) WaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -133,7 +133,7 @@ func (b *Backend) Options(gr schema.GroupResource, key string, codec runtime.Cod
 	return o
 }
 
-// CustomOptions returns the storage options of a custom resource under key. Its storage is created by its first user.
+// CustomOptions returns the storage options of a custom resource under key. Its storage is created on first use.
 func (b *Backend) CustomOptions(gr schema.GroupResource, key string) generic.RESTOptions {
 	o := b.Options(gr, key, unstructured.UnstructuredJSONScheme, nil, false)
 	o.Decorator = b.cached(cachedStream+" "+gr.String(), fill)
@@ -193,7 +193,7 @@ func (b *Backend) cached(watchStream string, created func(*cacher.Cacher)) gener
 	}
 }
 
-// newWatchCache starts a cache with a storage of its own, which config lacks.
+// newWatchCache starts a watch cache with a dedicated storage, which it adds to config.
 func (b *Backend) newWatchCache(c *storagebackend.ConfigForResource, config cacher.Config, watchStream string) (*watchCache, error) {
 	raw, destroy, err := b.store(c, config.ResourcePrefix, config.NewFunc, config.NewListFunc, watchStream)
 	if err != nil {
@@ -227,16 +227,16 @@ func (b *Backend) addCacher(c *cacher.Cacher) {
 // fillTimeout bounds how long the first user of a custom resource waits for its watch cache.
 const fillTimeout = 2 * time.Second
 
-// fill waits until a watch cache has its content. Without it a first list fails, and the library gives up the deletion of a
-// CustomResourceDefinition when that happens to it. After fillTimeout users get the library's error, to try again.
+// fill waits until a watch cache is initialized. Otherwise the first list fails, which makes the library abandon the
+// deletion of a CustomResourceDefinition. After fillTimeout, callers get the library's retriable error.
 func fill(c *cacher.Cacher) {
 	ctx, cancel := context.WithTimeout(context.Background(), fillTimeout)
 	defer cancel()
 	_ = c.Wait(ctx)
 }
 
-// announceFeatures has the library detect what etcd supports. The library asks every
-// endpoint, and an embedded etcd has none.
+// announceFeatures triggers the library's etcd feature detection. The library queries every endpoint, and an embedded
+// etcd has none.
 func announceFeatures(c *clientv3.Client) {
 	if len(c.Endpoints()) == 0 {
 		etcdfeature.DefaultFeatureSupportChecker.CheckClient(c.Ctx(), embeddedEndpoint{c}, storage.RequestWatchProgress)

@@ -6,16 +6,15 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// alignedClock is the clock of the watch caches. Each cache wakes once a second, to see whether a watch is due to get a
-// bookmark. With this clock all of them do so at the same moments, so an idle process wakes once a second and not once
-// for each kind.
+// alignedClock is the clock of the watch caches. Each cache wakes once per second to check for due bookmarks. This
+// clock aligns those timers, so an idle process wakes once per second in total instead of once per kind.
 type alignedClock struct{ clock.RealClock }
 
-// step is the time between two of these moments.
+// step is the interval that timers are aligned to.
 const step = time.Second
 
-// progressPeriod replaces the only shorter timer of a cache: the 100 ms between two requests for etcd's progress. A list
-// waits for one if anything else was written since the last, so a client that writes and lists in turns waits each time.
+// progressPeriod replaces a cache's only sub-second timer, the 100 ms between etcd progress requests. A list waits for
+// one if anything was written since the last, so a client that alternates writes and lists waits every time.
 const progressPeriod = 20 * time.Millisecond
 
 // epoch has a monotonic reading, so changes of the wall clock have no effect.
@@ -31,8 +30,8 @@ func (t alignedTimer) Reset(d time.Duration) bool {
 	return t.Timer.Reset(align(time.Since(epoch), d))
 }
 
-// align returns the time from now, which is counted from the epoch, to the last common moment within d. Shorter timers
-// end after progressPeriod.
+// align returns the duration from now, measured since epoch, to the last multiple of step within d. Timers shorter than
+// step are capped at progressPeriod.
 func align(now, d time.Duration) time.Duration {
 	if d < step {
 		return min(d, progressPeriod)

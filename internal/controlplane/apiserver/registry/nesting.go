@@ -12,9 +12,9 @@ import (
 // maxDepth is how deep the JSON decoder goes (sigs.k8s.io/json).
 const maxDepth = 10000
 
-// nestingCodec refuses to encode objects that can't be decoded again. The server adds managed fields
-// to what a client has sent, so an object may be too deep only when it is stored. One such object
-// would make all lists of its resource fail.
+// nestingCodec rejects objects that are nested too deeply to be decoded again. The server adds managedFields to what
+// the client sent, so an object may exceed the limit only once it is stored. One such object would make every list of
+// its resource fail.
 type nestingCodec struct{ runtime.Codec }
 
 func (c nestingCodec) Encode(obj runtime.Object, w io.Writer) error {
@@ -37,8 +37,8 @@ func (c nestingCodec) Encode(obj runtime.Object, w io.Writer) error {
 	return err
 }
 
-// jsonDepth returns how many objects and lists lie in one another. Data that are too short to exceed
-// maxDepth, or not JSON, count as 0.
+// jsonDepth returns the maximum nesting depth of objects and arrays. It returns 0 for data that is not JSON or is too
+// short to exceed maxDepth.
 func jsonDepth(data []byte) (deepest int) {
 	if len(data) < 2*maxDepth || data[0] != '{' {
 		return 0

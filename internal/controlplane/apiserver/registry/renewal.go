@@ -20,29 +20,30 @@ type watchCache struct {
 	cacher  *cacher.Cacher
 	destroy func()
 
-	changes atomic.Int64 // objects that it has stored since the last look
-	watches atomic.Int64 // open ones
+	changes atomic.Int64 // objects stored since the last call of look
+	watches atomic.Int64 // number of open watches
 }
 
 // renewedCache is a storage whose watch cache is replaced after a burst of changes.
 //
-// The library's cache has every version of every object of its busiest eventsHistoryWindow, and drops them only for as
-// many newer ones: 300 MB stay after 1,800 pods have come and gone. No watch is ended for the replacement. The old cache
-// serves its watches until their clients end them, which informers do within ten minutes.
+// The library's cache retains every object version from its busiest eventsHistoryWindow, and evicts them only as newer
+// ones arrive: 300 MB remain after 1,800 pods were created and deleted. The replacement closes no watches. The old
+// cache serves its watches until their clients close them, which informers do within ten minutes.
 type renewedCache struct {
 	create  func() (*watchCache, error)
 	current atomic.Pointer[watchCache]
-	peak    int64 // most changes of current between two looks
+	peak    int64 // highest number of changes to current between two calls of look
 
 	mu      sync.Mutex  // held while a cache is retired, or is chosen for a watch
 	retired *watchCache // nil if there is none
-	// Until resumableUntil, retired also takes new watches from before the revision currentFrom.
+	// Until resumableUntil, retired also serves new watches that start before revision currentFrom.
 	currentFrom    uint64
 	resumableUntil time.Time
 }
 
 const (
-	// A burst has at least minBurst changes between two looks. It is over when they are fewer by the factor calmFactor.
+	// A burst is at least minBurst changes between two calls of look. It is over when the rate has dropped by
+	// calmFactor.
 	minBurst, calmFactor = 1000, 16
 	// resumePeriod is the time in which a watch gets a bookmark that the new cache can resume from: etcd reports its
 	// progress once a minute, and the cache passes it on once a minute. It is also longer than any other request lasts.
@@ -51,7 +52,7 @@ const (
 	renewalTimeout = time.Minute
 )
 
-// start looks after the caches until destroy is called, which also destroys them.
+// start runs cache renewal in the background until destroy is called, which also destroys the caches.
 func (r *renewedCache) start() (destroy func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -87,7 +88,8 @@ func (r *renewedCache) look(ctx context.Context, now time.Time) error {
 	if r.peak < minBurst || changes*calmFactor > r.peak || r.retired != nil || memory.Short() {
 		return nil
 	}
-	// For a while all objects are in memory twice, so the history must be much larger than they are.
+	// During renewal all objects are in memory twice, so it pays off only if the history is much larger than the live
+	// set.
 	if stats, err := r.Stats(ctx); err != nil || r.peak < 4*stats.ObjectCount {
 		return err
 	}
@@ -103,7 +105,7 @@ func (r *renewedCache) renew(ctx context.Context, now time.Time) error {
 	defer cancel()
 	var from uint64
 	if err = next.cacher.Wait(ctx); err == nil {
-		from, err = next.GetCurrentResourceVersion(ctx) // not before the one that it has listed
+		from, err = next.GetCurrentResourceVersion(ctx) // at least the revision of its initial list
 	}
 	if err != nil {
 		next.destroy()
@@ -151,8 +153,8 @@ func (r *renewedCache) watch(ctx context.Context, key string, o storage.ListOpti
 	})}, nil
 }
 
-// countedWatch refers to its cache only through stop, which lets go of it when it has run: an informer holds its first
-// watch for ever.
+// countedWatch references its cache only through stop, which drops the reference once it has run, because an informer
+// retains its first watch forever.
 type countedWatch struct {
 	events <-chan watch.Event
 	stop   func()

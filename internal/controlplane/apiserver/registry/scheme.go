@@ -100,7 +100,7 @@ func (s *Scheme) addResource(r resource.Resource) {
 		s.AddTypeDefaultingFunc(r.New(), func(obj any) { r.Default(obj.(runtime.Object)) })
 	}
 	if r.Fields == nil {
-		return // selectable by name and namespace, which the library provides for
+		return // the library already supports selecting by name and namespace
 	}
 	selectable := map[string]bool{"metadata.name": true, "metadata.namespace": r.Namespaced}
 	for f := range r.Fields(r.New()) {
@@ -119,7 +119,7 @@ func (s *Scheme) addResource(r resource.Resource) {
 }
 
 // StorageCodec returns the codec for values in etcd: protobuf of version gv. Decoded objects have no kind and version,
-// which only the list around them has in an answer.
+// because in a list response only the list itself has them.
 func (s *Scheme) StorageCodec(gv schema.GroupVersion) (runtime.Codec, runtime.GroupVersioner) {
 	info, ok := runtime.SerializerInfoForMediaType(s.Codecs.SupportedMediaTypes(), runtime.ContentTypeProtobuf)
 	if !ok {

@@ -57,7 +57,7 @@ func (s *Store) DeleteCollection(ctx context.Context, check rest.ValidateObjectF
 	return s.Store.DeleteCollection(ctx, check, o, list)
 }
 
-// warnOfOrphans warns clients that have not said what becomes of the dependents.
+// warnOfOrphans warns clients that delete without specifying a propagation policy.
 func (s *Store) warnOfOrphans(ctx context.Context, o *metav1.DeleteOptions) {
 	if s.r.OrphanWarning == "" || o == nil || o.PropagationPolicy != nil || o.OrphanDependents != nil {
 		return
@@ -65,9 +65,9 @@ func (s *Store) warnOfOrphans(ctx context.Context, o *metav1.DeleteOptions) {
 	warning.AddWarning(ctx, "", s.r.OrphanWarning)
 }
 
-// withAskedGrace returns check, which the library calls at the start of each try of a deletion, and makes each try start
-// with the grace period that the client has asked for. The first one uses the cached state of the object, which may be
-// outdated: the 0 seconds of a pod without a node would stay in the options.
+// withAskedGrace wraps check, which the library calls at the start of each deletion attempt, to restore the grace
+// period that the client requested. The first attempt uses the cached object, which may be stale; the 0 seconds of an
+// unscheduled pod would otherwise carry over to the retry.
 func withAskedGrace(check rest.ValidateObjectFunc, o *metav1.DeleteOptions) rest.ValidateObjectFunc {
 	if o == nil {
 		return check
@@ -91,7 +91,7 @@ var etcdKeys = map[schema.GroupResource]string{
 	{Group: "networking.k8s.io", Resource: "ingresses"}: "ingress",
 }
 
-// returnDeletedObject has the resources whose deletion is answered with the deleted object. All others get a Status.
+// returnDeletedObject lists the resources whose DELETE response is the deleted object. All others return a Status.
 var returnDeletedObject = map[schema.GroupResource]bool{
 	{Resource: "namespaces"}:                                       true,
 	{Resource: "persistentvolumeclaims"}:                           true,
@@ -206,7 +206,7 @@ func (s *Store) Subresource(name string) *Subresource {
 func (s *Subresource) Standard() rest.StandardStorage { return &Store{Store: s.store} }
 
 func (s *Subresource) New() runtime.Object { return s.store.New() }
-func (s *Subresource) Destroy()            {} // the Store's
+func (s *Subresource) Destroy()            {} // the parent Store owns the storage
 
 func (s *Subresource) Get(ctx context.Context, name string, o *metav1.GetOptions) (runtime.Object, error) {
 	return s.store.Get(ctx, name, o)

@@ -104,8 +104,7 @@ func (s strategy) PrepareForUpdate(ctx context.Context, obj, old runtime.Object)
 	}
 }
 
-// reset restores a field that this way of updating must not change. Deeper paths are
-// restored by the resource's own functions.
+// reset restores a field that this endpoint must not change. Deeper paths are restored by the resource's own functions.
 func (s strategy) reset(path []string, obj, old runtime.Object) {
 	if len(path) != 1 {
 		return
@@ -159,8 +158,8 @@ func (s strategy) checkFinalizers(obj runtime.Object) field.ErrorList {
 	return checks.Finalizers(field.NewPath("metadata", "finalizers"), accessor(obj).GetFinalizers())
 }
 
-// ValidateDeclaratively gets the errors of Validate or ValidateUpdate and the library's own, and removes repeated ones: of an
-// update the library validates most of the metadata twice.
+// ValidateDeclaratively deduplicates the errors of Validate or ValidateUpdate and the library's own. On update, the
+// library validates most of the metadata twice.
 func (strategy) ValidateDeclaratively(_ context.Context, _, _ runtime.Object, errs field.ErrorList, _ operation.Type, _ rest.DeclarativeValidationConfig) field.ErrorList {
 	return checks.Summarize(errs)
 }
@@ -194,8 +193,8 @@ func (s strategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
 	return map[fieldpath.APIVersion]*fieldpath.Set{fieldpath.APIVersion(s.r.GroupVersion.String()): set}
 }
 
-// DefaultGarbageCollectionPolicy says what becomes of the dependents of an object that is
-// deleted without a propagation policy.
+// DefaultGarbageCollectionPolicy returns the policy for the dependents of an object deleted without a propagation
+// policy.
 func (s strategy) DefaultGarbageCollectionPolicy(context.Context) rest.GarbageCollectionPolicy {
 	if s.r.OrphanByDefault {
 		return rest.OrphanDependents

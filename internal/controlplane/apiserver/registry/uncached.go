@@ -8,10 +8,10 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// withoutCache has the resources that have no watch cache: reads and watches go to etcd. Of events there are many, they are
-// rarely read, and they expire. The others are few objects that rarely change, and that the server's own parts read from
-// informers. A cache for each of them costs an idle server more than their watches do: memory, a timer a second, and an answer
-// to every request for progress.
+// withoutCache lists the resources without a watch cache, whose reads and watches go to etcd. Events are numerous,
+// rarely read, and expire. The others have few objects that rarely change, and in-process components read them from
+// informers. A cache for each would cost an idle server more than their watches do: memory, a timer every second, and a
+// response to every progress request.
 var withoutCache = map[schema.GroupResource]bool{
 	{Resource: "events"}:                         true,
 	{Group: "events.k8s.io", Resource: "events"}: true,

@@ -9,8 +9,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/value"
 )
 
-// UnreadableError says that a stored value can't be decrypted with the keys that the
-// server was started with.
+// UnreadableError indicates that a stored value cannot be decrypted with the keys that the server was started with.
 type UnreadableError struct {
 	Key string // in etcd
 	Err error
@@ -21,8 +20,7 @@ func (e *UnreadableError) Error() string {
 }
 func (e *UnreadableError) Unwrap() error { return e.Err }
 
-// watchedTransformer reports the values that it can't decrypt. A watch cache would
-// try to read them for ever.
+// watchedTransformer reports values that it cannot decrypt, which a watch cache would otherwise retry forever.
 type watchedTransformer struct {
 	value.Transformer
 	report func(*UnreadableError)

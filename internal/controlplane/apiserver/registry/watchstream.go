@@ -8,14 +8,13 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Watches of one etcd client share one stream unless the metadata of their requests
-// differ, and etcd answers a request for progress to every watch of the stream. The
-// watch caches ask for progress and ignore what they did not ask for. A watch without
-// a cache would hand it to its client as a bookmark: these watches have another stream.
+// Watches of one etcd client share a gRPC stream unless their request metadata differs, and etcd sends the response to
+// a progress request to every watch on the stream. The watch caches request progress and ignore unsolicited responses,
+// but an uncached watch would forward them to its client as bookmarks, so uncached watches use a separate stream.
 //
-// etcd doesn't answer before every watch of the stream has reached its first revision. The watch of a new cache does
-// so when the next object is stored, and until then the other caches can't tell that they are up to date. The caches
-// of custom resources, which are created at any time, have a stream each, and so have those that replace another.
+// etcd does not respond until every watch on the stream has reached its start revision. A new cache's watch gets there
+// only with the next write, and until then the other caches cannot confirm that they are current. Caches that are
+// created at arbitrary times (for custom resources, or as replacements) therefore each get their own stream.
 const (
 	cachedStream   = "cached"
 	uncachedStream = "uncached"

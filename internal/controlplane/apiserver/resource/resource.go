@@ -37,7 +37,7 @@ type Resource struct {
 	Generation bool
 	SpecOf     func(obj runtime.Object) any
 
-	Update                                                                  // of the resource itself; the functions for creation follow
+	Update                                                                  // rules for updating the resource itself; the functions for creation follow
 	Prepare   func(ctx context.Context, obj runtime.Object)                 // before creation: sets what clients don't control
 	Check     func(ctx context.Context, obj runtime.Object) field.ErrorList // at creation; returns all errors
 	Warn      func(ctx context.Context, obj runtime.Object) []string        // at creation; nil: no warnings
@@ -47,8 +47,8 @@ type Resource struct {
 	// Otherwise it is cleared.
 	StatusAtCreation bool
 
-	// Delete returns the grace period of a deletion in seconds; ok is false if the object is
-	// deleted at once, as it is without this function. requested is nil if the client gave none.
+	// Delete returns the grace period of a deletion in seconds. ok is false if the object is deleted immediately, as it
+	// always is when Delete is nil. asked is nil if the client specified none.
 	Delete func(obj runtime.Object, asked *int64) (grace int64, ok bool)
 
 	// OrphanByDefault keeps the dependents of an object that is deleted without a
@@ -80,13 +80,13 @@ type Resource struct {
 	FinishList func(rows []metav1.TableRow)
 }
 
-// Update has the rules of one way to update an object.
+// Update holds the rules for updates through one endpoint: the resource or a subresource.
 type Update struct {
 	PrepareUpdate func(ctx context.Context, obj, old runtime.Object)
 	CheckUpdate   func(ctx context.Context, obj, old runtime.Object) field.ErrorList
 	WarnUpdate    func(ctx context.Context, obj, old runtime.Object) []string
-	// Reset lists the field paths that are never changed in this way: "status" for the
-	// resource itself, "spec" and "metadata" for its status. Managed fields leave them out.
+	// Reset lists the field paths that this endpoint never changes: "status" for the resource itself, "spec" and
+	// "metadata" for its status. Managed fields omit them.
 	Reset [][]string
 	// Unconditional allows updates without a resourceVersion.
 	Unconditional bool

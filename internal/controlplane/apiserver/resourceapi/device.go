@@ -171,7 +171,7 @@ func checkNodeName(path *field.Path, name string) field.ErrorList {
 	return meta.Invalid(path, name, apivalidation.NameIsDNSSubdomain(name, false))
 }
 
-// onlyTrue adds the name of a flag to set if it is set, and refuses the value false.
+// onlyTrue adds the name of a flag to set if it is set, and rejects the value false.
 func onlyTrue(errs field.ErrorList, set []string, path *field.Path, name string, flag *bool) (field.ErrorList, []string) {
 	switch {
 	case flag == nil:

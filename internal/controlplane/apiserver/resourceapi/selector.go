@@ -27,7 +27,7 @@ func checkExpression(path *field.Path, expression string) field.ErrorList {
 	if len(expression) > resourcev1.CELSelectorExpressionMaxLength {
 		return field.ErrorList{field.TooLong(path, "", resourcev1.CELSelectorExpressionMaxLength)}
 	}
-	// The scheduler's features: the library keeps the compiler of the last ones only.
+	// Use the same features as the scheduler, because the library caches only the most recent compiler.
 	compiled := cel.GetCompiler(cel.Features{EnableConsumableCapacity: true}).
 		CompileCELExpression(expression, cel.Options{EnvType: new(environment.NewExpressions)})
 	switch {

@@ -18,7 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// AccessReviews serves SubjectAccessReview, which says whether a user may do something.
+// AccessReviews serves SubjectAccessReview, which reports whether a user may perform an action.
 func AccessReviews(a authorizer.UnconditionalAuthorizer) rest.Storage {
 	return reviewStorage[*authorizationv1.SubjectAccessReview]{"subjectaccessreview", false,
 		func() *authorizationv1.SubjectAccessReview { return &authorizationv1.SubjectAccessReview{} },
@@ -56,8 +56,7 @@ func checkLocal(q *authorizationv1.LocalSubjectAccessReview) error {
 	return invalid(errs)
 }
 
-// SelfAccessReviews serves SelfSubjectAccessReview, which says whether the caller may
-// do something.
+// SelfAccessReviews serves SelfSubjectAccessReview, which reports whether the caller may perform an action.
 func SelfAccessReviews(a authorizer.UnconditionalAuthorizer) rest.Storage {
 	return reviewStorage[*authorizationv1.SelfSubjectAccessReview]{"selfsubjectaccessreview", false,
 		func() *authorizationv1.SelfSubjectAccessReview { return &authorizationv1.SelfSubjectAccessReview{} },
@@ -144,7 +143,7 @@ func checkMeta(m metav1.ObjectMeta, rule string) field.ErrorList {
 	return field.ErrorList{field.Invalid(field.NewPath("metadata"), m, rule)}
 }
 
-// invalid names no kind, as the stock server doesn't in its answers to reviews.
+// invalid returns an Invalid error without a kind, matching upstream's responses to reviews.
 func invalid(errs field.ErrorList) error {
 	if len(errs) == 0 {
 		return nil

@@ -16,8 +16,7 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 )
 
-// reviewStorage serves a kind that can only be created. The answer is returned in its
-// status.
+// reviewStorage serves a create-only kind. The result is returned in its status.
 type reviewStorage[T runtime.Object] struct {
 	singular   string
 	namespaced bool
@@ -125,7 +124,7 @@ func SelfRules(r authorizer.RuleResolver) rest.Storage {
 				return apierrors.NewBadRequest("no user present on request")
 			}
 			resources, urls, incomplete, err := r.RulesFor(ctx, u, q.Spec.Namespace)
-			*q = authorizationv1.SelfSubjectRulesReview{Status: authorizationv1.SubjectRulesReviewStatus{ // the answer alone
+			*q = authorizationv1.SelfSubjectRulesReview{Status: authorizationv1.SubjectRulesReviewStatus{ // return only the status
 				ResourceRules: []authorizationv1.ResourceRule{}, NonResourceRules: []authorizationv1.NonResourceRule{}, Incomplete: incomplete,
 			}}
 			for _, r := range resources {

@@ -14,8 +14,8 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 )
 
-// fieldRequirements returns the requirements that are understood, and an error if others
-// are not. Without these the question is only wider, so it can still be answered.
+// fieldRequirements returns the recognized requirements, and an error if there are others. Dropping those only broadens
+// the query, so it can still be evaluated.
 func fieldRequirements(s *authorizationv1.FieldSelectorAttributes) (fields.Requirements, error) {
 	if s == nil {
 		return nil, nil
@@ -70,7 +70,7 @@ func labelRequirements(s *authorizationv1.LabelSelectorAttributes) (labels.Requi
 	return known, errors.Join(errs...)
 }
 
-// ignoredSelectors says which selectors were not understood.
+// ignoredSelectors describes the selectors that were not recognized.
 func ignoredSelectors(a authorizer.AttributesRecord) (out []string) {
 	add := func(name string, known int, err error) {
 		if err == nil {

@@ -20,7 +20,8 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 )
 
-// Router is the route selector of a container in which it has installed API versions. The zero value is ready for use.
+// Router is the route selector of a restful.Container, for the API versions installed through it. The zero value is
+// ready for use.
 type Router struct {
 	versions  map[string]*endpoints.APIGroupVersion // by the root path of their web service
 	endpoints map[endpoint]func() (*selector, error)
@@ -72,7 +73,7 @@ func (r *Router) SelectRoute(services []*restful.WebService, req *http.Request) 
 	return s.selectRoute(req)
 }
 
-// endpointOf returns what a request was authorized for.
+// endpointOf returns the endpoint that a request was authorized for.
 func endpointOf(req *http.Request) endpoint {
 	info, ok := request.RequestInfoFrom(req.Context())
 	if !ok {
@@ -88,7 +89,7 @@ func endpointFor(info *request.RequestInfo) endpoint {
 	return endpoint{schema.GroupVersionResource{Group: info.APIGroup, Version: info.APIVersion, Resource: info.Resource}, info.Subresource}
 }
 
-// All returns a container like the given one, in which the library has made all routes of the installed versions.
+// All returns a container like the given one, with all routes of the installed versions created eagerly.
 func (r *Router) All(container *restful.Container) (*restful.Container, error) {
 	all := restful.NewContainer()
 	for _, service := range container.RegisteredWebServices() {
@@ -101,7 +102,7 @@ func (r *Router) All(container *restful.Container) (*restful.Container, error) {
 	return all, nil
 }
 
-// makeRoutes has the library make the routes of one endpoint.
+// makeRoutes creates the routes of one endpoint using the library.
 func makeRoutes(v endpoints.APIGroupVersion, e endpoint) (*selector, error) {
 	name, parent := path.Join(e.Resource, e.subresource), v.Storage[e.Resource]
 	v.Storage = map[string]rest.Storage{name: v.Storage[name]}
@@ -123,7 +124,8 @@ type resourceWithoutVerbs interface {
 	rest.SingularNameProvider
 }
 
-// completeRegistry has all kinds already. Webhooks match requests by it, also those for a version whose routes don't exist yet.
+// completeRegistry is prepopulated with all kinds. Webhooks use it to match requests, including for versions whose
+// routes do not exist yet.
 type completeRegistry struct {
 	runtime.EquivalentResourceMapper
 }

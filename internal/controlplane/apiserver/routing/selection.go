@@ -8,15 +8,15 @@ import (
 	"k8s.io/utils/lru"
 )
 
-// selector selects routes as restful.CurlyRouter does, and remembers what it has selected. That one compares the path of each
-// request with every route.
+// selector selects routes like restful.CurlyRouter but caches the result, because CurlyRouter compares each request's
+// path with every route.
 type selector struct {
 	services []*restful.WebService
-	words    map[string]bool // parts of paths that are not parameters, as "pods"
+	words    map[string]bool // literal path segments, such as "pods"
 	selected *lru.Cache      // from the key of a request to its selectedRoute
 }
 
-// maxSelected bounds what clients can add with different headers.
+// maxSelected bounds the cache, which clients could otherwise grow by varying headers.
 const maxSelected = 128
 
 type selectedRoute struct {
@@ -53,8 +53,8 @@ func words(services []*restful.WebService) map[string]bool {
 	return found
 }
 
-// key returns all by which a route is selected: method, media types, and the path without the values of its parameters. No route
-// has conditions, or patterns for parameters.
+// key returns everything that route selection depends on: method, media types, and the path without parameter values.
+// No route has conditions or parameter patterns.
 func (s *selector) key(r *http.Request) string {
 	var b strings.Builder
 	b.Grow(256)

@@ -26,7 +26,7 @@ func priorityClasses() resource.Resource {
 		New:          func() runtime.Object { return &schedulingv1.PriorityClass{} },
 		NewList:      func() runtime.Object { return &schedulingv1.PriorityClassList{} },
 		Generation:   true,
-		SpecOf:       func(runtime.Object) any { return nil }, // only the description may change, which does not count
+		SpecOf:       func(runtime.Object) any { return nil }, // only the description may change, which does not increment the generation
 		Default:      meta.Default(func(c *schedulingv1.PriorityClass) { meta.SetDefault(&c.PreemptionPolicy, corev1.PreemptLowerPriority) }),
 		Check:        meta.Check(checkPriorityClass),
 		Update: resource.Update{

@@ -17,12 +17,12 @@ const Finalizer = "networking.k8s.io/service-cidr-finalizer"
 // that began before the deletion must be visible by then.
 const gracePeriod = 10 * time.Second
 
-// Decision is what is to be done with a ServiceCIDR. The zero value means nothing.
+// Decision is the action to take on a ServiceCIDR. The zero value means no action.
 type Decision struct {
 	AddFinalizer    bool
 	RemoveFinalizer bool
 	Condition       *metav1.Condition // to be set, nil for none
-	After           time.Duration     // decide again after this time, 0 only after a change
+	After           time.Duration     // requeue after this delay; 0 means only on a change
 }
 
 // Decide returns what to do with c. all has every ServiceCIDR, c included, and

@@ -1,8 +1,8 @@
-// Package servicecidr decides on the life of ServiceCIDR objects.
+// Package servicecidr decides the lifecycle of ServiceCIDR objects.
 //
 //	created ─▶ finalizer added, Ready ─▶ deleted: Terminating while addresses need the range
 //	                                              └─▶ finalizer removed, object gone
 //
-// Decide is pure. The API server calls it for every ServiceCIDR when one of them or an
-// allocated address changes, and carries out what it returns.
+// Decide is pure. The API server calls it for every ServiceCIDR whenever one of them or an allocated address changes,
+// and applies the result.
 package servicecidr

@@ -17,8 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/storageclass"
 )
 
-// storageClasses describes the StorageClass, which says how volumes for claims are
-// provisioned.
+// storageClasses describes the StorageClass, which specifies how volumes for claims are provisioned.
 func storageClasses() resource.Resource {
 	docs := storagev1.StorageClass{}.SwaggerDoc()
 	return resource.Resource{
@@ -116,7 +115,7 @@ func size(m map[string]string) int {
 	return n
 }
 
-// checkTopologies refuses empty terms and terms that are equal except for their order.
+// checkTopologies rejects empty terms and terms that are equal except for their order.
 func checkTopologies(path *field.Path, terms []corev1.TopologySelectorTerm) field.ErrorList {
 	var errs field.ErrorList
 	seen := meta.Seen[string]{}
@@ -161,7 +160,7 @@ func checkStorageClassUpdate(c, old *storagev1.StorageClass) field.ErrorList {
 	)
 }
 
-// markOneDefault leaves the mark with the class that claims without a class get.
+// markOneDefault keeps the default marker only on the class that claims without a class actually get.
 func markOneDefault(rows []metav1.TableRow) {
 	classes := make([]*storagev1.StorageClass, len(rows))
 	for i, row := range rows {

@@ -23,7 +23,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
 )
 
-// Binding serves pods/binding, which assigns a pod to a node. That is possible once.
+// Binding serves pods/binding, which assigns a pod to a node. A pod can be bound only once.
 type Binding struct{ Pods *genericregistry.Store }
 
 var (

@@ -22,8 +22,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
 
-// connection has a node serve a client's connection. The protocol is between the client and the node: here its bytes are
-// copied at most, so that an idle session takes little memory.
+// connection proxies a client's connection to a node. The client and the node speak the protocol end to end; the server
+// at most copies bytes, so an idle session uses little memory.
 type connection struct {
 	location *url.URL     // at the node
 	local    http.Handler // the node, if it is in this process
@@ -47,14 +47,14 @@ func (c connection) session(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case refused.hijacked:
 	case refused.status == http.StatusForbidden && c.local == nil:
-		// A node agent that does not know this version of the protocol says so. All know SPDY.
+		// A node agent rejects a protocol version that it does not support, but all of them support SPDY.
 		translator.NewStreamTranslatorHandler(c.location, c.kubelet, 0, c.streams).ServeHTTP(w, r)
 	default:
 		refused.sendReason(r)
 	}
 }
 
-// portForward serves SPDY, which may be in the messages of a WebSocket.
+// portForward serves SPDY, optionally tunneled over a WebSocket.
 func (c connection) portForward(w http.ResponseWriter, r *http.Request) {
 	pass := http.HandlerFunc(c.pass)
 	translator.NewTranslatingHandler(pass, translator.NewTunnelingHandler(pass), wsstream.IsWebSocketRequestWithTunnelingProtocol).ServeHTTP(w, r)
@@ -70,7 +70,7 @@ func (c connection) pass(w http.ResponseWriter, r *http.Request) {
 	c.local.ServeHTTP(w, r)
 }
 
-// passWebSocket is like pass, but answers with the node's error where that refuses the connection.
+// passWebSocket is like pass, but responds with the node's error if the node rejects the connection.
 func (c connection) passWebSocket(w http.ResponseWriter, r *http.Request) {
 	(&httputil.ReverseProxy{
 		Transport: c.kubelet,
@@ -84,8 +84,8 @@ func (c connection) passWebSocket(w http.ResponseWriter, r *http.Request) {
 	}).ServeHTTP(idlecopy.Hijacker(w), r)
 }
 
-// refusedSession takes the answer of a node that does not serve a session. Clients of version 5 of the protocol expect the reason
-// in the session, not in an HTTP response.
+// refusedSession captures the response of a node that rejects a session. Clients of protocol version 5 expect the
+// reason inside the session, not in an HTTP response.
 type refusedSession struct {
 	http.ResponseWriter
 	header   http.Header
@@ -113,12 +113,12 @@ func (r *refusedSession) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 
 // sendReason opens a session, sends the node's reason for the refusal as its result, and closes it.
 func (r *refusedSession) sendReason(req *http.Request) {
-	channels := make([]wsstream.ChannelType, remotecommand.StreamResize+1) // which ignore what the client sends
+	channels := make([]wsstream.ChannelType, remotecommand.StreamResize+1) // the zero value ignores client input
 	channels[remotecommand.StreamErr] = wsstream.WriteChannel
 	conn := wsstream.NewConn(map[string]wsstream.ChannelProtocolConfig{remotecommand.StreamProtocolV5Name: {Binary: true, Channels: channels}})
 	_, streams, err := conn.Open(r.ResponseWriter, req)
 	if err != nil {
-		return // Open has answered the client
+		return // Open has already responded to the client
 	}
 	defer conn.Close()
 	reason := apierrors.NewInternalError(fmt.Errorf("unable to upgrade connection: %w", errors.New(strings.TrimSpace(r.text.String()))))

@@ -271,8 +271,7 @@ func (e Eviction) budgetsOf(ctx context.Context, pod *corev1.Pod) (out []policyv
 	return out, nil
 }
 
-// needsNoBudget reports pods that don't run, or not yet: deleting them is no
-// disruption.
+// needsNoBudget reports whether a pod is not running, or not yet, so that deleting it is not a disruption.
 func needsNoBudget(pod *corev1.Pod) bool {
 	switch pod.Status.Phase {
 	case corev1.PodSucceeded, corev1.PodFailed, corev1.PodPending:

@@ -22,7 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/inprocess"
 )
 
-// Pods is what the connecting subresources of pods share.
+// Pods holds the dependencies shared by the pod subresources that connect to a node.
 type Pods struct {
 	Store      rest.Getter
 	Kubelet    *Kubelet

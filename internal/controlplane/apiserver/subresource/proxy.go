@@ -52,8 +52,8 @@ func (p Proxy) Connect(ctx context.Context, id string, opts runtime.Object, resp
 	return proxy.NewUpgradeAwareHandler(location, transport, true, false, proxy.NewErrorResponder(responder)), nil
 }
 
-// plainTransport returns the transport to pods and services. Like upstream's it does
-// not verify certificates, because nothing says which ones to trust.
+// plainTransport returns the transport to pods and Services. Like upstream's, it does not verify certificates, because
+// there is no CA to verify them against.
 func plainTransport() *http.Transport {
 	return transportWith(&tls.Config{InsecureSkipVerify: true}) //nolint:gosec // explained above
 }
@@ -144,8 +144,7 @@ func podHost(pod *corev1.Pod, port string) (string, error) {
 	return net.JoinHostPort(ip, port), nil
 }
 
-// checkProxyable refuses addresses through which a client could reach the server's own
-// host.
+// checkProxyable rejects addresses through which a client could reach the server's own host.
 func checkProxyable(ip string) error {
 	a, err := netip.ParseAddr(ip)
 	if err != nil || !a.IsGlobalUnicast() {

@@ -121,7 +121,7 @@ func (a *Authenticator) check(ctx context.Context, token string, c *claims) (*se
 		info.PodName, info.PodUID = k.Pod.Name, string(k.Pod.UID)
 	}
 	if k.Node != nil {
-		if k.Pod == nil { // of a pod's token the node is only informative
+		if k.Pod == nil { // in a pod-bound token, the node is only informational
 			n, err := a.lookup.Node(ctx, k.Node.Name)
 			if err := a.checkExists(n, k.Node, err); err != nil {
 				return nil, err

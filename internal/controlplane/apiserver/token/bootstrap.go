@@ -18,9 +18,8 @@ import (
 	"k8s.io/cluster-bootstrap/util/tokens"
 )
 
-// Bootstrap authenticates bootstrap tokens ("ID.SECRET"), with which machines join the
-// cluster. They are stored in the Secrets bootstrap-token-ID of kube-system, in
-// kubeadm's format.
+// Bootstrap authenticates bootstrap tokens ("ID.SECRET"), with which hosts join the cluster. They are stored in
+// kubeadm's format, in Secrets named bootstrap-token-ID in kube-system.
 type Bootstrap struct {
 	Lookup interface {
 		Secret(ctx context.Context, namespace, name string) (*corev1.Secret, error)

@@ -6,8 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// claims are the claims of a token. Other programs read them, so the names are
-// upstream's.
+// claims are the JWT claims of a token. Other software reads them, so the names are upstream's.
 type claims struct {
 	jwt.RegisteredClaims
 	Kubernetes *boundObjects `json:"kubernetes.io,omitempty"`

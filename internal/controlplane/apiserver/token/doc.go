@@ -4,5 +4,5 @@
 //
 //	TokenRequest ─▶ Issuer.sign ─▶ token ─▶ Authenticator: signature, times, audience, the bound objects
 //
-// It also verifies bootstrap tokens, with which machines join the cluster.
+// It also verifies bootstrap tokens, with which hosts join the cluster.
 package token

@@ -36,9 +36,8 @@ const (
 	minLifetime     = 10 * 60
 	maxLifetime     = 1 << 32
 
-	// The admission plugin ServiceAccount requests this unusual lifetime for the tokens of
-	// pods. Old clients read the token once and never again, so that the token is issued for
-	// a much longer time.
+	// The ServiceAccount admission plugin requests this unusual lifetime for pod tokens. Old clients never reload their
+	// token, so such a token is issued with a much longer lifetime.
 	projectedLifetime = 3600 + 7
 	extendedLifetime  = 365 * 24 * 3600
 )
@@ -98,7 +97,7 @@ func (r TokenRequests) Create(ctx context.Context, name string, obj runtime.Obje
 
 func seconds(n int64) time.Duration { return time.Duration(n) * time.Second }
 
-// complete sets the defaults of a request and returns what is wrong with it.
+// complete defaults a request and returns its validation errors.
 func complete(req *authenticationv1.TokenRequest, account *corev1.ServiceAccount, audiences []string) (errs field.ErrorList) {
 	meta, spec := field.NewPath("metadata"), field.NewPath("spec")
 	if req.Name != "" && req.Name != account.Name {

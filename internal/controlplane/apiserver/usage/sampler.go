@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// How long an answer is reused, so that simultaneous requests cause one sample.
+	// How long a result is reused, so that concurrent requests share one sample.
 	freshFor = 2 * time.Second
 	// The shortest and longest time between two samples.
 	shortest = time.Second
@@ -19,7 +19,7 @@ const (
 // Source reads the counters of a node.
 type Source func(ctx context.Context, node string) (*statsapi.Summary, error)
 
-// sampler keeps the last sample of a node and the last answer.
+// sampler keeps a node's last sample and last result.
 type sampler struct {
 	source Source
 	node   string

@@ -46,7 +46,7 @@ type Metrics struct {
 // maxConcurrentNodes is how many nodes are read at a time.
 const maxConcurrentNodes = 16
 
-// usageOf returns the usage of the given nodes. Nodes that do not answer are left out.
+// usageOf returns the usage of the given nodes. Nodes that do not respond are omitted.
 func (m *Metrics) usageOf(ctx context.Context, nodes map[string]bool) map[string]Usage {
 	var (
 		g   errgroup.Group

@@ -21,9 +21,9 @@ func CheckTemplate(path *field.Path, template, old *corev1.PodTemplateSpec) fiel
 	return podspec.ValidateTemplate(template, path, podspec.OptionsForTemplateUpdate(old))
 }
 
-// CheckLongRunning validates the template of a controller that replaces ended pods, and
-// that selector matches its labels. owner names the kind in messages. With a nil selector there are no errors,
-// because the selector's own are reported first.
+// CheckLongRunning validates the template of a controller that replaces terminated pods, and that selector matches its
+// labels. owner names the kind in messages. A nil selector yields no errors, because the selector's own errors are
+// reported first.
 func CheckLongRunning(path *field.Path, template, old *corev1.PodTemplateSpec, selector labels.Selector, owner string) field.ErrorList {
 	if selector == nil {
 		return nil
@@ -42,8 +42,8 @@ func CheckLongRunning(path *field.Path, template, old *corev1.PodTemplateSpec, s
 	return errs
 }
 
-// CheckSelector validates a controller's selector and returns it parsed, or nil if it can't be parsed. An empty one
-// is refused, because it would select every pod of the namespace.
+// CheckSelector validates a controller's selector and returns it parsed, or nil if it can't be parsed. An empty one is
+// rejected, because it would select every pod of the namespace.
 func CheckSelector(path *field.Path, selector, old *metav1.LabelSelector, kind string) (labels.Selector, field.ErrorList) {
 	if selector == nil {
 		return labels.Nothing(), field.ErrorList{field.Required(path, "")}
@@ -94,8 +94,7 @@ func WarnChangedPods(object, old metav1.Object, template *corev1.PodTemplateSpec
 	return WarnPods(template)
 }
 
-// CheckCollisions refuses a collision count that decreases, because names would be used
-// twice.
+// CheckCollisions rejects a collision count that decreases, because names would be used twice.
 func CheckCollisions(path *field.Path, count, old *int32) field.ErrorList {
 	var errs field.ErrorList
 	if count != nil {
@@ -107,7 +106,7 @@ func CheckCollisions(path *field.Path, count, old *int32) field.ErrorList {
 	return errs
 }
 
-// AtMost refuses a count above limit.
+// AtMost rejects a count above limit.
 func AtMost(path *field.Path, count, limit int32, message string) field.ErrorList {
 	if count <= limit {
 		return nil

@@ -187,8 +187,8 @@ func (c *controller) approveClient(ctx context.Context, r *certificatesv1.Certif
 	return nil
 }
 
-// conflictingNode returns why a new machine may not use a node's name. An existing node renews its certificate
-// itself; a bootstrap token can't get one in its name.
+// conflictingNode returns the reason why a new host may not use a node name, or "". An existing node renews its own
+// certificate; a bootstrap token cannot obtain one in its name.
 func (c *controller) conflictingNode(r *certificatesv1.CertificateSigningRequest, request *x509.CertificateRequest) string {
 	if r.Spec.Username == request.Subject.CommonName {
 		return ""

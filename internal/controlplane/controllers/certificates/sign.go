@@ -19,7 +19,7 @@ const (
 	maxLifetime = 365 * 24 * time.Hour
 	minLifetime = 10 * time.Minute
 	backdate    = 5 * time.Minute
-	// Certificates shorter than this get the backdated time added at their end.
+	// Certificates with a shorter lifetime than this are extended by the backdated time.
 	shortLifetime = 8 * time.Hour
 )
 

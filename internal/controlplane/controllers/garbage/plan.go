@@ -15,7 +15,7 @@ const (
 	exists   ownerState = iota // it exists and keeps its dependents
 	absent                     // it does not exist
 	waiting                    // it is being deleted and waits for its dependents
-	orphaned                   // it does not exist, and was to leave its dependents behind
+	orphaned                   // it is gone and was deleted with the orphan policy
 )
 
 // owner is an owner reference with the state of its owner.
@@ -51,7 +51,7 @@ func judge(finalizers []string, owners []owner, dependents []object) verdict {
 	}
 	switch {
 	case len(left) > 0:
-		return verdict{drop: left} // the change has the object evaluated again
+		return verdict{drop: left} // the update requeues the object
 	case len(owners) == 0 || len(lost) == 0:
 		return verdict{}
 	case isThere:

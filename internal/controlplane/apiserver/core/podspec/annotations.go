@@ -85,8 +85,7 @@ func checkAppArmorAnnotation(container, profile string, spec *v1.PodSpec, at *fi
 	return errs
 }
 
-// ValidateProfiles refuses security profiles that are set both by annotation and by
-// field and differ.
+// ValidateProfiles rejects security profiles that are set both by annotation and by field and differ.
 func ValidateProfiles(annotations map[string]string, spec *v1.PodSpec, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if c := spec.SecurityContext; c != nil {

@@ -42,7 +42,7 @@ func (s *scope) checkInitContainers() field.ErrorList {
 		c, at := &s.spec.InitContainers[i], path.Index(i)
 		errs = append(errs, s.checkContainer(c, at)...)
 		errs = append(errs, checkRestartPolicy(c, at)...)
-		if c.RestartPolicy != nil { // rules without one are validated for main containers only
+		if c.RestartPolicy != nil { // rules without a restart policy are validated only for main containers
 			errs = append(errs, checkRestartRules(c, at)...)
 		}
 		if names.Has(c.Name) {
@@ -50,7 +50,7 @@ func (s *scope) checkInitContainers() field.ErrorList {
 		} else if c.Name != "" {
 			names.Insert(c.Name)
 		}
-		// Each one alone, because init containers run one after the other and may share a port.
+		// Check each separately, because init containers run sequentially and may share a port.
 		errs = append(errs, checkHostPortConflicts(s.spec.InitContainers[i:i+1], path)...)
 		if IsSidecar(c) {
 			errs = append(errs, s.checkLifecycleAndProbes(c, at)...)
@@ -61,7 +61,7 @@ func (s *scope) checkInitContainers() field.ErrorList {
 	return errs
 }
 
-// checkPlainInit refuses fields that only long-running containers can have.
+// checkPlainInit rejects fields that only long-running containers can have.
 func (s *scope) checkPlainInit(c *v1.Container, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for _, f := range []struct {
@@ -110,8 +110,7 @@ func (s *scope) checkContainer(c *v1.Container, at *field.Path) field.ErrorList 
 	)
 }
 
-// ValidateImages refuses image names with surrounding spaces. Templates are exempt,
-// because older ones may have them.
+// ValidateImages rejects image names with surrounding spaces. Templates are exempt, because older ones may have them.
 func ValidateImages(containers []v1.Container, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for i := range containers {

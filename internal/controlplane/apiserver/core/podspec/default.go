@@ -73,7 +73,7 @@ func defaultServiceAccount(spec *v1.PodSpec) {
 	spec.DeprecatedServiceAccount = spec.ServiceAccountName
 }
 
-// defaultStatus keeps podIP and podIPs equal. If they differ, podIP counts.
+// defaultStatus keeps podIP and podIPs in sync. If they differ, podIP wins.
 func defaultStatus(status *v1.PodStatus) {
 	switch ip, ips := status.PodIP, status.PodIPs; {
 	case ip == "" && len(ips) > 0:
@@ -106,8 +106,7 @@ func requestsFromLimits(r *v1.ResourceRequirements) {
 	}
 }
 
-// hostPortsFromPorts sets the host ports of pods in the host's network to their
-// container ports.
+// hostPortsFromPorts defaults the host ports of hostNetwork pods to their container ports.
 func hostPortsFromPorts(containers []v1.Container) {
 	for i := range containers {
 		for j := range containers[i].Ports {

@@ -10,7 +10,7 @@ import (
 // before validation.
 //
 // lifecycle.stopSignal is kept although its feature is off, because the node agent
-// supports it. It is dropped where it would be refused: upstream accepts such pods.
+// supports it. It is dropped where it would be rejected: upstream accepts such pods.
 func DropDisabledFields(spec *v1.PodSpec, annotations map[string]string) {
 	spec.SchedulingGroup = nil
 	spec.EvictionResponders = nil

@@ -92,7 +92,7 @@ func checkFileKeyRef(ref *v1.FileKeySelector, at *field.Path) field.ErrorList {
 func (s *scope) checkEnvFiles() field.ErrorList {
 	var errs field.ErrorList
 	isEmptyDir := map[string]bool{}
-	for i := len(s.spec.Volumes) - 1; i >= 0; i-- { // the first of duplicates counts
+	for i := len(s.spec.Volumes) - 1; i >= 0; i-- { // the first duplicate wins
 		isEmptyDir[s.spec.Volumes[i].Name] = s.spec.Volumes[i].EmptyDir != nil
 	}
 	for c, at := range AllAt(s.spec, s.path) {

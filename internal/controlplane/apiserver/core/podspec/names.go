@@ -20,7 +20,7 @@ func objectName(at *field.Path, name string) field.ErrorList {
 	return meta.Invalid(at, name, apivalidation.NameIsDNSSubdomain(name, false))
 }
 
-// relativePath refuses absolute paths and paths with "..".
+// relativePath rejects absolute paths and paths with "..".
 func relativePath(at *field.Path, target string) field.ErrorList {
 	var errs field.ErrorList
 	if path.IsAbs(target) {
@@ -29,7 +29,7 @@ func relativePath(at *field.Path, target string) field.ErrorList {
 	return append(errs, CheckNoBacksteps(at, target)...)
 }
 
-// CheckNoBacksteps refuses paths with "..".
+// CheckNoBacksteps rejects paths with "..".
 func CheckNoBacksteps(at *field.Path, target string) field.ErrorList {
 	if slices.Contains(strings.Split(filepath.ToSlash(target), "/"), "..") {
 		return field.ErrorList{field.Invalid(at, target, "must not contain '..'")}

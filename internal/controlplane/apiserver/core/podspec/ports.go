@@ -37,7 +37,7 @@ func checkPorts(ports []v1.ContainerPort, path *field.Path) field.ErrorList {
 	return errs
 }
 
-// checkHostPortConflicts refuses host ports that several containers use.
+// checkHostPortConflicts rejects host ports that several containers use.
 func checkHostPortConflicts(containers []v1.Container, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	taken := sets.Set[string]{}
@@ -56,8 +56,8 @@ func checkHostPortConflicts(containers []v1.Container, path *field.Path) field.E
 	return errs
 }
 
-// checkHostNetworkPorts validates that in the host's network the host port equals the
-// container port. In templates hostPort may be missing; it is set in the pod.
+// checkHostNetworkPorts validates that with hostNetwork the host port equals the container port. Templates may omit
+// hostPort; it is defaulted in the pod.
 func (s *scope) checkHostNetworkPorts() field.ErrorList {
 	if !s.spec.HostNetwork {
 		return nil

@@ -119,8 +119,7 @@ func (s *scope) checkSleep(a *v1.SleepAction, at *field.Path) field.ErrorList {
 	return field.ErrorList{field.Invalid(at, a.Seconds, fmt.Sprintf("must be non-negative and less than terminationGracePeriodSeconds (%d)", *grace))}
 }
 
-// exactlyOne validates a union: it validates the first member that is set and refuses
-// further ones.
+// exactlyOne validates a union: it validates the first member that is set and rejects further ones.
 type exactlyOne struct {
 	path    *field.Path
 	refusal string

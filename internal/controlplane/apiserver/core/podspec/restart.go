@@ -13,12 +13,12 @@ const (
 	maxRestartExitCodes = 255
 )
 
-// IsSidecar reports whether c, which may be nil, is an init container that pods.IsSidecar calls a sidecar.
+// IsSidecar is like pods.IsSidecar, but returns false for nil.
 func IsSidecar(c *v1.Container) bool {
 	return c != nil && pods.IsSidecar(c)
 }
 
-// checkRestartPolicy validates the restart policy of a single container, which its rules need.
+// checkRestartPolicy validates a container's restart policy, which is required if it has restart rules.
 func checkRestartPolicy(c *v1.Container, at *field.Path) field.ErrorList {
 	path := at.Child("restartPolicy")
 	switch {

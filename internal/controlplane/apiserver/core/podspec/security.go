@@ -94,7 +94,7 @@ func (s *scope) checkSysctls(sysctls []v1.Sysctl, path *field.Path) field.ErrorL
 	return errs
 }
 
-// checkHostSysctl refuses sysctls of namespaces that the pod shares with the host.
+// checkHostSysctl rejects sysctls of namespaces that the pod shares with the host.
 func checkHostSysctl(name string, spec *v1.PodSpec, at *field.Path) field.ErrorList {
 	switch namespace, _, _ := sysctl.GetNamespace(name); {
 	case spec.HostNetwork && namespace == sysctl.NetNamespace:
@@ -124,8 +124,7 @@ func (s *scope) checkSecurityContext(c *v1.SecurityContext, at *field.Path) fiel
 	)...)
 }
 
-// checkEscalation refuses allowPrivilegeEscalation: false for containers that are
-// privileged or have CAP_SYS_ADMIN.
+// checkEscalation rejects allowPrivilegeEscalation: false for containers that are privileged or have CAP_SYS_ADMIN.
 func (s *scope) checkEscalation(c *v1.SecurityContext, at *field.Path) field.ErrorList {
 	if !isFalse(c.AllowPrivilegeEscalation) {
 		return nil
@@ -212,8 +211,7 @@ func (s *scope) checkShareProcessNamespace() field.ErrorList {
 	return nil
 }
 
-// checkUserNamespace refuses the host's other namespaces for pods with a user
-// namespace.
+// checkUserNamespace rejects the host's other namespaces for pods with a user namespace.
 func (s *scope) checkUserNamespace() field.ErrorList {
 	if !s.userNamespace() {
 		return nil

@@ -52,7 +52,7 @@ func checkToleration(t *v1.Toleration, at *field.Path) field.ErrorList {
 	return errs
 }
 
-// ValidateTaintEffect refuses unknown effects.
+// ValidateTaintEffect rejects unknown effects.
 func ValidateTaintEffect(effect v1.TaintEffect, at *field.Path) field.ErrorList {
 	for _, known := range TaintEffects {
 		if effect == known {

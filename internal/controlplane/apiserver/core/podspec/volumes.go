@@ -78,7 +78,7 @@ func (s *scope) checkVolume(v *v1.Volume, at *field.Path) field.ErrorList {
 	pick(&one, "rbd", v.RBD, checkRBD)
 	pick(&one, "cinder", v.Cinder, checkCinder)
 	pick(&one, "cephFS", v.CephFS, func(c *v1.CephFSVolumeSource, _ *field.Path) field.ErrorList {
-		return checkCephFS(c, at.Child("cephfs")) // upstream writes only the refusal of a second type otherwise
+		return checkCephFS(c, at.Child("cephfs")) // upstream uses another spelling only in the error about a second volume type
 	})
 	pick(&one, "quobyte", v.Quobyte, CheckQuobyte)
 	pick(&one, "downwardAPI", v.DownwardAPI, checkDownwardAPI)
@@ -111,7 +111,7 @@ func checkEmptyDir(e *v1.EmptyDirVolumeSource, at *field.Path) field.ErrorList {
 	return nil
 }
 
-// CheckHostPath validates a folder or file of the node.
+// CheckHostPath validates a directory or file of the node.
 func CheckHostPath(h *v1.HostPathVolumeSource, at *field.Path) field.ErrorList {
 	if h.Path == "" {
 		return field.ErrorList{field.Required(at.Child("path"), "")}

@@ -17,8 +17,7 @@ func checkClaimTemplate(t *v1.PersistentVolumeClaimTemplate, at *field.Path) fie
 	return meta.Join(checkTemplateMeta(&t.ObjectMeta, at.Child("metadata")), ValidateClaimSpec(&t.Spec, at.Child("spec")))
 }
 
-// checkTemplateMeta refuses metadata other than labels and annotations, which alone are
-// copied from the template.
+// checkTemplateMeta rejects metadata other than labels and annotations, which alone are copied from the template.
 func checkTemplateMeta(m *metav1.ObjectMeta, at *field.Path) field.ErrorList {
 	errs := meta.Join(
 		apivalidation.ValidateAnnotations(m.Annotations, at.Child("annotations")),
@@ -27,8 +26,8 @@ func checkTemplateMeta(m *metav1.ObjectMeta, at *field.Path) field.ErrorList {
 	return append(errs, onlyFields(*m, at, "cannot be set", "Annotations", "Labels")...)
 }
 
-// onlyFields refuses every field of a struct that is set and not among allowed. It uses
-// reflection, so that fields that are added to the API later are refused too.
+// onlyFields rejects every field of a struct that is set and not among allowed. It uses reflection, so that fields that
+// are added to the API later are rejected too.
 func onlyFields(v any, at *field.Path, refusal string, allowed ...string) field.ErrorList {
 	var errs field.ErrorList
 	value := reflect.ValueOf(v)

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// The volume types of single storage systems. CSI drivers have replaced most of them; their
-// fields are still validated, because objects have them.
+// In-tree volume types for specific storage systems. CSI drivers have replaced most of them, but their fields are still
+// validated because objects contain them.
 
 func lower(s string) string { return strings.ToLower(s) }
 

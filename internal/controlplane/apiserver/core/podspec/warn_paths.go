@@ -7,8 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// file is a path in a volume made of API objects. of names the object, if the volume
-// has several.
+// file is a path in a volume projected from API objects. of names the source object if the volume has several.
 type file struct{ path, of string }
 
 func (f file) String() string {

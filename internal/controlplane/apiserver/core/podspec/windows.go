@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// checkOS refuses fields that the pod's operating system does not support.
+// checkOS rejects fields that the pod's operating system does not support.
 func (s *scope) checkOS() field.ErrorList {
 	os, at := s.spec.OS, s.path.Child("os")
 	if os == nil {
