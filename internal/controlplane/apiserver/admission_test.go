@@ -36,7 +36,7 @@ func makeDefaultAccount(t *testing.T, s *apitest.Server) {
 	}
 }
 
-// eventually polls for what a watch brings a moment later.
+// eventually polls for a condition that depends on watch propagation.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(10 * time.Millisecond) {
@@ -139,7 +139,7 @@ metadata: {name: limit, namespace: default}
 data: {most: "1"}
 `
 
-// A server that watches the parameters of a policy ends like any other: Restart returns.
+// A server that watches policy parameters still shuts down: Restart returns.
 func TestAdmissionPolicyWithParameters(t *testing.T) {
 	s := apitest.Start(t)
 	newKubectl(t, s).stdin(parametersYAML, "create", "-f", "-")
@@ -186,8 +186,8 @@ func TestAdmissionWebhook(t *testing.T) {
 	})
 }
 
-// While the server stops, it answers no new requests but its own, on which those that still run depend: the library tells them by the user agent.
-// A write to a namespace that is not there would otherwise delay the end by ten seconds.
+// During shutdown the server serves only its own new requests, which in-flight ones depend on; the library recognizes
+// them by user agent. A write to a missing namespace would otherwise delay shutdown by ten seconds.
 func TestTheServersOwnRequestsAreServedToTheEnd(t *testing.T) {
 	if agent := new(apiserver.Server).LoopbackConfig().UserAgent; !strings.HasPrefix(agent, "kube-apiserver/") {
 		t.Errorf("user agent %s", agent)

@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// otherServer answers for wardle.example.com/v1 and tells who asked.
+// otherServer serves wardle.example.com/v1 and reports the requesting user.
 func otherServer(t *testing.T, s *apitest.Server) (port int32) {
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(s.ProxyCA)
@@ -106,8 +106,7 @@ func TestAggregatedAPI(t *testing.T) {
 	})
 }
 
-// What this server answers itself has APIServices too, those of custom resources
-// as long as they are there.
+// Local APIs have APIServices too, including custom resources for as long as their CRDs exist.
 func TestLocalAPIServices(t *testing.T) {
 	s := apitest.Start(t)
 	k := newKubectl(t, s)
@@ -137,7 +136,7 @@ func TestLocalAPIServices(t *testing.T) {
 	})
 }
 
-// A proxy is believed when it says on whose behalf it asks; nobody else is.
+// Only the front proxy is trusted to send requests on behalf of other users.
 func TestRequestsOnBehalfOfOthers(t *testing.T) {
 	s := apitest.Start(t)
 	whoami := func(c *rest.Config) string {

@@ -20,7 +20,7 @@ const (
 	jobs       = "/apis/batch/v1/namespaces/default/jobs"
 )
 
-// requests sends JSON and returns answers as they are.
+// requests sends JSON and returns raw responses.
 type requests struct {
 	*testing.T
 	client rest.Interface
@@ -45,7 +45,7 @@ func (r requests) kind(verb, path, body string) string {
 	return t.Kind
 }
 
-// status returns the error that a request is refused with.
+// status returns the error that a request is rejected with.
 func (r requests) status(verb, path, body string) metav1.Status {
 	r.Helper()
 	status, ok := r.send(verb, path, body).Error().(apierrors.APIStatus)
@@ -55,7 +55,7 @@ func (r requests) status(verb, path, body string) metav1.Status {
 	return status.Status()
 }
 
-// TestAnswers holds details of answers that clients see, but that typed clients hide, against those of a stock API server.
+// TestAnswers compares response details that typed clients hide with those of the upstream API server.
 func TestAnswers(t *testing.T) {
 	r := requests{t, apitest.Start(t).Client.CoreV1().RESTClient()}
 
@@ -89,7 +89,7 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// TestReservedForAdministrators checks what needs more than the right to write objects.
+// TestReservedForAdministrators checks the operations that need more than write permission.
 func TestReservedForAdministrators(t *testing.T) {
 	r := requests{t, apitest.Start(t).Client.CoreV1().RESTClient()}
 	const (
@@ -159,7 +159,7 @@ func TestDeprecatedNodeLabels(t *testing.T) {
 	}
 }
 
-// Only the list says of which kind its items are, whether they come from a watch cache or from etcd.
+// Only the list has a kind, not its items, whether they come from a watch cache or from etcd.
 func TestItemsOfListsHaveNoKind(t *testing.T) {
 	t.Parallel()
 	s := apitest.Start(t)

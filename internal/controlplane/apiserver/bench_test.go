@@ -16,10 +16,9 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// BenchmarkPostToInformer is the way from a component's POST to another's
-// handler, in wall and CPU time: in process through the handler chain; the same
-// with the informer fed by the store itself, as the components have it; and over
-// TLS, as a remote component has it. docs/adr/0007 decides by it.
+// BenchmarkPostToInformer measures the wall and CPU time from one component's POST to another's event handler in three
+// setups: in process through the handler chain; the same with the informer reading storage directly, as components do;
+// and over TLS, like a remote component. docs/adr/0007 is based on it.
 func BenchmarkPostToInformer(b *testing.B) {
 	s := apitest.Start(b)
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}

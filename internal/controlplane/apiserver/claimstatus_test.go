@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// The right to write the status of claims is enough neither to allocate devices nor to report on those of any driver.
+// Permission to update claim status is not enough to allocate devices or to report device status for any driver.
 func TestStatusOfClaimsIsForTheirDrivers(t *testing.T) {
 	s := apitest.Start(t)
 	admin, ctx := s.Client, t.Context()

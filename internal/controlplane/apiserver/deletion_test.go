@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// TestDeletionWithoutOptions deletes objects without a propagation policy. The old kinds
-// leave their pods alone then; the garbage collector, which does it, is not running here.
+// TestDeletionWithoutOptions deletes objects without a propagation policy. Legacy kinds then orphan their pods; the
+// garbage collector, which would carry that out, is not running here.
 func TestDeletionWithoutOptions(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()

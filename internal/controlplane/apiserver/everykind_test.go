@@ -83,8 +83,8 @@ func TestEveryKindIsServed(t *testing.T) {
 	}
 }
 
-// tryKind lists and watches a kind and tries to make an empty object of it: it
-// may be refused, but never break.
+// tryKind lists and watches a kind and tries to create an empty object, which may be rejected but must not cause a
+// failure.
 func tryKind(t *testing.T, client dynamic.Interface, gv schema.GroupVersion, r metav1.APIResource) {
 	ctx := t.Context()
 	var c dynamic.ResourceInterface = client.Resource(gv.WithResource(r.Name))

@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// kubectl runs the stock client.
+// kubectl runs the upstream kubectl binary.
 type kubectl struct {
 	t      *testing.T
 	config string
@@ -35,7 +35,7 @@ func (k kubectl) stdin(in string, args ...string) string {
 	return out
 }
 
-// fails returns what the command said, which must have failed.
+// fails returns the output of a command that must fail.
 func (k kubectl) fails(in string, args ...string) string {
 	k.t.Helper()
 	out, err := k.try(in, args...)

@@ -23,8 +23,8 @@ spec:
   - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}
 `
 
-// TestLimits holds the limits in docs/reference/limits.md: an object at the limit is stored and read again, one
-// just past it is refused with the reason.
+// TestLimits checks the limits in docs/reference/limits.md: an object at the limit can be stored and read back, and one
+// just past it is rejected with the reason.
 func TestLimits(t *testing.T) {
 	s := apitest.Start(t)
 	k := newKubectl(t, s)
@@ -78,6 +78,6 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// maxNesting is how many objects may lie in one another below a field of an object. The server's own
-// fields take the rest of the 10,000 levels that can be read.
+// maxNesting is the maximum nesting depth below a field of an object. The server's own fields use the rest of the
+// 10,000 decodable levels.
 const maxNesting = 9995

@@ -25,7 +25,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// nodeAgent answers as a node does: logs as the request that came, exec as an echo.
+// nodeAgent is a fake node agent: logs return the received request, and exec echoes its input.
 type nodeAgent struct{}
 
 func (nodeAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {

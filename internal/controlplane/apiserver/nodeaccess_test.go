@@ -193,8 +193,7 @@ func TestSignerPermissions(t *testing.T) {
 	eventually(t, "the signer lets her", func() bool { return approve() == nil })
 }
 
-// A machine joins by a token, and is then a node among nodes: what it does beside
-// running its pods, it does in another name.
+// A host joins with a token and then has a regular node's permissions; its other components use a separate identity.
 func TestMachinesJoinByToken(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()

@@ -29,8 +29,8 @@ func makeQuota(t *testing.T, s *apitest.Server, q *corev1.ResourceQuota) {
 	}
 }
 
-// refusal repeats a dry run until the quota refuses it, and returns the error: the server has quotas from
-// a cache, which a new one and its status reach a moment later.
+// refusal repeats a dry run until the quota rejects it, and returns the error. The server reads quotas from a cache,
+// which lags behind a new quota and its status.
 func refusal(t *testing.T, create func(metav1.CreateOptions) error) error {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {

@@ -40,7 +40,7 @@ func TestRoles(t *testing.T) {
 		t.Errorf("a namespace's admin lists nodes: %v", err)
 	}
 
-	// Granting: what she has herself, and no more.
+	// The user can grant only permissions that she has herself.
 	role := func(name string, r rbacv1.PolicyRule) error {
 		_, err := user.RbacV1().Roles("default").Create(ctx, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: name}, Rules: []rbacv1.PolicyRule{r}}, metav1.CreateOptions{})
 		return err

@@ -27,8 +27,8 @@ spec:
   service: {namespace: default, name: missing}
 `
 
-// countStatuses asks for path again and again, until ctx ends and there was an answer. It
-// returns how often each status was the answer.
+// countStatuses requests path repeatedly until ctx is canceled and at least one response has arrived. It returns the
+// count of each status code.
 func countStatuses(ctx context.Context, t *testing.T, config *rest.Config, path string) map[int]int {
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
@@ -46,9 +46,8 @@ func countStatuses(ctx context.Context, t *testing.T, config *rest.Config, path 
 	return counts
 }
 
-// TestNoPathIsMissingAfterRestart asks for a custom resource and for an API of another
-// server all through a restart: the answer is never "not found", which controllers
-// take for "deleted".
+// TestNoPathIsMissingAfterRestart requests a custom resource and an aggregated API throughout a restart. The response
+// must never be NotFound, which controllers interpret as "deleted".
 func TestNoPathIsMissingAfterRestart(t *testing.T) {
 	const boat, wardle = "/apis/sea.example/v1/namespaces/default/boats/b", "/apis/wardle.example.com/v1/flunders"
 	var s *apitest.Server

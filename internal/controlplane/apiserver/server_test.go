@@ -130,8 +130,7 @@ func TestServiceAccountTokens(t *testing.T) {
 	})
 }
 
-// Of an event in its newer shape only the series changes; its time is compared as
-// precisely as it is stored.
+// Only the series of an events.k8s.io Event may change; its time is compared at the stored precision.
 func TestEventsInTheirNewerShapeTakeASeries(t *testing.T) {
 	s := apitest.Start(t)
 	ctx, at := t.Context(), metav1.NewMicroTime(time.Unix(1700000000, 123456789))
@@ -153,7 +152,7 @@ func TestEventsInTheirNewerShapeTakeASeries(t *testing.T) {
 	}
 }
 
-// One stored event, two shapes: each is selected by the names of its own fields.
+// One stored event is served in two groups, each with its own field selector names.
 func TestEventsAreSelectedInBothShapes(t *testing.T) {
 	s := apitest.Start(t)
 	ctx := t.Context()

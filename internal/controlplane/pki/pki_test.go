@@ -36,8 +36,8 @@ func TestOpenKeepsItsAuthority(t *testing.T) {
 	}
 }
 
-// TestAClockIsPutRight checks the certificates of a machine whose clock was a day ahead when they were made, and the
-// authority for one whose clock has lost its time.
+// TestAClockIsPutRight checks certificates issued while the host's clock was a day ahead, and the CA on a host whose
+// clock was reset.
 func TestAClockIsPutRight(t *testing.T) {
 	a, err := Open(t.TempDir())
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// plugin writes down how it is called. ADD fails if there is a file named fail.
+// plugin is a fake CNI plugin that records its invocations. ADD fails if a file named fail exists.
 const plugin = `#!/bin/sh
 dir=$(dirname "$0")
 case $CNI_COMMAND in
@@ -62,7 +62,7 @@ func (f fixture) open() *Network {
 	return n
 }
 
-// recorded returns what a plugin has written down, by lines.
+// recorded returns the lines that a plugin has recorded.
 func (f fixture) recorded(name string) []string {
 	data, _ := os.ReadFile(filepath.Join(f.config.PluginDirs[0], name))
 	return strings.Split(strings.TrimSpace(string(data)), "\n")
@@ -113,7 +113,7 @@ func TestAttachAndDetach(t *testing.T) {
 	f.calls("ADD one "+netNS, "CHECK one "+netNS, "CHECK one "+netNS, "DEL one "+netNS)
 }
 
-// What an Attach that failed, a crash or a reboot has left is removed.
+// State left by a failed Attach, a crash or a reboot is cleaned up.
 func TestNothingIsLeft(t *testing.T) {
 	f := newFixture(t)
 	f.write(f.config.PluginDirs[0], "fail", "")

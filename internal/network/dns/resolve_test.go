@@ -58,7 +58,7 @@ func testZone(t testing.TB) *Zone {
 	}
 }
 
-// The specification, question by question: read testdata/answers.txt.
+// TestAnswers checks the DNS specification query by query; see testdata/answers.txt.
 func TestAnswers(t *testing.T) {
 	z := testZone(t)
 	questions, err := os.ReadFile("testdata/questions.txt")
@@ -127,7 +127,7 @@ func TestAddressLabelsReadBack(t *testing.T) {
 	})
 }
 
-// Whatever is asked, the answer is about the name that was asked for, and can be packed.
+// For any query, the response is about the queried name and can be packed.
 func TestAnyQuestionHasAnAnswer(t *testing.T) {
 	z := testZone(t)
 	label := rapid.SampledFrom([]string{"web", "db", "db-0", "default", "svc", "pod", "cluster", "local", "_http", "_tcp", "alias", "loop", "10-42-0-6", "in-addr", "arpa", "7", "43", "10", ""})

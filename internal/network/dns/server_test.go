@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// elsewhere is a resolver for all other names, on a loopback address of its own.
+// elsewhere is an upstream resolver on a dedicated loopback address.
 type elsewhere struct {
 	addr  netip.Addr
 	mu    sync.Mutex
@@ -192,7 +192,7 @@ func TestServerTruncatesToRequestedSize(t *testing.T) {
 	up := serveElsewhere(t, "127.153.0.2")
 	server := serveTest(t, up.addr)
 	a := ask(t, udp, server, "A", "big.example.com")
-	if !a.Truncated || len(a.Answer) == 0 { // more than 512 bytes the client would not have read
+	if !a.Truncated || len(a.Answer) == 0 { // the client accepts at most 512 bytes
 		t.Errorf("without EDNS: %d records, truncated %v", len(a.Answer), a.Truncated)
 	}
 	a = ask(t, dns.Client{Net: "udp", UDPSize: 4096}, server, "A", "big.example.com", func(m *dns.Msg) { m.SetEdns0(4096, false) })
@@ -250,7 +250,7 @@ func TestClusterNamesAreNotForwarded(t *testing.T) {
 
 func TestServerGoesOnToTheNextUpstream(t *testing.T) {
 	up := serveElsewhere(t, "127.153.0.2")
-	silent := netip.MustParseAddr("127.153.0.3") // nobody listens: refused at once
+	silent := netip.MustParseAddr("127.153.0.3") // nothing listens, so the connection is refused immediately
 	server := serveTest(t, silent, up.addr)
 	for i := range 3 {
 		if got := addressesIn(ask(t, udp, server, "A", fmt.Sprintf("n%d.example.com", i))); len(got) != 1 {

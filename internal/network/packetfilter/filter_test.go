@@ -42,7 +42,7 @@ func testFilter(t *testing.T, path string) *Filter {
 	return f
 }
 
-// run a command in a namespace; it must succeed.
+// run runs a command in a namespace and fails the test on error.
 func run(t *testing.T, path, stdin string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(args[0], args[1:]...)
@@ -57,7 +57,7 @@ func run(t *testing.T, path, stdin string, args ...string) string {
 	return string(out)
 }
 
-// eventually waits until what nft lists has, or has not, a text.
+// eventually waits until the nft listing does or does not contain text.
 func eventually(t *testing.T, path, text string, want bool) {
 	t.Helper()
 	var list string
@@ -154,8 +154,7 @@ table inet other {
 	}
 }
 
-// TestDroppingChains: chains that openFirewalls can open, and those that drop nothing of a
-// pod's, are not named.
+// TestDroppingChains checks that chains that openFirewalls can open, or that drop no pod traffic, are not reported.
 func TestDroppingChains(t *testing.T) {
 	path := netnstest.New(t, "a")
 	run(t, path, `table inet site {

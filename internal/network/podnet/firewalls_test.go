@@ -15,9 +15,9 @@ import (
 	"github.com/proa-project/proa/internal/network/packetfilter"
 )
 
-// Other firewalls of a machine drop what is forwarded, and what pods ask of the node. With
-// the rules of each, loaded before the cluster's and again while it runs, pods reach each
-// other, the world outside, and the node's own ports that the cluster needs, and no others.
+// Other firewalls on a host drop forwarded traffic and pod traffic to the node. With each firewall's rules, loaded
+// before the cluster's and again while it runs, pods reach each other, the outside, and only those node ports that the
+// cluster needs.
 func TestPodsBesideOtherFirewalls(t *testing.T) {
 	for _, f := range []struct {
 		name, file string
@@ -83,7 +83,7 @@ func TestPodsBesideOtherFirewalls(t *testing.T) {
 	}
 }
 
-// docker with ip6tables, on a host with the legacy programs, drops the IPv6 packets of pods too.
+// Docker with ip6tables, on a host with the legacy binaries, also drops pods' IPv6 packets.
 func TestPodsBesideLegacyIPv6Firewall(t *testing.T) {
 	a, _ := machines(t, 1500)
 	within(t, a.path, func() error {

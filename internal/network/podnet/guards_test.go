@@ -140,7 +140,7 @@ func TestVXLANIsAcceptedFromTheHostsOfPeersAlone(t *testing.T) {
 	in.expect("from a peer")
 }
 
-// exchangeKeys has two machines encrypt.
+// exchangeKeys sets up WireGuard between two hosts.
 func exchangeKeys(t *testing.T, a, b *machine) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
@@ -183,7 +183,7 @@ func TestPlaintextIsRejectedOnceAPeerEncrypts(t *testing.T) {
 func TestRequiredEncryptionNeverFallsBackToPlaintext(t *testing.T) {
 	a, b := machines(t, 1500)
 	a.giveWireGuard(t)
-	a.sync(t, b.peer) // an earlier run, without the setting
+	a.sync(t, b.peer) // a previous run, without the setting
 	a.tunnel.RequireEncryption = true
 	a.sync(t, b.peer)
 	if links := run(t, a.path, "ip -br link show type vxlan"); links != "" {

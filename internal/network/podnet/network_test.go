@@ -35,7 +35,7 @@ func testConfig(t *testing.T) Config {
 	return configFor(t, ranges)
 }
 
-// dualConfig is for a namespace of the test's own: it makes the machine route IPv6.
+// dualConfig enables IPv6 forwarding, so it must be used in a dedicated network namespace.
 func dualConfig(t *testing.T) Config {
 	t.Helper()
 	c := testConfig(t)
@@ -64,7 +64,7 @@ func configFor(t *testing.T, ranges Ranges) Config {
 	}
 }
 
-// subnets of the first node of a cluster.
+// subnets returns the subnets of a cluster's first node.
 func subnets(r Ranges) (all []Subnet) {
 	for _, c := range r.Clusters() {
 		all = append(all, Subnet{Pods: netip.PrefixFrom(c.Addr(), NodeBits(c, 0)), Cluster: c, Service: InFamily(r.Services(), c.Addr())})
@@ -218,7 +218,7 @@ func TestUDPHostPortFollowsItsPod(t *testing.T) {
 	asked := 0
 	ask := func() string {
 		answer := make([]byte, 16)
-		for range 5 { // "connection refused" is the answer to an earlier question
+		for range 5 { // "connection refused" is the response to an earlier request
 			asked++
 			question := strconv.Itoa(asked)
 			_, _ = client.Write([]byte(question))
@@ -228,14 +228,14 @@ func TestUDPHostPortFollowsItsPod(t *testing.T) {
 				if err != nil {
 					break
 				}
-				if name, ok := strings.CutSuffix(string(answer[:n]), " "+question); ok { // or else it is late
+				if name, ok := strings.CutSuffix(string(answer[:n]), " "+question); ok { // otherwise it is a late response
 					return name
 				}
 			}
 		}
 		return "nobody"
 	}
-	ask() // the kernel remembers that nobody was there
+	ask() // creates a conntrack entry without a backend
 	for _, name := range []string{"one", "two"} {
 		ns := netnstest.New(t, name)
 		echo(t, ns, ":53", name)

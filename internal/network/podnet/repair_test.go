@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/network/netnstest"
 )
 
-// TestRemovedRoutesComeBack has another program do what systemd-networkd does to links that its settings match, and
-// `sysctl --system` to machines that are no routers.
+// TestRemovedRoutesComeBack simulates systemd-networkd removing routes from links that it matches, and `sysctl
+// --system` disabling forwarding.
 func TestRemovedRoutesComeBack(t *testing.T) {
 	m, _ := machines(t, 1500)
 	nsA, _ := m.pod(t, "a")
@@ -47,7 +47,7 @@ func TestRemovedRoutesComeBack(t *testing.T) {
 	}
 }
 
-// TestRemovedRoutesToOtherNodesComeBack shows it for the links to other nodes, which Peers keeps.
+// TestRemovedRoutesToOtherNodesComeBack checks the same for the tunnel links, which Peers maintains.
 func TestRemovedRoutesToOtherNodesComeBack(t *testing.T) {
 	a, b := machines(t, 1500)
 	a.sync(t, b.peer)

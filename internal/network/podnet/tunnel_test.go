@@ -16,8 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/network/packetfilter"
 )
 
-// machine is a node of its own: a network namespace with one link to the test's
-// other machine.
+// machine simulates a node: a network namespace with one link to the test's other host.
 type machine struct {
 	path    string
 	network *Network
@@ -25,7 +24,7 @@ type machine struct {
 	peer    Peer
 }
 
-// machines are two of them, on a link whose MTU is given.
+// machines returns two hosts connected by a link with the given MTU.
 func machines(t *testing.T, mtu int) (a, b *machine) {
 	t.Helper()
 	a, b = &machine{path: netnstest.New(t, "machine-a")}, &machine{path: netnstest.New(t, "machine-b")}
@@ -105,7 +104,7 @@ func (m *machine) sync(t *testing.T, peers ...Peer) {
 	within(t, m.path, func() error { return m.tunnel.Sync(peers) })
 }
 
-// pod of the machine; it answers on port 80 with the client's address.
+// pod creates a pod on the host that responds on port 80 with the client's address.
 func (m *machine) pod(t *testing.T, name string, ports ...HostPort) (ns string, addrs []netip.Addr) {
 	t.Helper()
 	ns = netnstest.New(t, name)
@@ -143,7 +142,7 @@ func TestPodsReachEachOtherAcrossNodes(t *testing.T) {
 	})
 }
 
-// The machines' addresses may be of another family than before, and than the pods'.
+// The hosts' IP family may change, and may differ from the pods'.
 func TestMachinesReachEachOtherByIPv6(t *testing.T) {
 	a, b := machines(t, 1400)
 	a.sync(t, b.peer)
@@ -170,7 +169,7 @@ func TestMachinesReachEachOtherByIPv6(t *testing.T) {
 	})
 }
 
-// Nodes come, move and go: what the kernel has is what was said last.
+// As nodes are added, moved and removed, the kernel's state matches the last Sync.
 func TestTunnelFollowsItsPeers(t *testing.T) {
 	a, b := machines(t, 1500)
 	other := b.peer
@@ -225,8 +224,7 @@ func moveTo(link netlink.Link, path string) error {
 	return netlink.LinkSetNsFd(link, int(ns))
 }
 
-// A program of a node that asks a node port on 127.0.0.1 may get its answer from a pod of
-// another node.
+// A host process that connects to a node port on 127.0.0.1 may be served by a pod on another node.
 func TestLoopbackClientsReachOtherNodes(t *testing.T) {
 	a, b := machines(t, 1500)
 	a.sync(t, b.peer)

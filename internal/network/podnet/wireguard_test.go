@@ -11,8 +11,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 )
 
-// giveWireGuard makes sure that the machine can encrypt: by the kernel, or by the program
-// wireguard-go, which behaves as the kernel does.
+// giveWireGuard ensures that the host has WireGuard, from the kernel or from wireguard-go, which behaves the same.
 func (m *machine) giveWireGuard(t *testing.T) {
 	t.Helper()
 	name, kernel := m.tunnel.wireguard.name, false
@@ -47,7 +46,7 @@ func (m *machine) giveWireGuard(t *testing.T) {
 	t.Fatal("wireguard-go has made no link")
 }
 
-// sent returns the number of packets that the machine has sent by a link.
+// sent returns the number of packets that the host has sent by a link.
 func (m *machine) sent(t *testing.T, link string) (packets uint64) {
 	t.Helper()
 	within(t, m.path, func() error {
@@ -118,7 +117,7 @@ func encrypted(t *testing.T, a, b *machine) {
 	}
 	reach(true)
 
-	// A node that has lost WireGuard says so.
+	// A node that has lost WireGuard withdraws its key.
 	a.peer.Key, b.peer.Key = wgtypes.Key{}, wgtypes.Key{}
 	a.sync(t, b.peer)
 	b.sync(t, a.peer)

@@ -33,7 +33,7 @@ func (f *memoryFilter) Apply(changes ...*nft.Change) error {
 
 var server = Attachment{Sandbox: "s", ID: "server-uid", Namespace: "shop", Name: "server", Addrs: []netip.Addr{netip.MustParseAddr("10.42.0.2")}}
 
-// testController returns one that is ready and has server attached. Tests call its event handlers themselves.
+// testController returns a ready controller with the server pod attached. Tests call its event handlers directly.
 func testController(t *testing.T) (*Controller, *memoryFilter, *record.FakeRecorder) {
 	t.Helper()
 	factory, filter, events := informer.New(fake.NewClientset()), &memoryFilter{Table: nft.NewTable(testTable)}, record.NewFakeRecorder(10)

@@ -14,9 +14,9 @@ import (
 	"github.com/proa-project/proa/internal/network/packetfilter"
 )
 
-// TestTheKernelEnforcesThePolicies checks that the kernel lets through what the API's rules allow,
-// and nothing else: every pod and the world outside ask every pod on every port, and pods ask their
-// node and its DNS server, for each policy and for all together.
+// TestTheKernelEnforcesThePolicies checks that the kernel allows exactly what the API's semantics allow. For each
+// policy and for all together, every pod and an outside host connect to every pod on every port, and pods connect to
+// their node and its DNS server.
 func TestTheKernelEnforcesThePolicies(t *testing.T) {
 	w := netnstest.NewNode(t, 3)
 	namespaces, objects := testCluster(t)
@@ -74,7 +74,7 @@ func TestTheKernelEnforcesThePolicies(t *testing.T) {
 				}
 			}
 			wait.Wait()
-			// A node reaches its pods, whatever policies say.
+			// A node reaches its pods regardless of policies.
 			if _, _, err := netnstest.Ask(w.Path, netnstest.PodAddr(1)+":80"); err != nil {
 				t.Errorf("the node to its pod: %v", err)
 			}
@@ -82,7 +82,7 @@ func TestTheKernelEnforcesThePolicies(t *testing.T) {
 	}
 }
 
-// end of a connection, with the namespace that it is in.
+// end is one end of a connection, with its network namespace.
 type end struct {
 	path string
 	Peer

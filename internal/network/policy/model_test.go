@@ -84,7 +84,7 @@ func testModel(t testing.TB, policies ...*networking.NetworkPolicy) *Model {
 	return m
 }
 
-// What policies become, one by one and then all together: read testdata/rules.txt.
+// TestRules checks the compiled rules of each policy and of all together; see testdata/rules.txt.
 func TestRules(t *testing.T) {
 	var got strings.Builder
 	addRules := func(title string, policies ...*networking.NetworkPolicy) {
@@ -113,8 +113,7 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// However the cluster came to be as it is, the table is the one of a node that has just
-// started, and no rule or element refers to something that is not there.
+// After any sequence of changes, the table equals that of a freshly started node and has no dangling references.
 func TestChangesAddUpToTheWholeTable(t *testing.T) {
 	namespaces, pods := testCluster(t)
 	policies := testPolicies(t)

@@ -18,7 +18,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/rules.txt")
 
-// story is a service with its slices.
+// story is a test case: a Service with its slices.
 type story struct {
 	metav1.ObjectMeta `json:"metadata"`
 	Spec              v1.ServiceSpec
@@ -33,7 +33,7 @@ func (s story) service() *v1.Service {
 	return o
 }
 
-// The rules of services as a reader wants them: read testdata/rules.txt.
+// TestCompile checks a readable form of each Service's rules; see testdata/rules.txt.
 func TestCompile(t *testing.T) {
 	data, err := os.ReadFile("testdata/services.yaml")
 	if err != nil {

@@ -11,8 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// However services came to be as they are, the tables are those of a node that has just
-// started, and refer to nothing that is not there.
+// After any sequence of changes, the tables equal those of a freshly started node and have no dangling references.
 func TestChangesAddUpToTheWholeTable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m, table := testModels()[0], nft.NewTable(tableID(nft.IPv4, "test"))

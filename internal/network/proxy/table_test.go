@@ -63,7 +63,7 @@ func (t *tables) remove(name string) {
 	t.put(&v1.Service{ObjectMeta: metav1.ObjectMeta{Name: name}})
 }
 
-// slicesFor endpoints on this node, or on another if it is said after an @.
+// slicesFor returns slices with endpoints on this node, or on the node named after an @.
 func slicesFor(endpoints []string) []*discovery.EndpointSlice {
 	port, name := int32(80), ""
 	byFamily := map[discovery.AddressType]*discovery.EndpointSlice{}
@@ -218,7 +218,7 @@ func TestLoadBalancers(t *testing.T) {
 	for _, addr := range []string{"192.0.2.1:80", "198.51.100.9:80"} {
 		w.sees(w.Outside, addr, "a sees 10.42.0.1")
 	}
-	w.refuses(w.Path, "127.0.0.1:80") // the node's own programs have loopback
+	w.refuses(w.Path, "127.0.0.1:80") // loopback is left to host processes
 	w.put(service("s", "10.43.0.1", balancer("192.0.2.100/32")), netnstest.PodAddr(0))
 	w.sees(w.Outside, "192.0.2.1:80", "a sees 10.42.0.1")
 	w.put(service("s", "10.43.0.1", balancer("203.0.113.0/24")), netnstest.PodAddr(0))
@@ -261,7 +261,7 @@ func TestAClientStaysWithItsEndpoint(t *testing.T) {
 	}
 }
 
-// A UDP client that goes on with one socket follows its service.
+// A UDP client that keeps using one socket follows its Service's endpoints.
 func TestUDPClientsAreNotLeftBehind(t *testing.T) {
 	w := newTables(t, 3)
 	w.Serve(w.Pods[0], "a", ":80")
@@ -311,8 +311,7 @@ func exchange(c net.Conn) (server string) {
 	return server
 }
 
-// Programs that list the rules of the machine, as firewalls do, must be able to read those of
-// services.
+// Tools that list the host's ruleset, as firewalls do, must be able to read the Service rules.
 func TestRulesHaveWordsInNFT(t *testing.T) {
 	w := newTables(t, 2)
 	w.put(service("s", "10.43.0.1", nodePort, localOnly, sticky, balancer("192.0.2.0/24")), netnstest.PodAddr(0), netnstest.PodAddr6(1))

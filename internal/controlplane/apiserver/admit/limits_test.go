@@ -25,7 +25,7 @@ func limitRange(items ...corev1.LimitRangeItem) LimitRanges {
 	}
 }
 
-// validate returns the plugin's answer to a new object, or to an update if old is there.
+// validate returns the plugin's result for a new object, or for an update if old is set.
 func validate(t *testing.T, plugin admission.Interface, kind, subresource string, now, old runtime.Object) error {
 	t.Helper()
 	operation := admission.Create

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Every address that may be given comes exactly once, and none else.
+// Every allocatable address is yielded exactly once, and no other.
 func TestCandidatesCoverTheRange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := netip.PrefixFrom(netip.MustParseAddr("10.43.16.0"), rapid.IntRange(20, 30).Draw(t, "bits"))

@@ -92,7 +92,7 @@ func TestStockRoles(t *testing.T) {
 	}
 }
 
-// TestDenialNamesItsAuthorizer checks the names that stock clients see in reasons.
+// TestDenialNamesItsAuthorizer checks the names that upstream clients see in reasons.
 func TestDenialNamesItsAuthorizer(t *testing.T) {
 	indexer := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{})
 	if err := indexer.Add(&rbacv1.ClusterRoleBinding{

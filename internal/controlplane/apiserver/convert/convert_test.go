@@ -59,7 +59,7 @@ func TestAutoscalerSurvivesV1(t *testing.T) {
 	})
 }
 
-// TestAutoscalerAnnotations checks the form of what v1 has no fields for: stock clients read and write it.
+// TestAutoscalerAnnotations checks the form of what v1 has no fields for: upstream clients read and write it.
 func TestAutoscalerAnnotations(t *testing.T) {
 	ten, cpu := resource.MustParse("10"), corev1.ResourceCPU
 	for annotation, want := range map[string]struct {

@@ -14,9 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/apitest"
 )
 
-// TestPodOnServer goes once through a pod's life on the real server, for what only
-// server and rules together give: messages as a client gets them, generations,
-// subresources, graceful deletion.
+// TestPodOnServer runs a pod's lifecycle on a real server, to cover what needs both the server and the rules: messages
+// as clients see them, generations, subresources and graceful deletion.
 func TestPodOnServer(t *testing.T) {
 	client := apitest.Start(t).Client
 	ctx := context.Background()

@@ -24,12 +24,12 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// TestStock holds our rules against the answers of the stock v1.37.2 API server
+// TestStock compares our rules with the responses of the upstream v1.37.2 API server
 // to the same objects, byte for byte: errors, warnings, defaults, rows.
 //
 // testdata/*.txt is cases: "== name [op] [kind]", a YAML patch of a small valid
 // object (for an update: of the old one, "@new", of the new one), "---", and the
-// answer. The answers were recorded from stock strategies, not written by hand.
+// answer. The responses were recorded from upstream strategies, not written by hand.
 // Ops: create (errors and warnings), prepare and default (the object), row, and
 // each way of updating.
 func TestStock(t *testing.T) {
@@ -63,8 +63,8 @@ func TestStock(t *testing.T) {
 // structValue is a refused value that is not a single one.
 var structValue = regexp.MustCompile(`(?m)( value: )[\[{].*[\]}](: |$)`)
 
-// comparable cuts structs, and the diff that a refused update prints: stock
-// prints the names of Go fields there, we print those of the API.
+// comparable elides struct values and the diff of a rejected update, where upstream prints Go field names and we print
+// API field names.
 func comparable(answer string) string {
 	lines := strings.Split(structValue.ReplaceAllString(answer, "$1…$2"), "\n")
 	for i := range lines {
@@ -195,7 +195,7 @@ func prepare(ctx context.Context, r resource.Resource, obj runtime.Object) {
 	}
 }
 
-// check is the server's: metadata, then the kind's own.
+// check validates like the server: first metadata, then the kind's own rules.
 func check(ctx context.Context, r resource.Resource, obj runtime.Object) field.ErrorList {
 	name := r.CheckName
 	if name == nil {
@@ -232,7 +232,7 @@ func update(ctx context.Context, r resource.Resource, op string, obj, old runtim
 	return errs
 }
 
-// outcome sorts errors, for stock goes through maps in no order.
+// outcome sorts errors, because upstream iterates over maps in random order.
 func outcome(errs field.ErrorList, warned []string) string {
 	var lines []string
 	for _, err := range errs {

@@ -53,7 +53,7 @@ func TestSelectableFields(t *testing.T) {
 	}
 }
 
-// TestTimesInRow: stock prints times against its own clock, so they are not in testdata.
+// TestTimesInRow: upstream prints times against its own clock, so they are not in testdata.
 func TestTimesInRow(t *testing.T) {
 	now := metav1.NewTime(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))
 	ago := func(d time.Duration) metav1.Time { return metav1.NewTime(now.Add(-d)) }
@@ -88,7 +88,7 @@ func TestGatedPodHasReasonInStatus(t *testing.T) {
 	pod := &v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{CreationTimestamp: created},
 		Spec:       v1.PodSpec{SchedulingGates: []v1.PodSchedulingGate{{Name: "a.b/c"}}},
-		Status:     v1.PodStatus{Phase: v1.PodRunning, PodIP: "10.0.0.1"}, // a client's say, to be cleared
+		Status:     v1.PodStatus{Phase: v1.PodRunning, PodIP: "10.0.0.1"}, // set by the client, so it must be cleared
 	}
 	Pods().Prepare(context.Background(), pod)
 	want := v1.PodStatus{Phase: v1.PodPending, QOSClass: v1.PodQOSBestEffort, Conditions: []v1.PodCondition{{
@@ -100,10 +100,10 @@ func TestGatedPodHasReasonInStatus(t *testing.T) {
 	}
 }
 
-// TestStopSignal: stock v1.37 drops the field by default; we serve it.
+// TestStopSignal: upstream v1.37 drops the field by default; we serve it.
 func TestStopSignal(t *testing.T) {
 	for _, c := range []struct{ os, signal, want string }{
-		{"", "SIGODD", "ok"}, // dropped, as by stock
+		{"", "SIGODD", "ok"}, // dropped, as by upstream
 		{"linux", "SIGRTMIN+3", "ok"},
 		{"linux", "SIGUSR1", "ok"},
 		{"windows", "SIGUSR1", `error: spec.containers[0].lifecycle.stopSignal: Unsupported value: "SIGUSR1": supported values: "SIGKILL", "SIGTERM"`},

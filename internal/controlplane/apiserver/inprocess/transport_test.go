@@ -49,7 +49,7 @@ func TestOutsideRequestsHaveNoUser(t *testing.T) {
 	}
 }
 
-// What is written is there at once, and closing the body ends the handler.
+// Written data is readable immediately, and closing the body cancels the handler.
 func TestStream(t *testing.T) {
 	ended := make(chan struct{})
 	next := make(chan string)
@@ -114,7 +114,7 @@ func TestPanicIsAnError(t *testing.T) {
 	}
 }
 
-// A reader that doesn't read holds the writer back, and is not waited for when it goes.
+// A stalled reader blocks the writer, and unblocks it when it goes away.
 func TestBackPressure(t *testing.T) {
 	done := make(chan error, 1)
 	c := client(func(w http.ResponseWriter, _ *http.Request) {

@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/core"
 )
 
-// TestSelectableFields holds the fields that selectors support, besides name and namespace, against those of stock v1.37.2 and a few
-// that have been supported from the first release on.
+// TestSelectableFields holds the fields that selectors support, besides name and namespace, against those of upstream
+// v1.37.2 and a few that have been supported from the first release on.
 func TestSelectableFields(t *testing.T) {
 	want := map[string]string{
 		"Event": "involvedObject.apiVersion involvedObject.fieldPath involvedObject.kind involvedObject.name involvedObject.namespace " +

@@ -25,7 +25,7 @@ func each(t *testing.T, check func(*testing.T, resource.Resource)) {
 	}
 }
 
-// TestNames: what discovery, routes and storage are made of fits together.
+// TestNames checks that the names used by discovery, routes and storage are consistent.
 func TestNames(t *testing.T) {
 	seen := map[string]string{}
 	each(t, func(t *testing.T, r resource.Resource) {

@@ -178,7 +178,7 @@ func (s *server) update(op string, obj, old runtime.Object) string {
 	return s.outcome(errs)
 }
 
-// outcome sorts errors, for stock goes through maps in no order.
+// outcome sorts errors, because upstream iterates over maps in random order.
 func (s *server) outcome(errs field.ErrorList) string {
 	var lines []string
 	for _, err := range errs {

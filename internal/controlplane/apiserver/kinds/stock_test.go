@@ -17,12 +17,12 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// TestStock holds our rules against the answers of the stock v1.37.2 API server
+// TestStock compares our rules with the responses of the upstream v1.37.2 API server
 // to the same objects, byte for byte: errors, warnings, defaults, columns, rows.
 //
 // A file of testdata is a valid object and cases: "== name [op]", a YAML patch of
 // it (for an update: of the old one; what follows "@new" is a patch of that),
-// "---", and the answer. The answers were recorded from stock strategies and
+// "---", and the answer. The responses were recorded from upstream strategies and
 // printers, not written by hand. Ops: create, default, prepare and updated (the
 // object that the server makes of it), row, columns, update, and each subresource.
 func TestStock(t *testing.T) {
@@ -61,12 +61,12 @@ func TestStock(t *testing.T) {
 var (
 	// structValue is a refused value that is not a single one.
 	structValue = regexp.MustCompile(`(?m)( value: )(?:[\[{].*[\]}]|null)(: |$)`)
-	// changedValue is one that was refused for being another than before.
+	// changedValue matches a value that was rejected because the field is immutable.
 	changedValue = regexp.MustCompile(`(?m)( value: ).*(: field is immutable)$`)
 )
 
-// comparable cuts structs: stock prints the names of Go fields there, we print
-// those of the API. And of some fields that may not change it shows no value.
+// comparable elides struct values, where upstream prints Go field names and we print API field names, and the values of
+// immutable fields, some of which upstream omits.
 func comparable(answer string) string {
 	answer = changedValue.ReplaceAllString(structValue.ReplaceAllString(answer, "$1…$2"), "$1…$2")
 	lines := strings.Split(answer, "\n")
@@ -163,7 +163,7 @@ func parse(t *testing.T, text string) (out any) {
 	return out
 }
 
-// merge is a JSON merge patch that leaves to as it was; nil patches nothing.
+// merge applies a JSON merge patch without modifying to. A nil patch changes nothing.
 func merge(to, patch any) any {
 	if patch == nil {
 		return to

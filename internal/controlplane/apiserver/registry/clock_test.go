@@ -19,7 +19,7 @@ func TestTogether(t *testing.T) {
 	}
 }
 
-// Whatever the phase and the jitter of a timer are, it fires with the others, and never at once again.
+// Regardless of its phase and jitter, a timer fires together with the others, and never again immediately.
 func TestTimersMeet(t *testing.T) {
 	for phase := time.Duration(0); phase < step; phase += 7 * time.Millisecond {
 		for d := step; d <= step+step/4; d += 10 * time.Millisecond {

@@ -43,7 +43,7 @@ func refuse(w http.ResponseWriter, _ *http.Request) {
 	http.Error(w, "container not found", http.StatusInternalServerError)
 }
 
-// older is a node agent of the time before WebSockets that can close a stream.
+// older is a node agent that predates the WebSocket protocol with stream close support.
 type older struct{}
 
 func (older) ServeHTTP(w http.ResponseWriter, r *http.Request) {

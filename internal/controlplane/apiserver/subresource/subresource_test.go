@@ -160,8 +160,8 @@ func TestOnlyReadyPodsAreEndpoints(t *testing.T) {
 	}
 }
 
-// A page at the root refers to others by relative paths, which only a trailing
-// slash makes right: who asks without one is sent there.
+// A page at the root uses relative links, which resolve only with a trailing slash, so requests without one are
+// redirected.
 func TestProxyKeepsPaths(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "at "+r.URL.String()) }))
 	defer backend.Close()

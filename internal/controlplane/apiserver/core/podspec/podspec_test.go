@@ -56,7 +56,7 @@ func TestAllSeesEveryContainerInPlace(t *testing.T) {
 	}
 }
 
-// TestTolerating: what a stored object breaks already is let pass in it, and only that.
+// TestTolerating checks that only the rules that a stored object already violates are relaxed.
 func TestTolerating(t *testing.T) {
 	no := false
 	old := &v1.PodSpec{
