@@ -1,10 +1,9 @@
-// Command quickstart is the program of the first pod: a web server that shows
-// which pod it is and what its ConfigMap says, and that can be made to start
-// late, to fail, or to hold memory, to see what the cluster does then.
+// Command quickstart is the web server of the quickstart pod. It shows the pod's identity and ConfigMap. Flags make it
+// start late, fail its probes or hold memory, to demonstrate how the cluster reacts.
 //
-//	GET /         the pod, as a page, text or JSON, by the Accept header
+//	GET /         pod details as HTML, text or JSON, depending on the Accept header
 //	GET /healthz  200, or 500 once --fail-after has passed
-//	GET /readyz   200, or 503 while it stops or once it fails
+//	GET /readyz   200, or 503 during shutdown or once --fail-after has passed
 package main
 
 import (

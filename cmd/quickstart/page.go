@@ -43,7 +43,7 @@ func text(f facts) string {
 	return b.String()
 }
 
-// page renders the facts as HTML. A template package would double the program's size.
+// page renders the facts as HTML. A template package would double the binary's size.
 func page(f facts) string {
 	var b strings.Builder
 	b.WriteString(head)

@@ -26,15 +26,14 @@ import (
 
 const (
 	fieldManager = "proatest"
-	// servedTimeout bounds the wait for a new resource, and pollInterval is how often it is
-	// looked for.
+	// servedTimeout bounds the wait for a new resource, and pollInterval is the polling interval.
 	servedTimeout = time.Minute
 	pollInterval  = 20 * time.Millisecond
 )
 
-// Apply applies the manifests in all YAML and JSON files of a file system, by server-side
-// apply, and returns when the resources that they define are served. Definitions and
-// namespaces come first. Objects without a namespace go to the test's.
+// Apply server-side applies the manifests in all YAML and JSON files of fsys, and returns once the resources they
+// define are served. CRDs and namespaces are applied first. Namespaced objects without a namespace go into the test's
+// namespace.
 func (c *Cluster) Apply(fsys fs.FS) {
 	c.t.Helper()
 	objects, err := readManifests(fsys)
@@ -70,7 +69,7 @@ func readManifests(fsys fs.FS) ([]*unstructured.Unstructured, error) {
 				return fmt.Errorf("%s: %w", name, err)
 			}
 			if object.GetKind() == "" {
-				continue // comments alone, or no manifest
+				continue // only comments, or not a manifest
 			}
 			objects = append(objects, object)
 		}
@@ -79,7 +78,7 @@ func readManifests(fsys fs.FS) ([]*unstructured.Unstructured, error) {
 	return objects, err
 }
 
-// rank orders objects so that what others need comes first.
+// rank orders objects so that dependencies come first.
 func rank(o *unstructured.Unstructured) int {
 	switch o.GetKind() {
 	case "CustomResourceDefinition":
@@ -120,7 +119,7 @@ func (c *Cluster) apply(objects []*unstructured.Unstructured) error {
 type applier struct {
 	client    dynamic.Interface
 	mapper    *restmapper.DeferredDiscoveryRESTMapper
-	namespace string // of objects that name none
+	namespace string // default for objects without one
 }
 
 func (a applier) apply(ctx context.Context, o *unstructured.Unstructured) error {

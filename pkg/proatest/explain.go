@@ -12,16 +12,16 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// These bound the report of a failure, so that a test with thousands of pods ends soon and its
-// own message is not buried.
+// These limits keep a failure report short, so that a test with thousands of pods finishes quickly and its own message
+// is not buried.
 const (
 	listTimeout = 10 * time.Second
-	podsShown   = 5   // of those in the same state
-	linesShown  = 200 // of one command's output, from its end
+	podsShown   = 5   // per pod state
+	linesShown  = 200 // last lines of each command's output
 )
 
-// explain writes to the test's log what the namespace shows of a failure: the events, what
-// each pod does and waits for, and the end of its logs.
+// explain logs diagnostics for a failed test: the namespace's events, `proa why` for its pods, and the tail of their
+// logs.
 func (c *Cluster) explain() {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), listTimeout)
@@ -55,7 +55,7 @@ func (c *Cluster) explain() {
 	}
 }
 
-// stateOf returns a pod's phase and the reasons for which it is not further.
+// stateOf returns a pod's phase with the reasons of its conditions and waiting containers.
 func stateOf(pod *v1.Pod) string {
 	words := []string{string(pod.Status.Phase)}
 	for _, c := range pod.Status.Conditions {

@@ -15,8 +15,8 @@ import (
 	"runtime"
 )
 
-// ImageFromGo builds the command in a Go package and gives the cluster an image that runs
-// it. The name needs a tag other than latest, which Kubernetes would pull.
+// ImageFromGo builds a Go main package and imports an image that runs it. name needs a tag other than latest, which
+// Kubernetes would try to pull.
 func (c *Cluster) ImageFromGo(name, packagePath string) {
 	c.t.Helper()
 	dir := c.t.TempDir()
@@ -28,8 +28,8 @@ func (c *Cluster) ImageFromGo(name, packagePath string) {
 	c.ImageFromFS(name, os.DirFS(dir), "/app")
 }
 
-// ImageFromFS gives the cluster an image with the files, whose containers run the command.
-// The name needs a tag other than latest, which Kubernetes would pull.
+// ImageFromFS imports an image that contains fsys and has command as its entrypoint. name needs a tag other than
+// latest, which Kubernetes would try to pull.
 func (c *Cluster) ImageFromFS(name string, fsys fs.FS, command ...string) {
 	c.t.Helper()
 	archive, err := imageArchive(name, fsys, command)
@@ -75,8 +75,8 @@ func imageArchive(name string, fsys fs.FS, command []string) (io.Reader, error) 
 	return &archive, w.Close()
 }
 
-// writeLayer writes the files as root's, and makes the command's file executable: an embedded
-// file system does not know which are.
+// writeLayer writes fsys as a tar layer owned by root. It marks the command's file executable, because an embed.FS has
+// no execute bits.
 func writeLayer(to io.Writer, fsys fs.FS, command []string) error {
 	w := tar.NewWriter(to)
 	err := fs.WalkDir(fsys, ".", func(name string, d fs.DirEntry, err error) error {

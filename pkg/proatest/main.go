@@ -56,7 +56,7 @@ func (s *sharedServer) join(t testing.TB) *Cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { // also after the test's context has ended
+	t.Cleanup(func() { // runs after the test's context is canceled
 		if err := client.CoreV1().Namespaces().Delete(context.Background(), namespace.Name, metav1.DeleteOptions{}); err != nil {
 			t.Error(err)
 		}
@@ -64,7 +64,7 @@ func (s *sharedServer) join(t testing.TB) *Cluster {
 	return newCluster(t, s.server, namespace.Name)
 }
 
-// namespacePrefix makes the beginning of a namespace's name from that of a test.
+// namespacePrefix derives a namespace name prefix from a test name.
 func namespacePrefix(test string) string {
 	name := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {

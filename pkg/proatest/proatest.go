@@ -7,13 +7,12 @@
 //		…
 //	}
 //
-// The cluster runs real pods, which takes root. With [APIOnly] it is an API server with its
-// etcd, as envtest has them, and needs no root. It ends with the test, also when that is
-// killed, and leaves nothing behind. Clusters run side by side, in one test binary and in
-// several.
+// The cluster runs real pods, which requires root. With [APIOnly] it is only an API server and etcd, like envtest, and
+// needs no root. It stops when the test ends, even if the test is killed, and leaves nothing behind. Several clusters
+// can run concurrently, within and across test binaries.
 //
-// The cluster is the program proa: the one that $PROA names, or the one on the PATH, or the
-// one that the module has as a tool (go get -tool github.com/proa-project/proa/cmd/proa).
+// The proa binary is taken from $PROA, then from PATH, then from the module's tools (go get -tool
+// github.com/proa-project/proa/cmd/proa).
 package proatest
 
 import (
@@ -25,8 +24,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// Cluster is a running cluster, as one test sees it. Its methods fail the test when they
-// can't do their work.
+// Cluster is one test's handle to a running cluster. Its methods fail the test on error.
 type Cluster struct {
 	t         testing.TB
 	server    *server
@@ -43,16 +41,15 @@ type options struct{ args []string }
 // and starts faster.
 func APIOnly() Option { return func(o *options) { o.args = append(o.args, "--api-only") } }
 
-// Controllers selects the controllers that run, by the rules and names of
-// kube-controller-manager's flag --controllers: Controllers("*", "-job-controller") runs all
-// but one. The default is all of them, or none with [APIOnly].
+// Controllers selects the controllers to run, with the syntax and names of kube-controller-manager's --controllers
+// flag: Controllers("*", "-job-controller") runs all but one. The default is all, or none with [APIOnly].
 func Controllers(selection ...string) Option {
 	return func(o *options) { o.args = append(o.args, "--controllers="+strings.Join(selection, ",")) }
 }
 
-// Start returns a running cluster that ends with the test. If [Main] runs the package's
-// tests and there are no options, it is the cluster that they share. The test then has a
-// namespace of its own, and objects without a namespace belong to all tests.
+// Start returns a running cluster that stops when the test ends. If [Main] runs the package's tests and no options are
+// given, it returns the shared cluster instead. The test then gets its own namespace, but cluster-scoped objects are
+// shared by all tests.
 func Start(t testing.TB, with ...Option) *Cluster {
 	t.Helper()
 	if len(with) == 0 && shared.wanted {
@@ -91,7 +88,7 @@ func newCluster(t testing.TB, s *server, namespace string) *Cluster {
 	return c
 }
 
-// Config returns the configuration of a client that may do everything.
+// Config returns a client configuration with administrator permissions.
 func (c *Cluster) Config() *rest.Config { return rest.CopyConfig(c.server.config) }
 
 // Kubeconfig returns the path of a kubeconfig file that gives the same access.
@@ -100,8 +97,8 @@ func (c *Cluster) Kubeconfig() string { return c.path }
 // Namespace returns the test's namespace.
 func (c *Cluster) Namespace() string { return c.namespace }
 
-// User returns the configuration of a client that acts as the user, with the rights that
-// RBAC gives to that user and the groups.
+// User returns a client configuration that impersonates the user and groups, with the permissions that RBAC grants
+// them.
 func (c *Cluster) User(name string, groups ...string) *rest.Config {
 	config := c.Config()
 	config.Impersonate = rest.ImpersonationConfig{UserName: name, Groups: groups}

@@ -14,18 +14,18 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// server is a running proa.
+// server is a running proa process.
 type server struct {
 	program    string
-	data       string // its data folder
+	data       string // data directory
 	cmd        *exec.Cmd
 	log        *tail
 	kubeconfig []byte
-	config     *rest.Config // the same access
+	config     *rest.Config // parsed from kubeconfig
 }
 
-// startServer returns when the node is Ready, or the API without a node. The server ends
-// when this process does.
+// startServer starts proa and waits until its node is Ready or, without a node, until the API is. The server exits when
+// this process does.
 func startServer(with []Option) (*server, error) {
 	program, err := findProgram()
 	if err != nil {
@@ -57,11 +57,11 @@ func startServer(with []Option) (*server, error) {
 		return s, nil
 	}
 	err = errors.Join(err, s.cmd.Wait())
-	_ = os.Remove(data) // unless the server has done so
+	_ = os.Remove(data) // the server may already have removed it
 	return nil, fmt.Errorf("proatest: the cluster does not start: %w\n%s", err, s.log)
 }
 
-// stop ends the server, which deletes the cluster.
+// stop terminates the server, which deletes the cluster.
 func (s *server) stop() error {
 	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return fmt.Errorf("proatest: stop the cluster: %w\n%s", err, s.log)
@@ -72,7 +72,7 @@ func (s *server) stop() error {
 	return nil
 }
 
-// run runs a command of proa against the cluster and returns what it printed.
+// run runs a proa command against the cluster and returns its combined output.
 func (s *server) run(stdin io.Reader, args ...string) (string, error) {
 	cmd := exec.Command(s.program, args...)
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+s.data+"/kubeconfig")

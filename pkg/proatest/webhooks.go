@@ -28,10 +28,9 @@ type WebhookServer struct {
 	CertDir string // with tls.crt and tls.key
 }
 
-// Webhooks applies the manifests that name webhooks, for admission or for the conversion of
-// custom resources, and leaves out the others. Instead of a Service they get the URL of a
-// server on this machine, with a certificate that the API server trusts. The test must run
-// that server.
+// Webhooks applies only those manifests that configure admission or conversion webhooks. It replaces each Service
+// reference with the URL of a server on this host, whose certificate the API server trusts. The test must run that
+// server.
 func (c *Cluster) Webhooks(fsys fs.FS) WebhookServer {
 	c.t.Helper()
 	server, err := c.webhooks(fsys)
@@ -71,8 +70,8 @@ func (c *Cluster) webhooks(fsys fs.FS) (WebhookServer, error) {
 	return s, c.apply(found)
 }
 
-// redirect replaces the service in every clientConfig below value by the server's URL. It
-// reports whether there was any.
+// redirect replaces the service in every clientConfig under value with the server's URL, and reports whether it found
+// any.
 func (s WebhookServer) redirect(value any, ca string) (found bool) {
 	switch v := value.(type) {
 	case []any:

@@ -1,5 +1,5 @@
-// Command generate builds cmd/quickstart and writes it as the image of the first
-// pod: an OCI archive. It is not compressed, since a new cluster imports it while it starts.
+// Command generate builds cmd/quickstart and writes the quickstart image as an OCI archive. The image is uncompressed
+// because a new cluster imports it during startup.
 package main
 
 import (
@@ -66,7 +66,7 @@ func build(arch string) ([]byte, error) {
 	return os.ReadFile(bin)
 }
 
-// write replaces the file only when all of it is written.
+// write writes the image archive to path atomically.
 func write(path string, img *imagetest.Built) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), ".quickstart-")
 	if err != nil {

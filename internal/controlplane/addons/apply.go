@@ -28,7 +28,7 @@ type Applier struct {
 	mapper  meta.ResettableRESTMapper
 }
 
-// NewApplier returns an applier with the rights of config.
+// NewApplier returns an Applier that uses the credentials in config.
 func NewApplier(config *rest.Config) (*Applier, error) {
 	objects, err := dynamic.NewForConfig(config)
 	if err != nil {
@@ -41,8 +41,7 @@ func NewApplier(config *rest.Config) (*Applier, error) {
 	return &Applier{objects, restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(client))}, nil
 }
 
-// Apply applies all objects in the content of a manifest. It goes on after an object that
-// fails, and returns all errors.
+// Apply applies every object in a manifest. It continues past objects that fail to apply and returns the joined errors.
 func (a *Applier) Apply(ctx context.Context, content []byte) error {
 	decoder, err := manifest.NewDecoder(content)
 	if err != nil {
@@ -58,7 +57,7 @@ func (a *Applier) Apply(ctx context.Context, content []byte) error {
 		if err != nil {
 			return errors.Join(append(failed, err)...)
 		}
-		if len(object.Object) == 0 { // a document of comments
+		if len(object.Object) == 0 { // the document contains only comments
 			continue
 		}
 		failed = append(failed, a.applyAny(ctx, object))
@@ -77,7 +76,7 @@ func (a *Applier) apply(ctx context.Context, object *unstructured.Unstructured) 
 	kind := object.GroupVersionKind()
 	mapping, err := a.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	if meta.IsNoMatchError(err) {
-		a.mapper.Reset() // a CustomResourceDefinition may have come since
+		a.mapper.Reset() // the CRD may have been created since the last discovery
 		mapping, err = a.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	}
 	if err != nil {

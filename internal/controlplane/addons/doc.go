@@ -1,6 +1,6 @@
-// Package addons keeps the objects of a folder of manifests applied.
+// Package addons keeps a directory of manifests applied to the cluster.
 //
-// A changed file is applied at once. All files are applied again every minute, so that
-// objects that somebody deletes or changes come back. Fields that the manifests don't name
-// stay as others set them (server-side apply). Objects of a removed file stay.
+// A changed file is applied on the next scan. Every file is also reapplied once a minute, which restores deleted or
+// modified objects. Server-side apply leaves fields that the manifests do not set untouched. Removing a file does not
+// delete its objects.
 package addons

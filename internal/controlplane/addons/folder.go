@@ -15,13 +15,12 @@ import (
 )
 
 const (
-	scanInterval    = 2 * time.Second  // between two looks at the folder
-	reapplyInterval = time.Minute      // between two applications of an unchanged file
+	scanInterval    = 2 * time.Second  // between directory scans
+	reapplyInterval = time.Minute      // before an unchanged file is reapplied
 	retryInterval   = 10 * time.Second // after a failure, such as a missing CustomResourceDefinition
 )
 
-// Folder is a folder of manifests. Files that end in .yaml, .yml and .json count, also in
-// folders below.
+// Folder is a directory of manifests. It is searched recursively for .yaml, .yml and .json files.
 type Folder struct {
 	Dir string
 	// Apply applies the objects in the content of a file.
@@ -34,11 +33,11 @@ type Folder struct {
 type file struct {
 	size     int64
 	modified time.Time
-	next     time.Time // when it is applied again
-	failure  string    // of the last application; "" = none
+	next     time.Time // when the file is next applied
+	failure  string    // error of the last apply; empty on success
 }
 
-// Run keeps the manifests applied until ctx ends. The folder need not exist.
+// Run keeps the manifests applied until ctx is canceled. The directory need not exist.
 func (f *Folder) Run(ctx context.Context) error {
 	f.files = map[string]*file{}
 	ticks := time.NewTicker(scanInterval)
@@ -66,7 +65,7 @@ func (f *Folder) scan(ctx context.Context, now time.Time) error {
 		}
 		info, err := entry.Info()
 		if err != nil {
-			return nil // removed meanwhile
+			return nil // removed during the scan
 		}
 		known := f.files[path]
 		if known == nil || known.size != info.Size() || !known.modified.Equal(info.ModTime()) {

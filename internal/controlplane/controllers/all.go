@@ -50,17 +50,17 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Deps is what the controllers work with. The caller starts the informers after All has returned.
+// Deps holds the controllers' dependencies. The caller starts the informers after All returns.
 type Deps struct {
 	Client    kubernetes.Interface
 	Metadata  metadata.Interface
 	Informers informer.Factory
 	Recorder  func(component string) record.EventRecorder
 	Clock     clock.WithTicker
-	CA        []byte // PEM bundle by which pods verify the API server
+	CA        []byte // PEM bundle that pods use to verify the API server
 	// Signer signs certificates. If it is nil, certificate requests are neither approved nor signed.
 	Signer certificates.Authority
-	// Nodes configures the address ranges of the nodes' pods. It is nil if nodes bring their own.
+	// Nodes configures pod CIDR allocation for nodes. It is nil if nodes provide their own pod CIDRs.
 	Nodes noderange.Config
 	// DNS has the addresses of the cluster DNS service, one per IP family. It is empty if the nodes run no
 	// resolver.
@@ -191,8 +191,8 @@ func All(d Deps) ([]*reconcile.Loop, error) {
 	return loops, nil
 }
 
-// cached are the resources that the API server, the scheduler and the controllers have informers for anyway, and those
-// with few and small objects. The garbage collector uses these informers instead of watches of its own, which cost more.
+// cached lists the resources that the API server, scheduler or controllers already have informers for, plus those with
+// few, small objects. The garbage collector shares these informers, which is cheaper than dedicated watches.
 var cached = []schema.GroupVersionResource{
 	{Version: "v1", Resource: "namespaces"},
 	{Version: "v1", Resource: "nodes"},

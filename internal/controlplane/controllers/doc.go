@@ -1,14 +1,12 @@
-// Package controllers holds the loops that bring the cluster's objects to what
-// their specs say, one folder a kind. Each has the same shape: New registers
-// with the shared informers and returns a reconcile.Loop; what is to be done is
-// decided by pure functions in plan.go where there is anything to decide. All
-// makes every one of them.
+// Package controllers contains the reconcile loops that drive cluster objects toward their specs, one subpackage per
+// controller. In each, New registers with the shared informers and returns a reconcile.Loop, and any nontrivial
+// decisions are pure functions in plan.go. All constructs every controller.
 //
-// What several share has a folder of its own:
+// Shared code lives in these subpackages:
 //
-//	reconcile   the loop, and own writes laid over a cache that lags (Recent, Latest)
-//	podcontrol  whose pods are whose, in which order they go, making and ending them
-//	replicas    ReplicaSets and ReplicationControllers as one
-//	podclaims   which pods use a claim
-//	revision    the templates of DaemonSets and StatefulSets over time
+//	reconcile   the loop, and overlays of own writes on a stale informer cache (RecentWrites, LastWritten)
+//	podcontrol  pod ownership, deletion order, creation and deletion
+//	replicas    logic common to ReplicaSets and ReplicationControllers
+//	podclaims   an index of pods by PersistentVolumeClaim
+//	revision    ControllerRevisions of DaemonSets and StatefulSets
 package controllers

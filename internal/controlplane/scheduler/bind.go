@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// BindFunc stores a binding, and returns the API's errors.
+// BindFunc persists a binding and returns any API error.
 type BindFunc func(context.Context, *v1.Binding) error
 
 func bindByRequest(client kubernetes.Interface) BindFunc {
@@ -58,8 +58,8 @@ func (s *Scheduler) bindClaimsAndPod(ctx context.Context, pod *v1.Pod, nodeName 
 	})
 }
 
-// forgetAssumed removes a pod from the node that it could not be bound to, and schedules it again unless it has
-// been deleted or another program has bound it.
+// forgetAssumed removes a pod from the node that it could not be bound to, and schedules it again unless it has been
+// deleted or another component has bound it.
 func (s *Scheduler) forgetAssumed(pod *v1.Pod, err error) {
 	s.cluster.RemovePod(pod.UID)
 	s.queue.ClusterChanged(helpedByPodRemoval, nil)
@@ -76,8 +76,7 @@ func (s *Scheduler) forgetAssumed(pod *v1.Pod, err error) {
 	}
 }
 
-// retryAfterError reports an error that says nothing about whether the pod fits, and schedules the pod again after
-// a backoff.
+// retryAfterError reports an error that is unrelated to whether the pod fits, and requeues the pod with backoff.
 func (s *Scheduler) retryAfterError(pod *v1.Pod, err error) {
 	slog.Warn("Scheduling failed", "pod", keyOf(pod), "err", err)
 	s.queue.AddFailed(pod.UID, s.config.Clock.Now())

@@ -26,11 +26,11 @@ func (c *Cluster) countClaimUses(p *podInfo, change int) {
 	}
 }
 
-// volumeConflicts is what a placement knows about volumes that other pods may be in the way of.
+// volumeConflicts holds what a placement needs to check attach limits and ReadWriteOncePod conflicts.
 type volumeConflicts struct {
 	limits    VolumeLimiter // nil for a pod without volume claims
 	exclusive []types.NamespacedName
-	uses      int // of the exclusive claims by other pods
+	uses      int // uses of the exclusive claims by other pods
 }
 
 func (c *Cluster) newVolumeConflicts(all []PodClaims) (v volumeConflicts) {

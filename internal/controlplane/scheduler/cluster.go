@@ -20,24 +20,24 @@ type Cluster struct {
 	nominated  map[types.UID]*nominee
 	namespaces map[string]labels.Set
 	imageNodes map[string]int               // number of nodes that have an image
-	claimUses  map[types.NamespacedName]int // number of volumes of pods that name a PersistentVolumeClaim
+	claimUses  map[types.NamespacedName]int // number of pod volumes that reference each claim
 
 	podsByLabel podIndex // by selectors.LabelKeys
 	podsByTerm  podIndex // by termKeys
 
 	topologies map[string]*topology // by key
 	classes    map[uint64]*equivalenceClass
-	rejections *rejections // nil if there are none to use again
+	rejections *rejections // cached for the last unschedulable pod; nil if none
 
 	orderedNodes []*node // see existingNodes; nil after a node was added or removed
 	nextStart    int     // index in orderedNodes at which the next search starts
-	freeIndexes  []int   // of deleted nodes
-	block        []node  // the unused rest of the nodes that were allocated last
+	freeIndexes  []int   // node indexes freed by deleted nodes
+	block        []node  // unused remainder of the last allocated block
 	scratch      scratch
 }
 
-// nodesPerBlock is the number of nodes that are allocated together. A search reads hundreds of nodes for each pod, and other
-// work evicts them from the processor's caches in between. Read one after another in memory, they take a sixth of the time.
+// nodesPerBlock is the number of nodes allocated contiguously. Each search reads hundreds of nodes, which other work
+// has evicted from the CPU cache since the last one. Reading them sequentially takes a sixth of the time.
 const nodesPerBlock = 64
 
 // NewCluster returns an empty cache.
@@ -93,8 +93,8 @@ func (c *Cluster) topologyChanged(n *node) {
 	c.DropClasses()
 }
 
-// DropClasses makes the next pods be evaluated against the whole cluster again. It must be called after a change that
-// the Cluster does not see itself, such as that of a Service's selector.
+// DropClasses invalidates the cached equivalence classes and rejections. It must be called after any relevant change
+// that the Cluster does not observe itself, such as a change to a Service's selector.
 func (c *Cluster) DropClasses() {
 	clear(c.classes)
 	c.rejections = nil
@@ -147,7 +147,7 @@ func (c *Cluster) RemoveNamespace(name string) { delete(c.namespaces, name) }
 func (c *Cluster) SetPod(pod *v1.Pod) {
 	if p, ok := c.pods[pod.UID]; ok && p.node.name == pod.Spec.NodeName && !isTerminal(pod) && isEquivalentUpdate(p.Pod, pod) {
 		p.Pod = pod
-		c.nodeChanged(p.node) // the start time ranks victims
+		c.nodeChanged(p.node) // preemption ranks victims by start time
 		return
 	}
 	c.RemovePod(pod.UID)
@@ -230,8 +230,8 @@ func (c *Cluster) removeIfUnused(n *node) {
 	c.freeIndexes = append(c.freeIndexes, n.index)
 }
 
-// existingNodes returns the nodes that exist, in the order of a search. Where each search examines all of them, that is by name,
-// so that the first name wins among equal nodes. In a larger cluster it is their order in memory: see nodesPerBlock.
+// existingNodes returns the existing nodes in search order. If every search examines all nodes, they are sorted by
+// name, so ties go to the first name. Larger clusters use memory order; see nodesPerBlock.
 func (c *Cluster) existingNodes() []*node {
 	if c.orderedNodes == nil {
 		c.orderedNodes = make([]*node, 0, len(c.nodes))

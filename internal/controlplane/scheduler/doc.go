@@ -1,11 +1,9 @@
 // Package scheduler assigns each pod to a node.
 //
-// Input: nodes, pods and namespaces from the shared informers. Output: a Binding
-// for each pod that fits on a node. For a pod that fits on none: a PodScheduled
-// condition and an event with the reasons and, if pods of lower priority can make
-// room, their deletion and a nominated node. The scheduler keeps no state of its
-// own beyond the process. Its cache is what the informers show, plus the pods
-// that it has bound and the informers don't show on their node yet ("assumed").
+// Input: nodes, pods and namespaces from the shared informers. Output: a Binding for each pod that fits on a node. For
+// a pod that fits on none: a PodScheduled condition and an event with the reasons and, if pods of lower priority can
+// make room, their deletion and a nominated node. The scheduler has no persistent state. Its cache holds the informers'
+// objects plus "assumed" pods: those it has assigned to a node but the informers do not show there yet.
 //
 //	              ┌──Place──▶ assumed ──Bind──▶ bound (seen by the informer)
 //	Queue ──Pop───┤
@@ -21,15 +19,14 @@
 //	filter.go          the filters; spread.go, affinity.go and claim_filters.go have the larger ones
 //	score.go           the scores of feasible nodes; score_pods.go and score_resources.go have more
 //	place.go           the search for a node
-//	rejections.go      the answers of all nodes to a pod that fits nowhere, kept for its replicas
+//	rejections.go      per-node filter results for an unschedulable pod, reused for its replicas
 //	fit_error.go       the message for a pod that fits nowhere
 //	preempt.go         which pods to delete, and on which node
-//	nominee.go         pods for which a node is reserved meanwhile
+//	nominee.go         pods with a nominated node
 //	queue.go           the order of pods, and their backoff
 //	queueing_hints.go  which unschedulable pods a change may help
 //
-// scheduler.go has the only loop. event_handlers.go feeds it; bind.go,
-// unschedulable.go and status.go carry out its decisions, and recover.go contains
-// their panics. ports.go declares what the scheduler needs to know about claims;
-// packages volumes and devices implement it.
+// scheduler.go has the only loop. event_handlers.go feeds it; bind.go, unschedulable.go and status.go carry out its
+// decisions, and recover.go recovers from their panics. ports.go declares what the scheduler needs to know about
+// claims; packages volumes and devices implement it.
 package scheduler

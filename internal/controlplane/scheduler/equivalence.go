@@ -13,9 +13,9 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
 
-// equivalenceClass has the results that are the same for all pods that differ only in their names and requests, such
-// as the replicas of a workload. They are computed for the first of these pods. After that, each change of an assigned
-// pod updates them, so that scheduling a pod does not depend on the number of pods in the cluster.
+// equivalenceClass caches the results shared by all pods that differ only in name and requests, such as the replicas of
+// a workload. The results are computed for the first such pod and then updated incrementally as assigned pods change,
+// so the cost of scheduling a pod does not depend on the number of pods in the cluster.
 type equivalenceClass struct {
 	pod            *podInfo // the first pod of the class, with resolved terms
 	nodeAffinity   nodeaffinity.RequiredNodeAffinity
@@ -111,7 +111,7 @@ func (c *Cluster) classOf(r PodRequest) *equivalenceClass {
 		return class
 	}
 	if len(c.classes) >= maxClasses {
-		for old := range c.classes { // any one: maps are iterated in random order
+		for old := range c.classes { // evict a random entry
 			delete(c.classes, old)
 			break
 		}
@@ -125,7 +125,7 @@ func (c *Cluster) newClass(r PodRequest) (class *equivalenceClass, final bool) {
 	class = &equivalenceClass{pod: newPodInfo(r.Pod), nodeAffinity: nodeaffinity.GetRequiredNodeAffinity(r.Pod), nodeNames: requiredNodeNames(r.Pod), images: imageNames(r.Pod)}
 	class.pod.resolve(c.namespaces)
 	if a := r.Pod.Spec.Affinity; a != nil && a.NodeAffinity != nil && len(a.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution) > 0 {
-		// Terms that can't be parsed have no influence.
+		// Terms that cannot be parsed are ignored.
 		class.preferredNodes, _ = nodeaffinity.NewPreferredSchedulingTerms(a.NodeAffinity.PreferredDuringSchedulingIgnoredDuringExecution)
 	}
 	selector, final := r.defaultSelector()

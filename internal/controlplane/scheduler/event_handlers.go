@@ -120,7 +120,7 @@ func (s *Scheduler) nodeChanged(old, now any) {
 	}
 }
 
-// nodeDeleted also retries pods with spread constraints: with one domain less, the others may be within the skew.
+// nodeDeleted also retries pods with spread constraints: with one domain fewer, the others may be within the skew.
 func (s *Scheduler) nodeDeleted(o any) {
 	s.cluster.RemoveNode(o.(*v1.Node).Name)
 	s.queue.ClusterChanged(PodTopologySpread, nil)
@@ -142,8 +142,8 @@ func (s *Scheduler) serviceChanged(old, now any) {
 	}
 }
 
-// replicationControllerChanged does the same for ReplicationControllers. The selectors of ReplicaSets and StatefulSets
-// can't be changed.
+// replicationControllerChanged drops the equivalence classes if a ReplicationController's selector changed. ReplicaSet
+// and StatefulSet selectors are immutable.
 func (s *Scheduler) replicationControllerChanged(old, now any) {
 	if before, _ := old.(*v1.ReplicationController); before != nil && !maps.Equal(before.Spec.Selector, now.(*v1.ReplicationController).Spec.Selector) {
 		s.cluster.DropClasses()

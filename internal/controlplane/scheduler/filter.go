@@ -69,7 +69,7 @@ func (e *equivalenceClass) rejectionBy(n *node, facts *nodeFacts) rejection {
 	return notRejected
 }
 
-// hasUntoleratedTaint reports whether a taint of the node keeps the pod away.
+// hasUntoleratedTaint reports whether the node has a NoSchedule or NoExecute taint that the pod does not tolerate.
 func hasUntoleratedTaint(pod *v1.Pod, n *v1.Node) bool {
 	for i := range n.Spec.Taints {
 		t := &n.Spec.Taints[i]
@@ -104,13 +104,13 @@ func (p *placement) applicableFilters() []filter {
 	if len(p.required.spread) > 0 {
 		filters = append(filters, filterTopologySpread)
 	}
-	return append(filters, filterPodAffinity) // other pods may have terms about this one
+	return append(filters, filterPodAffinity) // always: other pods' anti-affinity may select this pod
 }
 
 // filter runs all filters against a node. Pods of the same or higher priority that are nominated for the node are
 // counted as if they ran there. They may still go elsewhere, so the pod must fit without them, too.
 func (p *placement) filter(n *node) []Reason {
-	if len(n.nominees) > 0 { // spares most nodes a call
+	if len(n.nominees) > 0 { // avoids a call for most nodes
 		if reasons := p.filterWithNominees(n); len(reasons) > 0 {
 			return reasons
 		}
@@ -161,12 +161,12 @@ func filterResources(p *placement, n *node) []Reason {
 	want, all, used := &p.pod.requests, &n.allocatable, &n.requested
 	if len(want.others) == 0 && int64(len(n.pods)) < n.maxPods &&
 		want.cpu <= all.cpu-used.cpu && want.memory <= all.memory-used.memory && want.ephemeralStorage <= all.ephemeralStorage-used.ephemeralStorage {
-		return nil // as for most nodes
+		return nil // fast path
 	}
 	return insufficientResources(p, n)
 }
 
-// shortage has the reasons of a node that lacks a resource.
+// shortage holds the resolvable and unresolvable reasons for insufficient amounts of one resource.
 type shortage struct{ resolvable, unresolvable []Reason }
 
 func shortageOf(name v1.ResourceName) shortage {
@@ -174,7 +174,7 @@ func shortageOf(name v1.ResourceName) shortage {
 	return shortage{[]Reason{{text, true, NodeResourcesFit}}, []Reason{{text, false, NodeResourcesFit}}}
 }
 
-// Most nodes of a full cluster have just one of these reasons, and share it.
+// These reasons are preallocated, because most nodes of a full cluster fail with exactly one of them.
 var (
 	reasonTooManyPods        = []Reason{{"Too many pods", true, NodeResourcesFit}}
 	cpuShortage              = shortageOf(v1.ResourceCPU)
@@ -207,7 +207,7 @@ func insufficientResources(p *placement, n *node) (reasons []Reason) {
 	reasons = ephemeralStorageShortage.add(reasons, want.ephemeralStorage, all.ephemeralStorage, used.ephemeralStorage)
 	for name, request := range want.others {
 		if request <= all.others[name]-used.others[name] {
-			continue // before shortageOf allocates
+			continue // skip the allocation in shortageOf
 		}
 		if all.others[name] == 0 && p.request.isProvidedByClaims(name) {
 			continue // filterClaims looks for devices

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// FitError says why a pod fits on no node.
+// FitError describes why a pod fits on no node.
 type FitError struct {
 	placement *placement
 	rejected  *rejections
@@ -17,8 +17,8 @@ type FitError struct {
 	Preemption string
 }
 
-// FailedFilters returns the filters that rejected a node. The pod is worth another attempt once something changes that
-// one of them looks at.
+// FailedFilters returns the filters that rejected at least one node. The pod should be retried when an input of one of
+// them changes.
 func (e *FitError) FailedFilters() (all Filters) {
 	if all = e.failedFilters; len(e.rejected.nodes) == 0 && all == 0 {
 		return AllFilters

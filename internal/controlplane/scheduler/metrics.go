@@ -70,7 +70,7 @@ type attempt struct {
 	first time.Time // when the first of them began
 }
 
-// manyAttempts is the highest number of attempts that has a label value of its own.
+// manyAttempts is the attempt count from which all counts share one label value.
 const manyAttempts = 15
 
 // countScheduled records an attempt that has bound its pod.

@@ -10,7 +10,7 @@ import (
 // nominee is a pod that waits for preempted pods to leave its nominated node.
 type nominee struct {
 	assignedPod
-	victims []*v1.Pod // that this scheduler is deleting for it
+	victims []*v1.Pod // pods that this scheduler is preempting for it
 }
 
 // Nominate reserves a node's resources for a pod that waits for preempted pods to terminate. An empty name ends the
@@ -37,8 +37,8 @@ func (c *Cluster) NominatedNode(uid types.UID) string {
 	return ""
 }
 
-// SetVictims notes the pods that are being deleted for a nominated pod. It preempts no others in the meantime, although the
-// informer does not show these as terminating yet.
+// SetVictims records the pods being preempted for a nominated pod. This keeps it from preempting more pods before the
+// informer shows the victims as terminating.
 func (c *Cluster) SetVictims(uid types.UID, victims []*v1.Pod) {
 	if p, ok := c.nominated[uid]; ok {
 		p.victims = victims
@@ -70,7 +70,7 @@ func wasPreempted(pod *v1.Pod) bool {
 	})
 }
 
-// goesBefore reports whether a nominated pod keeps its room against another pod.
+// goesBefore reports whether nominated pod p's reservation counts when other is scheduled.
 func (p *podInfo) goesBefore(other *podInfo) bool {
 	return p.priority >= other.priority && p.UID != other.UID
 }

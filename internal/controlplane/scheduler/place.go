@@ -10,7 +10,7 @@ const (
 	minFeasibleNodes   = 100
 	minFeasiblePercent = 5
 	maxFeasiblePercent = 50
-	percentStep        = 125 // the percentage decreases by one for each so many nodes
+	percentStep        = 125 // the percentage drops by one per this many nodes
 )
 
 func feasibleNodesToFind(nodes int) int {
@@ -43,8 +43,8 @@ func (c *Cluster) Place(r PodRequest) (nodeName string, fitErr *FitError) {
 	return "", &FitError{placement: p, rejected: rejected}
 }
 
-// feasibleNamed returns the feasible ones of the nodes that the pod's affinity names. No other node can be feasible, so a
-// DaemonSet's pods need no search.
+// feasibleNamed returns the feasible nodes among those that the pod's affinity names. No other node can be feasible, so
+// a DaemonSet's pods need no search.
 func (p *placement) feasibleNamed() (feasible []*node) {
 	for name := range p.class.nodeNames {
 		if n := p.cluster.nodes[name]; n != nil && n.object != nil && len(p.filter(n)) == 0 {

@@ -12,7 +12,8 @@ import (
 
 type podSet = sets.Set[*assignedPod]
 
-// podIndex finds assigned pods by labels, so that a new equivalence class is compared only with the pods that may concern it.
+// podIndex finds assigned pods by labels, so that a new equivalence class is compared only with the pods that may
+// affect it.
 type podIndex map[string]podSet
 
 func (x podIndex) add(p *assignedPod, keys []string) {
@@ -32,7 +33,7 @@ func (x podIndex) remove(p *assignedPod, keys []string) {
 	}
 }
 
-// termKeys returns for each of a pod's affinity terms a label that it requires, without a namespace.
+// termKeys returns one index key per affinity term of the pod: a label that the term requires, without a namespace.
 func termKeys(p *podInfo) (keys []string) {
 	for _, t := range p.terms() {
 		keys = append(keys, selectors.Key("", t.selector))
@@ -49,7 +50,7 @@ func (p *podInfo) terms() []affinityTerm {
 	return all
 }
 
-// podsThatMayMatch returns a set that has all pods of a namespace that match a selector. It must not be changed.
+// podsThatMayMatch returns a superset of the pods in a namespace that match selector. Callers must not modify it.
 func (c *Cluster) podsThatMayMatch(namespace string, selector labels.Selector) podSet {
 	fewest := c.podsByLabel[namespace]
 	for _, key := range selectors.RequiredKeys(namespace, selector) {
@@ -60,8 +61,8 @@ func (c *Cluster) podsThatMayMatch(namespace string, selector labels.Selector) p
 	return fewest
 }
 
-// podsRelatedByAffinity returns a set that has all pods that a term of the given pod selects, and all with a term that selects
-// it. The pod's terms must be resolved (see podInfo.resolve).
+// podsRelatedByAffinity returns a superset of the pods that the given pod's terms select or whose terms select it. The
+// pod's terms must be resolved (see podInfo.resolve).
 func (c *Cluster) podsRelatedByAffinity(pod *podInfo) podSet {
 	related := podSet{}
 	for _, t := range pod.terms() {

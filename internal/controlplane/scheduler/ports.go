@@ -12,13 +12,13 @@ import (
 // again once they exist; no event or condition reports the wait.
 var ErrClaimsMissing = errors.New("the pod's claims are not created yet")
 
-// Claims decides on which nodes the claims of pods can be met: those for volumes, or those for devices.
+// Claims decides which nodes can satisfy a pod's claims. There is one implementation for volumes and one for devices.
 type Claims interface {
 	// PodClaims returns the constraints that a pod's claims put on its node; nil if it has none. If allNodes is not
 	// empty, it is the reason why the pod fits on no node at all (`persistentvolumeclaim "x" not found`).
 	PodClaims(pod *v1.Pod) (claims PodClaims, allNodes string, err error)
-	// OnChange registers f, which is called from any goroutine after a change that may let a pod be scheduled that
-	// was rejected because of its claims.
+	// OnChange registers f to be called, from any goroutine, after a change that may unblock a pod rejected because of
+	// its claims.
 	OnChange(f func())
 }
 
@@ -32,35 +32,36 @@ type PodClaims interface {
 	Reserve(nodeName string) (Reservation, error)
 }
 
-// VolumeLimiter is an optional interface of PodClaims whose volumes other pods may be in the way of. The scheduler says which
-// pods count: also assumed and nominated ones, but not those that a preemption would delete.
+// VolumeLimiter is an optional interface of PodClaims whose volumes can conflict with those of other pods. The
+// scheduler decides which pods count: assumed and nominated pods do, preemption victims do not.
 type VolumeLimiter interface {
 	// ExclusiveClaims returns the PersistentVolumeClaims that no other pod may use, each of them once.
 	ExclusiveClaims() []types.NamespacedName
-	// FilterAttachLimits returns the reasons why a node can't attach the volumes beside those of its other pods' claims.
+	// FilterAttachLimits returns the reasons why a node can't attach the volumes in addition to those of its other
+	// pods' claims.
 	FilterAttachLimits(nodeName string, others []types.NamespacedName) []Reason
 }
 
-// VolumeScorer is an optional interface of PodClaims for which the storage of some feasible nodes is better.
+// VolumeScorer is an optional interface of PodClaims that ranks feasible nodes by their storage.
 type VolumeScorer interface {
-	// ScoreVolumes returns a value between 0 and 100, the best, for a node that Filter has accepted.
+	// ScoreVolumes returns a score from 0 to 100 (best) for a node that Filter accepted.
 	ScoreVolumes(node *v1.Node) int64
 }
 
-// DeviceScorer is an optional interface of PodClaims for which the devices of some feasible nodes are better.
+// DeviceScorer is an optional interface of PodClaims that ranks feasible nodes by their devices.
 type DeviceScorer interface {
-	// ScoreDevices returns a value of 0 or more. It counts relative to that of the best node.
+	// ScoreDevices returns a non-negative score, which is normalized against the best node's.
 	ScoreDevices(node *v1.Node) int64
 }
 
 // ClaimDeallocator is an optional interface of PodClaims whose allocation restricts the pod to some nodes.
 type ClaimDeallocator interface {
-	// Deallocate is called when the pod fits on no node. It ends an allocation that no other pod uses, if a new one may
-	// let the pod run on another node. It may block.
+	// Deallocate is called when the pod fits on no node. It releases an allocation that no other pod uses, if a new one
+	// may let the pod run on another node. It may block.
 	Deallocate(ctx context.Context) error
 }
 
-// ExtendedResourceProvider is an optional interface of PodClaims that meet requests for extended resources by devices
+// ExtendedResourceProvider is an optional interface of PodClaims that satisfy extended resource requests with devices
 // (KEP-5004).
 type ExtendedResourceProvider interface {
 	// ProvidesExtendedResource reports whether devices can meet the request on nodes that don't have the resource.
@@ -69,10 +70,10 @@ type ExtendedResourceProvider interface {
 
 // Reservation has the volumes or devices that Reserve has assumed for a pod.
 type Reservation interface {
-	// Bind writes them to the claims and returns when the pod can be bound. It runs in a goroutine of its own and may
-	// block.
+	// Bind writes the reservation to the claims and returns when the pod can be bound. It runs in its own goroutine and
+	// may block.
 	Bind(ctx context.Context) error
-	// Release makes those available to other pods that Bind has not written.
+	// Release frees whatever Bind has not written, so that other pods can use it.
 	Release()
 }
 
@@ -93,7 +94,7 @@ func (c Config) claimKinds() (kinds []claimKind) {
 	return kinds
 }
 
-// reservations are those of a pod, one for each kind of claims.
+// reservations holds a pod's Reservation for each kind of claim.
 type reservations []Reservation
 
 func (all reservations) bind(ctx context.Context) error {

@@ -19,7 +19,7 @@ type Preemption struct {
 	harm    harm
 }
 
-// Nomination says what happens to the pod's status.nominatedNodeName.
+// Nomination specifies what happens to the pod's status.nominatedNodeName.
 type Nomination int
 
 // The possible values of Nomination.
@@ -206,7 +206,7 @@ type harm struct {
 	started         int64 // the start of the most important victim, in Unix nanoseconds; a later one is less harm
 }
 
-// harmOf takes victims that are sorted by importance.
+// harmOf computes the cost of a preemption. victims must be sorted by importance.
 func harmOf(victims []*podInfo, violations int) harm {
 	h := harm{violations: violations, topPriority: victims[0].priority, victims: len(victims), started: startTimeOf(victims[0].Pod).UnixNano()}
 	for _, v := range victims {

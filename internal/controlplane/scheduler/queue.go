@@ -16,8 +16,9 @@ const (
 	maxUnschedulable = 5 * time.Minute
 )
 
-// podsPerRound keeps a burst in one namespace from delaying the others. Each namespace numbers its active pods in turns,
-// starting at the turn being served, and so many turns make a round. A short queue is one round, in order of arrival.
+// podsPerRound keeps a burst in one namespace from starving the others. Each namespace gives its active pods
+// consecutive turn numbers, starting after the turn being served, and podsPerRound turns form a round. Earlier rounds
+// are served first; within a round, pods are served in arrival order.
 const podsPerRound = 64
 
 // Queue holds the pods that wait to be scheduled. It has no clock: callers pass the time. A pod moves like this:
@@ -73,7 +74,7 @@ func byPriority(a, b *queuedPod) bool {
 	return a.arrival < b.arrival
 }
 
-// Set adds a pod or updates it. retry says that the update may make the pod schedulable.
+// Set adds a pod or updates it. retry indicates that the update may make the pod schedulable.
 func (q *Queue) Set(pod *v1.Pod, retry bool) {
 	info := newPodInfo(pod) // first, so that a panic leaves the queue unchanged
 	p, known := q.pods[pod.UID]
@@ -149,7 +150,7 @@ func (q *Queue) Pop(now time.Time) (*podInfo, bool) {
 	return nil, false
 }
 
-// Attempts returns how often a pod was popped, and when first.
+// Attempts returns the number of times a pod was popped, and the time of the first.
 func (q *Queue) Attempts(uid types.UID) (count int, first time.Time) {
 	if p, ok := q.pods[uid]; ok {
 		return p.attempts, p.firstAttempt
@@ -157,7 +158,7 @@ func (q *Queue) Attempts(uid types.UID) (count int, first time.Time) {
 	return 0, time.Time{}
 }
 
-// flushDue moves the pods whose time has come to the active heap.
+// flushDue moves the pods that are due to the active heap.
 func (q *Queue) flushDue(now time.Time) {
 	for _, h := range []*podHeap{&q.backoff, &q.errorBackoff, &q.unschedulable} {
 		for len(h.list) > 0 && !h.list[0].due.After(now) {
@@ -166,8 +167,8 @@ func (q *Queue) flushDue(now time.Time) {
 	}
 }
 
-// AddUnschedulable puts back a pod that fits nowhere. It waits until a change may help one of the filters that
-// rejected it.
+// AddUnschedulable requeues a pod that fits nowhere. It waits until a change may help one of the filters that rejected
+// it.
 func (q *Queue) AddUnschedulable(uid types.UID, failed Filters, now time.Time) {
 	if p, ok := q.pods[uid]; ok {
 		q.detach(p)
@@ -177,7 +178,7 @@ func (q *Queue) AddUnschedulable(uid types.UID, failed Filters, now time.Time) {
 	}
 }
 
-// AddFailed puts back a pod whose scheduling or binding failed with an error. It is tried again after a backoff.
+// AddFailed requeues a pod whose scheduling or binding failed with an error. It is tried again after a backoff.
 func (q *Queue) AddFailed(uid types.UID, now time.Time) {
 	if p, ok := q.pods[uid]; ok {
 		q.detach(p)
@@ -186,8 +187,8 @@ func (q *Queue) AddFailed(uid types.UID, now time.Time) {
 	}
 }
 
-// ClusterChanged moves the unschedulable pods that a change may help to the backoff heap. mayHelp, if not nil, is
-// asked about each of these pods.
+// ClusterChanged moves the unschedulable pods that a change may help to the backoff heap. mayHelp, if not nil, further
+// filters these pods.
 func (q *Queue) ClusterChanged(changed Filters, mayHelp func(*podInfo, Filters) bool) {
 	if !q.anyRejectedBy(changed) {
 		return
@@ -205,7 +206,8 @@ func (q *Queue) ClusterChanged(changed Filters, mayHelp func(*podInfo, Filters) 
 	}
 }
 
-// anyRejectedBy keeps the frequent changes cheap while many pods wait for something else.
+// anyRejectedBy reports whether one of the filters rejected any unschedulable pod. It is the fast path for frequent
+// changes that cannot help any waiting pod.
 func (q *Queue) anyRejectedBy(filters Filters) bool {
 	for failed := range q.rejectedBy {
 		if failed&filters != 0 {
@@ -215,7 +217,7 @@ func (q *Queue) anyRejectedBy(filters Filters) bool {
 	return false
 }
 
-// Activate makes a pod the scheduler's next work, without a backoff.
+// Activate moves a pod to the active heap, skipping its backoff.
 func (q *Queue) Activate(uid types.UID) {
 	if p, ok := q.pods[uid]; ok {
 		q.moveTo(&q.active, p)

@@ -68,8 +68,8 @@ func helpedByNodeUpdate(old, now *v1.Node) (f Filters) {
 	return f
 }
 
-// mayHelp looks closer at a change on one node. A pod that only lacked resources is helped only if it fits there now, or if
-// it may preempt: there, or anywhere once the victims of its last preemption are gone.
+// mayHelp reports whether a change on one node may make a pod schedulable. A pod rejected only for resources is retried
+// only if it now fits on that node, can preempt there, or, if nominated, its victims are gone.
 func (c *Cluster) mayHelp(p *podInfo, failed Filters, nodeName string) bool {
 	n := c.nodes[nodeName]
 	if failed != NodeResourcesFit || n == nil || n.object == nil || hasRoom(n, p) {
@@ -81,7 +81,7 @@ func (c *Cluster) mayHelp(p *podInfo, failed Filters, nodeName string) bool {
 	return slices.ContainsFunc(n.pods, func(other *podInfo) bool { return other.priority < p.priority })
 }
 
-// hasRoom reports whether a node has the resources for a pod, beside those that it reserves for others.
+// hasRoom reports whether a node has the resources for a pod, excluding those reserved for nominated pods.
 func hasRoom(n *node, p *podInfo) bool {
 	rest := node{allocatable: n.allocatable, requested: n.requested.clone(), pods: n.pods, maxPods: n.maxPods}
 	for _, other := range n.nominees {
@@ -93,14 +93,14 @@ func hasRoom(n *node, p *podInfo) bool {
 	return len(filterResources(&placement{pod: p}, &rest)) == 0
 }
 
-// claimChangeMayHelp reports whether a pod is worth another attempt after a change of volumes or devices. A pod that only
-// lacks resources is if it requests extended ones, for which there may be devices now.
+// claimChangeMayHelp reports whether to retry a pod after a volume or device change. A pod rejected only for resources
+// is retried only if it requests extended resources, which devices may now provide.
 func claimChangeMayHelp(p *podInfo, failed Filters) bool {
 	return failed != NodeResourcesFit || len(p.requests.others) > 0
 }
 
-// worthRetry reports whether the change of an unassigned pod is a reason to schedule it again. A status that the
-// scheduler itself wrote is none.
+// worthRetry reports whether an update to an unassigned pod warrants another attempt. The scheduler's own status
+// updates do not.
 func worthRetry(old, now *v1.Pod) bool {
 	return old == nil || old.Generation != now.Generation || !maps.Equal(old.Labels, now.Labels) ||
 		len(old.Status.ResourceClaimStatuses) != len(now.Status.ResourceClaimStatuses) ||

@@ -87,7 +87,7 @@ func (s *Scheduler) refill(skipped sets.Set[types.UID]) (fresh *Cluster, ok bool
 	return fresh, ok
 }
 
-// restorePod adds a pod, with what only an earlier cache knows about it.
+// restorePod adds a pod, carrying over its assumed or nominated node from the earlier cache.
 func (c *Cluster) restorePod(pod *v1.Pod, earlier *Cluster) {
 	nodeName, assumed := earlier.NodeOf(pod.UID)
 	switch nominee := earlier.nominated[pod.UID]; {

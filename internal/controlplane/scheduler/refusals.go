@@ -14,8 +14,8 @@ type Refusal struct {
 	Reasons []string `json:"reasons"`
 }
 
-// Refusals returns, sorted by name, why each node would not run the pod now. It returns none if a node would.
-// Run's goroutine computes the answer; Refusals gives up when ctx ends.
+// Refusals returns each node's reasons for rejecting the pod, sorted by node name, or nil if some node accepts it. The
+// result is computed on Run's goroutine; Refusals returns nil if ctx is canceled first.
 func (s *Scheduler) Refusals(ctx context.Context, pod *v1.Pod) []Refusal {
 	answer := make(chan []Refusal, 1)
 	s.send(ctx, keyOf(pod), func() {
@@ -31,7 +31,7 @@ func (s *Scheduler) Refusals(ctx context.Context, pod *v1.Pod) []Refusal {
 }
 
 func (s *Scheduler) refusals(pod *v1.Pod) []Refusal {
-	if _, placed := s.cluster.NodeOf(pod.UID); placed { // it would be counted as being in its own way
+	if _, placed := s.cluster.NodeOf(pod.UID); placed { // the pod would conflict with itself
 		return nil
 	}
 	request, rejected, err := s.newRequest(newPodInfo(pod))

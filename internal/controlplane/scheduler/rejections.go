@@ -6,9 +6,9 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 )
 
-// rejections has the reasons why each node can't run a pod, and what a preemption would do there. The Cluster keeps those
-// of the last pod that fit nowhere. Its replicas get the same answers, so that for them only the nodes that have changed
-// since are examined.
+// rejections holds each node's reasons for rejecting a pod, and the result of simulating preemption there. The Cluster
+// caches it for the last unschedulable pod, so that for the pod's replicas only nodes that have changed since are
+// reevaluated.
 type rejections struct {
 	class *equivalenceClass
 	pod   *podInfo
@@ -16,10 +16,10 @@ type rejections struct {
 	nodes      []rejectedNode // by node.position
 	changed    []*rejectedNode
 	reasons    reasonCounts
-	resolvable int // number of such nodes
+	resolvable int // number of nodes where preemption may help
 
-	budgets   map[*policyv1.PodDisruptionBudget]bool // with which preemptions were simulated
-	unhelpful reasonCounts                           // why they are not possible
+	budgets   map[*policyv1.PodDisruptionBudget]bool // the budgets used for the cached preemptions
+	unhelpful reasonCounts                           // reasons why preemption failed
 }
 
 // rejectedNode is a node that can't run the pod.
@@ -45,7 +45,7 @@ func (c reasonCounts) add(reasons []Reason, change int) {
 	}
 }
 
-// newRejections takes the reasons of all nodes, by their positions.
+// newRejections builds rejections from the reasons of all nodes, indexed by node.position.
 func newRejections(p *placement, reasons [][]Reason) *rejections {
 	r := &rejections{class: p.class, pod: p.pod, nodes: make([]rejectedNode, len(reasons)), reasons: reasonCounts{}, unhelpful: reasonCounts{}}
 	for i, n := range p.cluster.existingNodes() {
@@ -73,8 +73,8 @@ func allResolvable(reasons []Reason) bool {
 	return !slices.ContainsFunc(reasons, func(r Reason) bool { return !r.Resolvable })
 }
 
-// isJudgedByNode reports whether the answer of each node depends on that node alone, and would be the same for a replica of the
-// pod.
+// isJudgedByNode reports whether each node's filter result depends only on that node, and so can be reused for replicas
+// of the pod.
 func (p *placement) isJudgedByNode() bool {
 	a := &p.required.affinity
 	_, nominated := p.cluster.nominated[p.pod.UID] // its own reservation does not count against a pod
@@ -119,7 +119,7 @@ func (r *rejections) useBudgets(budgets []*policyv1.PodDisruptionBudget) {
 		r.budgets[b] = true
 	}
 	for i := range r.nodes {
-		r.nodes[i].preemption = nil // where none is possible, budgets make no difference
+		r.nodes[i].preemption = nil // cached failures stay valid: they do not depend on budgets
 	}
 }
 

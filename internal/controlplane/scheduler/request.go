@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// PodRequest is a pod to schedule, with what other objects say about it.
+// PodRequest is a pod to schedule, with the constraints derived from other objects.
 type PodRequest struct {
 	Pod *v1.Pod
 	// DefaultSelector returns the selector of the pods that the default spread constraints count: those of the same
@@ -82,7 +82,7 @@ func (t *affinityTerm) resolve(namespaces map[string]labels.Set) {
 }
 
 // requiredNodeNames returns the nodes to which required affinity binds the pod by name, as that of a DaemonSet's pods
-// does. It returns nil if a term leaves the name open.
+// does. It returns nil if a term does not restrict the name.
 func requiredNodeNames(pod *v1.Pod) sets.Set[string] {
 	if pod.Spec.Affinity == nil || pod.Spec.Affinity.NodeAffinity == nil || pod.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
 		return nil
@@ -115,7 +115,7 @@ type simulation struct {
 	counts constraintCounts // placement.required
 }
 
-// simulate returns a simulation of a node. It is valid until the next call, which uses its memory again.
+// simulate returns a simulation of a node. It is valid until the next call, which reuses its memory.
 func (p *placement) simulate(n *node) *simulation {
 	if p.simulation == nil {
 		p.simulation = &simulation{}

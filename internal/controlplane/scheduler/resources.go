@@ -107,7 +107,7 @@ func generalRequests(pod *v1.Pod) (requests, nonZero quantities) {
 	return requests, quantities{cpu: nonZero.cpu, memory: nonZero.memory}
 }
 
-// isSimple reports whether the pod's requests are the sum of those of its containers. That is so for most pods until
+// isSimple reports whether the pod's requests are the sum of those of its containers. That holds for most pods until
 // they run, and the general computation takes much longer.
 func isSimple(pod *v1.Pod) bool {
 	return len(pod.Spec.InitContainers) == 0 && pod.Spec.Overhead == nil && pod.Spec.Resources == nil && pod.Status.Resources == nil && len(pod.Status.ContainerStatuses) == 0
@@ -140,7 +140,7 @@ func (p hostPort) conflicts(q hostPort) bool {
 	return p.port == q.port && p.protocol == q.protocol && (p.ip == q.ip || p.ip == "" || q.ip == "")
 }
 
-// conflictsWithAny takes a result of hostPortsOf.
+// conflictsWithAny reports whether p conflicts with a port in sorted, which must come from hostPortsOf.
 func (p hostPort) conflictsWithAny(sorted []hostPort) bool {
 	i, _ := slices.BinarySearchFunc(sorted, p, comparePorts)
 	for ; i < len(sorted) && sorted[i].port == p.port; i++ {

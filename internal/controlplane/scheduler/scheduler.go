@@ -18,8 +18,8 @@ import (
 // Name is the value of schedulerName in the pods that this scheduler is responsible for.
 const Name = "default-scheduler"
 
-// Config has what a scheduler needs. All fields except Volumes and Devices are required. Without them, such claims
-// don't restrict where a pod can run.
+// Config configures a Scheduler. Volumes and Devices are optional; without them, such claims do not restrict where a
+// pod can run. All other fields except Bind are required.
 type Config struct {
 	Client    kubernetes.Interface
 	Informers informer.Factory
@@ -27,7 +27,7 @@ type Config struct {
 	Clock     clock.WithTicker
 	Volumes   Claims
 	Devices   Claims
-	// Bind assigns a pod to a node; nil: by a request of Client.
+	// Bind assigns a pod to a node. If nil, bindings are sent through Client.
 	Bind BindFunc
 }
 
@@ -52,8 +52,8 @@ type Scheduler struct {
 	bindSlots chan struct{} // semaphore that limits concurrent bindings
 }
 
-// maxBindings is the number of concurrent binding requests. etcd commits concurrent writes in one batch: with 64 the
-// processors wait for the disk.
+// maxBindings is the number of concurrent binding requests. etcd batches concurrent writes into one commit; with only
+// 64, the CPUs sit idle waiting for the disk.
 const maxBindings = 256
 
 // New returns a scheduler. It requests its informers, so it must be called before the factory starts.
@@ -79,7 +79,7 @@ func New(config Config) (*Scheduler, error) {
 	return s, nil
 }
 
-// Run schedules pods until ctx ends.
+// Run schedules pods until ctx is canceled.
 func (s *Scheduler) Run(ctx context.Context) error {
 	registrations, stop, err := s.addEventHandlers(ctx)
 	if err != nil {
@@ -103,7 +103,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	}
 }
 
-// wait blocks until the cluster changes or a pod is due. It returns false when ctx has ended.
+// wait blocks until the cluster changes or a pod is due. It returns false if ctx is canceled.
 func (s *Scheduler) wait(ctx context.Context) bool {
 	var due <-chan time.Time
 	if at, ok := s.queue.NextDue(); ok {
@@ -218,7 +218,8 @@ func (s *Scheduler) newRequest(pod *podInfo) (r PodRequest, rejected *FitError, 
 	return r, nil, nil
 }
 
-// assume stores the pod on its node at once and binds it in the background. began is when this attempt did.
+// assume adds the pod to its node in the cache immediately and binds it in the background. began is the start time of
+// this attempt.
 func (s *Scheduler) assume(ctx context.Context, pod *podInfo, nodeName string, claims []PodClaims, began time.Time) {
 	reserved, err := reserve(claims, nodeName)
 	if err != nil {

@@ -28,7 +28,7 @@ var scorers = []scorer{
 	{2, scoreDevices},
 }
 
-// bestNode returns the feasible node with the highest weighted score; among equals the first.
+// bestNode returns the feasible node with the highest weighted score. Ties go to the first.
 func (p *placement) bestNode(nodes []*node) *node {
 	if len(nodes) == 1 {
 		return nodes[0]
@@ -51,7 +51,7 @@ func (p *placement) bestNode(nodes []*node) *node {
 	return nodes[top]
 }
 
-// scratch has slices that each placement uses again.
+// scratch holds buffers that are reused across placements.
 type scratch struct {
 	feasible      []*node
 	reasons       [][]Reason // by node.position
@@ -101,7 +101,7 @@ func scoreNodeAffinity(p *placement, nodes []*node, scores []int64) bool {
 	return normalize(scores, false)
 }
 
-// An image counts between these sizes, in bytes.
+// The total size of a pod's images is clamped to these bounds, in bytes, for scoring. The maximum is per image.
 const (
 	minImageSize = 23 << 20
 	maxImageSize = 1000 << 20

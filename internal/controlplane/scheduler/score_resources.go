@@ -9,8 +9,8 @@ import (
 // scoredRequests are the requests of a pod that scores depend on.
 type scoredRequests struct{ cpu, memory, nonZeroCPU, nonZeroMemory int64 }
 
-// resourceScore is a node's last result of scoreResources. The pods of a burst have the same requests, and each of them
-// changes only one node.
+// resourceScore caches a node's last scoreResources result. Pods in a burst have the same requests, and each changes
+// only one node.
 type resourceScore struct {
 	valid    bool // false after a change of the node or of its pods
 	requests scoredRequests
@@ -45,13 +45,14 @@ func unrequested(allocatable, requested int64) (percent, counts int64) {
 	return saturate.MulDiv(max(0, allocatable-requested), maxScore, allocatable), 1
 }
 
-// balancedAllocation is higher for nodes on which the pod brings the shares of requested CPU and memory closer together.
+// balancedAllocation is higher for nodes on which the pod brings the requested fractions of CPU and memory closer
+// together.
 func balancedAllocation(n *node, want scoredRequests) int64 {
 	with, without := balance(n, want.cpu, want.memory), balance(n, 0, 0)
 	return maxScore/2 + (maxScore/2+with-without)/2
 }
 
-// balance is maxScore if CPU and memory are requested to the same share.
+// balance scores how close the requested fractions of CPU and memory are. It is maxScore if they are equal.
 func balance(n *node, moreCPU, moreMemory int64) int64 {
 	if n.allocatable.cpu <= 0 || n.allocatable.memory <= 0 {
 		return maxScore

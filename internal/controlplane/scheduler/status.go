@@ -55,7 +55,7 @@ func (t *statusReporter) report(pod *v1.Pod, a statusUpdate) {
 	t.queue.Add(pod.UID)
 }
 
-// run starts the workers. stop ends them and waits.
+// run starts the workers. stop shuts them down and waits for them to exit.
 func (t *statusReporter) run(ctx context.Context) (stop func()) {
 	var wg sync.WaitGroup
 	for range reportWorkers {

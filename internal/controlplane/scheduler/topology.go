@@ -2,15 +2,15 @@ package scheduler
 
 import "slices"
 
-// topology numbers the domains of a topology key: the values that the nodes' labels have for it. With these numbers,
-// counts per domain are slices, which are much faster than maps.
+// topology assigns an index to each domain of a topology key, that is, to each value of that node label. Per-domain
+// counts can then be slices, which are much faster than maps.
 type topology struct {
 	key     string
 	domains map[string]int // numbers by label value
 	ofNodes []int32        // numbers by node.index
 }
 
-// maxTopologies limits the memory for the topology keys that earlier pods have named.
+// maxTopologies limits the number of cached topology keys, to bound memory.
 const maxTopologies = 1024
 
 // noDomain stands for a node without the label.
@@ -32,7 +32,7 @@ func (c *Cluster) topology(key string) *topology {
 // domainOf returns the number of the domain that a node is in.
 func (t *topology) domainOf(n *node) int { return int(t.ofNodes[n.index]) }
 
-// update notes the domain of a new or changed node.
+// update records the domain of a new or changed node.
 func (t *topology) update(n *node) {
 	if missing := n.index + 1 - len(t.ofNodes); missing > 0 {
 		t.ofNodes = append(t.ofNodes, make([]int32, missing)...)
@@ -40,7 +40,7 @@ func (t *topology) update(n *node) {
 	t.ofNodes[n.index] = int32(t.number(n))
 }
 
-// number returns the number of the domain in the node's labels, which may be a new one.
+// number returns the index of the node's domain, assigning a new index if necessary.
 func (t *topology) number(n *node) int {
 	if n.object == nil {
 		return noDomain

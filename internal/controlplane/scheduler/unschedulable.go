@@ -14,8 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// handleUnschedulable puts a pod back into the queue that fits nowhere, after an attempt to preempt pods of lower
-// priority.
+// handleUnschedulable tries to preempt lower-priority pods for a pod that fits nowhere, and requeues the pod.
 func (s *Scheduler) handleUnschedulable(ctx context.Context, pod *v1.Pod, fitErr *FitError) {
 	var found *Preemption
 	nomination, nodeName := ClearNomination, ""
@@ -55,7 +54,7 @@ func (s *Scheduler) deallocateClaims(ctx context.Context, pod *v1.Pod, claims []
 	}
 }
 
-// nominate is Cluster.Nominate. Pods that wait for the room which the pod no longer reserves are tried again.
+// nominate calls Cluster.Nominate and retries pods that may fit into the reservation it releases.
 func (s *Scheduler) nominate(pod *v1.Pod, nodeName string) (changed bool) {
 	before := s.cluster.NominatedNode(pod.UID)
 	if changed = s.cluster.Nominate(pod, nodeName); changed && before != "" {
@@ -64,8 +63,8 @@ func (s *Scheduler) nominate(pod *v1.Pod, nodeName string) (changed bool) {
 	return changed
 }
 
-// clearLowerNominations takes the node from nominated pods of lower priority and schedules them again, since they
-// no longer get the resources that they wait for.
+// clearLowerNominations clears the nominations of lower-priority pods on the node and requeues them, because they will
+// no longer get the resources they were waiting for.
 func (s *Scheduler) clearLowerNominations(pod *v1.Pod, nodeName string) {
 	for _, p := range slices.Clone(s.cluster.nodes[nodeName].nominees) {
 		if p.priority >= corev1.PodPriority(pod) {

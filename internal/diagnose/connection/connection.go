@@ -22,14 +22,14 @@ type Verdict struct {
 	Allowed   bool              `json:"allowed"`
 	Decisions []policy.Decision `json:"decisions"`
 	Hint      string            `json:"hint,omitempty"`
-	// Family is the IP family that the result is about, if policies treat the pods' two addresses
-	// differently. Other is then the result for the other one.
+	// Family is set if the policies treat the two IP families differently. It names the family of this verdict, and
+	// Other holds the verdict for the other one.
 	Family string   `json:"family,omitempty"`
 	Other  *Verdict `json:"other,omitempty"`
 }
 
-// Explain asks the API for the pods, whose names may have a namespace, and for all
-// policies. Either end may be an IP address instead.
+// Explain evaluates all NetworkPolicies for a connection. from and to are each a pod name, optionally with a namespace,
+// or an IP address; to may also have a port.
 func Explain(ctx context.Context, access *connect.Cluster, namespace, from, to string) (*Verdict, error) {
 	if err := access.RequireAPI(); err != nil {
 		return nil, err
@@ -59,8 +59,8 @@ func Explain(ctx context.Context, access *connect.Cluster, namespace, from, to s
 	return result, nil
 }
 
-// evaluateFamilies asks about the pods' first addresses, and about those of the second IP family if
-// both pods have one.
+// evaluateFamilies evaluates the connection for the pods' primary addresses, and for the secondary ones if both pods
+// are dual-stack.
 func evaluateFamilies(policies []networking.NetworkPolicy, c policy.Connection, from, to string) *Verdict {
 	result := evaluate(policies, c, from, to)
 	client, server := secondAddr(c.From), secondAddr(c.To)
@@ -76,7 +76,7 @@ func evaluateFamilies(policies []networking.NetworkPolicy, c policy.Connection, 
 	return result
 }
 
-// secondAddr returns the address of a pod that is not of the first one's IP family.
+// secondAddr returns a pod's address in the secondary IP family, or the zero Addr.
 func secondAddr(p policy.Peer) (a netip.Addr) {
 	if p.Pod == nil {
 		return a

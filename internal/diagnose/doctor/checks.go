@@ -17,22 +17,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The disk space in bytes that a new cluster with a few images needs, and below which one
-// that exists writes nothing.
+// Minimum free disk space in bytes: what a new cluster with a few images needs, and the threshold below which an
+// existing cluster stops writing.
 const (
 	minFreeNew      = 1 << 30
 	minFreeExisting = 64 << 20
 )
 
-// Config describes the node that is to run on this machine.
+// Config describes the node that is to run on this host.
 type Config struct {
 	DataDir string
-	Exists  bool // the data folder holds a cluster already
-	APIPort int  // 0 = not checked
-	// Programs returns an error if a program is missing that proa starts; nil is not checked.
+	Exists  bool // the data directory already holds a cluster
+	APIPort int  // 0 skips the check
+	// Programs returns an error if a binary that proa runs is missing. If nil, the check is skipped.
 	Programs func() error
-	// PodNetwork returns an error if pods can't open the connections that they need; nil is
-	// not checked, because no node runs.
+	// PodNetwork returns an error if pods cannot open the connections they need. It is nil, and the check is skipped,
+	// if no node is running.
 	PodNetwork func() error
 }
 
@@ -88,13 +88,13 @@ func namespaces() error {
 	return nil
 }
 
-// overlay mounts an overlay file system below the data folder, because it depends on the
-// file system there whether that works.
+// overlay test-mounts overlayfs in the data directory, or its nearest existing parent, because support depends on the
+// underlying file system.
 func overlay(dataDir string) (err error) {
 	dir, err := os.MkdirTemp(nearestFolder(dataDir), ".proa-doctor-")
 	defer func() {
 		if errors.Is(err, syscall.ENOSPC) {
-			err = nil // the check of the disk space reports it
+			err = nil // reported by the disk space check
 		}
 	}()
 	if err != nil {
@@ -109,7 +109,7 @@ func overlay(dataDir string) (err error) {
 		}
 	}
 	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", paths["lower"], paths["upper"], paths["work"])
-	// Unmounting one that is not volatile (Linux 5.10) waits until all that anybody has written to this disk is on it.
+	// Without volatile (Linux 5.10), unmounting syncs the whole underlying file system.
 	if err = unix.Mount("overlay", paths["merged"], "overlay", 0, options+",volatile"); errors.Is(err, unix.EINVAL) {
 		err = unix.Mount("overlay", paths["merged"], "overlay", 0, options)
 	}
@@ -152,8 +152,8 @@ func controllers() error {
 	return err
 }
 
-// memoryDisabled reports whether the kernel's command line disables the memory controller.
-// /proc/cgroups tells it too, on kernels that list the controllers of cgroup v2 there.
+// memoryDisabled reports whether the memory controller is disabled, according to the kernel command line or, on kernels
+// that list cgroup v2 controllers there, /proc/cgroups.
 func memoryDisabled(known, commandLine string) bool {
 	for line := range strings.Lines(known) {
 		if f := strings.Fields(line); len(f) == 4 && f[0] == "memory" && f[3] == "0" {
@@ -163,8 +163,8 @@ func memoryDisabled(known, commandLine string) bool {
 	return strings.Contains(commandLine, "cgroup_disable=memory")
 }
 
-// memoryRemedy names the file with the kernel's command line. Raspberry Pi OS disables the
-// memory controller by default, and has the file in one of two places.
+// memoryRemedy explains how to enable the memory controller on the kernel command line. Raspberry Pi OS disables it by
+// default and keeps cmdline.txt in one of two places.
 func memoryRemedy(boot string) string {
 	for _, path := range []string{filepath.Join(boot, "firmware", "cmdline.txt"), filepath.Join(boot, "cmdline.txt")} {
 		if _, err := os.Stat(path); err == nil {
@@ -206,7 +206,8 @@ func forwarding() error {
 	return f.Close()
 }
 
-// diskSpace keeps no existing cluster from starting: its pods and all reads need no space.
+// diskSpace returns the free space check. It is only a warning for an existing cluster, whose pods and reads need no
+// space.
 func diskSpace(c Config) Check {
 	if c.Exists {
 		return Check{Name: "disk space", Remedy: "Free some space", Without: "the cluster can't be changed, and images can't be pulled", Try: func() error { return space(c.DataDir, minFreeExisting) }}

@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// ConfigFor returns the configuration of the checks for a cluster. If its node runs, it
-// checks the network of pods, too.
+// ConfigFor returns the configuration of the checks for a cluster. If its node is running, the pod network check is
+// included.
 func ConfigFor(ctx context.Context, l layout.Layout) Config {
 	c := Config{DataDir: l.Data, Exists: l.HoldsCluster()}
 	server := control.Dial(l.Control())
@@ -19,7 +19,7 @@ func ConfigFor(ctx context.Context, l layout.Layout) Config {
 	return c
 }
 
-// ChecksFor returns the checks that concern this user.
+// ChecksFor returns the rootless or the regular checks, depending on the user and the data directory.
 func ChecksFor(ctx context.Context, l layout.Layout) []Check {
 	if os.Geteuid() != 0 && l.Data != layout.DefaultData {
 		return RootlessChecks(0)

@@ -1,5 +1,5 @@
-// Package doctor checks whether this machine can run a node. The checks try what the node
-// will do instead of comparing versions.
+// Package doctor checks whether this host can run a node. The checks exercise the features that the node uses instead
+// of comparing versions.
 package doctor
 
 import (
@@ -17,11 +17,11 @@ type Check struct {
 	// Gate means that later checks are skipped when this one fails, because they would fail
 	// for the same reason.
 	Gate bool
-	// Without says what does not work when the check fails. If it is empty, the node can't run.
+	// Without describes what does not work if the check fails. If it is empty, a failure is fatal.
 	Without string
 }
 
-// remedied is an error with a remedy that replaces the one of the check.
+// remedied is an error that overrides the check's Remedy.
 type remedied struct {
 	error
 	remedy string

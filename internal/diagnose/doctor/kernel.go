@@ -31,7 +31,7 @@ type feature struct {
 	try    func() error
 }
 
-// features are what the networks of pods, services and network policies are made of.
+// features lists what pod networking, Services and NetworkPolicies require.
 var features = []feature{
 	{"veth links", "veth", link(func() netlink.Link {
 		return &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "a"}, PeerName: "b"}
@@ -48,7 +48,7 @@ var features = []feature{
 		&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: 1, RegProtoMin: 2, Specified: true})},
 }
 
-// tunnels tries the links between nodes, which a cluster of one node does not need.
+// tunnels checks for VXLAN support, which a single-node cluster does not need.
 func tunnels() error {
 	return inNewNamespace(link(func() netlink.Link {
 		return &netlink.Vxlan{LinkAttrs: netlink.LinkAttrs{Name: "d"}, VxlanId: 1, Port: 8472}

@@ -9,8 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// RootlessChecks returns what an unprivileged user needs of the host to run a cluster. A port of 0 is not
-// checked.
+// RootlessChecks returns the host checks for a rootless cluster. An apiPort of 0 skips the port check.
 func RootlessChecks(apiPort int) []Check {
 	checks := []Check{
 		{Name: "programs for ordinary users", Remedy: "Install the packages uidmap and passt, or run proa with sudo", Try: rootless.CheckPrograms},

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// axis maps times to columns. The interval between two events is as wide as the logarithm
-// of its duration, so that a start of 200 ms is visible in a history of days.
+// axis maps times to columns. The interval between two events is drawn with a width proportional to the logarithm of
+// its duration, so that a 200 ms start stays visible in a history of days.
 type axis struct {
-	times   []time.Time // events, ascending, the first and the last are the ends
+	times   []time.Time // event times in ascending order, including both ends of the axis
 	offsets []float64   // columns from the left, one for each time
 	width   int
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// symbol is how a kind of span is drawn in the chart. Of several in one column, the one that
-// comes last in the list is shown.
+// symbol is how a kind of span is drawn in the chart. If several fall in one column, the last in symbols wins.
 type symbol struct {
 	kind           string
 	unicode, ascii rune
@@ -28,7 +27,7 @@ var symbols = []symbol{
 	{"postStart", '▚', 'h', purple, "hook"},
 	{"preStop", '▚', 'h', purple, "hook"},
 	{"stop", '▓', 'x', red, "is told to end"},
-	// Of the pod.
+	// Pod-level spans.
 	{"cgroup", '▒', ':', blue, ""},
 	{"volumes", '▒', ':', blue, ""},
 	{"devices", '▒', ':', blue, ""},
@@ -53,7 +52,7 @@ var (
 	endedBad  = symbol{unicode: '✗', ascii: '!', color: red, legend: "failed"}
 )
 
-// SpansShown is the length of the list below the chart without --all.
+// SpansShown is the number of spans listed below the chart without --all.
 const SpansShown = 24
 
 // Timeline writes the pod's history as a chart and a list of at most limit spans.
@@ -138,7 +137,7 @@ func (c *chart) draw(s control.Span, l symbol) {
 	case l.kind == "phase":
 		l = phaseSymbols[s.Note]
 	case s.Lane == "" && l.kind != "resize":
-		return // the phases show it
+		return // already covered by the phase spans
 	case s.Lane != "":
 		c.use(l)
 	}
@@ -185,7 +184,7 @@ func (c *chart) write(w io.Writer) {
 	c.writeLegend(w, indent)
 }
 
-// line renders cells, with one colour sequence for each run of equal colours.
+// line renders cells, with one color sequence for each run of equal colors.
 func (c *chart) line(cells []symbol) string {
 	var b strings.Builder
 	for i := 0; i < len(cells); {

@@ -18,7 +18,7 @@ type Answer struct {
 	Findings    []Finding            `json:"findings"`
 }
 
-// Node is a node that does not take a pod.
+// Node is a node that rejects a pod, with the reasons.
 type Node struct {
 	Name    string   `json:"name"`
 	Reasons []string `json:"reasons"`
@@ -135,7 +135,7 @@ func informativeReason(reason string) string {
 	return reason
 }
 
-// waiting converts a wait that the node agent reports. The text after a colon is its reason.
+// waiting converts a wait reported by the node agent to a Finding. Any text after a colon becomes the reason.
 func waiting(pod *v1.Pod, w control.Wait) Finding {
 	what, why, _ := strings.Cut(w.For, ", which failed: ")
 	if why == "" {
@@ -238,7 +238,7 @@ func resizes(pod *v1.Pod) []Finding {
 	return out
 }
 
-// withoutNode explains a pod whose node does not know it.
+// withoutNode explains a bound pod for which its node returned no explanation.
 func withoutNode(pod *v1.Pod, e *control.Explanation) []Finding {
 	if pod.Spec.NodeName == "" || e != nil {
 		return nil

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Style says what the terminal can show.
+// Style describes the terminal's capabilities.
 type Style struct {
 	Color   bool
 	Unicode bool
@@ -14,7 +14,7 @@ type Style struct {
 	Zone    *time.Location
 }
 
-// ANSI codes of colours and attributes.
+// ANSI codes of colors and attributes.
 const (
 	bold   = "1"
 	dim    = "2"

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// Why writes the answer as text, with at most limit of the last decisions.
+// Why writes the answer as text, including at most the last limit decisions.
 func (a *Answer) Why(w io.Writer, s Style, now time.Time, limit int) {
 	fmt.Fprintln(w, s.paint(bold, printable.Line(a.headline(now))))
 	for _, f := range a.Findings {

@@ -36,15 +36,15 @@ type Checker struct{ mu sync.Mutex }
 // after 1 s and after 3 s.
 const connectTimeout = 4 * time.Second
 
-// Run attaches two network namespaces as those of pods are, and tries the
-// connections that pods need. Its error names those that fail, and the firewall chains that
-// may be the reason. It works alongside running pods, and no NetworkPolicy applies to it.
+// Run attaches two network namespaces to the pod network and tries the connections that pods need. The error lists the
+// failed connections and the firewall chains that may be responsible. Run is safe alongside running pods, and no
+// NetworkPolicy applies to it.
 func (c *Checker) Run(ctx context.Context, network Network, saved config.Cluster, filter *packetfilter.Filter) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var pods [2]testPod
 	for i := range pods {
-		// An interrupted check leaves these names to the next one.
+		// The names are fixed, so the next check reuses those of an interrupted one.
 		detach, err := pods[i].attach(ctx, network, fmt.Sprintf("network-check-%d", i))
 		if err != nil {
 			return err
@@ -79,15 +79,14 @@ func (c *Checker) Run(ctx context.Context, network Network, saved config.Cluster
 	return errors.New(text)
 }
 
-// connection is one that pods need.
+// connection is a TCP connection to test.
 type connection struct {
 	name string
-	from *testPod // nil = the node
+	from *testPod // nil means the node
 	to   string   // address and port
 }
 
-// tryConnections opens the connections at the same time, and returns the names of those that
-// fail with the reasons.
+// tryConnections opens the connections concurrently and returns the name and error of each that fails.
 func tryConnections(ctx context.Context, all []connection) []string {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
@@ -116,7 +115,7 @@ func tryConnections(ctx context.Context, all []connection) []string {
 	return slices.DeleteFunc(failed, func(f string) bool { return f == "" })
 }
 
-// testPod is a network namespace that is attached as a pod's is.
+// testPod is a network namespace attached to the pod network.
 type testPod struct {
 	namespace netns.NsHandle
 	addrs     []netip.Addr

@@ -1,16 +1,16 @@
-// Package ui serves a page that shows a running cluster to one person: `proa ui`.
+// Package ui serves the single-user web dashboard of `proa ui`.
 //
-//	browser ──▶ guard ─┬▶ page/   the files of the page, embedded
+//	browser ──▶ guard ─┬▶ page/   embedded static files
 //	                   ├▶ live    nodes, workloads and pods as one stream of rows
-//	                   ├▶ why     what is known of one pod
-//	                   └▶ api/…   objects, logs and metrics, passed on to the API server
+//	                   ├▶ why     the diagnosis of one pod
+//	                   └▶ api/…   objects, logs and metrics, proxied to the API server
 //
-// Every request to the API server carries the credentials of the [rest.Config] that the
-// caller gives, so the page may do what that user may do and no more.
+// Every request to the API server uses the credentials of the caller's [rest.Config], so the page has exactly that
+// user's permissions.
 //
 //	server.go   routes and headers
-//	guard.go    who may ask: host, origin, one-time token, cookie
-//	forward.go  which requests are passed on to the API server, and how
-//	live.go     the stream of changes, in batches
-//	table.go    one resource, listed and watched as the rows that `kubectl get` prints
+//	guard.go    access control: host, origin, one-time token, cookie
+//	forward.go  the API proxy and its allowlist
+//	live.go     the batched stream of changes
+//	table.go    list and watch of one resource, as the rows that `kubectl get` prints
 package ui

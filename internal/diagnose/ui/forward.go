@@ -11,17 +11,15 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// forwarded are the paths of the API that the page uses: resources, objects and logs. What
-// other subresources answer, such as the pods behind `proxy`, must not come from the origin
-// of the page.
+// forwarded matches the API paths that the page uses: collections, objects and logs. Responses of other subresources,
+// such as pod content behind `proxy`, must not be served from the page's origin.
 var forwarded = regexp.MustCompile(`^/(api/v1|apis/[a-z0-9.-]+/[a-z0-9]+)(/namespaces/[a-z0-9-]+)?/[a-z0-9]+(/[A-Za-z0-9.:_-]+)?$|^/api/v1/namespaces/[a-z0-9-]+/pods/[a-z0-9.-]+/log$`)
 
-// forwardedHeaders are the headers that the API server gets from the browser. It must not
-// get the cookie, nor any that speak of the user.
+// forwardedHeaders are the browser headers passed to the API server. The cookie and any headers that identify a user
+// must not be forwarded.
 var forwardedHeaders = []string{"Accept", "Content-Type"}
 
-// newForwarder returns a handler that passes requests on to the API server as the user of
-// the configuration.
+// newForwarder returns a handler that proxies requests to the API server with the credentials in api.
 func newForwarder(api *rest.Config) (http.Handler, error) {
 	transport, err := rest.TransportFor(api)
 	if err != nil {
@@ -33,8 +31,8 @@ func newForwarder(api *rest.Config) (http.Handler, error) {
 	}
 	proxy := &httputil.ReverseProxy{
 		Transport:     transport,
-		FlushInterval: -1,                         // logs follow
-		ErrorLog:      log.New(io.Discard, "", 0), // a browser that leaves a stream is no error,
+		FlushInterval: -1,                         // flush immediately, for followed logs
+		ErrorLog:      log.New(io.Discard, "", 0), // a browser closing a stream is not an error
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
 			r.Out.Header = http.Header{}
@@ -59,7 +57,7 @@ func newForwarder(api *rest.Config) (http.Handler, error) {
 			http.Error(w, "the page does not use this path of the API", http.StatusNotFound)
 			return
 		}
-		// Nobody looks at an answer of the API as a page.
+		// Keep the browser from treating an API response as an active page.
 		w.Header().Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'; sandbox")
 		proxy.ServeHTTP(w, r)
 	}), nil

@@ -12,14 +12,13 @@ import (
 
 const cookieName = "proa-ui"
 
-// guard decides who may use the server: the one browser that brought the token, for requests
-// of the page itself.
+// guard admits only the browser that presented the token, and only requests from the page itself.
 //
-// Cookies know no ports: the browser would show ours to every other server of this host, such
-// as a pod behind `kubectl port-forward`. So the page lives below a random path, and the
-// cookie is for that path alone.
+// Cookies are not isolated by port, so the browser would send ours to every other server on this host, such as a pod
+// behind `kubectl port-forward`. The page is therefore served under a random path, and the cookie is scoped to that
+// path.
 type guard struct {
-	path   string // of the page, with a slash at both ends
+	path   string // the page's path, with leading and trailing slashes
 	token  string
 	cookie string
 
@@ -31,18 +30,18 @@ func newGuard() *guard {
 	return &guard{path: "/" + randomText(8) + "/", token: randomText(24), cookie: randomText(24)}
 }
 
-// randomText returns n random bytes as text for URLs.
+// randomText returns n random bytes as URL-safe base64.
 func randomText(n int) string {
 	b := make([]byte, n)
 	_, _ = rand.Read(b) // never fails
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// admit reports whether the request may go on. If not, it has been answered.
+// admit reports whether the request may proceed. If not, it has written the response.
 func (g *guard) admit(w http.ResponseWriter, r *http.Request) bool {
 	switch {
 	case !loopbackHost(r.Host):
-		// A foreign name that leads here is how other pages get around the browser's rules.
+		// Rejecting other host names prevents DNS rebinding.
 		refuse(w, "This page is served at 127.0.0.1 and localhost only.")
 	case !g.sameOrigin(r):
 		refuse(w, "This request comes from another page.")
@@ -62,8 +61,7 @@ func (g *guard) admit(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// loopbackHost reports whether a Host header names this machine. Any port will do: it may be
-// forwarded by ssh.
+// loopbackHost reports whether a Host header names this host. Any port is accepted, because SSH may forward it.
 func loopbackHost(host string) bool {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {
@@ -72,8 +70,8 @@ func loopbackHost(host string) bool {
 	return name == "127.0.0.1" || name == "localhost"
 }
 
-// sameOrigin reports whether the request comes from the page itself, or opens the page.
-// Browsers send Origin with every request that may change something.
+// sameOrigin reports whether the request comes from the page itself or is a navigation to it. Browsers send Origin with
+// every state-changing request.
 func (g *guard) sameOrigin(r *http.Request) bool {
 	if origin := r.Header.Get("Origin"); origin != "" {
 		return origin == "http://"+r.Host
@@ -97,7 +95,7 @@ func (g *guard) knows(r *http.Request) bool {
 	return false
 }
 
-// redeem reports whether the token is right and has not been used before.
+// redeem consumes the token. It reports whether the token was valid and unused.
 func (g *guard) redeem(token string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -110,9 +108,8 @@ func (g *guard) redeem(token string) bool {
 
 func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// enter sends the browser to the page without the token. It is no redirect: after one, the
-// browser would still count the request as that of the program that opened it, and keep the
-// cookie back.
+// enter sends the browser to the page without the token. It uses a meta refresh because, after an HTTP redirect, the
+// browser would still treat the request as cross-site and withhold the SameSite cookie.
 func (g *guard) enter(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	fmt.Fprintf(w, "<!doctype html><link rel=icon href=icon.svg><meta http-equiv=refresh content=\"0;url=%s\"><title>proa</title>", g.path)

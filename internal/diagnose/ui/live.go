@@ -27,7 +27,7 @@ var resources = []struct{ name, group string }{
 // batchPause is the time during which changes are collected before they are sent.
 const batchPause = 100 * time.Millisecond
 
-// keepalive is the longest time without a line, by which the page sees a lost connection.
+// keepalive is the maximum interval between lines, which lets the page detect a lost connection.
 const keepalive = 15 * time.Second
 
 // feed serves all resources as one stream of lines, each a JSON array of [change]. It is one
@@ -60,8 +60,8 @@ func (f *feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	writeBatches(ctx, w, changes)
 }
 
-// path returns where the resource is listed: in all namespaces, or in the user's own if all
-// are forbidden.
+// path returns the API path for listing a resource: across all namespaces, or in the user's namespace if that is
+// forbidden.
 func (f *feed) path(ctx context.Context, group, resource string) string {
 	all := group + "/" + resource
 	err := f.client.Get().AbsPath(all).SetHeader("Accept", asTable).Param("limit", "1").Do(ctx).Error()
@@ -71,7 +71,7 @@ func (f *feed) path(ctx context.Context, group, resource string) string {
 	return all
 }
 
-// writeBatches writes changes as lines until ctx ends or the browser is gone.
+// writeBatches writes changes as lines until ctx is canceled or the browser disconnects.
 func writeBatches(ctx context.Context, w http.ResponseWriter, changes <-chan change) {
 	encoder, flusher := json.NewEncoder(w), http.NewResponseController(w)
 	idle := time.NewTicker(keepalive)

@@ -19,12 +19,12 @@ import (
 //go:embed page
 var embedded embed.FS
 
-// Config is what a [Server] needs.
+// Config configures a [Server].
 type Config struct {
-	API       *rest.Config // the API server, and the user whose rights the page has
+	API       *rest.Config // the API server, and the credentials that the page uses
 	Namespace string       // shown if the user may not list all namespaces
-	// Explain returns what is known of the pods of a name, for the page as JSON. It must use
-	// the rights of the same user.
+	// Explain returns the diagnosis of the pods with a name, which is sent to the page as JSON. It must use the same
+	// credentials as API.
 	Explain func(ctx context.Context, namespace, name string) (any, error)
 }
 
@@ -34,10 +34,10 @@ type Server struct {
 	routes http.Handler
 }
 
-// New returns a server for the listener's address. It serves nothing before [Server.Serve].
+// New returns a Server. It serves nothing until [Server.Serve] is called.
 func New(c Config) (*Server, error) {
 	api := rest.CopyConfig(c.API)
-	api.QPS = -1 // the browser sets the pace
+	api.QPS = -1 // no client-side rate limit
 	api.UserAgent = "proa-ui"
 	client, err := kubernetes.NewForConfig(api)
 	if err != nil {
@@ -61,12 +61,12 @@ func New(c Config) (*Server, error) {
 	return &Server{guard: g, routes: http.StripPrefix(strings.TrimSuffix(g.path, "/"), routes)}, nil
 }
 
-// URL returns the address that opens the page once, for a server that listens at l.
+// URL returns the one-time URL that opens the page on a server listening on l.
 func (s *Server) URL(l net.Listener) string {
 	return "http://" + l.Addr().String() + s.guard.path + "?token=" + s.guard.token
 }
 
-// Serve answers requests until ctx ends.
+// Serve serves requests until ctx is canceled.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	server := &http.Server{Handler: s, ReadHeaderTimeout: 10 * time.Second}
 	unhook := context.AfterFunc(ctx, func() { _ = server.Close() })
@@ -77,8 +77,8 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return nil
 }
 
-// policy lets the page load its own files and nothing else. Trusted types make the browser
-// refuse to read any text as markup.
+// policy is the Content-Security-Policy. It lets the page load only its own files, and Trusted Types keep the browser
+// from parsing strings as markup.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
@@ -109,7 +109,7 @@ func explainer(explain func(ctx context.Context, namespace, name string) (any, e
 	})
 }
 
-// writeError answers with a message as the API server does, which is all that the page reads.
+// writeError responds with a JSON message field, like an API server Status. The page reads only that field.
 func writeError(w http.ResponseWriter, err error) {
 	code := http.StatusBadGateway
 	var status apierrors.APIStatus

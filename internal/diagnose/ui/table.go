@@ -14,10 +14,10 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// asTable asks the API server for what `kubectl get` prints, so that the page says the same.
+// asTable is the Accept header for the Table format, so that the page shows the same columns as `kubectl get`.
 const asTable = "application/json;as=Table;g=meta.k8s.io;v=v1"
 
-// listChunk is the number of objects in an answer to a list.
+// listChunk is the page size of list requests.
 const listChunk = 500
 
 // row is an object as the page lists it.
@@ -31,8 +31,8 @@ type row struct {
 	Cells     []any     `json:"cells"`
 }
 
-// table is the part of a metav1.Table that is needed. Reading the rest, such as the managed
-// fields, costs more than all else.
+// table is the subset of metav1.Table that is needed. Decoding the rest, such as managedFields, would dominate the
+// cost.
 type table struct {
 	Metadata          metav1.ListMeta `json:"metadata"`
 	ColumnDefinitions []struct {
@@ -76,14 +76,14 @@ func (t *table) rows() []row {
 	return rows
 }
 
-// change is what happened to one resource. The page applies its fields from top to bottom.
+// change is an update to one resource's rows. The page applies its fields in order.
 type change struct {
 	Resource string   `json:"resource"`
-	Columns  []string `json:"columns,omitempty"` // begins a new list: what was known before is void
+	Columns  []string `json:"columns,omitempty"` // starts a new list, replacing all earlier rows
 	Rows     []row    `json:"rows,omitempty"`    // new and changed objects
 	Gone     []string `json:"gone,omitempty"`    // UIDs of deleted objects
 	Listed   bool     `json:"listed,omitempty"`  // the list is complete
-	Error    string   `json:"error,omitempty"`   // why there is nothing new
+	Error    string   `json:"error,omitempty"`   // the list or watch error
 }
 
 // follower lists and watches one resource.
@@ -97,7 +97,7 @@ type follower struct {
 // retryPause is the time between two attempts after an error.
 const retryPause = 2 * time.Second
 
-// follow sends the resource's objects and their changes until ctx ends.
+// follow sends the resource's objects and their changes until ctx is canceled.
 func (f *follower) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		version, err := f.list(ctx)
@@ -139,8 +139,7 @@ func (f *follower) list(ctx context.Context) (version string, err error) {
 	}
 }
 
-// watch sends changes until the API server ends the watch, and returns the version from which
-// to go on.
+// watch sends changes until the API server ends the watch, and returns the resource version to resume from.
 func (f *follower) watch(ctx context.Context, version string) (string, error) {
 	body, err := f.client.Get().AbsPath(f.path).SetHeader("Accept", asTable).
 		Param("watch", "true").Param("allowWatchBookmarks", "true").Param("resourceVersion", version).Stream(ctx)

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-// PodFromAPI returns the same as Pod, for a user who may not be allowed to ask the nodes.
+// PodFromAPI is like Pod, for a user who may lack permission to query the nodes.
 func PodFromAPI(ctx context.Context, cluster *connect.Cluster, namespace, name string) (any, error) {
 	answers, err := collect(ctx, cluster, namespace, name)
 	if err != nil {
@@ -31,8 +31,8 @@ func PodFromAPI(ctx context.Context, cluster *connect.Cluster, namespace, name s
 	return answers, nil
 }
 
-// fromStatus returns what the status of a pod says of its containers. It stands in for the
-// explanation of the node, which not every user may ask.
+// fromStatus derives an explanation from a pod's container statuses. It is the fallback for users who may not query the
+// node.
 func fromStatus(pod *v1.Pod) *control.Explanation {
 	e := &control.Explanation{UID: string(pod.UID), Namespace: pod.Namespace, Name: pod.Name}
 	for _, s := range append(slices.Clone(pod.Status.InitContainerStatuses), pod.Status.ContainerStatuses...) {

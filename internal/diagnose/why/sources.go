@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
-// schedulerLease is held by the server that runs the scheduler, under the name of its node.
+// schedulerLease is the scheduler's leader election lease. Its holder identity is the leader's node name.
 const schedulerLease = "kube-scheduler"
 
 // Pod returns the findings for the pods that a command's argument names, or an error if there are none.
@@ -36,8 +36,8 @@ func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*exp
 	return answers, nil
 }
 
-// collect gathers what the API, the scheduler and the nodes know about the pods of a name: the existing one, and deleted ones
-// of the last hour. Other nodes that don't respond, or that the user may not ask, are left out.
+// collect gathers what the API, the scheduler and the nodes know about the pods with a name: the existing one, and
+// deleted ones of the last hour. Other nodes that don't respond, or that the user may not query, are skipped.
 func collect(ctx context.Context, a *connect.Cluster, namespace, name string) ([]*explain.Answer, error) {
 	pod, err := getPod(ctx, a, namespace, name)
 	if err != nil {
@@ -59,7 +59,8 @@ func collect(ctx context.Context, a *connect.Cluster, namespace, name string) ([
 	return answers, nil
 }
 
-// getPod returns the pod from the API or, if that can't be asked, from this host's node; nil if there is none.
+// getPod returns the pod from the API server or, if that is unavailable, from the local node. It returns nil if the pod
+// does not exist.
 func getPod(ctx context.Context, a *connect.Cluster, namespace, name string) (*v1.Pod, error) {
 	if a.API == nil {
 		return a.LocalNode.Pod(ctx, namespace, name)
@@ -83,15 +84,15 @@ func otherNodes(ctx context.Context, a *connect.Cluster, pod *v1.Pod) (names []s
 	switch {
 	case a.API == nil:
 	case pod == nil:
-		names, _ = a.NodeNames(ctx) // without them, this node's knowledge is enough
+		names, _ = a.NodeNames(ctx) // on error, fall back to the local node alone
 	case pod.Spec.NodeName != "":
 		names = []string{pod.Spec.NodeName}
 	}
 	return slices.DeleteFunc(names, func(n string) bool { return n == a.LocalStatus.Node })
 }
 
-// rejectingNodes asks the scheduler on which nodes an unscheduled pod does not fit, and why. Without a response, the pod's
-// condition still has the sum of the reasons.
+// rejectingNodes asks the scheduler on which nodes an unscheduled pod does not fit, and why. If it does not respond,
+// the pod's condition still summarizes the reasons.
 func rejectingNodes(ctx context.Context, a *connect.Cluster, namespace, name string) (nodes []explain.Node) {
 	lease, err := a.API.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, schedulerLease, metav1.GetOptions{})
 	if err != nil || lease.Spec.HolderIdentity == nil || *lease.Spec.HolderIdentity == "" {
@@ -104,8 +105,8 @@ func rejectingNodes(ctx context.Context, a *connect.Cluster, namespace, name str
 	return nodes
 }
 
-// matchObject joins the pod's API object with the nodes' explanations, by UID. A mirror pod
-// has another UID than its static pod, which an annotation names.
+// matchObject joins the pod's API object with the nodes' explanations, by UID. A mirror pod is matched by the static
+// pod's UID in its annotation.
 func matchObject(pod *v1.Pod, found []control.Explanation) []*explain.Answer {
 	var answers []*explain.Answer
 	if pod != nil {

@@ -1,4 +1,4 @@
-// Package bom reads texts by their byte order mark, which editors and shells of Windows write.
+// Package bom decodes text that starts with a byte order mark, as Windows editors and shells write it.
 package bom
 
 import (

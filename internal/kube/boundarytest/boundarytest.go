@@ -1,5 +1,5 @@
-// Package boundarytest has the generators and assertions for property tests that give a decider valid objects with
-// boundary values.
+// Package boundarytest provides generators and assertions for property tests that pass valid objects with boundary
+// values to pure decision functions.
 package boundarytest
 
 import (
@@ -66,7 +66,7 @@ func allocated(fn func()) uint64 {
 // maxAllocation is well above what a burst of small pods takes, and far below one pointer for each of ten million replicas.
 const maxAllocation = 16 << 20
 
-// Bounded runs fn, and fails the test if it allocates more than a decision about a few small objects may.
+// Bounded runs fn, and fails the test if it allocates more than maxAllocation.
 func Bounded(t rapid.TB, fn func()) {
 	t.Helper()
 	if n := allocated(fn); n > maxAllocation {

@@ -19,7 +19,7 @@ func Aggregate(role *rbacv1.ClusterRole, roles []*rbacv1.ClusterRole) (rules []r
 	for i := range role.AggregationRule.ClusterRoleSelectors {
 		selector, err := metav1.LabelSelectorAsSelector(&role.AggregationRule.ClusterRoleSelectors[i])
 		if err != nil {
-			continue // validation refuses invalid selectors
+			continue // validation rejects invalid selectors
 		}
 		for _, r := range roles {
 			if r.Name == role.Name || !selector.Matches(labels.Set(r.Labels)) {

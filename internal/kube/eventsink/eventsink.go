@@ -1,4 +1,5 @@
-// Package eventsink stores events in the API after the work that they tell of.
+// Package eventsink writes events to the API with a short delay, so that they do not compete with the work they
+// describe.
 package eventsink
 
 import (
@@ -13,24 +14,24 @@ import (
 )
 
 const (
-	// delay is the age at which a new event of type Normal is stored. The four events of a pod's start are half of its
-	// writes, and would compete with it for the CPU and for etcd's log. Most pods run by then.
+	// delay is how long a new Normal event is held before it is stored. The four events of a pod start are half of its
+	// writes, and would compete with it for CPU and etcd's write-ahead log. Most pods are running by then.
 	delay = 50 * time.Millisecond
 	// timeout limits a call of Create, as the API server does for a request.
 	timeout = 30 * time.Second
 
-	// A broadcaster remembers the last 4,096 events for ever, to count repetitions. That is 100,000 small objects, which
-	// keep the memory pages of a burst in use. So it forgets them once minBurst events are followed by a quietPeriod
-	// without a new one. An event that is still being repeated then begins a new count.
+	// A broadcaster keeps the last 4,096 events indefinitely to count repetitions. That is 100,000 small objects, which
+	// pin the memory pages of a burst. The sink therefore drops that state once at least minBurst events are followed
+	// by quietPeriod without a new one. An event that is still repeating then restarts its count.
 	minBurst    = 1000
 	quietPeriod = 5 * time.Minute
 )
 
-// Create stores a new event, which it may change.
+// Create stores a new event. It may modify its argument.
 type Create func(context.Context, *v1.Event) (*v1.Event, error)
 
-// New returns a broadcaster that stores its events through client, until ctx ends. Unless create is nil, it takes the
-// place of the client for new events.
+// New returns a broadcaster that stores events through client until ctx is canceled. If create is not nil, it is used
+// instead of client for new events.
 func New(ctx context.Context, client corev1client.EventsGetter, create Create) record.EventBroadcaster {
 	return newBroadcaster(ctx, &corev1client.EventSinkImpl{Interface: client.Events("")}, create)
 }
@@ -63,7 +64,7 @@ type sink struct {
 	mu        sync.Mutex
 	recording watch.Interface
 	created   int         // events since recording began
-	quiet     *time.Timer // fires a quietPeriod after the last of them
+	quiet     *time.Timer // fires quietPeriod after the last event
 }
 
 func (s *sink) Create(e *v1.Event) (*v1.Event, error) {
@@ -77,7 +78,8 @@ func (s *sink) Create(e *v1.Event) (*v1.Event, error) {
 	return s.create(e)
 }
 
-// forget replaces a recording that has seen a burst. The two overlap, so that no event is lost.
+// forget restarts recording after a burst, which drops the correlator's cache. The old and new recordings overlap, so
+// no event is lost.
 func (s *sink) forget(events record.EventBroadcaster) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

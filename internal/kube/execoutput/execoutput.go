@@ -1,8 +1,8 @@
-// Package execoutput lets a caller of the CRI's ExecSync say how much output it needs.
+// Package execoutput lets a caller of the CRI's ExecSync specify how much output it needs.
 //
-// The request has no field for that, so a runtime buffers up to 16 MiB per stream for every probe and
-// hook. The built-in runtime shares the server's memory and honours this hint. An external runtime
-// never sees it: callers must still truncate the response.
+// The request has no field for that, so a runtime buffers up to 16 MiB per stream for every probe and hook. The
+// built-in runtime shares the server's memory and honors this hint. An external runtime never sees it: callers must
+// still truncate the response.
 package execoutput
 
 import "context"

@@ -36,7 +36,7 @@ func From(scopes ...map[string]string) Lookup {
 // variable stays exactly as it is, and values are not expanded again. The result has at most limit bytes.
 func String(text string, lookup Lookup, limit int) (string, error) {
 	var out strings.Builder
-	// Without this bound, each "$(" of a text that lacks ")" would search to its end.
+	// Without this bound, every unclosed "$(" would scan to the end of the text.
 	lastClose := strings.LastIndexByte(text, ')')
 	for at := 0; at < len(text); {
 		piece, used := next(text[at:], lookup, at < lastClose)
@@ -49,8 +49,8 @@ func String(text string, lookup Lookup, limit int) (string, error) {
 	return out.String(), nil
 }
 
-// next returns the expansion of the first token of text, and the token's length. closed tells whether
-// text contains a closing parenthesis.
+// next returns the expansion of the first token of text, and the token's length. closed reports whether text contains a
+// closing parenthesis.
 func next(text string, lookup Lookup, closed bool) (piece string, used int) {
 	switch {
 	case strings.HasPrefix(text, "$$"):

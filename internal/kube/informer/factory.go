@@ -9,21 +9,21 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Factory has shared informers.
+// Factory provides shared informers.
 type Factory interface {
 	// Informer returns the informer of a resource that client-go knows, and nil for any other. The first call for
 	// a resource creates it; Start starts it.
 	Informer(schema.GroupVersionResource) cache.SharedIndexInformer
-	// Start starts the informers that were created since the last call. They end with stop.
+	// Start starts the informers that were created since the last call. They run until stop is closed.
 	Start(stop <-chan struct{})
-	// WaitForCacheSync waits until the started informers have all objects, or until stop is closed. It reports
-	// for each type of object whether they do.
+	// WaitForCacheSync blocks until the started informers have synced or stop is closed. It reports, per object type,
+	// whether the informer synced.
 	WaitForCacheSync(stop <-chan struct{}) map[reflect.Type]bool
-	// Shutdown waits until the informers have ended.
+	// Shutdown waits until the informers have stopped.
 	Shutdown()
 }
 
-// Kind has the informer of one kind of object, with a lister of type L.
+// Kind provides the informer of one kind of object, with a lister of type L.
 type Kind[L any] struct {
 	factory   Factory
 	resource  schema.GroupVersionResource
@@ -40,7 +40,7 @@ func (k Kind[L]) Informer() cache.SharedIndexInformer { return k.factory.Informe
 // Lister returns a lister of the informer's objects, which must not be changed.
 func (k Kind[L]) Lister() L { return k.newLister(k.Informer().GetIndexer()) }
 
-// New returns a factory with informers of its own.
+// New returns a factory with a new set of informers.
 func New(client kubernetes.Interface) Factory {
 	return Of(informers.NewSharedInformerFactory(client, 0))
 }

@@ -6,12 +6,12 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// handlerGroup passes each event of an informer to several handlers. It holds the events back until the group is
-// complete, so that every member sees all objects.
+// handlerGroup passes each event of an informer to several handlers. It blocks delivery until all members have been
+// added, so that every member sees all objects.
 type handlerGroup struct {
 	registration cache.ResourceEventHandlerRegistration
 	members      []*groupMember
-	complete     chan struct{} // closed when members does not change any more
+	complete     chan struct{} // closed once members is final
 }
 
 var _ cache.ResourceEventHandler = (*handlerGroup)(nil)

@@ -6,8 +6,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// Index adds an index to an informer, unless another component has, and returns a function that finds the objects with a key.
-// They must not be changed.
+// Index adds an index to an informer, unless it already exists, and returns a function that looks up objects by key.
+// Callers must not modify the objects.
 func Index[T any](informer cache.SharedIndexInformer, name string, keys func(T) []string) (find func(key string) []T, err error) {
 	indexer := informer.GetIndexer()
 	err = informer.AddIndexers(cache.Indexers{name: contain.Index("informer", keys)})

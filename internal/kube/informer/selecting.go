@@ -10,16 +10,17 @@ import (
 	"github.com/proa-project/proa/internal/kube/selectors"
 )
 
-// selected is an index of the objects that select others, by one of the labels that they ask for.
+// selected indexes objects that have a label selector by one of the labels it requires.
 const selected = "selected"
 
-// Selecting returns a function that finds the objects of an informer that select a pod with these labels, without a look at
-// all objects of the namespace. They must not be changed.
+// Selecting returns a function that finds the informer's objects whose selector matches a pod's labels, without
+// scanning the namespace. Callers must not modify the objects.
 func Selecting[T metav1.Object](informer cache.SharedIndexInformer, selectorOf func(T) labels.Selector) (find func(namespace string, pod map[string]string) []T, err error) {
 	return SelectingIn(informer, T.GetNamespace, selectorOf)
 }
 
-// SelectingIn is like Selecting, for objects that are grouped by something else than their namespace. A scope has no slash.
+// SelectingIn is like Selecting, for objects grouped by a scope other than their namespace. A scope must not contain a
+// slash.
 func SelectingIn[T any](informer cache.SharedIndexInformer, scopeOf func(T) string, selectorOf func(T) labels.Selector) (find func(scope string, set map[string]string) []T, err error) {
 	asking, err := Index(informer, selected, func(o T) []string {
 		selector := selectorOf(o)

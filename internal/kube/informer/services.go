@@ -10,7 +10,8 @@ import (
 // byService is an index of EndpointSlices that all components share.
 const byService = "service"
 
-// ServicesOfPods returns a function that finds the Services that select a pod with these labels. They must not be changed.
+// ServicesOfPods returns a function that finds the Services that select a pod with these labels. Callers must not
+// modify them.
 func ServicesOfPods(services cache.SharedIndexInformer) (find func(namespace string, pod map[string]string) []*v1.Service, err error) {
 	return Selecting(services, func(s *v1.Service) labels.Selector {
 		if len(s.Spec.Selector) == 0 {
@@ -20,7 +21,7 @@ func ServicesOfPods(services cache.SharedIndexInformer) (find func(namespace str
 	})
 }
 
-// SlicesOfServices returns a function that finds the EndpointSlices of a Service. They must not be changed.
+// SlicesOfServices returns a function that finds the EndpointSlices of a Service. Callers must not modify them.
 func SlicesOfServices(informer cache.SharedIndexInformer) (find func(namespace, service string) []*discoveryv1.EndpointSlice, err error) {
 	slicesOf, err := Index(informer, byService, func(s *discoveryv1.EndpointSlice) []string {
 		return []string{s.Namespace + "/" + s.Labels[discoveryv1.LabelServiceName]}

@@ -9,11 +9,11 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Term has the informers of a factory for a component that ends before they do. Close removes the event handlers
-// that the component has added. Only one component at a time may add the same indexers.
+// Term wraps a Factory for a component that stops before the informers do. Close removes the event handlers that the
+// component added. Only one component at a time may add the same indexers.
 //
-// The handlers that are added to an informer before Start get their events from then on, one after the other, so none
-// of them may wait for another. They share one listener, which costs two goroutines and 18 kB.
+// Handlers added to an informer before Start share one listener, since each listener costs two goroutines and 18 kB.
+// They receive events after Start, sequentially, so one must not block waiting for another.
 type Term struct {
 	Factory
 
@@ -22,7 +22,7 @@ type Term struct {
 	groups map[schema.GroupVersionResource]*handlerGroup // nil after Start
 }
 
-// NewTerm returns the informers of shared, for one run of a component.
+// NewTerm returns a Term over shared for one run of a component.
 func NewTerm(shared Factory) *Term {
 	return &Term{Factory: shared, groups: map[schema.GroupVersionResource]*handlerGroup{}}
 }
@@ -113,7 +113,7 @@ func (i *termInformer) RemoveEventHandler(r cache.ResourceEventHandlerRegistrati
 	return i.SharedIndexInformer.RemoveEventHandler(r)
 }
 
-// AddIndexers adds the indexers that an earlier run of the component has not left behind.
+// AddIndexers adds the indexers, skipping any that exist from an earlier run of the component.
 func (i *termInformer) AddIndexers(indexers cache.Indexers) error {
 	added := maps.Clone(indexers)
 	maps.DeleteFunc(added, func(name string, _ cache.IndexFunc) bool { return i.GetIndexer().GetIndexers()[name] != nil })

@@ -20,8 +20,7 @@ const (
 	Finalizer = "proa.dev/local-path"
 )
 
-// StorageClass returns the default class: its volumes are folders on the node on which the first pod
-// of a claim runs.
+// StorageClass returns the default class. Its volumes are directories on the node where a claim's first pod runs.
 func StorageClass() *storagev1.StorageClass {
 	waits, remove, grows := storagev1.VolumeBindingWaitForFirstConsumer, v1.PersistentVolumeReclaimDelete, true
 	return &storagev1.StorageClass{
@@ -33,9 +32,9 @@ func StorageClass() *storagev1.StorageClass {
 	}
 }
 
-// Folder returns the folder of a volume that this class has provisioned, or "" for all other volumes. root is the folder in which
-// the node keeps them. The path in the volume only shows whether it was made there: it can't be changed, and is wrong once the data
-// folder has been moved.
+// Folder returns the directory under root of a volume that this class provisioned, or "" for any other volume. The path
+// in the volume's spec is used only to recognize the volume: it is immutable, so it is stale once the data directory
+// has been moved.
 func Folder(volume *v1.PersistentVolume, root string) string {
 	local := volume.Spec.Local
 	if local == nil || volume.Annotations[storagehelpers.AnnDynamicallyProvisioned] != Provisioner ||

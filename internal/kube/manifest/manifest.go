@@ -16,6 +16,6 @@ func NewDecoder(content []byte) (*yaml.YAMLOrJSONDecoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The library loses a last line of 4096 bytes, or a multiple of them, that has no newline.
+	// The decoder drops an unterminated last line whose length is a multiple of 4096 bytes, so append a newline.
 	return yaml.NewYAMLOrJSONDecoder(bytes.NewReader(append(slices.Clip(content), '\n')), 4096), nil
 }

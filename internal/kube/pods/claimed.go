@@ -7,9 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// WithoutClaimed returns the pod without its requests for extended resources that it gets by a
-// ResourceClaim, which the scheduler has created for them: neither the node's capacity nor a device
-// plugin provides these. It does not change pod.
+// WithoutClaimed returns the pod without the extended resources that a scheduler-generated ResourceClaim provides,
+// since neither node capacity nor a device plugin backs them. It does not modify pod.
 func WithoutClaimed(pod *v1.Pod) *v1.Pod {
 	status := pod.Status.ExtendedResourceClaimStatus
 	if status == nil {

@@ -5,8 +5,8 @@ import (
 	"k8s.io/component-helpers/storage/ephemeral"
 )
 
-// ClaimName returns the name of the PersistentVolumeClaim behind one of the pod's volumes, be it named by the pod or created for
-// an ephemeral volume. It is empty for volumes of all other types.
+// ClaimName returns the name of the PersistentVolumeClaim behind one of the pod's volumes, whether named by the pod or
+// created for an ephemeral volume. It is empty for volumes of all other types.
 func ClaimName(pod *v1.Pod, vol *v1.Volume) string {
 	switch {
 	case vol.PersistentVolumeClaim != nil:

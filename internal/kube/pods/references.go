@@ -6,8 +6,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// ReferencedResource returns the resource of an API object that the pod refers to, or "" if it refers to none. A static
-// pod must not refer to any, since it has to run without an API server, nor may its mirror: a node could read objects by it.
+// ReferencedResource returns the resource type of an API object that the pod refers to, or "" if there is none. A
+// static pod must not refer to any, because it has to run without an API server. Neither may its mirror pod, which
+// would grant the node read access to those objects.
 func ReferencedResource(p *v1.Pod) string {
 	switch {
 	case p.Spec.ServiceAccountName != "":
@@ -27,7 +28,7 @@ func ReferencedResource(p *v1.Pod) string {
 	return ""
 }
 
-// resourceOfVolume leaves out ConfigMaps and Secrets.
+// resourceOfVolume returns the resource type that a volume refers to, ignoring ConfigMaps and Secrets.
 func resourceOfVolume(v *v1.Volume) string {
 	switch {
 	case v.CSI != nil:
@@ -110,7 +111,7 @@ func objectNames(p *v1.Pod) (secrets, configMaps []string) {
 	return withoutEmpty(secrets), withoutEmpty(configMaps)
 }
 
-// secretOfVolume returns the name of a volume's Secret, or "". It leaves out those of projected volumes.
+// secretOfVolume returns the name of a volume's Secret, or "". It ignores projected volumes.
 func secretOfVolume(v *v1.Volume) string {
 	var ref *v1.LocalObjectReference
 	switch {

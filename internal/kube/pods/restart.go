@@ -6,8 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// IsSidecar reports whether an init container of the spec is a sidecar: it is started in
-// order with the others, but keeps running beside the main containers.
+// IsSidecar reports whether an init container of the spec is a sidecar: it is started in order with the others, but
+// keeps running alongside the main containers.
 func IsSidecar(c *v1.Container) bool {
 	return c.RestartPolicy != nil && *c.RestartPolicy == v1.ContainerRestartPolicyAlways
 }

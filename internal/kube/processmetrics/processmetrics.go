@@ -1,5 +1,5 @@
-// Package processmetrics has the figures that every program of Kubernetes reports about its process: which build it
-// is, and its requests to the API server. They have upstream's names, labels and buckets.
+// Package processmetrics provides the process metrics that every Kubernetes component exports: build information and
+// API client requests. Names, labels and buckets match upstream.
 package processmetrics
 
 import (
@@ -24,7 +24,7 @@ var (
 	}, []string{"verb", "host"})
 )
 
-// CountRequests makes all clients of this process count their requests. It is called before the first of them is made.
+// CountRequests enables request metrics for all API clients in this process. Call it before creating any client.
 func CountRequests() {
 	metrics.Register(metrics.RegisterOpts{RequestResult: requestResult{}, RequestLatency: requestLatency{}})
 }
@@ -41,7 +41,7 @@ func (requestLatency) Observe(_ context.Context, verb string, u url.URL, took ti
 	latency.WithLabelValues(verb, u.Host).Observe(took.Seconds())
 }
 
-// Collectors returns the figures, for any number of registries.
+// Collectors returns the metrics' collectors, which may be added to several registries.
 func Collectors() []prometheus.Collector {
 	return []prometheus.Collector{requests, latency, buildInfo(), contain.Metric()}
 }

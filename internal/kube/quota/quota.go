@@ -1,5 +1,5 @@
-// Package quota computes how much of a ResourceQuota each object uses. Admission refuses objects that would
-// exceed a quota; the controller updates the sums.
+// Package quota computes how much of a ResourceQuota each object uses. Admission rejects objects that would exceed a
+// quota; the controller updates the usage.
 package quota
 
 import (
@@ -93,8 +93,8 @@ func Claim(c *v1.PersistentVolumeClaim) v1.ResourceList {
 	return used
 }
 
-// storageOf a claim is what it asks for, or what a larger expansion that was
-// given up may have taken; in whole bytes, as quotas count.
+// storageOf returns a claim's storage request, or its allocated size if an abandoned expansion made that larger. The
+// result is rounded up to whole bytes, as quotas count.
 func storageOf(c *v1.PersistentVolumeClaim) (resource.Quantity, bool) {
 	q, asks := c.Spec.Resources.Requests[v1.ResourceStorage]
 	if !asks {
@@ -221,8 +221,8 @@ func affineAcross(p *v1.Pod) bool {
 	return slices.ContainsFunc(terms, func(t v1.PodAffinityTerm) bool { return len(t.Namespaces) > 0 || t.NamespaceSelector != nil })
 }
 
-// ObjectCount returns the kind of objects that a resource counts, if it counts objects: its name is that of
-// some core kinds, or count/<resource>.<group>.
+// ObjectCount returns the resource counted by an object count quota name: count/<resource>.<group>, or the short name
+// of certain core resources.
 func ObjectCount(name v1.ResourceName) (gr metav1.GroupResource, is bool) {
 	if counted, has := strings.CutPrefix(string(name), countPrefix); has {
 		r, group, _ := strings.Cut(counted, ".")

@@ -17,8 +17,8 @@ import (
 
 const resourceClaimCount = countPrefix + "resourceclaims.resource.k8s.io"
 
-// ResourceClaims computes what ResourceClaims use. Devices count for their DeviceClass, and for the extended resource
-// that the class has. Its functions read the objects that this depends on.
+// ResourceClaims computes the quota usage of ResourceClaims. Devices count against their DeviceClass and its extended
+// resource. The function fields read the objects that this depends on.
 type ResourceClaims struct {
 	Classes func() ([]*resourceapi.DeviceClass, error)
 	Claims  func(namespace string) ([]*resourceapi.ResourceClaim, error)
@@ -41,8 +41,8 @@ func (r ResourceClaims) Counts(name v1.ResourceName) bool {
 	})
 }
 
-// implicitResource returns the name in quotas of the extended resource that every DeviceClass has. As upstream does, claims use
-// it only if the class names another one too.
+// implicitResource returns the quota name of a DeviceClass's implicit extended resource. As upstream, claims count
+// against it only if the class also sets extendedResourceName.
 func implicitResource(class string) v1.ResourceName {
 	return v1.ResourceName(v1.ResourceImplicitExtendedClaimsPerClass + class)
 }
@@ -109,8 +109,8 @@ func devicesByClass(claim *resourceapi.ResourceClaim) map[string]int64 {
 	return all
 }
 
-// podOfExtendedClaim returns the pod for whose extended resources the scheduler made the claim, or nil. Users can make claims
-// that look the same: of several, the one that the pod's status names counts or, as long as it names none, the oldest.
+// podOfExtendedClaim returns the pod for whose extended resources the scheduler created the claim, or nil. Users can
+// create identical claims, so only one counts: the claim named in the pod's status or, until one is named, the oldest.
 func (r ResourceClaims) podOfExtendedClaim(claim *resourceapi.ResourceClaim) (*v1.Pod, error) {
 	owner := extendedClaimOwner(claim)
 	if owner == nil {

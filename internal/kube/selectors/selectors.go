@@ -1,6 +1,7 @@
-// Package selectors has the keys of indexes that find objects by a label selector, or selectors by an object's labels.
+// Package selectors computes index keys for finding objects by label selector, or selectors by an object's labels.
 //
-// A key is a label within a scope, such as a namespace. A scope has no slash, and is itself the key for all labels.
+// A key is a label within a scope, such as a namespace. A scope must not contain a slash, and is itself the key that
+// matches any labels.
 package selectors
 
 import (
@@ -17,8 +18,8 @@ func LabelKeys(scope string, set map[string]string) []string {
 	return keys
 }
 
-// RequiredKeys returns keys that are among the LabelKeys of everything that matches a selector: those of the labels that it
-// asks for exactly, and last that of the scope.
+// RequiredKeys returns keys that every object matching the selector has among its LabelKeys: one per exact-match
+// requirement, followed by the scope.
 func RequiredKeys(scope string, selector labels.Selector) (keys []string) {
 	requirements, _ := selector.Requirements()
 	for _, r := range requirements {

@@ -1,4 +1,4 @@
-// Package storageclass knows which StorageClass is the default one.
+// Package storageclass determines the default StorageClass.
 package storageclass
 
 import storagev1 "k8s.io/api/storage/v1"

@@ -1,6 +1,6 @@
-// Package atomicfile replaces files atomically: a reader finds the old content or the new
-// one, never a part. Write guarantees that after a power failure too. Overwrite guarantees
-// it only after the process was killed, and takes a fraction of the time.
+// Package atomicfile replaces files atomically: a reader sees the old content or the new, never a partial write. Write
+// guarantees this even across a power failure. Overwrite guarantees it only if the process is killed, and is much
+// faster.
 package atomicfile
 
 import (
@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 )
 
-// Write replaces the file at path by one with the given content and mode. It writes and
-// syncs a temporary file in the same folder, renames it to path, and syncs the folder.
+// Write replaces the file at path with one that has the given content and mode. It writes and syncs a temporary file in
+// the same directory, renames it to path, and syncs the directory.
 func Write(path string, data []byte, mode os.FileMode) error {
 	return write(path, data, mode, func(*os.File) error { return nil })
 }

@@ -13,13 +13,11 @@ import (
 // nothing.
 const maxInPlace = 4096
 
-// Overwrite replaces the content of the file at path, which gets mode 0600. Nothing is
-// synced, so a power failure may leave a part: use it for records about processes, which
-// do not survive that either.
+// Overwrite replaces the content of the file at path, which gets mode 0600. Nothing is synced, so a power failure may
+// leave partial content: use it for records about processes, which do not survive that either.
 //
-// An existing file of up to maxInPlace bytes is written in place, which takes a tenth of
-// the time of a new file and a rename. If the new text is shorter, spaces follow it, so the
-// format must allow trailing spaces, as JSON does.
+// An existing file of up to maxInPlace bytes is written in place, which takes a tenth of the time of a new file and a
+// rename. If the new text is shorter, it is padded with spaces, so the format must allow trailing spaces, as JSON does.
 func Overwrite(path string, text []byte) error {
 	done, err := writeInPlace(path, text)
 	if err == nil && !done {

@@ -9,9 +9,8 @@ import (
 	"syscall"
 )
 
-// Replace puts data at path as Write does, but a file that is there keeps its mode and
-// owner, and a symbolic link stays one: what it leads to is replaced. A new file has the
-// given mode and owner.
+// Replace is like Write, but preserves the mode and owner of an existing file, and follows a symlink to replace its
+// target. A new file gets the given mode and owner.
 func Replace(path string, data []byte, mode os.FileMode, uid, gid int) error {
 	target, err := follow(path)
 	if err != nil {
@@ -35,12 +34,12 @@ func Replace(path string, data []byte, mode os.FileMode, uid, gid int) error {
 	})
 }
 
-// follow returns what a path leads to; the last link may lead to nothing yet.
+// follow resolves symlinks in the last element of path. The final target need not exist.
 func follow(path string) (string, error) {
 	for range 40 { // the kernel's own limit
 		target, err := os.Readlink(path)
 		if err != nil {
-			return path, nil // no link, or nothing there
+			return path, nil // not a symlink, or does not exist
 		}
 		if !filepath.IsAbs(target) {
 			dir, err := filepath.EvalSymlinks(filepath.Dir(path))

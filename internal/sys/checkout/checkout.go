@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// Root returns the nearest folder with a go.mod, from the working folder upwards. go test
-// runs a test in the folder of its package.
+// Root returns the nearest directory with a go.mod, at or above the working directory. go test runs each test in its
+// package's directory.
 func Root() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // ErrLocked means that another open file holds the lock.
 var ErrLocked = errors.New("locked by another process")
 
-// pollInterval is the time between attempts in Wait. A blocking flock(2) cannot be cancelled.
+// pollInterval is the time between attempts in Wait. A blocking flock(2) cannot be canceled.
 const pollInterval = 10 * time.Millisecond
 
 // Lock blocks until it has locked f.
@@ -32,7 +32,7 @@ func TryLock(f *os.File) error {
 	return err
 }
 
-// Wait locks f, or returns ErrLocked once ctx is cancelled. It always tries at least once.
+// Wait locks f, or returns ErrLocked once ctx is canceled. It always tries at least once.
 func Wait(ctx context.Context, f *os.File) error {
 	for {
 		if err := TryLock(f); !errors.Is(err, ErrLocked) {

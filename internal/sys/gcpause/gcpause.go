@@ -1,12 +1,12 @@
-// Package gcpause postpones garbage collection until the program's packages are initialised.
-// They allocate 10 MB that stay, and collections meanwhile free nothing: without them a command
-// starts in a tenth less time. Package initialisation follows the import paths where
-// dependencies leave a choice, so this package, which has none, comes before the large ones.
+// Package gcpause disables garbage collection during package initialization. Initialization allocates 10 MB of
+// long-lived data, so those collections free nothing, and skipping them cuts startup time by a tenth. Go initializes
+// packages in import path order where dependencies allow, so this package, which depends only on runtime/debug, runs
+// before the large ones.
 package gcpause
 
 import "runtime/debug"
 
 var percent = debug.SetGCPercent(-1)
 
-// End lets the collector work again. The program's main function must call it first.
+// End reenables garbage collection. It must be the first call in main.
 func End() { debug.SetGCPercent(percent) }

@@ -1,5 +1,5 @@
-// Package idlecopy copies streams that are idle most of the time, such as those of a terminal. A copy that waits holds a
-// small buffer, and borrows a large one only while much arrives.
+// Package idlecopy copies streams that are mostly idle, such as terminal sessions. An idle copy holds a small buffer,
+// and borrows a large one from a pool only while throughput is high.
 package idlecopy
 
 import (
@@ -14,13 +14,13 @@ const (
 
 var large = sync.Pool{New: func() any { return new([largeSize]byte) }}
 
-// Buffer is what a loop of reads reads into. The zero value is ready for use.
+// Buffer is an adaptively sized buffer for a read loop. The zero value is ready to use.
 type Buffer struct {
 	small [smallSize]byte
 	large *[largeSize]byte
 }
 
-// Next returns the memory for the next read. What was read before is invalid then.
+// Next returns the slice for the next read, which overwrites the previous one.
 func (b *Buffer) Next() []byte {
 	if b.large != nil {
 		return b.large[:]
@@ -28,8 +28,8 @@ func (b *Buffer) Next() []byte {
 	return b.small[:]
 }
 
-// Done ends the use of what the last read returned, n bytes. The next buffer has the size that suits a stream of which so
-// much arrives at once. After the last read, Done(0) gives a large buffer back.
+// Done reports that the n bytes of the last read have been consumed, and sizes the next buffer accordingly. After the
+// final read, call Done(0) to return a large buffer to the pool.
 func (b *Buffer) Done(n int) {
 	switch {
 	case b.large == nil && n == smallSize:
@@ -40,7 +40,7 @@ func (b *Buffer) Done(n int) {
 	}
 }
 
-// Copy is io.Copy for such streams.
+// Copy is like io.Copy, but uses a Buffer.
 func Copy(to io.Writer, from io.Reader) (written int64, err error) {
 	var b Buffer
 	defer b.Done(0)

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/linger"
 )
 
-// Hijacker returns w for a handler that takes the connection over and calls io.Copy with it, as proxies do: both directions
-// are then copied by Copy, and a client that reads slowly gets everything before the connection is closed.
+// Hijacker wraps w for a handler that hijacks the connection and calls io.Copy on it, as proxies do. Both directions
+// then use Copy, and a slow client receives all data before the connection is closed.
 func Hijacker(w http.ResponseWriter) http.ResponseWriter { return hijacker{w} }
 
 type hijacker struct{ http.ResponseWriter }
@@ -30,7 +30,7 @@ func (h hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return conn{c}, buffered, nil
 }
 
-// conn has the methods that io.Copy prefers to a buffer of its own.
+// conn implements io.WriterTo and io.ReaderFrom, so that io.Copy does not allocate its own buffer.
 type conn struct{ net.Conn }
 
 var _ io.WriterTo = conn{}
@@ -39,5 +39,5 @@ var _ io.ReaderFrom = conn{}
 func (c conn) WriteTo(w io.Writer) (int64, error)  { return Copy(w, c.Conn) }
 func (c conn) ReadFrom(r io.Reader) (int64, error) { return Copy(c.Conn, r) }
 
-// Close returns when the client has closed the connection.
+// Close blocks until the client has closed its side; see linger.Close.
 func (c conn) Close() error { return linger.Close(c.Conn) }

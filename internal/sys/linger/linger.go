@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-// longest is how long a client has for reading the rest.
+// longest is how long a client may take to read the remaining data.
 const longest = time.Hour
 
-// Close tells the client that nothing more comes, waits until it has closed the
-// connection, and closes it then. What the client sends meanwhile is dropped.
+// Close half-closes c, waits for the client to close its side, and then closes c. Anything the client sends in the
+// meantime is discarded.
 //
-// A connection that is closed at once loses what the client has not read yet as soon as
-// the client sends anything, such as a ping: the kernel answers by a reset.
+// Closing immediately can lose unread data: if the client then sends anything, such as a ping, the kernel responds with
+// a TCP reset.
 func Close(c net.Conn) error {
 	plain := c
 	if tls, ok := c.(interface{ NetConn() net.Conn }); ok {
 		plain = tls.NetConn()
-		_ = endWrites(c) // waits some seconds at most for a client that does not read
+		_ = endWrites(c) // blocks for a few seconds at most if the client is not reading
 	}
 	if endWrites(plain) && plain.SetDeadline(time.Now().Add(longest)) == nil {
-		_, _ = io.Copy(io.Discard, plain) // ends with the client, whatever the reason
+		_, _ = io.Copy(io.Discard, plain) // returns on EOF, error or deadline
 	}
 	return c.Close()
 }
 
-// endWrites ends one direction of the connection, and reports whether it could.
+// endWrites closes the write side of c and reports whether it succeeded.
 func endWrites(c net.Conn) bool {
 	half, ok := c.(interface{ CloseWrite() error })
 	return ok && half.CloseWrite() == nil

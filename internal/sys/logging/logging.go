@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// logLimit is the size in bytes from which a new server log is begun, and logBackups
-	// is how many older ones are kept: proa.log.1 is the newest of them.
+	// logLimit is the size in bytes at which the server log is rotated, and logBackups is the number of old logs kept.
+	// proa.log.1 is the newest.
 	logLimit   = 10 << 20
 	logBackups = 3
 )
@@ -40,8 +40,8 @@ func SetUp(path string) error {
 	return nil
 }
 
-// logOutput returns the log file if `proa up` has made it standard error, standard error and
-// the log file if that is the journal, and standard error in the foreground.
+// logOutput returns the log destination: the log file if `proa up` redirected standard error to it, both standard error
+// and the file if standard error is the journal, and otherwise standard error.
 func logOutput(path string) (io.Writer, error) {
 	stderr, err := os.Stderr.Stat()
 	if err != nil {

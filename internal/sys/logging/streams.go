@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// streamLog is a log handler that lowers to debug level what Kubernetes' libraries log as errors when a kubectl exec, attach
-// or port-forward ends in an ordinary way: the client closed its connection, or it was told why the command failed.
+// streamLog is a log handler that demotes to debug level the errors that Kubernetes libraries log when kubectl exec,
+// attach or port-forward ends normally: the client disconnected, or has already been sent the error.
 type streamLog struct{ slog.Handler }
 
 // Handle implements slog.Handler.
@@ -56,7 +56,7 @@ func ordinaryStreamEnd(record slog.Record) bool {
 	return false
 }
 
-// connectionEnded reports whether err says that one side closed the connection, or went away.
+// connectionEnded reports whether err indicates that either side closed or lost the connection.
 func connectionEnded(err error) bool {
 	return slices.ContainsFunc([]error{net.ErrClosed, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE},
 		func(end error) bool { return errors.Is(err, end) }) ||

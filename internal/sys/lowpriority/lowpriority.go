@@ -1,4 +1,4 @@
-// Package lowpriority does work that may take its time beside work that somebody waits for.
+// Package lowpriority runs background work at a lower CPU priority than latency-sensitive work.
 package lowpriority
 
 import (
@@ -7,10 +7,10 @@ import (
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
-// niceness leaves such work a tenth of a processor that others want too.
+// niceness gives background work about a tenth of a contended CPU.
 const niceness = 10
 
-// Do calls f with a low priority, which processes that f starts inherit. It returns when f has.
+// Do calls f at low priority and waits for it to return. Processes that f starts inherit the priority.
 func Do(f func()) {
 	_ = osthread.Do(func() error {
 		_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), niceness)

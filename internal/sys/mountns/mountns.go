@@ -1,7 +1,8 @@
-// Package mountns has a mount namespace that is nearly empty, of which those of sandboxes and containers are copies.
+// Package mountns provides a nearly empty ("bare") mount namespace, from which sandbox and container namespaces are
+// cloned.
 //
-// A new mount namespace begins with all mounts of its creator, and each pod adds six to the host's. Copying those and
-// unmounting them again would make every pod start more slowly than the one before it.
+// A new mount namespace starts with all of its creator's mounts, and each pod adds six to the host. Copying and then
+// unmounting those would make each pod start more slowly than the last.
 package mountns
 
 import (
@@ -14,11 +15,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
-// Spare is an empty folder of the bare namespace. Besides, it has only the host's /proc and /dev/null.
+// Spare is an empty directory in the bare namespace, which otherwise has only the host's /proc and /dev/null.
 const Spare = "/spare"
 
-// JoinBare moves the calling thread into the bare namespace, in which it must not mount anything: the thread or its
-// child makes a copy first. The thread must end afterwards, as those of osthread.Do do.
+// JoinBare moves the calling thread into the bare namespace. The thread or its child must unshare the namespace before
+// mounting anything. The thread must exit afterward, as those of osthread.Do do.
 func JoinBare() error {
 	b, err := bare()
 	if err == nil {
@@ -65,9 +66,9 @@ var bare = sync.OnceValues(func() (b descriptors, err error) {
 	return b, err
 })
 
-// makeBare gives the calling thread a new namespace, with a file system in memory as its root.
+// makeBare moves the calling thread into a new mount namespace with a tmpfs root.
 func makeBare() error {
-	const root = "/sys" // any folder that exists and is not needed here
+	const root = "/sys" // any directory that exists and is not needed here
 	for _, step := range []struct {
 		name string
 		do   func() error

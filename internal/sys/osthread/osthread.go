@@ -1,4 +1,4 @@
-// Package osthread runs functions that change their thread for good, such as its namespaces or its priority.
+// Package osthread runs functions that permanently change their OS thread, such as its namespaces or priority.
 package osthread
 
 import "runtime"
@@ -7,7 +7,7 @@ import "runtime"
 func Do(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // never unlocked, so that the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so that the thread exits with the goroutine
 		done <- f()
 	}()
 	return <-done

@@ -22,8 +22,8 @@ func readProcess(pid int) (Process, error) {
 	return Process{p, pid}, err
 }
 
-// Caller returns the process that called proa. It looks beyond sudo and the like,
-// and beyond subshells, which end with the line of the script that they run.
+// Caller returns the process that invoked proa. It skips wrappers such as sudo, and subshells, which exit when their
+// script line finishes.
 func Caller() (Process, error) {
 	p, err := readProcess(os.Getppid())
 	for err == nil && p.PID > 1 {
@@ -50,13 +50,13 @@ func switchesUser(p Process) bool {
 	return false
 }
 
-// forkOf reports whether p was forked from its parent and has executed no binary since:
-// then their stacks begin at the same random address.
+// forkOf reports whether p was forked from its parent without an exec, in which case both stacks start at the same
+// randomized address.
 func forkOf(p, parent Process) bool {
 	return p.StackStart != 0 && p.StackStart == parent.StackStart && p.Name == parent.Name
 }
 
-// UntilExit returns a context that is cancelled when the process exits.
+// UntilExit returns a context that is canceled when the process exits.
 func UntilExit(ctx context.Context, pid int) (context.Context, context.CancelFunc, error) {
 	fd, err := unix.PidfdOpen(pid, unix.PIDFD_NONBLOCK)
 	ctx, cancel := context.WithCancel(ctx)
@@ -69,7 +69,7 @@ func UntilExit(ctx context.Context, pid int) (context.Context, context.CancelFun
 		return nil, nil, fmt.Errorf("watch process %d: %w", pid, err)
 	}
 	file := os.NewFile(uintptr(fd), "pidfd")
-	context.AfterFunc(ctx, func() { file.Close() }) // ends the wait below
+	context.AfterFunc(ctx, func() { file.Close() }) // unblocks the read below
 	go func() {
 		defer cancel()
 		conn, err := file.SyscallConn()

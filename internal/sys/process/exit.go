@@ -6,7 +6,7 @@ import (
 	"os/exec"
 )
 
-// ErrReported makes the exit code 1 without printing anything: the command has printed the reason.
+// ErrReported causes exit code 1 with no further output, because the command has already printed the error.
 var ErrReported = errors.New("")
 
 // ExitCode is an error that sets the exit code, such as that of kubectl.

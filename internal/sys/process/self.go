@@ -21,7 +21,7 @@ func Executable() string {
 	return "/proc/self/exe"
 }
 
-// CommandName returns the binary as the user called it, for use in suggested commands.
+// CommandName returns the binary name as the user invoked it, for use in suggested commands.
 func CommandName() string {
 	if strings.Contains(os.Args[0], "/") {
 		return os.Args[0]
@@ -50,5 +50,5 @@ func Arguments(pid int) []string {
 	return strings.Split(strings.TrimSuffix(string(cmdline), "\x00"), "\x00")
 }
 
-// ErrNotRoot is returned when the cluster's files may be read by root alone.
+// ErrNotRoot is returned when only root can read the cluster's files.
 var ErrNotRoot = errors.New("this takes root: run it again with sudo")

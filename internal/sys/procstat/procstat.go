@@ -12,14 +12,14 @@ import (
 // Process is the state of a process.
 type Process struct {
 	Name       string
-	State      byte   // such as 'Z' for one that has ended and was not waited for
+	State      byte   // for example 'Z' for a zombie
 	Parent     int    // PID
-	StartTime  uint64 // in ticks since the machine's start; with the PID it identifies the process
-	StackStart uint64 // 0 if this process may not know
-	ExitCode   uint32 // 0 if this process may not know
+	StartTime  uint64 // clock ticks since boot; with the PID, uniquely identifies the process
+	StackStart uint64 // 0 if the caller lacks permission
+	ExitCode   uint32 // 0 if the caller lacks permission
 }
 
-// Read returns the state of a process, and an error if there is none.
+// Read returns the state of a process, or an error if it does not exist.
 func Read(pid int) (Process, error) {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
@@ -39,7 +39,7 @@ func parse(text string) (p Process, err error) {
 		return p, fmt.Errorf("no name in %q", text)
 	}
 	fields := strings.Fields(text[to+1:])
-	const first = 3 // number of the first field here
+	const first = 3 // field number of fields[0] in proc_pid_stat(5)
 	if len(fields) <= 52-first {
 		return p, fmt.Errorf("%d fields after the name", len(fields))
 	}

@@ -1,4 +1,4 @@
-// Package resolvconf finds the file that names the machine's DNS servers.
+// Package resolvconf finds the resolv.conf that lists the host's upstream DNS servers.
 package resolvconf
 
 import (
@@ -7,15 +7,14 @@ import (
 	"strings"
 )
 
-// Where systemd-resolved(8) is asked by programs of the machine, and where it lists the servers
-// that it asks itself.
+// The stub resolver address of systemd-resolved(8), and the file that lists its upstream servers.
 const (
 	resolvedAddress = "127.0.0.53"
 	resolvedServers = "/run/systemd/resolve/resolv.conf"
 )
 
-// Find returns path, or systemd-resolved's list of servers if the file at path names only
-// systemd-resolved: its address can't be reached from the network of a pod.
+// Find returns path, unless that file lists only the systemd-resolved stub, which pods cannot reach. In that case it
+// returns systemd-resolved's list of upstream servers.
 func Find(path string) string { return find(path, resolvedServers) }
 
 func find(path, behind string) string {

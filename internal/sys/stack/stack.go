@@ -1,16 +1,16 @@
-// Package stack grows the stack of a new goroutine at once.
+// Package stack grows the stack of a new goroutine in a single step.
 package stack
 
 import "runtime"
 
-// room is how much stack an API request or an action of a pod needs.
+// room is how much stack an API request or a pod action needs.
 const room = 24 << 10
 
-// Grow makes room for deep calls. A goroutine begins with a few kilobytes of stack, which Go doubles and copies each time they are
-// full, with a correction of every pointer into it. That costs least before there is much to copy.
+// Grow preallocates stack for deep calls. A goroutine starts with a few kilobytes of stack; whenever that fills up, Go
+// doubles it, copies it and adjusts every pointer into it. Growing is cheapest while there is little to copy.
 func Grow() { reserve(false) }
 
-// reserve gets its stack when it is called, whether it uses it or not.
+// reserve has a large frame, so calling it grows the stack even if use is false.
 //
 //go:noinline
 func reserve(use bool) {

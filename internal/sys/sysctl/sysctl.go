@@ -1,4 +1,4 @@
-// Package sysctl raises limits of the kernel that are too low for a node.
+// Package sysctl raises kernel limits that are too low for a node.
 package sysctl
 
 import (
@@ -13,17 +13,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Inotify is the folder of the limits of inotify(7), which hold for each user.
+// Inotify is the directory of the per-user inotify(7) limits.
 const Inotify = "/proc/sys/fs/inotify"
 
-// RaiseInotifyLimits raises the limits in a folder. The kernel's own are 128 instances for all containers of root and the
-// machine's programs together, and on small machines 8192 watches; programs that find none left end with "too many open files".
+// RaiseInotifyLimits raises the inotify limits in dir. The kernel defaults are 128 instances, shared by all of root's
+// containers and host processes, and as few as 8192 watches on small hosts. Processes that hit the limit fail with "too
+// many open files".
 func RaiseInotifyLimits(dir string) error {
 	return errors.Join(Raise(filepath.Join(dir, "max_user_instances"), 8192), Raise(filepath.Join(dir, "max_user_watches"), 524288))
 }
 
-// Raise gives a setting the value least if its own is lower. It leaves the setting as it is if the kernel does not have it,
-// or this process may not change it.
+// Raise sets the sysctl at path to least if it is lower. It does nothing if the sysctl does not exist or this process
+// may not change it.
 func Raise(path string, least int) error {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

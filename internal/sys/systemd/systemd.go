@@ -1,4 +1,4 @@
-// Package systemd talks to the machine's service manager, where that is systemd.
+// Package systemd talks to the host's systemd, if there is one.
 package systemd
 
 import (
@@ -12,9 +12,8 @@ import (
 	"strings"
 )
 
-// Manages reports whether systemd can run this program as a service of the machine that
-// the caller sees. In a container, or in a network namespace of one's own, it can't: the
-// service would run outside.
+// Manages reports whether systemd can run this binary as a service in the caller's environment. It cannot in a
+// container or a separate network namespace, because the service would run outside it.
 func Manages() bool {
 	if _, err := os.Stat("/run/systemd/system"); err != nil { // sd_booted(3)
 		return false
@@ -37,12 +36,12 @@ type Manager string
 
 // The values of a Manager.
 const (
-	System Manager = "--system" // the machine's
-	User   Manager = "--user"   // the one of the user who runs this program
+	System Manager = "--system" // the system instance
+	User   Manager = "--user"   // the current user's instance
 )
 
-// UserManages reports whether the user has a service manager. Other than Manages it may be asked in the
-// namespaces that the user has made.
+// UserManages reports whether the user has a systemd user instance. Unlike Manages, it also works inside rootless
+// namespaces.
 func UserManages() bool {
 	dir := os.Getenv("XDG_RUNTIME_DIR")
 	if dir == "" {
@@ -52,8 +51,8 @@ func UserManages() bool {
 	return err == nil
 }
 
-// Stopping reports whether the machine is being shut down or rebooted, or, for a program in
-// namespaces of a user, whether that user's last session has ended.
+// Stopping reports whether the host is shutting down or rebooting or, in rootless mode, whether the user's last session
+// has ended.
 func Stopping(ctx context.Context) bool {
 	manager := System
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
@@ -62,12 +61,12 @@ func Stopping(ctx context.Context) bool {
 		}
 		manager = User
 	}
-	// Not is-system-running: where the machine's systemd is hidden, that says "offline".
+	// is-system-running would report "offline" where the system instance is hidden.
 	state, err := manager.Systemctl(ctx, "show", "--property=SystemState", "--value")
 	return err == nil && state == "stopping"
 }
 
-// Systemctl runs a command of systemctl(1); the error has what it said.
+// Systemctl runs systemctl(1) and returns its output. On failure, the error includes its standard error.
 func (m Manager) Systemctl(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "systemctl", append([]string{string(m)}, args...)...)
 	out, err := cmd.Output()
@@ -80,19 +79,17 @@ func (m Manager) Systemctl(ctx context.Context, args ...string) (string, error) 
 	return strings.TrimSpace(string(out)), nil
 }
 
-// Notifier reports the state of a service to the service manager. The zero Notifier is one of a
-// process that nobody listens to.
+// Notifier reports the state of a service to systemd. The zero Notifier discards notifications.
 type Notifier struct{ socket string }
 
-// TakeNotifier returns the notifier of this process, and hides it from processes that
-// are started later.
+// TakeNotifier returns this process's notifier and unsets NOTIFY_SOCKET, so that child processes do not inherit it.
 func TakeNotifier() Notifier {
 	n := Notifier{os.Getenv("NOTIFY_SOCKET")}
 	_ = os.Unsetenv("NOTIFY_SOCKET")
 	return n
 }
 
-// Notify sends assignments as sd_notify(3) names them, such as READY=1.
+// Notify sends sd_notify(3) assignments, such as READY=1.
 func (n Notifier) Notify(assignments ...string) error {
 	if n.socket == "" {
 		return nil
@@ -108,13 +105,13 @@ func (n Notifier) Notify(assignments ...string) error {
 	return nil
 }
 
-// Quote returns an argument as ExecStart= and Environment= want it: systemd.syntax(7).
+// Quote quotes an argument for ExecStart= and Environment=; see systemd.syntax(7).
 func Quote(argument string) string {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`, "%", "%%")
 	return `"` + escape.Replace(argument) + `"`
 }
 
-// Command returns a command line for ExecStart=. Nothing in it is taken for a variable.
+// Command returns a command line for ExecStart=, with variable expansion escaped.
 func Command(program string, args ...string) string {
 	words := []string{Quote(program)}
 	for _, a := range args {

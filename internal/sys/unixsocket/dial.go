@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxPath is the longest path by which the kernel finds a socket.
+// maxPath is the longest path that fits in a sockaddr_un.
 const maxPath = len(unix.RawSockaddrUnix{}.Path) - 1
 
-// Dial connects to the socket at a path of any length. Programs in containers make sockets by short paths that are long on
-// the node.
+// Dial connects to the socket at a path of any length. A socket path that is short inside a container can exceed
+// maxPath on the node.
 func Dial(ctx context.Context, path string) (net.Conn, error) {
 	if len(path) <= maxPath {
 		return (&net.Dialer{}).DialContext(ctx, "unix", path)

@@ -1,4 +1,4 @@
-// Package unixsocket makes sockets that only their owner may use.
+// Package unixsocket creates owner-only Unix sockets and dials sockets with long paths.
 package unixsocket
 
 import (
@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 )
 
-// Listen listens on a socket at path that has mode 0600 from its first moment: it is made in a private folder and
-// then moved. It replaces a socket that a killed process left. Closing the listener leaves the file, which may
-// belong to the next process by then.
+// Listen listens on a socket at path that is never more permissive than mode 0600: it is created in a private directory
+// and then renamed. It replaces a stale socket. Closing the listener does not remove the file, which may belong to the
+// next process by then.
 func Listen(path string) (net.Listener, error) {
 	l, err := listen(path)
 	if err != nil {

@@ -1,5 +1,6 @@
-// Package accounttoken deletes the token Secrets of deleted service accounts, and writes those again that have no token yet:
-// the API server adds it to this controller's update once their service account exists. It watches only Secrets of the token type.
+// Package accounttoken deletes the token Secrets of deleted service accounts. It also issues a no-op update for Secrets
+// that have no token yet, because the API server fills in the token on that update once the service account exists. It
+// watches only Secrets of the token type.
 package accounttoken
 
 import (
@@ -42,7 +43,7 @@ func New(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop
 // secretsOf returns the keys of a service account's token Secrets.
 func (c *controller) secretsOf(object any) (keys []string) {
 	account := object.(*v1.ServiceAccount)
-	secrets, _ := c.secrets.Secrets(account.Namespace).List(labels.Everything()) // a lister in memory has no errors
+	secrets, _ := c.secrets.Secrets(account.Namespace).List(labels.Everything()) // listing an informer cache never fails
 	for _, s := range secrets {
 		if s.Annotations[v1.ServiceAccountNameKey] == account.Name {
 			keys = append(keys, reconcile.KeyOf(s))

@@ -32,7 +32,7 @@ import (
 // Component names the source of the controller's events.
 const Component = "attachdetach-controller"
 
-// retryDelay is the time after which a volume that could not be attached is tried again without any event.
+// retryDelay is the requeue delay for a volume that could not be attached.
 const retryDelay = 10 * time.Second
 
 type controller struct {
@@ -185,7 +185,7 @@ func (c *controller) updateNodeStatus(ctx context.Context, v view, attached []v1
 	return err
 }
 
-// newView gathers everything that concerns a node.
+// newView collects the state that plan needs for one node.
 func (c *controller) newView(name string, all []*storagev1.VolumeAttachment) (view, error) {
 	v := view{name: name, wanted: map[string]wantedVolume{}, now: c.clock.Now(), volume: c.volumeNamed}
 	node, err := c.nodes.Get(name)

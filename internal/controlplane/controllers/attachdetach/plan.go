@@ -15,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// forceDetachAfter is how long a node that is not ready keeps volumes that none of its pods use, because it can't
-// report that it has unmounted them.
+// forceDetachAfter is how long unused volumes stay attached to a node that is not ready, and so cannot report that it
+// has unmounted them.
 const forceDetachAfter = 6 * time.Minute
 
 // csiPrefix precedes the names of CSI volumes in the status of nodes.
@@ -28,7 +28,7 @@ type wantedVolume struct {
 	pods   []*v1.Pod
 }
 
-// view has everything that concerns one node. node is nil after the node was deleted.
+// view is the input of plan for one node. node is nil if the node was deleted.
 type view struct {
 	name        string
 	node        *v1.Node
@@ -38,7 +38,7 @@ type view struct {
 	now         time.Time
 }
 
-// refusal says why a volume can't be attached. It becomes an event about the waiting pods.
+// refusal explains why a volume cannot be attached. It is recorded as an event on the waiting pods.
 type refusal struct {
 	pods    []*v1.Pod
 	message string
@@ -51,7 +51,7 @@ type decision struct {
 	refused []refusal
 	// attached is the node's new status.volumesAttached.
 	attached []v1.AttachedVolume
-	// recheck is the time until the next reconciliation without an event; 0 for never.
+	// recheck is the requeue delay; 0 means no requeue.
 	recheck time.Duration
 }
 
@@ -158,8 +158,8 @@ func attachmentName(volume *v1.PersistentVolume, node string) string {
 	return fmt.Sprintf("csi-%x", sha256.Sum256([]byte(volume.Spec.CSI.VolumeHandle+volume.Spec.CSI.Driver+node)))
 }
 
-// ownNamePattern matches the names that attachmentName returns. Attachments with other names were created by
-// other programs, and are left alone.
+// ownNamePattern matches the names that attachmentName returns. Attachments with other names were created by other
+// components, and are left alone.
 var ownNamePattern = regexp.MustCompile(`^csi-[0-9a-f]{64}$`)
 
 // nameInNodeStatus returns the name of a volume in the status of nodes.

@@ -34,7 +34,7 @@ import (
 // Component names the source of the controller's events.
 const Component = "horizontal-pod-autoscaler"
 
-// period between two evaluations of an autoscaler. Metrics cause no events.
+// period is the interval between evaluations of an autoscaler. Metrics cannot be watched, so they are polled.
 const period = 15 * time.Second
 
 type controller struct {
@@ -53,7 +53,7 @@ type controller struct {
 	selectors map[string]labels.Selector // of all autoscalers, to find two that select the same pods
 }
 
-// New returns a controller that watches autoscalers. It uses discovery only if there is one.
+// New returns a controller that watches autoscalers. It makes no discovery requests until an autoscaler exists.
 func New(client kubernetes.Interface, f informer.Factory, recorder record.EventRecorder, clk clock.PassiveClock) (*reconcile.Loop, error) {
 	mapper := restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(client.Discovery()))
 	rest := client.Discovery().RESTClient()
@@ -151,7 +151,8 @@ func (c *controller) readMetrics(ctx context.Context, key string, in *Input) {
 	}
 }
 
-// selectPods returns the pods of the scale target. It is an error if another autoscaler selects one of them.
+// selectPods sets in.Pods to the pods of the scale target and returns their selector. It fails if another autoscaler
+// selects any of them.
 func (c *controller) selectPods(key string, in *Input) (labels.Selector, error) {
 	text := in.Scale.Status.Selector
 	if text == "" {
@@ -189,8 +190,8 @@ func (c *controller) overlapping(namespace string, pods []*v1.Pod) (keys []strin
 	return keys
 }
 
-// scaleOf returns the scale of the autoscaler's target. If several resources have its kind, it is the first one
-// with the target.
+// scaleOf returns the scale subresource of the autoscaler's target. If the kind maps to several resources, it uses the
+// first in which the target exists.
 func (c *controller) scaleOf(ctx context.Context, a *v2.HorizontalPodAutoscaler) (*autoscalingv1.Scale, schema.GroupResource, error) {
 	ref := a.Spec.ScaleTargetRef
 	gv, err := schema.ParseGroupVersion(ref.APIVersion)
@@ -240,7 +241,7 @@ func (c *controller) writeStatus(ctx context.Context, a *v2.HorizontalPodAutosca
 	now.Status = status
 	_, err := c.client.AutoscalingV2().HorizontalPodAutoscalers(a.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{})
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-		return nil // deleted or changed: the next evaluation will tell
+		return nil // deleted or modified; the next evaluation sees the new state
 	}
 	return err
 }

@@ -42,7 +42,7 @@ type Output struct {
 	Err           error // may be set together with a change of the replicas, if only some metrics failed
 }
 
-// Event is to be recorded in addition to those about the change of the replicas.
+// Event is an event to record on the autoscaler.
 type Event struct{ Type, Reason, Message string }
 
 // Needs reports whether metrics are needed for the decision.
@@ -56,8 +56,8 @@ func Needs(a *v2.HorizontalPodAutoscaler, current int32) bool {
 	return true
 }
 
-// scalesFromZero reports whether an autoscaler may scale up a target with 0 replicas. It may if an autoscaler has
-// scaled it down; otherwise 0 replicas disable autoscaling.
+// scalesFromZero reports whether the autoscaler may scale up a target with 0 replicas. That requires that an autoscaler
+// scaled it to zero; otherwise 0 replicas means that autoscaling is disabled.
 func scalesFromZero(a *v2.HorizontalPodAutoscaler) bool {
 	slept := slices.ContainsFunc(a.Status.Conditions, func(c v2.HorizontalPodAutoscalerCondition) bool {
 		return c.Type == v2.ScaledToZero && c.Status == v1.ConditionTrue

@@ -22,8 +22,8 @@ type event struct {
 	at       time.Time
 }
 
-// The default behavior for an autoscaler without one: scaling up at most doubles the replicas, or sets them to 4.
-// Scaling down uses the highest recommendation of the last five minutes. These are the defaults of Kubernetes.
+// Limits for an autoscaler without spec.behavior: scaling up at most doubles the replicas, or sets them to 4. Scaling
+// down uses the highest recommendation of the last five minutes. These are the defaults of Kubernetes.
 const (
 	stabilization = 5 * time.Minute
 	growthFactor  = 2.0
@@ -149,7 +149,7 @@ func window(r *v2.HPAScalingRules, usual time.Duration) time.Duration {
 func upLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time) int32 {
 	return policyLimit(r, current, h, now, math.MinInt32, math.MaxInt32, func(start int32, p v2.HPAScalingPolicy) int32 {
 		if p.Type == v2.PodsScalingPolicy {
-			return ceil(float64(start) + float64(p.Value)) // which may be the largest number there is
+			return ceil(float64(start) + float64(p.Value)) // p.Value may be MaxInt32, so avoid overflow
 		}
 		return ceil(float64(start) * (1 + float64(p.Value)/100))
 	})

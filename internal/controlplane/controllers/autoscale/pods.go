@@ -25,8 +25,8 @@ type sample struct {
 	window    time.Duration
 }
 
-// grouped has pods sorted by their metrics. Values of ready pods count as they are. For unready pods and pods
-// without metrics, a value is assumed.
+// grouped classifies pods by readiness and whether they have metrics. Samples of ready pods are used as is; for unready
+// pods and pods without metrics, a value is assumed.
 type grouped struct {
 	ready            int
 	unready, missing []string

@@ -53,7 +53,7 @@ type failure struct {
 	eventPrefix string // prefix for the autoscaler's own event
 }
 
-// situation is the context in which all metrics are evaluated.
+// situation is the state of the scale target against which every metric is evaluated.
 type situation struct {
 	specReplicas, statusReplicas int32 // spec.replicas and status.replicas of the scale
 	pods                         []*v1.Pod
@@ -297,8 +297,8 @@ func (s situation) external(m *v2.ExternalMetricSource, r Reading) (proposal, er
 	return p, err
 }
 
-// total handles a value that concerns all pods together. With 0 replicas, the target value is that of a single
-// pod.
+// total computes the replicas for a Value target, which covers all pods together. With 0 replicas, the target is
+// treated as that of a single pod.
 func (s situation) total(usage, target int64) (int32, error) {
 	ratio := float64(usage) / float64(target)
 	switch {
@@ -312,7 +312,7 @@ func (s situation) total(usage, target int64) (int32, error) {
 	return ceil(ratio * float64(readyPods(s.pods))), nil
 }
 
-// perPod handles a value that is divided by the number of pods.
+// perPod computes the replicas and the per-pod usage for an AverageValue target.
 func (s situation) perPod(usage, target int64) (n int32, each int64) {
 	n = s.statusReplicas
 	if !s.tolerance.holds(float64(usage) / (float64(target) * float64(n))) {

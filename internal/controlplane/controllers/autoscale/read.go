@@ -60,7 +60,7 @@ type (
 // defaultWindow is assumed for custom metrics that don't state over which time they were measured.
 const defaultWindow = time.Minute
 
-// read reads one metric. Errors are part of the reading.
+// read fetches one metric. A failure is returned in Reading.Err.
 func (m metrics) read(ctx context.Context, namespace string, selector labels.Selector, spec *v2.MetricSpec) Reading {
 	var r Reading
 	switch spec.Type {

@@ -1,6 +1,6 @@
-// Package clusterdns maintains the Service kube-dns in kube-system, by which pods reach the DNS resolvers on the
-// nodes. Its address is in every pod's resolv.conf. To use another resolver, a user adds a selector to the
-// Service, and the controller leaves it alone from then on.
+// Package clusterdns maintains the kube-dns Service in kube-system, through which pods reach the nodes' DNS resolvers.
+// Its cluster IP is in every pod's resolv.conf. To use another resolver, add a selector to the Service; the controller
+// then stops managing its endpoints.
 package clusterdns
 
 import (
@@ -62,7 +62,7 @@ func (c *controller) reconcile(ctx context.Context, _ string) error {
 	if apierrors.IsNotFound(err) {
 		have, err = c.create(ctx)
 		if apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err) {
-			return nil // an event of the Service or the namespace will follow
+			return nil // a Service or namespace event will requeue the key
 		}
 	}
 	if err != nil {
@@ -90,7 +90,7 @@ func (c *controller) reconcile(ctx context.Context, _ string) error {
 func (c *controller) create(ctx context.Context) (*v1.Service, error) {
 	services := c.client.CoreV1().Services(namespace)
 	created, err := services.Create(ctx, wantService(c.ips), metav1.CreateOptions{})
-	if apierrors.IsInvalid(err) { // the API server looks at the address first, which the Service itself has
+	if apierrors.IsInvalid(err) { // a duplicate fails on its allocated cluster IP, not with AlreadyExists
 		if have, getErr := services.Get(ctx, service, metav1.GetOptions{}); getErr == nil {
 			return have, nil
 		}
@@ -115,7 +115,7 @@ func (c *controller) act(ctx context.Context, s step) error {
 	return errors.Join(failed...)
 }
 
-// ignore returns nil if the error only means that the cache is outdated; an event will follow.
+// ignore returns nil if err only means that the informer cache is stale; a later event requeues the key.
 func ignore(behind func(error) bool, err error) error {
 	if behind(err) {
 		return nil

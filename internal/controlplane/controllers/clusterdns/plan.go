@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// The names by which programs find the cluster's DNS service.
+// The well-known namespace, name and port of the cluster DNS Service.
 const (
 	namespace = metav1.NamespaceSystem
 	service   = "kube-dns"
@@ -27,7 +27,8 @@ func Labels() map[string]string { return map[string]string{"k8s-app": "kube-dns"
 // Namespace is the namespace of the DNS service.
 const Namespace = namespace
 
-// Annotation on a node has the addresses of its resolver: ADDRESS:PORT, one per IP family, separated by commas.
+// Annotation is the node annotation that lists the node's resolver addresses: comma-separated ADDRESS:PORT, one per IP
+// family.
 const Annotation = "proa.dev/dns"
 
 const managedBy = "clusterdns.proa.dev"
@@ -84,8 +85,8 @@ func wantSlices(nodes []*v1.Node) map[string]*discovery.EndpointSlice {
 	return want
 }
 
-// resolversOf returns at most one resolver per pod range of a node. The node writes the annotation, so only its own
-// address, the first of the range, is accepted: an invalid one would block the EndpointSlice of all nodes.
+// resolversOf returns at most one resolver per pod CIDR of a node. The node writes the annotation, so only its own
+// address, the first in the CIDR, is accepted: an invalid address would block EndpointSlice updates for all nodes.
 func resolversOf(n *v1.Node) (all []netip.AddrPort) {
 	for _, cidr := range n.Spec.PodCIDRs {
 		pods, err := netip.ParsePrefix(cidr)
@@ -122,7 +123,7 @@ func emptySlice(at netip.AddrPort) *discovery.EndpointSlice {
 	}
 }
 
-// isReachable reports whether a node still reports. A resolver also works on nodes that are not ready.
+// isReachable reports whether a node still sends heartbeats. Resolvers also work on nodes that are not ready.
 func isReachable(n *v1.Node) bool {
 	for _, c := range n.Status.Conditions {
 		if c.Type == v1.NodeReady {
@@ -132,7 +133,7 @@ func isReachable(n *v1.Node) bool {
 	return true
 }
 
-// step is what has to be written.
+// step lists the EndpointSlice writes to make.
 type step struct {
 	create, update []*discovery.EndpointSlice
 	remove         []*discovery.EndpointSlice

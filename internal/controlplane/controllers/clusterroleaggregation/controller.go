@@ -1,5 +1,5 @@
-// Package clusterroleaggregation keeps the rules of ClusterRoles with an aggregationRule: the union of the rules of the
-// roles that it selects. Operators extend the roles admin, edit and view that way, and their own.
+// Package clusterroleaggregation sets the rules of each ClusterRole with an aggregationRule to the union of the rules
+// of the roles it selects. Operators use this to extend admin, edit, view and their own roles.
 package clusterroleaggregation
 
 import (
@@ -19,10 +19,10 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// fieldManager is upstream's, so that tools which compare managed fields know it.
+// fieldManager matches upstream, so that tools that compare managed fields recognize it.
 const fieldManager = "clusterrole-aggregation-controller"
 
-// New returns a controller that watches ClusterRoles. A change of any of them may concern all aggregated ones.
+// New returns a controller that watches ClusterRoles. Any change requeues all aggregated roles.
 func New(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
 	roles := informer.ClusterRoles(factory)
 	loop := reconcile.New("ClusterRoleAggregator", 1, func(ctx context.Context, key string) error {
@@ -32,7 +32,7 @@ func New(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop
 }
 
 func aggregated(roles listers.ClusterRoleLister) (names []string) {
-	all, _ := roles.List(labels.Everything()) // a cache returns no error
+	all, _ := roles.List(labels.Everything()) // listing an informer cache never fails
 	for _, r := range all {
 		if r.AggregationRule != nil {
 			names = append(names, r.Name)

@@ -7,20 +7,18 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// maxShift is more than any clock is put forward or back at once for daylight saving time.
+// maxShift is an upper bound on a single daylight saving time shift.
 const maxShift = 3 * time.Hour
 
-// fixedTime is a schedule with fixed times of day. It has one start for each of them on
-// the day that the clock is put forward or back, too: a time that the clock skips is as
-// much later, and of a time that the clock shows twice the first counts. This is what
-// cron(8) does. Schedules whose hour or minute starts with "*" follow the time that
-// passes instead.
+// fixedTime is a schedule with fixed times of day. As in cron(8), each time fires exactly once on the day of a daylight
+// saving transition: a skipped time is delayed by the length of the shift, and a repeated time fires on its first
+// occurrence. Schedules whose hour or minute starts with "*" follow elapsed time instead.
 type fixedTime struct {
-	clock cron.SpecSchedule // in UTC, which stands for what the clock shows
-	zone  *time.Location    // time.Local: that of the time that Next gets
+	clock cron.SpecSchedule // evaluated in UTC, which stands in for wall-clock time
+	zone  *time.Location    // time.Local means the zone of Next's argument
 }
 
-// newFixedTime returns the schedule that the parser made of the text, as a fixedTime if it is one.
+// newFixedTime wraps parsed in a fixedTime if text specifies fixed times of day, and otherwise returns it unchanged.
 func newFixedTime(text string, parsed cron.Schedule) cron.Schedule {
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if !ok || repeatsInTheDay(text) {
@@ -60,8 +58,8 @@ func (s fixedTime) Next(t time.Time) time.Time {
 	}
 }
 
-// firstTime returns when the clock of the zone first shows what clock shows in UTC. If it
-// skips that time, it returns when it would show it without being put forward.
+// firstTime interprets the UTC fields of clock as a wall-clock time in zone and returns its first occurrence. A time
+// that daylight saving skips is resolved with the offset from before the transition.
 func firstTime(clock time.Time, zone *time.Location) time.Time {
 	shown := time.Date(clock.Year(), clock.Month(), clock.Day(), clock.Hour(), clock.Minute(), clock.Second(), 0, zone)
 	_, offset := shown.Add(-maxShift).Zone()

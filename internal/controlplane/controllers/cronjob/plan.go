@@ -20,7 +20,7 @@ import (
 // Kind is the owner kind that this controller handles.
 var Kind = batchv1.SchemeGroupVersion.WithKind("CronJob")
 
-// maxActive limits the unfinished jobs of a CronJob, which would otherwise pile up without end if they cannot run.
+// maxActive limits the unfinished jobs of a CronJob, which would otherwise accumulate without bound if they cannot run.
 const maxActive = 1000
 
 // step is what plan decided to do.
@@ -44,8 +44,8 @@ func (s *step) addEvent(reason, format string, args ...any) {
 	s.events = append(s.events, event{v1.EventTypeNormal, reason, fmt.Sprintf(format, args...)})
 }
 
-// plan decides about a CronJob and its jobs. missing are the jobs in status.active that don't exist, according to
-// the API server.
+// plan decides the next step for a CronJob. missing holds the jobs in status.active that the API server reports as
+// nonexistent.
 func plan(cj *batchv1.CronJob, jobs []*batchv1.Job, missing map[types.UID]bool, now time.Time) step {
 	s := step{status: *cj.Status.DeepCopy()}
 	s.remove = exceedingHistory(cj, jobs)
@@ -56,7 +56,7 @@ func plan(cj *batchv1.CronJob, jobs []*batchv1.Job, missing map[types.UID]bool, 
 	return s
 }
 
-// updateActive updates the list of active jobs.
+// updateActive drops finished and missing jobs from status.active and updates status.lastSuccessfulTime.
 func (s *step) updateActive(jobs []*batchv1.Job, missing map[types.UID]bool) {
 	for _, j := range jobs {
 		known := slices.ContainsFunc(s.status.Active, func(r v1.ObjectReference) bool { return r.UID == j.UID })

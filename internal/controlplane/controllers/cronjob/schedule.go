@@ -61,8 +61,8 @@ func latestStart(s cron.Schedule, since, now time.Time) (latest time.Time, misse
 	return latestBefore(s, first, now, interval), missed, nil
 }
 
-// latestBefore goes back from now in growing steps until it finds a start time, so that it does not walk the whole
-// schedule.
+// latestBefore returns the latest start time not after now. It searches backward in doubling steps to avoid walking the
+// whole schedule.
 func latestBefore(s cron.Schedule, first, now time.Time, step time.Duration) time.Time {
 	latest := first
 	for back := step; now.Add(-back).After(first); back *= 2 {
@@ -77,8 +77,8 @@ func latestBefore(s cron.Schedule, first, now time.Time, step time.Duration) tim
 	return latest
 }
 
-// earliestStart returns the time from which on missed start times count. startingDeadlineSeconds limits how far it
-// is in the past.
+// earliestStart returns the time after which missed starts are considered. startingDeadlineSeconds limits how far back
+// that is.
 func earliestStart(cj *batchv1.CronJob, now time.Time) time.Time {
 	t := cj.CreationTimestamp.Time
 	if cj.Status.LastScheduleTime != nil {

@@ -9,7 +9,7 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// eligibility says what a DaemonSet's pod may do on a node.
+// eligibility describes whether a DaemonSet's pod belongs on a node.
 type eligibility struct {
 	shouldRun   bool // a pod should run there
 	mayContinue bool // an existing pod may continue to run
@@ -49,14 +49,14 @@ func (f nodeFilter) isRepelled(node *v1.Node, effect v1.TaintEffect) bool {
 	return repelled
 }
 
-// tolerations adds those that let daemon pods run on nodes with problems.
+// tolerations returns the pod's tolerations plus those that let daemon pods run on unhealthy or cordoned nodes.
 func tolerations(spec *v1.PodSpec) []v1.Toleration {
 	all := append([]v1.Toleration(nil), spec.Tolerations...)
 	add := func(key string, effect v1.TaintEffect) {
 		want := v1.Toleration{Key: key, Operator: v1.TolerationOpExists, Effect: effect}
 		for i, t := range all {
 			if t.MatchToleration(&want) {
-				all[i] = want // without a time limit
+				all[i] = want // drops tolerationSeconds
 				return
 			}
 		}

@@ -100,7 +100,7 @@ func (w *planner) current(p *v1.Pod) bool {
 		generation != "" && p.Labels[generationLabel] == generation
 }
 
-// updateStatus counts the pods for the status.
+// updateStatus computes the pod counts of the status.
 func (w *planner) updateStatus() {
 	st := appsv1.DaemonSetStatus{ObservedGeneration: w.ds.Generation, CollisionCount: w.ds.Status.CollisionCount, Conditions: w.ds.Status.Conditions}
 	for name, f := range w.eligible {

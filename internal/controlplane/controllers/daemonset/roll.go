@@ -45,7 +45,7 @@ func (w *planner) nodesInUse() (names []string) {
 	return names
 }
 
-// replaceInPlace deletes old pods; manage creates the new ones. Pods that are not available are deleted at once,
+// replaceInPlace deletes old pods; manage creates the new ones. Pods that are not available are deleted immediately,
 // the others within maxUnavailable.
 func (w *planner) replaceInPlace(most int) {
 	missing := 0
@@ -69,7 +69,7 @@ func (w *planner) replaceInPlace(most int) {
 	w.remove(candidates[:min(len(candidates), max(0, most-missing))]...)
 }
 
-// replaceBySurge creates new pods beside the old ones, and deletes an old pod once the new one is available.
+// replaceBySurge creates new pods alongside the old ones, and deletes an old pod once the new one is available.
 func (w *planner) replaceBySurge(most, wanted int) {
 	surging, available := 0, 0
 	var candidates []string

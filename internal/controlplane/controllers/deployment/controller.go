@@ -90,7 +90,7 @@ func (c *controller) reconcile(ctx context.Context, d *appsv1.Deployment) error 
 	return c.act(ctx, d, step)
 }
 
-// claim returns the ReplicaSets of a Deployment, after adopting and releasing some.
+// claim adopts and releases ReplicaSets according to the selector, and returns those that the Deployment owns.
 func (c *controller) claim(ctx context.Context, d *appsv1.Deployment, selector labels.Selector) ([]*appsv1.ReplicaSet, error) {
 	all, err := c.recentWrites.List(d.UID, func() ([]*appsv1.ReplicaSet, error) { return c.sets.ByOrNone(d), nil })
 	if err != nil {
@@ -126,7 +126,7 @@ func (c *controller) claim(ctx context.Context, d *appsv1.Deployment, selector l
 // patch returns the changed ReplicaSet, or nil if it was deleted.
 func (c *controller) patch(ctx context.Context, rs *appsv1.ReplicaSet, body []byte) (*appsv1.ReplicaSet, error) {
 	patched, err := c.client.AppsV1().ReplicaSets(rs.Namespace).Patch(ctx, rs.Name, types.StrategicMergePatchType, body, metav1.PatchOptions{})
-	if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) { // invalid: the UID differs, since it was created again
+	if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) { // Invalid means a UID mismatch: it was recreated
 		return nil, nil
 	}
 	return patched, err
@@ -210,8 +210,7 @@ func (c *controller) updateReplicaSet(ctx context.Context, d *appsv1.Deployment,
 	return nil
 }
 
-// create creates the ReplicaSet for the Deployment's template. proceed says whether the rest of the step may
-// follow.
+// create creates the ReplicaSet for the Deployment's template. proceed reports whether the rest of the step may follow.
 func (c *controller) create(ctx context.Context, d *appsv1.Deployment, rs *appsv1.ReplicaSet) (proceed bool, err error) {
 	made, err := c.client.AppsV1().ReplicaSets(d.Namespace).Create(ctx, rs, metav1.CreateOptions{})
 	switch {

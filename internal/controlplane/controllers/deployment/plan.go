@@ -44,7 +44,7 @@ type planner struct {
 	step    step
 }
 
-// plan decides about a Deployment and the ReplicaSets that it controls. oldPods reports whether pods of
+// plan decides the next step for a Deployment and the ReplicaSets that it controls. oldPods reports whether pods of
 // ReplicaSets other than current are left.
 func plan(d *appsv1.Deployment, sets []*appsv1.ReplicaSet, oldPods func(current *appsv1.ReplicaSet) bool, now time.Time) step {
 	w := &planner{d: d.DeepCopy(), now: now}
@@ -127,7 +127,7 @@ func (w *planner) syncCurrent() {
 	}
 }
 
-// ensureCurrent creates the current ReplicaSet if there is none.
+// ensureCurrent plans the creation of the current ReplicaSet if there is none.
 func (w *planner) ensureCurrent() {
 	if w.current != nil {
 		return

@@ -1,6 +1,5 @@
-// Package devicetainteviction ends pods whose devices have a taint with the effect NoExecute that their
-// ResourceClaims don't tolerate, or not any longer. Taints come from the drivers' ResourceSlices and from
-// DeviceTaintRules.
+// Package devicetainteviction evicts pods whose devices have a NoExecute taint that their ResourceClaims do not, or no
+// longer, tolerate. Taints come from the drivers' ResourceSlices and from DeviceTaintRules.
 package devicetainteviction
 
 import (
@@ -66,7 +65,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 
 func ends(t resourceapi.DeviceTaint) bool { return t.Effect == resourceapi.DeviceTaintEffectNoExecute }
 
-// keys returns the key of a claim that a pod uses.
+// keys returns the claim's key if it is allocated and reserved, and otherwise nil.
 func keys(claim *resourceapi.ResourceClaim) []string {
 	if claim.Status.Allocation == nil || len(claim.Status.ReservedFor) == 0 {
 		return nil
@@ -101,7 +100,7 @@ func (c *controller) reconcile(ctx context.Context, claim *resourceapi.ResourceC
 	at, evict := evictAt(claim.Status.Allocation, published, rules, now)
 	switch {
 	case !evict:
-		return nil // a later change of the taints queues the claim again
+		return nil // a later taint change requeues the claim
 	case at.After(now):
 		c.loop.AddAfter(reconcile.KeyOf(claim), at.Sub(now))
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// evictAt returns when the pods that use an allocation must end; evict is false if they may stay.
+// evictAt returns when the pods that use an allocation must be evicted; evict is false if they may stay.
 func evictAt(allocation *resourceapi.AllocationResult, published []*resourceapi.ResourceSlice, rules []*resourceapi.DeviceTaintRule, now time.Time) (at time.Time, evict bool) {
 	for _, device := range allocation.Devices.Results {
 		for _, taint := range taintsOf(device, published, rules) {
@@ -22,7 +22,7 @@ func evictAt(allocation *resourceapi.AllocationResult, published []*resourceapi.
 	return at, evict
 }
 
-// taintsOf returns the taints of a device that end pods.
+// taintsOf returns the NoExecute taints of a device.
 func taintsOf(device resourceapi.DeviceRequestAllocationResult, published []*resourceapi.ResourceSlice, rules []*resourceapi.DeviceTaintRule) (taints []resourceapi.DeviceTaint) {
 	for _, s := range published {
 		if s.Spec.Driver != device.Driver || s.Spec.Pool.Name != device.Pool {
@@ -45,7 +45,7 @@ func selects(s *resourceapi.DeviceTaintSelector, device resourceapi.DeviceReques
 	return s != nil && (s.Driver == nil || *s.Driver == device.Driver) && (s.Pool == nil || *s.Pool == device.Pool) && (s.Device == nil || *s.Device == device.Device)
 }
 
-// toleratedUntil returns how long a taint is tolerated; must is false if it is for ever.
+// toleratedUntil returns when the toleration of a taint expires. must is false if it is tolerated forever.
 func toleratedUntil(taint resourceapi.DeviceTaint, tolerations []resourceapi.DeviceToleration, now time.Time) (until time.Time, must bool) {
 	until = now
 	for _, t := range tolerations {

@@ -45,7 +45,7 @@ func bounds(b *policyv1.PodDisruptionBudget, pods, replicas int) (expected, desi
 // outcome is the result of plan.
 type outcome struct {
 	status     policyv1.PodDisruptionBudgetStatus
-	notDeleted []*v1.Pod // evicted long ago and still there
+	notDeleted []*v1.Pod // evicted more than deletionTimeout ago, but not deleted
 	recheck    time.Duration
 }
 

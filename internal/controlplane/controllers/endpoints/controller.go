@@ -34,8 +34,8 @@ type controller struct {
 	loop      *reconcile.Loop
 }
 
-// New returns a controller that watches Services, pods and Endpoints. podServices returns the Services that a
-// pod's change concerns.
+// New returns a controller that watches Services, pods and Endpoints. podServices returns the Services affected by a
+// pod change.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder,
 	podServices func(old, current any) []string,
 ) (*reconcile.Loop, error) {
@@ -130,8 +130,7 @@ func (c *controller) write(ctx context.Context, service *v1.Service, want *v1.En
 	return err
 }
 
-// remove deletes the Endpoints of a deleted Service, except those that hold a lock of an old form of leader
-// election: they never had a Service.
+// remove deletes the Endpoints of a deleted Service. It skips legacy leader election locks, which never had a Service.
 func (c *controller) remove(ctx context.Context, namespace, name string) error {
 	have, err := c.endpoints.Endpoints(namespace).Get(name)
 	if apierrors.IsNotFound(err) || err == nil && have.Annotations["control-plane.alpha.kubernetes.io/leader"] != "" {

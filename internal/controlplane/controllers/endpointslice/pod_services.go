@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// PodServices returns a function that returns the keys of the Services that a pod's change concerns.
+// PodServices returns a function that maps a pod change to the keys of the affected Services.
 func PodServices(services cache.SharedIndexInformer) (func(old, current any) []string, error) {
 	find, err := informer.ServicesOfPods(services)
 	return func(old, current any) []string {
@@ -27,9 +27,9 @@ func PodServices(services cache.SharedIndexInformer) (func(old, current any) []s
 	}, err
 }
 
-// listed lists some Services of one namespace, whatever it is asked for.
+// listed is a Service lister that returns a fixed list, ignoring the namespace and selector.
 type listed struct {
-	corelisters.ServiceNamespaceLister // nil: nobody gets single Services
+	corelisters.ServiceNamespaceLister // nil: Get is never called
 	services                           []*v1.Service
 }
 

@@ -1,5 +1,4 @@
-// Package endpointslicemirroring creates EndpointSlices for Endpoints that users or programs have written for
-// Services without a selector.
+// Package endpointslicemirroring mirrors the manually managed Endpoints of selectorless Services to EndpointSlices.
 package endpointslicemirroring
 
 import (

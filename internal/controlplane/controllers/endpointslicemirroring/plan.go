@@ -26,8 +26,8 @@ func maxSubsets(e *v1.Endpoints) int {
 	return min(most, metadataBytes/(&metav1.ObjectMeta{Labels: e.Labels, Annotations: e.Annotations}).Size())
 }
 
-// isExcluded reports whether Endpoints are not mirrored: because they have the skip label, or hold a lock of an
-// old form of leader election.
+// isExcluded reports whether Endpoints must not be mirrored, because they have the skip-mirror label or are a legacy
+// leader election lock.
 func isExcluded(e *v1.Endpoints) bool {
 	return e.Labels[discoveryv1.LabelSkipMirror] == "true" || e.Annotations["control-plane.alpha.kubernetes.io/leader"] != ""
 }

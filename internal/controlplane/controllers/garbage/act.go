@@ -54,7 +54,7 @@ func (c *collector) remove(ctx context.Context, id identity, seen *metav1.Partia
 	if apierrors.IsConflict(err) && seen.ResourceVersion != "" {
 		live, liveErr := objects.Get(ctx, id.name, metav1.GetOptions{})
 		if liveErr == nil && live.UID == id.uid && equality.Semantic.DeepEqual(live.OwnerReferences, seen.OwnerReferences) {
-			options.Preconditions.ResourceVersion = nil // something else has changed
+			options.Preconditions.ResourceVersion = nil // the conflict was an unrelated change
 			err = objects.Delete(ctx, id.name, options)
 		}
 	}
@@ -95,7 +95,7 @@ func (c *collector) patch(ctx context.Context, id identity, change func(*metav1.
 			return err
 		}
 		if live.UID != id.uid {
-			return nil // the name belongs to another object by now
+			return nil // the name now belongs to another object
 		}
 		metadata := change(live)
 		if metadata == nil {

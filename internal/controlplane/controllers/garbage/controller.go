@@ -24,12 +24,12 @@ import (
 
 const (
 	workers = 6
-	// discoverKey is the key that updates the list of resources.
+	// discoverKey is the queue key that triggers API discovery.
 	discoverKey = "kinds"
 	// absentOwners is the size of the cache for owners that don't exist. It saves requests if an owner had many
 	// dependents.
 	absentOwners = 500
-	// releasedOwners is the size of the cache for owners that have left their dependents behind.
+	// releasedOwners is the size of the cache of owners that were deleted with the orphan policy.
 	releasedOwners = 10_000
 	// unwatchedOwner is the time after which an object is checked again if its owner exists but can't be watched.
 	unwatchedOwner = 30 * time.Second
@@ -51,7 +51,7 @@ var kindSources = map[schema.GroupResource]bool{
 // Component names the source of the controller's events.
 const Component = "garbage-collector-controller"
 
-// Config has what the garbage collector needs.
+// Config holds the garbage collector's dependencies.
 type Config struct {
 	Discovery discovery.ServerResourcesInterface
 	Metadata  metadata.Interface
@@ -64,11 +64,11 @@ type collector struct {
 	Config
 	graph  *graph
 	absent *lru.Cache // the keys are identities
-	// released has the UIDs of owners whose dependents were to stay. Dependents that come into sight after their owner has gone, because
-	// a controller was just creating them, stay too.
+	// released holds the UIDs of owners deleted with the orphan policy. Dependents first seen after such an owner is
+	// gone, because a controller was still creating them, are orphaned too.
 	released *lru.Cache
 	loop     *reconcile.Loop
-	next     time.Time // before which discover does not ask again; for discover alone, which never runs twice at a time
+	next     time.Time // earliest next discovery; used only by discover, which never runs concurrently
 
 	mu       sync.Mutex
 	kinds    map[schema.GroupKind]kind
@@ -111,7 +111,7 @@ func (c *collector) reconcile(ctx context.Context, key string) error {
 		return c.discover()
 	}
 	if !c.isComplete() {
-		c.loop.AddAfter(key, 20*time.Millisecond) // happens only during the start
+		c.loop.AddAfter(key, 20*time.Millisecond) // only during startup
 		return nil
 	}
 	return c.collect(ctx, types.UID(key))
@@ -134,8 +134,8 @@ func (c *collector) isComplete() bool {
 	return c.complete
 }
 
-// discoverShare is the part of the time that may be spent on discovery: one in this many. The API's description is long
-// when there are many custom resources, and it changes with each of them.
+// discoverShare limits discovery to about 1/discoverShare of the time. With many CRDs the discovery document is large,
+// and every CRD changes it.
 const discoverShare = 20
 
 // discover starts and stops monitors, so that there is one for every resource.
@@ -266,7 +266,7 @@ func (c *collector) collect(ctx context.Context, uid types.UID) error {
 	return c.evaluate(ctx, v)
 }
 
-// evaluate decides about an object by its owners, and carries the decision out.
+// evaluate decides what to do with an object based on the state of its owners, and does it.
 func (c *collector) evaluate(ctx context.Context, v view) error {
 	if !c.graph.isDoubtful(v.object) {
 		return nil // its owners have been found since

@@ -15,7 +15,7 @@ type kind struct {
 	watched    bool // can be listed, watched and deleted
 }
 
-// unwatched resources change often, have no owners and are no owners.
+// unwatched lists resources that change often and are neither owners nor dependents.
 var unwatched = []schema.GroupResource{
 	{Group: "", Resource: "events"},
 	{Group: "events.k8s.io", Resource: "events"},

@@ -33,7 +33,8 @@ type feed interface {
 	replaced(kind kind, uids map[types.UID]bool) // all existing objects after a list
 }
 
-// watchMetadata watches a kind without storing its objects. It ends with stop, and calls done before that.
+// watchMetadata watches a kind without storing its objects. The watch runs until the monitor is stopped or ctx is
+// canceled, and calls done when it exits.
 func watchMetadata(ctx context.Context, client metadata.Interface, k kind, f feed, done func()) *monitor {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &sink{kind: k, feed: f}

@@ -128,7 +128,7 @@ func (c *controller) matchingKeys(p *v1.Pod) []string {
 	return podcontrol.MatchingKeys(p, jobs, func(j *batchv1.Job) *metav1.LabelSelector { return j.Spec.Selector })
 }
 
-// isManagedHere reports whether spec.managedBy leaves the Job to this controller.
+// isManagedHere reports whether spec.managedBy is unset or names this controller.
 func isManagedHere(j *batchv1.Job) bool {
 	return j.Spec.ManagedBy == nil || *j.Spec.ManagedBy == batchv1.JobControllerName
 }
@@ -157,7 +157,7 @@ func (c *controller) reconcile(ctx context.Context, cached *batchv1.Job) error {
 	return c.step(ctx, snapshot{job: j, pods: c.withCurrentFinalizers(j, pods), backoff: c.backoffOf(j.UID), now: c.clock.Now()})
 }
 
-// step decides, creates and deletes pods, and updates the counters.
+// step runs one reconciliation of a Job: it calls decide, creates and deletes pods, and updates the status.
 func (c *controller) step(ctx context.Context, s snapshot) error {
 	before := s.job.DeepCopy()
 	d := decide(s)
@@ -198,7 +198,7 @@ func (c *controller) step(ctx context.Context, s snapshot) error {
 	return failed
 }
 
-// managePods creates and deletes pods, and returns which.
+// managePods deletes and creates pods. It returns the number created and the pods deleted.
 func (c *controller) managePods(ctx context.Context, j *batchv1.Job, pods []*v1.Pod, d decision) (made int, removed []*v1.Pod, err error) {
 	var mu sync.Mutex
 	err = podcontrol.InParallel(d.remove, func(p *v1.Pod) error {

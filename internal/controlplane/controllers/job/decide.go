@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// snapshot is the input of decide. Pods are shown without a finalizer that was removed already. The Job is a copy
-// whose status is updated in place.
+// snapshot is the input of decide. The pods reflect finalizer removals that the cache may not show yet. The Job is a
+// copy whose status is updated in place.
 type snapshot struct {
 	job     *batchv1.Job
 	pods    []*v1.Pod
@@ -169,8 +169,8 @@ func (d *decision) readIndexes(s snapshot) {
 	d.replaced = findReplaced(j, tracked, d.done.and(d.failed).with(indexesOf(d.active)...))
 }
 
-// findReplaced returns the last failed pod of every index that is neither finished nor has an active pod. This pod
-// is kept until its replacement has taken over its failure count.
+// findReplaced returns the last failed pod of every index that is neither finished nor has an active pod. This pod is
+// kept until its replacement has inherited its failure count.
 func findReplaced(j *batchv1.Job, tracked []*v1.Pod, settled indexes) map[int]*v1.Pod {
 	last := map[int]*v1.Pod{}
 	for _, p := range tracked {
@@ -206,7 +206,7 @@ func (d *decision) checkIndexes(s snapshot) *batchv1.JobCondition {
 
 func isComplete(j *batchv1.Job, succeeded int) bool {
 	if j.Spec.Completions == nil {
-		return succeeded > 0 // without completions, any success ends the Job
+		return succeeded > 0 // without spec.completions, one success completes the Job
 	}
 	return succeeded >= int(*j.Spec.Completions)
 }

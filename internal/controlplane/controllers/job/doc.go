@@ -1,7 +1,7 @@
 // Package job runs the pods of Jobs to completion.
 //
-// Every pod has a finalizer until it is counted, so that each is counted exactly
-// once, wherever the controller stops:
+// Every pod has a finalizer until it is counted, so that each is counted exactly once, even if the controller restarts
+// at any point:
 //
 //	pod terminated ─▶ its UID in status.uncountedTerminatedPods ─▶ finalizer removed ─▶ UID removed, counter incremented
 //
@@ -9,7 +9,6 @@
 //	track    which pods to count: first status update, then their finalizers are removed
 //	settle   counts the pods without a finalizer: second status update, with the final condition if no pod is left
 //
-// A Job finishes in two steps, too: the condition FailureTarget or
-// SuccessCriteriaMet announces the result. Failed or Complete follows when no pod
-// is left that could change it.
+// A Job finishes in two steps, too: the condition FailureTarget or SuccessCriteriaMet announces the result. Failed or
+// Complete follows when no pod is left that could change it.
 package job

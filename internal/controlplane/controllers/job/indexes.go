@@ -12,7 +12,7 @@ import (
 // span is a range of indexes that includes both ends.
 type span struct{ first, last int }
 
-// indexes is a set of completion indexes as sorted, separate ranges. A Job may have 100,000 indexes.
+// indexes is a set of completion indexes as sorted, disjoint ranges. A Job may have 100,000 indexes.
 type indexes []span
 
 // parseIndexes parses a list like "1,3-5" and drops indexes that are not below completions.

@@ -121,7 +121,7 @@ func atoi(s string) int {
 	return int(saturate.Int32(n))
 }
 
-// failsIndex reports whether the failure of a pod finishes its index.
+// failsIndex reports whether the failure of a pod permanently fails its index.
 func failsIndex(j *batchv1.Job, p *v1.Pod) bool {
 	if !hasFailed(j, p) {
 		return false

@@ -18,7 +18,7 @@ const maxUncounted = 500
 
 // tracking is the result of track.
 type tracking struct {
-	release []*v1.Pod // to remove the finalizers from, after the status is written
+	release []*v1.Pod // pods whose finalizer is removed after the status is written
 	held    map[types.UID]bool
 	more    bool // more pods wait for the next reconciliation
 }

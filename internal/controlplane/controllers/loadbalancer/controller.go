@@ -1,8 +1,8 @@
-// Package loadbalancer gives Services of type LoadBalancer the addresses of the nodes. The service proxy of each node
+// Package loadbalancer assigns the nodes' addresses to Services of type LoadBalancer. The service proxy on each node
 // accepts connections to these addresses on the Service's ports.
 //
-// Services with a loadBalancerClass, or with addresses that another controller has assigned, are left alone. So another
-// implementation, such as MetalLB, can take over all Services or some of them.
+// Services with a loadBalancerClass, or with addresses assigned by another controller, are ignored, so another
+// implementation such as MetalLB can take over some or all Services.
 package loadbalancer
 
 import (

@@ -13,11 +13,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// assignedCondition is a condition of the Service. Its message contains the addresses that this controller has assigned,
-// by which it recognizes those of another controller.
+// assignedCondition is a Service condition whose message lists the addresses that this controller assigned, which
+// distinguishes them from those of another controller.
 const assignedCondition = "proa.dev/NodeAddresses"
 
-// The reasons of this condition.
+// Reasons of assignedCondition.
 const (
 	reasonAssigned = "Assigned"
 	reasonConflict = "PortConflict"
@@ -25,11 +25,11 @@ const (
 	reasonRemoved  = "Removed"
 )
 
-// retakeAfter is how long a Service stays without addresses after another controller has removed them. Some remove
-// what they have not assigned, as often as it comes back.
+// retakeAfter is how long to wait before reassigning addresses that another controller removed. Some controllers remove
+// foreign addresses every time they reappear.
 const retakeAfter = 5 * time.Minute
 
-// maxNodeAddresses bounds what one node, which writes its own status, adds to every Service.
+// maxNodeAddresses limits the addresses that one node, which writes its own status, can add to every Service.
 const maxNodeAddresses = 16
 
 // isManaged reports whether this controller is responsible for a Service.
@@ -51,8 +51,8 @@ func isAssignedHere(s *v1.Service) bool {
 	return c != nil && c.Message == join(s.Status.LoadBalancer.Ingress)
 }
 
-// usesNodeAddresses reports whether a Service has, or waits for, the addresses of the nodes, on which no other can have its
-// ports.
+// usesNodeAddresses reports whether a Service has or is waiting for the node addresses, and therefore competes with
+// other Services for ports on them.
 func usesNodeAddresses(s *v1.Service) bool { return isManaged(s) && isAssignedHere(s) }
 
 // isRemoved reports whether another controller has removed the addresses that this one had assigned.
@@ -70,7 +70,7 @@ func removed(s *v1.Service, now metav1.Time) v1.ServiceStatus {
 	return status
 }
 
-// leftToOthers returns how long a Service stays without addresses because another controller has removed them.
+// leftToOthers returns the time left until addresses that another controller removed may be reassigned.
 func leftToOthers(s *v1.Service, now metav1.Time) time.Duration {
 	c := meta.FindStatusCondition(s.Status.Conditions, assignedCondition)
 	if c == nil || c.Reason != reasonRemoved {
@@ -79,8 +79,8 @@ func leftToOthers(s *v1.Service, now metav1.Time) time.Duration {
 	return max(0, c.LastTransitionTime.Add(retakeAfter).Sub(now.Time))
 }
 
-// withEndpoints returns the nodes with ready endpoints, or all if there are none yet: programs that create a Service
-// first wait for its address.
+// withEndpoints returns the nodes with ready endpoints, or all nodes if there are none yet, because clients may wait
+// for a Service's address before they create its pods.
 func withEndpoints(nodes []*v1.Node, ready map[string]bool) []*v1.Node {
 	chosen := slices.DeleteFunc(slices.Clone(nodes), func(n *v1.Node) bool { return !ready[n.Name] })
 	if len(chosen) == 0 {
@@ -97,8 +97,8 @@ func join(ingress []v1.LoadBalancerIngress) string {
 	return strings.Join(addresses, ", ")
 }
 
-// plan returns the status with the addresses of the nodes. If an older Service uses one of the ports, there are none, and
-// conflict says why.
+// plan returns the Service status with the node addresses assigned. If an older Service uses one of the ports, no
+// addresses are assigned and conflict describes the collision.
 func plan(s *v1.Service, managed []*v1.Service, nodes []*v1.Node, now metav1.Time) (status v1.ServiceStatus, conflict string) {
 	status = *s.Status.DeepCopy()
 	condition := metav1.Condition{Type: assignedCondition, Status: metav1.ConditionFalse, LastTransitionTime: now, ObservedGeneration: s.Generation}
@@ -120,16 +120,16 @@ func plan(s *v1.Service, managed []*v1.Service, nodes []*v1.Node, now metav1.Tim
 	return status, ""
 }
 
-// withdrawn returns the status of a Service that this controller no longer serves, without its condition: the Service has
-// another type now, and the API server has removed the addresses, or another controller has assigned others.
+// withdrawn returns the Service's status without assignedCondition. It is used when the Service has changed type, in
+// which case the API server has removed the addresses, or another controller has assigned addresses.
 func withdrawn(s *v1.Service) v1.ServiceStatus {
 	status := *s.Status.DeepCopy()
 	meta.RemoveStatusCondition(&status.Conditions, assignedCondition)
 	return status
 }
 
-// conflictWith names an older Service with one of the same ports. Since all nodes serve all Services, a port belongs to
-// one of them.
+// conflictWith describes a port conflict with an older Service, or returns "". Every node serves every Service, so a
+// port can belong to only one Service.
 func conflictWith(s *v1.Service, managed []*v1.Service) string {
 	type port struct {
 		number   int32
@@ -173,8 +173,8 @@ func assignable(s *v1.Service, nodes []*v1.Node) (addresses []netip.Addr) {
 	return slices.Compact(addresses)
 }
 
-// addressesOf returns the addresses at which other machines reach a node, or its internal ones if it has no others. It
-// returns none for a node that is not ready or excluded from load balancers.
+// addressesOf returns a node's external addresses, or its internal ones if it has none. It returns nil for a node that
+// is not ready or is excluded from load balancers.
 func addressesOf(n *v1.Node) []netip.Addr {
 	_, excluded := n.Labels[v1.LabelNodeExcludeBalancers]
 	ready := slices.ContainsFunc(n.Status.Conditions, func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue })

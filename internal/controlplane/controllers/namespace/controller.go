@@ -64,7 +64,7 @@ func (c *controller) reconcile(ctx context.Context, ns *v1.Namespace) error {
 // deleteContent deletes the namespace's objects and counts what is left. A stage starts after the previous one is
 // empty.
 func (c *controller) deleteContent(ctx context.Context, ns *v1.Namespace) (found content) {
-	// With an error come the resources of all groups that could be discovered.
+	// On a partial discovery failure, lists still holds the resources of the other groups.
 	lists, err := c.client.Discovery().ServerPreferredResources()
 	found.undiscovered = err
 	for _, stage := range stages(deletableResources(lists)) {

@@ -52,21 +52,21 @@ type remaining struct {
 	finalizers map[string]int
 }
 
-// content is what a namespace still holds after an attempt to delete it all.
+// content is what remains in a namespace after a deletion pass.
 type content struct {
 	left         []remaining
 	undiscovered error    // why the resources of some API groups are unknown
 	failures     []string // resources whose objects could not be deleted, and why
 }
 
-// empty tells whether nothing is left for certain.
+// empty reports whether the namespace is known to be empty.
 func (c content) empty() bool {
 	return c.undiscovered == nil && len(c.failures) == 0 && !slices.ContainsFunc(c.left, func(r remaining) bool { return r.count > 0 })
 }
 
-// retryDelay returns the time after which a namespace with remaining content is checked again. Pods end within
-// seconds. What takes longer may take forever, such as a finalizer whose controller is gone or an aggregated API
-// whose server is, and every check lists all resources.
+// retryDelay returns the requeue delay for a namespace that still has content. Pods terminate within seconds. Anything
+// slower may be stuck indefinitely, such as a finalizer without a controller or an unavailable aggregated API, and
+// every check lists all resources, so the delay grows over time.
 func retryDelay(deletingFor time.Duration) time.Duration {
 	return min(max(deletingFor/16, 250*time.Millisecond), 8*time.Second)
 }

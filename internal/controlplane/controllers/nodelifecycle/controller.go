@@ -1,5 +1,5 @@
-// Package nodelifecycle sets the conditions of nodes that no longer report to Unknown, and derives the taints of
-// all nodes from their conditions. It limits the rate at which failed nodes lose their pods.
+// Package nodelifecycle sets the conditions of nodes that stop sending heartbeats to Unknown, and taints nodes
+// according to their conditions. It rate-limits evictions from failed nodes.
 package nodelifecycle
 
 import (

@@ -11,7 +11,7 @@ import (
 // Component is the source of the controller's events.
 const Component = "node-controller"
 
-// registry reports by events which nodes come and go.
+// registry records events when nodes are added and removed.
 type registry struct {
 	recorder record.EventRecorder
 
@@ -19,7 +19,7 @@ type registry struct {
 	nodes map[string]types.UID // by name
 }
 
-// add reports a node that was not known.
+// add records a RegisteredNode event the first time it sees a node.
 func (r *registry) add(node *v1.Node) {
 	r.mu.Lock()
 	known := r.nodes[node.Name] == node.UID
@@ -30,7 +30,7 @@ func (r *registry) add(node *v1.Node) {
 	}
 }
 
-// remove reports the end of a known node.
+// remove records a RemovingNode event for a known node.
 func (r *registry) remove(name string) {
 	r.mu.Lock()
 	uid, known := r.nodes[name]

@@ -9,8 +9,8 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// heartbeats has the times at which nodes reported, by this machine's clock. The times in leases and conditions are of the
-// nodes' own clocks, which may be wrong: here they only tell one report from the next.
+// heartbeats tracks when each node last sent a heartbeat, by the local clock. Timestamps in leases and conditions come
+// from the nodes' clocks, which may be skewed, so they are used only to detect a new heartbeat.
 type heartbeats struct {
 	clock clock.PassiveClock
 
@@ -19,24 +19,26 @@ type heartbeats struct {
 }
 
 type heartbeat struct {
-	renewed, updated time.Time // the lease and the status, by the node's clock
+	renewed, updated time.Time // last lease renewal and status update, by the node's clock
 	heard            time.Time
 }
 
-// observeLease notes the renewal of a node's lease. current is nil for a deleted one.
+// observeLease records the renewal of a node's lease. current is nil if the lease was deleted.
 func (h *heartbeats) observeLease(_, current any) []string {
 	if lease, ok := current.(*coordinationv1.Lease); ok && lease.Namespace == v1.NamespaceNodeLease && lease.Spec.RenewTime != nil {
 		h.note(lease.Name, func(b *heartbeat) *time.Time { return &b.renewed }, lease.Spec.RenewTime.Time)
 	}
-	return nil // nodes are reconciled when their time is up
+	return nil // nodes are requeued when their grace period expires
 }
 
-// lastHeard returns when the node last renewed its lease or updated its status. Silence before the first call does not count.
+// lastHeard returns when the node last renewed its lease or updated its status. For a node not seen before, it returns
+// the current time.
 func (h *heartbeats) lastHeard(node *v1.Node) time.Time {
 	return h.note(node.Name, func(b *heartbeat) *time.Time { return &b.updated }, lastUpdate(node))
 }
 
-// note returns when the node was last heard of, which is now if it reports another time than before.
+// note records a heartbeat if reported differs from the previous timestamp, and returns the local time of the node's
+// last heartbeat.
 func (h *heartbeats) note(node string, field func(*heartbeat) *time.Time, reported time.Time) time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -11,10 +11,10 @@ import (
 // gracePeriod is how long a node may be silent before it counts as unreachable (node-monitor-grace-period).
 const gracePeriod = 50 * time.Second
 
-// monitorPeriod is the time between two looks at a node that is not ready (node-monitor-period).
+// monitorPeriod is the requeue interval for a node that is not ready (node-monitor-period).
 const monitorPeriod = 5 * time.Second
 
-// taintsByCondition has the conditions that keep new pods away while they are true.
+// taintsByCondition maps node conditions to the NoSchedule taint that applies while the condition is true.
 var taintsByCondition = []struct {
 	condition v1.NodeConditionType
 	taint     string
@@ -69,7 +69,7 @@ func withTimeAdded(node *v1.Node, t v1.Taint, now time.Time) v1.Taint {
 	return t
 }
 
-// evictsForFailure reports whether a taint is one by which pods leave a node that is not ready.
+// evictsForFailure reports whether t is the not-ready or unreachable NoExecute taint.
 func evictsForFailure(t v1.Taint) bool {
 	return t.Effect == v1.TaintEffectNoExecute && (t.Key == v1.TaintNodeNotReady || t.Key == v1.TaintNodeUnreachable)
 }
@@ -87,7 +87,7 @@ func status(node *v1.Node, kind v1.NodeConditionType) v1.ConditionStatus {
 	return ""
 }
 
-// unknownConditions returns the conditions of a node that no longer reports.
+// unknownConditions returns the conditions of a node that has stopped sending heartbeats.
 func unknownConditions(node *v1.Node, now time.Time) []v1.NodeCondition {
 	conditions := slices.Clone(node.Status.Conditions)
 	for _, kind := range []v1.NodeConditionType{v1.NodeReady, v1.NodeMemoryPressure, v1.NodeDiskPressure, v1.NodePIDPressure} {

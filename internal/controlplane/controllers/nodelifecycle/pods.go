@@ -20,8 +20,8 @@ type podVersion struct {
 	resourceVersion string
 }
 
-// markNotReady sets the Ready condition of a silent node's pods to false, which removes them from their Services.
-// The node agent sets it again after its return.
+// markNotReady sets the Ready condition of an unreachable node's pods to false, which removes them from their Services.
+// The node agent restores the condition when it reconnects.
 func (c *controller) markNotReady(ctx context.Context, node string) error {
 	return podcontrol.InParallel(podcontrol.Filter(c.podsOn(node), podcontrol.IsReady), func(p *v1.Pod) error {
 		version := podVersion{p.UID, p.ResourceVersion}

@@ -7,23 +7,23 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// When most nodes fail together, the fault is more likely in the network or the server, and their pods still run. Evictions
-// are therefore limited for each zone, with the defaults of kube-controller-manager.
+// When most nodes fail at the same time, the cause is probably the network or the control plane, and their pods are
+// still running. Evictions are therefore rate-limited per zone, with kube-controller-manager's defaults.
 const (
 	evictionInterval          = 10 * time.Second  // between two nodes (node-eviction-rate)
 	secondaryEvictionInterval = 100 * time.Second // in a large zone that is unhealthy
 	largeZoneSize             = 50
-	unhealthyZonePercent      = 55 // of nodes that are not ready
-	unhealthyZoneNodes        = 3  // and at least so many
+	unhealthyZonePercent      = 55 // a zone is unhealthy if this percentage of its nodes is not ready
+	unhealthyZoneNodes        = 3  // and at least this many nodes are not ready
 
-	// excludeDisruptionLabel marks nodes that say nothing about the health of their zone.
+	// excludeDisruptionLabel excludes a node from the health of its zone.
 	excludeDisruptionLabel = "node.kubernetes.io/exclude-disruption"
 )
 
-// health counts nodes.
+// health counts the ready and not-ready nodes of a zone or cluster.
 type health struct{ ready, notReady int }
 
-// intervalIn returns the time between the evictions from two nodes of a zone. paused is true if there are to be none.
+// intervalIn returns the minimum interval between node evictions in a zone, or paused if evictions are suspended.
 func intervalIn(zone, cluster health) (interval time.Duration, paused bool) {
 	size := zone.ready + zone.notReady
 	switch {
@@ -37,7 +37,7 @@ func intervalIn(zone, cluster health) (interval time.Duration, paused bool) {
 	return evictionInterval, false
 }
 
-// zones has the health of all zones, as the informer shows it, and limits evictions by it.
+// zones tracks the health of each zone from informer events and rate-limits evictions accordingly.
 type zones struct {
 	mu       sync.Mutex
 	cluster  health
@@ -48,14 +48,14 @@ type zones struct {
 type zone struct {
 	health
 	lastEviction time.Time
-	lastNode     string // it keeps its turn if the write of its taint fails
+	lastNode     string // last node allowed to evict; may retry immediately if its taint update fails
 }
 
 func zoneOf(node *v1.Node) string {
 	return node.Labels[v1.LabelTopologyRegion] + "/" + node.Labels[v1.LabelTopologyZone]
 }
 
-// observe counts the change of a node, and returns its key.
+// observe updates the zone counts for a node change and returns the node's key.
 func (z *zones) observe(old, current any) (keys []string) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
@@ -87,8 +87,8 @@ func (z *zones) count(node *v1.Node, change int) {
 	z.byName[zoneOf(node)] = own
 }
 
-// mayEvict reports whether a node that is not ready gets or keeps the taint that evicts its pods. A pause takes it away
-// again, because the first nodes of an outage fall silent some seconds before the others.
+// mayEvict reports whether a not-ready node should have the NoExecute taint. While evictions are paused, existing
+// taints are removed too, because the first nodes of an outage time out a few seconds before the rest.
 func (z *zones) mayEvict(node *v1.Node, now time.Time) bool {
 	z.mu.Lock()
 	defer z.mu.Unlock()
@@ -99,7 +99,7 @@ func (z *zones) mayEvict(node *v1.Node, now time.Time) bool {
 		return false
 	case isEvicting(node):
 		return true
-	case !z.notReady[node.Name]: // it is not counted yet; observe will queue it again
+	case !z.notReady[node.Name]: // not counted yet; observe will requeue it
 		return false
 	case own.lastNode != node.Name && now.Sub(own.lastEviction) < interval:
 		return false

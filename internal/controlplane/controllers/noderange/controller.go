@@ -1,9 +1,10 @@
-// Package noderange assigns a range of pod addresses of each IP family to every node.
+// Package noderange allocates one pod CIDR per IP family to every node.
 //
-// Input: nodes. Output: their spec.podCIDRs, and an annotation with the ranges of the whole
-// cluster. A range never changes, unless its node asks for more pods than it has addresses:
-// then it grows in place as far as its neighbours are free, so all pods keep their addresses.
-// The controller remembers what it last saw or assigned, so that a new node costs little among thousands.
+// It sets the node's spec.podCIDRs and an annotation with the cluster CIDRs. A pod CIDR changes only if its node asks
+// for more pods than it has addresses: it then grows in place as far as the adjacent ranges are free, so pods keep
+// their addresses.
+//
+// The controller caches the allocations it has seen or made, so adding a node stays cheap with thousands of nodes.
 package noderange
 
 import (
@@ -29,12 +30,11 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Annotation is set on nodes. Its value is the prefix that contains the pod addresses of all nodes, or two of them,
-// separated by a comma.
+// Annotation is the node annotation that holds the cluster CIDR, or two comma-separated CIDRs for dual-stack.
 const Annotation = "proa.dev/cluster-cidr"
 
-// PodsAnnotation is set by a node on itself. Its value is how many pods the node wants addresses for. Nodes
-// without it get a range of the usual size.
+// PodsAnnotation is set by a node on itself to the number of pods it needs addresses for. Nodes without it get a pod
+// CIDR of the default size.
 const PodsAnnotation = "proa.dev/max-pods"
 
 // Config has the ranges of each IP family, the primary one first.
@@ -42,8 +42,8 @@ type Config []Family
 
 // Family has the ranges of one IP family.
 type Family struct {
-	Cluster  netip.Prefix       // the range of the whole cluster
-	Bits     func(pods int) int // prefix length of the range of a node with so many pods; the usual one for 0
+	Cluster  netip.Prefix       // the cluster CIDR
+	Bits     func(pods int) int // prefix length for a node with this many pods; 0 gives the default
 	Reserved netip.Prefix       // the server's own range, which is reserved even if its node does not exist
 }
 
@@ -53,20 +53,21 @@ type controller struct {
 	nodes    corelisters.NodeLister
 	loop     *reconcile.Loop
 	held     map[string]held // by the name of the node; nil before the first reconciliation
-	// taken has the reserved ranges and those in held. It is kept in order, because the search for a free range sorts it.
+	// taken holds the reserved ranges and those in held. It is kept sorted, which makes the sort in each search for a
+	// free range cheap.
 	taken []netip.Prefix
 	// waiting has the names of the nodes for which no range was left, or only a smaller one than they need.
 	waiting sets.Set[string]
-	full    bool // no range is left, which has been logged
+	full    bool // the cluster CIDR is exhausted, and that has been logged
 	// last is the most recent assignment. The search starts after it, so that the range of a deleted node is
 	// reused as late as possible.
 	last []netip.Prefix // by family
 }
 
-// held is what a node has. Every change of a node gets here, so that all nodes are known.
+// held is a node's allocation. Every node change is reconciled, so every node has one.
 type held struct {
 	node   types.UID
-	texts  []string // as the node has them
+	texts  []string // the node's spec.podCIDRs
 	shares []netip.Prefix
 	isNew  bool // just assigned, and perhaps not in the cache yet
 }
@@ -91,7 +92,8 @@ func New(client kubernetes.Interface, factory informer.Factory, c Config) (*reco
 	return n.loop, n.loop.Watch(nodes.Informer(), nil)
 }
 
-// reconcile looks at the other nodes only if the node needs addresses, because every status update of every node gets here.
+// reconcile assigns or grows a node's pod CIDRs. It runs for every node status update, so it considers other nodes only
+// if this one needs addresses.
 func (n *controller) reconcile(ctx context.Context, name string) error {
 	if n.held == nil {
 		all, err := n.nodes.List(labels.Everything())
@@ -114,7 +116,7 @@ func (n *controller) reconcile(ctx context.Context, name string) error {
 	h := n.held[name]
 	same := h.node == node.UID && slices.Equal(node.Spec.PodCIDRs, h.texts)
 	if h.node == node.UID && h.isNew && !same {
-		return nil // the cache is late
+		return nil // the informer cache is stale
 	}
 	if h.isNew || !same {
 		n.hold(name, heldBy(node))
@@ -133,7 +135,7 @@ func (n *controller) reconcile(ctx context.Context, name string) error {
 	return n.grow(ctx, node, pods)
 }
 
-// release forgets a deleted node. Its range may be what others wait for.
+// release frees the ranges of a deleted node and requeues the nodes that are waiting for one.
 func (n *controller) release(name string) {
 	n.hold(name, held{})
 	delete(n.held, name)
@@ -144,7 +146,7 @@ func (n *controller) release(name string) {
 	n.full = false
 }
 
-// hold replaces what a node has.
+// hold replaces a node's allocation.
 func (n *controller) hold(name string, h held) {
 	for _, share := range n.held[name].shares {
 		at, _ := slices.BinarySearchFunc(n.taken, share, netip.Prefix.Compare)

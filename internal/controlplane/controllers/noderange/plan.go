@@ -9,11 +9,11 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// room is how many bits shorter the prefix of the free block is in which a new node's range begins, as long as
-// there are such blocks. So a node can later have four times the usual addresses.
+// room is the headroom, in prefix bits, left after a new node's range while large enough free blocks exist. It lets the
+// range later grow to four times the default size.
 const room = 2
 
-// newRange returns a free range for a node with so many pods, or a smaller one if that is all there is. The
+// newRange returns a free range for a node with the given number of pods, or a smaller one if none is large enough. The
 // search starts after last.
 func (f Family) newRange(pods int, last netip.Prefix, taken []netip.Prefix) (netip.Prefix, bool) {
 	usual, wanted := f.Bits(0), f.Bits(pods)
@@ -25,8 +25,8 @@ func (f Family) newRange(pods int, last netip.Prefix, taken []netip.Prefix) (net
 	return netip.Prefix{}, false
 }
 
-// Grown returns the range that a node with so many pods can have in place of old: one that begins with the same
-// address and overlaps none of taken, which may contain old. It returns old if there is no larger one.
+// Grown returns old enlarged to fit the given number of pods, as far as possible. The result starts at the same address
+// and overlaps nothing in taken except old itself. If old cannot grow, it is returned unchanged.
 func (f Family) Grown(old netip.Prefix, pods int, taken []netip.Prefix) netip.Prefix {
 	for bits := f.Bits(pods); bits < old.Bits() && f.Cluster.Contains(old.Addr()); bits++ {
 		larger := netip.PrefixFrom(old.Addr(), bits)
@@ -54,10 +54,10 @@ func nextRange(whole netip.Prefix, bits int, last netip.Prefix, taken []netip.Pr
 	return nthRange(whole, bits, share), true
 }
 
-// span has the indexes of the first and the last of consecutive shares.
+// span is an inclusive range of subnet indexes.
 type span struct{ first, last uint64 }
 
-// usedShares returns the shares of whole that overlap the taken ranges, sorted by their first index.
+// usedShares returns the subnets of whole that overlap the taken ranges, sorted by their first index.
 func usedShares(whole netip.Prefix, bits int, taken []netip.Prefix) []span {
 	used := make([]span, 0, len(taken))
 	for _, t := range taken {
@@ -74,7 +74,7 @@ func usedShares(whole netip.Prefix, bits int, taken []netip.Prefix) []span {
 	return used
 }
 
-// firstFree returns the first index from the given one on that is in none of the sorted spans.
+// firstFree returns the lowest index at or after from that is in none of the sorted spans.
 func firstFree(used []span, from uint64) uint64 {
 	for _, s := range used {
 		if s.first > from {

@@ -16,7 +16,7 @@ const (
 	preResize = "volume.alpha.kubernetes.io/pre-resize-capacity"
 )
 
-// event is to be recorded for one of the two objects.
+// event is an event to record on the volume or the claim.
 type event struct {
 	ofVolume bool
 	kind     string
@@ -24,7 +24,7 @@ type event struct {
 	message  string
 }
 
-// outcome has both objects as they should be. It is nil for an object that does not change.
+// outcome holds the desired state of a volume and a claim. A nil object is left unchanged.
 type outcome struct {
 	volume *v1.PersistentVolume
 	claim  *v1.PersistentVolumeClaim
@@ -67,8 +67,8 @@ func annotateOnce(annotations *map[string]string, name string) {
 	(*annotations)[name] = yes
 }
 
-// copyToClaimStatus sets the claim's status from the volume. The size and the attributes class are set only when
-// the claim becomes Bound. Later, those who resize and modify the volume update them.
+// copyToClaimStatus sets the claim's status from the volume. The size and the attributes class are set only when the
+// claim becomes Bound. Later, the volume resizer and modifier update them.
 func copyToClaimStatus(c *v1.PersistentVolumeClaim, v *v1.PersistentVolume) {
 	c.Status.AccessModes = v.Spec.AccessModes
 	if c.Status.Phase == v1.ClaimBound {
@@ -94,8 +94,8 @@ func withoutVolume(claim *v1.PersistentVolumeClaim, phase v1.PersistentVolumeCla
 	return c
 }
 
-// unbind removes a binding that another volume has won. If a user has written claimRef, the volume stays reserved
-// for that claim.
+// unbind clears the binding of a volume whose claim was bound to another volume. If a user set claimRef, the volume
+// stays reserved for that claim.
 func unbind(volume *v1.PersistentVolume) *v1.PersistentVolume {
 	v := volume.DeepCopy()
 	if _, byController := v.Annotations[storagehelpers.AnnBoundByController]; byController {

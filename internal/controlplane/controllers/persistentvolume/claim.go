@@ -13,7 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// claimView has everything that concerns a claim.
+// claimView is the input of planClaim.
 type claimView struct {
 	claim *v1.PersistentVolumeClaim
 	// class is the claim's storage class, or nil if it has none or the class does not exist.
@@ -28,7 +28,7 @@ type claimView struct {
 	waiting []string
 }
 
-// planClaim decides about a claim.
+// planClaim computes the desired state of a claim and its volume.
 func planClaim(view claimView) (outcome, error) {
 	_, complete := view.claim.Annotations[storagehelpers.AnnBindCompleted]
 	switch {
@@ -64,7 +64,7 @@ func lost(claim *v1.PersistentVolumeClaim, reason, message string) (o outcome) {
 	return o
 }
 
-// planRequested decides about a claim that names its volume.
+// planRequested handles an unbound claim that sets spec.volumeName.
 func planRequested(view claimView) (outcome, error) {
 	claim, volume := view.claim, view.volume
 	pending := outcome{claim: withoutVolume(claim, v1.ClaimPending)}
@@ -104,7 +104,7 @@ func satisfies(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) err
 	return nil
 }
 
-// planUnbound decides about a claim that accepts any suitable volume.
+// planUnbound handles a claim that accepts any suitable volume.
 func planUnbound(view claimView) (outcome, error) {
 	claim := view.claim
 	waits := view.class != nil && ptr.Deref(view.class.VolumeBindingMode, storagev1.VolumeBindingImmediate) == storagev1.VolumeBindingWaitForFirstConsumer

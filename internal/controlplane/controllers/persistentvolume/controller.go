@@ -31,8 +31,8 @@ const Component = "persistentvolume-controller"
 // volumePrefix marks the keys of volumes. Keys without it are those of claims.
 const volumePrefix = "volume|"
 
-// retryDelay is the time after which a claim without a volume is reconciled without an event, so that the event
-// about what it waits for does not expire.
+// retryDelay is the requeue delay for a pending claim. It refreshes the event that explains the wait before that event
+// expires.
 const retryDelay = 15 * time.Minute
 
 type controller struct {
@@ -43,7 +43,7 @@ type controller struct {
 	pods     cache.Indexer
 	index    indexes
 	recorder record.EventRecorder
-	// The caches are combined with the controller's own latest writes.
+	// These overlay the controller's own latest writes on the informer caches.
 	latestClaims  reconcile.LastWritten[*v1.PersistentVolumeClaim]
 	latestVolumes reconcile.LastWritten[*v1.PersistentVolume]
 }
@@ -84,7 +84,7 @@ func (c *controller) claimChanged(o any) []string {
 	return append(c.index.volumesOf(key), key)
 }
 
-// volumeChanged returns the volume, the claims that refer to it, and those that it may suit.
+// volumeChanged returns the volume, the claims that refer to it, and those that it may satisfy.
 func (c *controller) volumeChanged(o any) []string {
 	volume := o.(*v1.PersistentVolume)
 	keys := append(c.index.claimsOf(volume.Name), volumePrefix+volume.Name)
@@ -179,7 +179,7 @@ func (c *controller) candidatesFor(claim *v1.PersistentVolumeClaim) ([]*v1.Persi
 	return []*v1.PersistentVolume{volume}, err
 }
 
-// newClaimView gathers everything that concerns a claim.
+// newClaimView collects the state that planClaim needs.
 func (c *controller) newClaimView(claim *v1.PersistentVolumeClaim) (claimView, error) {
 	view := claimView{claim: claim}
 	volumes, err := c.candidatesFor(claim)

@@ -16,7 +16,7 @@ const (
 	byClaim   = "binder/claim"   // volumes by the claim that they name
 )
 
-// indexes find the objects to reconcile after a change of another one.
+// indexes map a changed object to the related objects to reconcile.
 type indexes struct {
 	claims, volumes cache.Indexer
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 )
 
-// planVolume decides about a volume. claim is the one that claimRef refers to by name and UID, or nil if it was
-// deleted.
+// planVolume computes the desired state of a volume. claim is the one that claimRef refers to by name and UID, or nil
+// if it was deleted.
 func planVolume(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) outcome {
 	ref := volume.Spec.ClaimRef
 	switch {
@@ -24,7 +24,7 @@ func planVolume(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) ou
 	case claim.Spec.VolumeName == "":
 		return completeBinding(volume, claim)
 	case isDynamic(volume) && volume.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimDelete:
-		return release(volume) // provisioned for the claim, which has got another volume since
+		return release(volume) // provisioned for a claim that has since been bound to another volume
 	}
 	return outcome{volume: unbind(volume)}
 }
@@ -59,8 +59,8 @@ func completeBinding(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClai
 	return o
 }
 
-// release decides about a volume whose claim was deleted. The volume's provisioner deletes the data when it sees
-// the phase.
+// release applies the reclaim policy to a volume whose claim was deleted. The volume's provisioner deletes the data
+// when it sees the phase.
 func release(volume *v1.PersistentVolume) outcome {
 	o := outcome{}
 	v := volume

@@ -18,21 +18,21 @@ const burstBytes = 4 << 20
 // Burst returns how many pods of an encoded size one reconciliation may create. The events of these pods trigger the next.
 func Burst(podBytes int) int { return min(max(burstBytes/max(podBytes, 1), 1), MaxBurst) }
 
-// backlog limits the pods of one owner that do not run. Nodes limit the running pods, but nothing else keeps a workload
-// with millions of replicas from filling memory and etcd with the others. A workload of any size still gets all its pods,
-// as fast as they start.
+// backlog limits how many non-running pods one owner may have. Node capacity bounds running pods, but nothing else
+// stops a workload with millions of replicas from filling memory and etcd with pending ones. A workload of any size
+// still gets all its pods, as fast as they start.
 type backlog struct {
 	pending      int
 	pendingBytes int // encoded size of the pending pods
-	failed       int // 0 for no limit: the pod garbage collector has one for the cluster
+	failed       int // 0 means no limit; the pod garbage collector enforces a cluster-wide one
 	cause        string
 }
 
 // minPending is the number of pending pods that an owner may always have.
 const minPending = 5
 
-// pressureShare is the percentage of the server's heap limit from which on backlogs shrink. It is below memory.Short, so that
-// they stop growing before the API server rejects watches.
+// pressureShare is the percentage of the server's heap limit above which backlogs shrink. It is below memory.Short, so
+// that they stop growing before the API server rejects watches.
 const pressureShare = 50
 
 var (
@@ -51,7 +51,8 @@ func currentBacklog() backlog {
 	return shortBacklog
 }
 
-// room returns how many pods of an encoded size an owner of the existing pods may create. If none, the error says why.
+// room returns how many more pods of size podBytes the owner of existing may create. If none, it returns an error with
+// the reason.
 func (b backlog) room(existing []*v1.Pod, podBytes int) (int, error) {
 	pending, failed := 0, 0
 	for _, p := range existing {
@@ -75,8 +76,9 @@ func (b backlog) room(existing []*v1.Pod, podBytes int) (int, error) {
 	return limit - pending, nil
 }
 
-// CreateBatch calls create for up to n pods of an encoded size, as SlowStart does, within Burst and the owner's backlog. If
-// the backlog is full, it records an event and returns an error. existing are the owner's pods in all phases.
+// CreateBatch calls create for up to n pods of encoded size podBytes, using SlowStart and limited by Burst and the
+// owner's backlog. If the backlog is full, it records an event and returns an error. existing holds the owner's pods in
+// all phases.
 func (c *Control) CreateBatch(ctx context.Context, owner Owner, existing []*v1.Pod, podBytes, n int, create func(i int) error) (made int, err error) {
 	if n == 0 {
 		return 0, nil

@@ -6,8 +6,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// maxBatch is how many writes a worker has under way at most, which is enough to keep the API server busy. More would only wait
-// there, and make all others wait with them.
+// maxBatch limits a worker's in-flight writes. It is enough to saturate the API server; more would only queue there and
+// delay other clients.
 const maxBatch = 16
 
 // SlowStart calls do n times, in parallel batches of 1, 2, 4, … maxBatch calls. It stops after a batch with an error,

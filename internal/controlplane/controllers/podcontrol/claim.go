@@ -5,14 +5,14 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// Claims sorts objects by their relation to an owner.
+// Claims groups objects by their relation to an owner.
 type Claims[T metav1.Object] struct {
 	Owned   []T
 	Adopt   []T // orphans that match the owner's selector
 	Release []T // owned objects that no longer match it
 }
 
-// Classify sorts objects by their relation to an owner. An owner that is being deleted neither adopts nor releases
+// Classify groups objects by their relation to an owner. An owner that is being deleted neither adopts nor releases
 // objects. Objects that are being deleted are not adopted.
 func Classify[T metav1.Object](owner metav1.Object, matches func(T) bool, objects []T) Claims[T] {
 	var c Claims[T]

@@ -35,11 +35,11 @@ type Control struct {
 	recorder record.EventRecorder
 	pods     Controlled[*v1.Pod]
 	recent   *reconcile.RecentWrites[*v1.Pod]
-	refused  *utilcache.LRUExpireCache // by UID, the owners whose namespace is being deleted
+	refused  *utilcache.LRUExpireCache // UIDs of owners whose namespace is terminating
 }
 
-// A namespace loses its pods before their owners, each of which would try to replace all of its pods after every deletion.
-// A refusal holds for refusalPeriod, and is remembered for at most maxRefusals owners.
+// A terminating namespace's pods are deleted before their owners, which would try to recreate all of them after every
+// deletion. A rejected create is therefore cached for refusalPeriod, for at most maxRefusals owners.
 const refusalPeriod, maxRefusals = time.Second, 1024
 
 // New returns a Control for owners of the given kind.
@@ -88,7 +88,7 @@ func (c *Control) Create(ctx context.Context, owner Owner, pod *v1.Pod) error {
 	return err
 }
 
-// CreateWithoutEvent returns nil for a namespace that is being deleted.
+// CreateWithoutEvent creates a pod without recording an event. It returns nil, nil if the namespace is terminating.
 func (c *Control) CreateWithoutEvent(ctx context.Context, owner Owner, pod *v1.Pod) (*v1.Pod, error) {
 	if _, refused := c.refused.Get(owner.GetUID()); refused {
 		return nil, nil
@@ -120,10 +120,10 @@ func (c *Control) Delete(ctx context.Context, owner Owner, pod *v1.Pod) error {
 	return nil
 }
 
-// DeleteWithoutEvent reports in deleted whether the pod still existed.
+// DeleteWithoutEvent deletes a pod without recording an event. deleted reports whether the pod still existed.
 func (c *Control) DeleteWithoutEvent(ctx context.Context, owner Owner, pod *v1.Pod) (deleted bool, err error) {
 	err = c.client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(pod.UID))})
-	gone := apierrors.IsNotFound(err) || apierrors.IsConflict(err) // a conflict means that the name belongs to another pod by now
+	gone := apierrors.IsNotFound(err) || apierrors.IsConflict(err) // a conflict means that the name now belongs to another pod
 	if err != nil && !gone {
 		return false, err
 	}
@@ -154,7 +154,7 @@ func (c *Control) Claim(ctx context.Context, owner metav1.Object, matches func(*
 	return claims.Owned, errors.Join(failed...)
 }
 
-// OwnedPods returns the pods of an owner, after adopting and releasing some. See PodsOf and Claim.
+// OwnedPods adopts and releases pods, and returns those that belong to the owner. See PodsOf and Claim.
 func (c *Control) OwnedPods(ctx context.Context, owner metav1.Object, matches func(*v1.Pod) bool, getLive func(context.Context) (metav1.Object, error), finalizers ...string) ([]*v1.Pod, error) {
 	all, err := c.PodsOf(owner, true)
 	if err != nil {
@@ -216,7 +216,7 @@ func mustEncode(v any) []byte {
 }
 
 func ignoreNotFound(err error) error {
-	if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) { // invalid: the UID differs, since the object was created again
+	if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) { // Invalid means a UID mismatch: the object was recreated
 		return nil
 	}
 	return err

@@ -25,7 +25,7 @@ func orphansOf(namespace string) string { return "orphan/" + namespace }
 // Controlled finds objects in a cache by their controller.
 type Controlled[T metav1.Object] struct{ find func(key string) []T }
 
-// NewControlled adds the index to the informer, unless another controller has.
+// NewControlled adds the index to the informer, unless another controller already added it.
 func NewControlled[T metav1.Object](objects cache.SharedIndexInformer) (Controlled[T], error) {
 	find, err := informer.Index(objects, byController, controllerOf[T])
 	return Controlled[T]{find}, err
@@ -34,10 +34,10 @@ func NewControlled[T metav1.Object](objects cache.SharedIndexInformer) (Controll
 // By returns the objects that an owner controls.
 func (c Controlled[T]) By(owner types.UID) []T { return c.find(string(owner)) }
 
-// ByOrNone returns the objects that an owner controls, and those in its namespace that have no controller. An object that the owner
-// adopts meanwhile is never missing: the owner would make another one in its place.
+// ByOrNone returns the objects that an owner controls, plus the orphans in its namespace. It never misses an object
+// that is adopted concurrently, which would make the owner create a duplicate.
 func (c Controlled[T]) ByOrNone(owner metav1.Object) []T {
-	orphans := c.find(orphansOf(owner.GetNamespace())) // read first, since objects go from here to the others
+	orphans := c.find(orphansOf(owner.GetNamespace())) // read first, because adoption moves objects from orphans to owned
 	own := c.By(owner.GetUID())
 	if len(orphans) == 0 {
 		return own

@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// Evict deletes a pod, after its DisruptionTarget condition says why. at is the time of that condition. It is no error
-// if the pod is gone.
+// Evict sets a pod's DisruptionTarget condition, with transition time at, and then deletes the pod. It returns nil if
+// the pod is already gone.
 func Evict(ctx context.Context, client kubernetes.Interface, p *v1.Pod, reason, message string, at metav1.Time) error {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"uid": p.UID},
@@ -29,7 +29,7 @@ func Evict(ctx context.Context, client kubernetes.Interface, p *v1.Pod, reason, 
 		err = pods.Delete(ctx, p.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(p.UID))})
 	}
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-		return nil // the name belongs to another pod by now
+		return nil // the pod is gone, or its name now belongs to another pod
 	}
 	return err
 }

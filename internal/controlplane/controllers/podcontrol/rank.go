@@ -38,7 +38,7 @@ func SortForDeletion(pods, related []*v1.Pod, now time.Time) {
 	})
 }
 
-// trueFirst compares two booleans.
+// trueFirst orders true before false.
 func trueFirst(a, b bool) int {
 	switch {
 	case a == b:

@@ -37,7 +37,8 @@ func NamePrefix(owner string) string {
 	return owner
 }
 
-// ComputeHash returns a short hash that can be part of a name. The collision count, if not nil, makes it differ.
+// ComputeHash returns a short hash of value that is safe to use in names. A non-nil collision count is included in the
+// hash.
 func ComputeHash(value any, collisions *int32) string {
 	h := fnv.New32a()
 	_ = json.NewEncoder(h).Encode(value) // neither encoding API types nor writing to a hash can fail

@@ -21,7 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// interval between two checks.
+// interval is the period between garbage collection passes.
 const interval = 20 * time.Second
 
 type collector struct {

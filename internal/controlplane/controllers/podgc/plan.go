@@ -22,8 +22,8 @@ type removal struct {
 	message    string // of the DisruptionTarget condition; "" keeps the condition that the pod has
 }
 
-// plan returns the pods to delete. missing has the time since which each missing node does not exist.
-// nodeNamed returns nil for such a node.
+// plan returns the pods to delete. missing maps each nonexistent node to when it was first found missing; nodeNamed
+// returns nil for such nodes.
 func plan(pods []*v1.Pod, missing map[string]time.Time, nodeNamed func(string) *v1.Node, now time.Time) []removal {
 	var removals []removal
 	var done []*v1.Pod
@@ -56,8 +56,8 @@ func awaitsNode(p *v1.Pod) bool {
 	return p.DeletionTimestamp != nil && !confirmed
 }
 
-// isOutOfService reports whether an operator has declared a node that is not ready to be shut down. The taint alone is not
-// enough: a ready node still runs its containers, and stops them itself.
+// isOutOfService reports whether a node is not ready and has the out-of-service taint. The taint alone is not enough: a
+// ready node still runs its containers and stops them itself.
 func isOutOfService(n *v1.Node) bool {
 	return n != nil &&
 		slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return t.Key == v1.TaintNodeOutOfService }) &&

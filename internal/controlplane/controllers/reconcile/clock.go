@@ -6,11 +6,11 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// minTick is the shortest period of a work queue's tickers. Its only faster one is for the metrics of keys that are
-// being worked on, which the library updates twice a second for each queue, also while the process is idle.
+// minTick is the minimum period of a work queue's tickers. It affects only the unfinished-work metrics, which client-go
+// otherwise updates twice a second per queue, even when the process is idle.
 const minTick = 10 * time.Second
 
-// queueClock is the real clock, with slower tickers. Delays of keys are exact.
+// queueClock is the real clock with ticker periods of at least minTick. Requeue delays are not affected.
 type queueClock struct{ clock.RealClock }
 
 func (c queueClock) NewTicker(d time.Duration) clock.Ticker {

@@ -6,8 +6,9 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// fairQueue serves namespaces in turn, and the keys of one namespace in their order of arrival. A key therefore waits for
-// one key of each other namespace, however many those have queued. The work queue serializes all calls.
+// fairQueue serves namespaces round-robin, and keys within a namespace in FIFO order. The next key of a namespace
+// therefore waits for at most one key of each other namespace, however many those have queued. The work queue
+// serializes all calls.
 type fairQueue struct {
 	namespaceOf func(key string) string
 	keys        map[string][]string // by namespace; never empty

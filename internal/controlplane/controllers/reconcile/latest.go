@@ -25,7 +25,7 @@ func (l *LastWritten[T]) Store(object T) {
 	l.written[object.GetUID()] = object
 }
 
-// Written stores what a write of an object returned, and returns the error of the write.
+// Written takes the results of a write, stores the object if the write succeeded, and returns err.
 func (l *LastWritten[T]) Written(object T, err error) error {
 	if err == nil {
 		l.Store(object)

@@ -8,9 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 )
 
-// RecentWrites adds a controller's latest writes to what its cache shows, so that no decision counts an object
-// twice or misses one because the watch lags behind. A created object is added until the cache has reached its
-// resource version. A deleted object counts as terminating until the cache shows its deletion.
+// RecentWrites overlays a controller's latest writes on its informer cache, so that no decision counts an object twice
+// or misses one because the watch lags behind. A created object is added until the cache has reached its resource
+// version. A deleted object counts as terminating until the cache shows its deletion.
 type RecentWrites[T metav1.Object] struct {
 	cacheVersion func() string
 	terminating  func(T) T // returns a copy with a deletion timestamp

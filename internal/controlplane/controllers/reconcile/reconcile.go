@@ -1,6 +1,6 @@
-// Package reconcile has the work queue loop that all controllers share. Changes of objects add keys to the queue.
-// One function reconciles the object of a key. Namespaces take turns. A key whose reconciliation fails or panics is
-// retried with an exponential backoff.
+// Package reconcile provides the work queue loop that all controllers share. Informer events add keys to the queue, and
+// one function reconciles each key. Namespaces are served round-robin. A key whose reconciliation fails or panics is
+// requeued with exponential backoff.
 package reconcile
 
 import (
@@ -65,8 +65,8 @@ type Loop struct {
 	sizes map[string]int // see SetSize
 }
 
-// New returns a loop with the given number of workers. The name is part of the log messages and of the work queue's
-// metrics, in which it should be the one that kube-controller-manager uses.
+// New returns a loop with the given number of workers. name appears in logs and work queue metrics, and should match
+// kube-controller-manager's queue name.
 func New(name string, workers int, do Func) *Loop {
 	limiter := workqueue.NewTypedItemExponentialFailureRateLimiter[string](minRetryDelay, maxRetryDelay)
 	order := newFairQueue()
@@ -88,16 +88,16 @@ func (l *Loop) Add(key string) { l.queue.Add(key) }
 // AddAfter queues a key after a delay.
 func (l *Loop) AddAfter(key string, d time.Duration) { l.queue.AddAfter(key, d) }
 
-// The size from which on changes of a key are combined, the delay per object, and the number of keys to remember.
+// Changes are batched for keys with at least largeSize objects, by delayPerObject per object. At most maxSizes such
+// keys are tracked.
 const (
 	largeSize      = 50
 	delayPerObject = 100 * time.Microsecond
 	maxSizes       = 10_000
 )
 
-// SetSize sets how many objects the reconciliation of a key looks at. After a change of one of them, the loop
-// waits in proportion to this number, and combines the changes in the meantime. Otherwise the cost of starting n pods
-// would grow with the square of n.
+// SetSize records how many objects the reconciliation of key examines. When one of them changes, the loop delays the
+// key in proportion to that number, which batches further changes. Otherwise starting n pods would cost O(n²).
 func (l *Loop) SetSize(key string, objects int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,8 +157,8 @@ func (l *Loop) WatchChanges(informer cache.SharedIndexInformer, keys func(old, c
 	return nil
 }
 
-// WatchOwners is like Watch with the keys of the objects themselves, for a controller that remembers something of
-// each. It calls the functions with the UID of a deleted object.
+// WatchOwners is like Watch with nil keys, for controllers that keep per-object state. It calls each forget function
+// with the UID of a deleted object.
 func (l *Loop) WatchOwners(informer cache.SharedIndexInformer, forget ...func(types.UID)) error {
 	return l.WatchChanges(informer, func(old, current any) []string {
 		if current != nil {
@@ -187,7 +187,7 @@ func ownKey(o any) []string {
 	return []string{key}
 }
 
-// Run processes keys until ctx ends, and returns after all workers have finished.
+// Run processes keys until ctx is canceled, and returns after all workers have finished.
 func (l *Loop) Run(ctx context.Context) error {
 	unhook := context.AfterFunc(ctx, l.queue.ShutDown)
 	defer unhook()
@@ -217,7 +217,7 @@ func (l *Loop) processNext(ctx context.Context) bool {
 	switch err := contain.Run(l.Name, key, func() error { return l.reconcile(ctx, key) }); {
 	case err == nil:
 		l.queue.Forget(key)
-	case apierrors.IsConflict(err): // an outdated cache, which is no failure worth a log entry
+	case apierrors.IsConflict(err): // a stale informer cache; not worth logging
 		l.queue.AddRateLimited(key)
 	case ctx.Err() == nil:
 		slog.Warn("Reconciling failed", "controller", l.Name, "key", key, "err", err)

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 )
 
-// API gives access to one of the two kinds.
+// API abstracts over ReplicaSets and ReplicationControllers.
 type API interface {
 	// Get returns the object from the cache, or a NotFound error.
 	Get(namespace, name string) (Set, error)

@@ -24,7 +24,7 @@ type claimController struct {
 	claims resourcelisters.ResourceClaimLister
 }
 
-// Claims returns the controller that takes devices back.
+// Claims returns the controller that deallocates unused ResourceClaims.
 func Claims(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
 	pods, claims := informer.Pods(factory), informer.ResourceClaims(factory)
 	c := &claimController{client: client, pods: pods.Lister(), claims: claims.Lister()}
@@ -88,7 +88,7 @@ func (c *claimController) reconcile(ctx context.Context, claim *resourceapi.Reso
 	return client.Delete(ctx, claim.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(claim.UID))})
 }
 
-// remainingUsers returns the consumers of a claim without pods that are done or gone.
+// remainingUsers returns the consumers of a claim, excluding pods that are terminated or deleted.
 func (c *claimController) remainingUsers(ctx context.Context, claim *resourceapi.ResourceClaim) (users []resourceapi.ResourceClaimConsumerReference, err error) {
 	for _, u := range claim.Status.ReservedFor {
 		done := false
@@ -104,7 +104,8 @@ func (c *claimController) remainingUsers(ctx context.Context, claim *resourceapi
 	return users, nil
 }
 
-// podDone asks the API server about a pod that the cache does not have: it may be newer than the cache.
+// podDone reports whether a consumer pod is terminated or deleted. On a cache miss it queries the API server, because
+// the pod may be newer than the cache.
 func (c *claimController) podDone(ctx context.Context, namespace string, u resourceapi.ResourceClaimConsumerReference) (bool, error) {
 	p, err := c.pods.Pods(namespace).Get(u.Name)
 	if apierrors.IsNotFound(err) {

@@ -1,7 +1,6 @@
-// Package resourceclaim has the two controllers of ResourceClaims, by which pods ask for devices.
-// The scheduler allocates them.
+// Package resourceclaim contains the two controllers for ResourceClaims, through which pods request devices. The
+// scheduler allocates the claims.
 //
-//	pods.go    creates the claims of pods that name a template, and writes their names to the pod's status
-//	claims.go  takes devices back when no pod uses a claim any more, and deletes claims that
-//	           were created for a pod that has ended
+//	pods.go    creates claims from the templates that pods reference, and records their names in the pod status
+//	claims.go  deallocates claims that no pod uses, and deletes claims generated for a terminated pod
 package resourceclaim

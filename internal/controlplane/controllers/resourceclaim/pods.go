@@ -122,7 +122,7 @@ func (c *podController) reconcile(ctx context.Context, p *v1.Pod) error {
 	if !needsClaims(p) {
 		return nil
 	}
-	names := map[string]string{} // of claims that the pod's status lacks
+	names := map[string]string{} // claim names missing from the pod's status
 	for i := range p.Spec.ResourceClaims {
 		reference := &p.Spec.ResourceClaims[i]
 		claim, err := c.ensureClaim(ctx, p, reference)
@@ -181,7 +181,7 @@ func (c *podController) ensureClaim(ctx context.Context, p *v1.Pod, reference *v
 	return claim, nil
 }
 
-// claimFor returns the claim that a template describes, as the pod's own.
+// claimFor returns a claim generated from template and owned by the pod.
 func claimFor(p *v1.Pod, reference string, template *resourceapi.ResourceClaimTemplate) *resourceapi.ResourceClaim {
 	annotations := maps.Clone(template.Spec.Annotations)
 	if annotations == nil {
@@ -199,7 +199,8 @@ func claimFor(p *v1.Pod, reference string, template *resourceapi.ResourceClaimTe
 	}
 }
 
-// baseName returns the beginning of a claim's name. Of long names it has a part each, in proportion to their lengths.
+// baseName returns the generateName prefix of a claim. If it is too long, both parts are truncated in proportion to
+// their lengths.
 func baseName(pod, reference string) string {
 	name := pod + "-" + reference + "-"
 	if len(name) <= maxBaseName {
@@ -225,7 +226,7 @@ func (c *podController) publish(ctx context.Context, p *v1.Pod, names map[string
 	return err
 }
 
-// reserve reserves allocated claims for a pod that was put on its node by another program than the scheduler.
+// reserve reserves allocated claims for a pod that was bound to a node without going through the scheduler.
 func (c *podController) reserve(ctx context.Context, p *v1.Pod) error {
 	if p.Spec.NodeName == "" {
 		return nil
@@ -233,7 +234,7 @@ func (c *podController) reserve(ctx context.Context, p *v1.Pod) error {
 	for i := range p.Spec.ResourceClaims {
 		name, _, err := library.Name(p, &p.Spec.ResourceClaims[i])
 		if err != nil || name == nil {
-			continue // the pod's next change shows the name
+			continue // the pod is requeued once its status has the name
 		}
 		claim, err := c.claims.ResourceClaims(p.Namespace).Get(*name)
 		if err != nil || claim.Status.Allocation == nil || library.IsReservedForPod(p, claim, false) || !library.CanBeReserved(claim) {

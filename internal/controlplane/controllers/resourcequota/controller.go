@@ -1,6 +1,6 @@
-// Package resourcequota updates the status of ResourceQuotas. Admission adds new objects to the usage and rejects
-// those that exceed it. This controller recalculates the usage when objects are deleted or use less, and when
-// admission has added an object that may not have been stored after all, for example because one of its name exists.
+// Package resourcequota updates the status of ResourceQuotas. Admission adds new objects to the usage and rejects those
+// that would exceed the quota. This controller recalculates the usage when objects are deleted or shrink, and after
+// admission has charged an object that may never have been stored, for example because its name was taken.
 package resourcequota
 
 import (
@@ -32,20 +32,21 @@ import (
 	"github.com/proa-project/proa/internal/kube/quota"
 )
 
-// The usage is recalculated after these times, because there are no events for resources without an informer.
+// Periodic recalculation intervals. The shorter one applies to quotas that count a resource without an informer, which
+// produces no events.
 const (
 	resync          = 5 * time.Minute
 	resyncUnwatched = 10 * time.Second
 )
 
-// settling is the time after which an object that admission has added to the usage is in the caches.
+// settling is how long an object charged by admission may take to reach the informer caches.
 const settling = time.Second
 
-// unknownToAdmission is the time after which admission surely counts new objects for a quota that is new or has new
-// limits. Until then the controller counts them.
+// unknownToAdmission is how long admission may take to see a new quota or new limits. Until then, the controller counts
+// new objects itself.
 const unknownToAdmission = 10 * time.Second
 
-// Config has what the controller needs.
+// Config holds the controller's dependencies.
 type Config struct {
 	Client    kubernetes.Interface
 	Metadata  metadata.Interface
@@ -107,12 +108,12 @@ func New(config Config) (*reconcile.Loop, error) {
 	return c.loop, errors.Join(failed...)
 }
 
-// atOnce returns keys for quotas that do not wait until their usage has settled.
+// atOnce wraps keys so that the returned quotas are recalculated without the settling delay.
 func (c *controller) atOnce(keys func(old, current any) []string) func(old, current any) []string {
 	return func(old, current any) []string { return c.ask(keys(old, current)) }
 }
 
-// ask notes that quotas are to be recalculated at once, and returns their keys.
+// ask marks quotas for immediate recalculation and returns their keys.
 func (c *controller) ask(quotas []string) []string {
 	for _, key := range quotas {
 		c.asked.Store(key, true)
@@ -120,7 +121,7 @@ func (c *controller) ask(quotas []string) []string {
 	return quotas
 }
 
-// limitsChanged is quotaChanged, and remembers when that was.
+// limitsChanged calls quotaChanged and records the time of the change.
 func (c *controller) limitsChanged(old, current any) []string {
 	changed := quotaChanged(old, current)
 	for _, key := range changed {
@@ -129,7 +130,7 @@ func (c *controller) limitsChanged(old, current any) []string {
 	return changed
 }
 
-// usageRose has a quota recalculated some time after admission has added to its usage.
+// usageRose requeues a quota with the settling delay after admission has increased its usage.
 func (c *controller) usageRose(old, current any) []string {
 	q, exists := current.(*v1.ResourceQuota)
 	before, existed := old.(*v1.ResourceQuota)
@@ -144,7 +145,7 @@ func (c *controller) usageRose(old, current any) []string {
 	return nil
 }
 
-// unsettled returns how long a recalculation has to wait, since it would miss objects that are just being stored.
+// unsettled returns how long a recalculation must wait so that it does not miss objects that are still being stored.
 func (c *controller) unsettled(key string) time.Duration {
 	if _, asked := c.asked.LoadAndDelete(key); asked {
 		return 0

@@ -62,7 +62,7 @@ func (s *Store) Keys(old, current any) (keys []string) {
 // Forget removes what is stored about a deleted owner.
 func (s *Store) Forget(owner types.UID) { s.recent.Forget(owner) }
 
-// History returns the revisions of an owner, after adopting and releasing some.
+// History adopts and releases revisions, and returns those that belong to the owner.
 func (s *Store) History(ctx context.Context, owner metav1.Object, selector labels.Selector, getLive func(context.Context) (metav1.Object, error)) ([]*appsv1.ControllerRevision, error) {
 	all, err := s.recent.List(owner.GetUID(), func() ([]*appsv1.ControllerRevision, error) {
 		return s.revisions.ByOrNone(owner), nil
@@ -98,8 +98,8 @@ func (s *Store) patch(ctx context.Context, r *appsv1.ControllerRevision, body []
 	return err
 }
 
-// Sync returns the revision of a template, and all others, after adopting and releasing some. collisions is the new
-// value of the owner's collision count. In a namespace that is being deleted, current is nil.
+// Sync returns the revision of a template, and all others, after adopting and releasing revisions as History does.
+// collisions is the new value of the owner's collision count. In a namespace that is being deleted, current is nil.
 func (s *Store) Sync(ctx context.Context, owner metav1.Object, selector labels.Selector, template *v1.PodTemplateSpec, collisionCount *int32, getLive func(context.Context) (metav1.Object, error)) (current *appsv1.ControllerRevision, others []*appsv1.ControllerRevision, collisions int32, err error) {
 	history, err := s.History(ctx, owner, selector, getLive)
 	if err != nil {

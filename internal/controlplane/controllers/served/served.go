@@ -1,4 +1,4 @@
-// Package served finds out in which version the API server prefers to serve a resource.
+// Package served discovers the API server's preferred version of a resource.
 package served
 
 import (
@@ -6,7 +6,7 @@ import (
 	"k8s.io/client-go/discovery"
 )
 
-// Version returns the preferred version of a resource, and whether its objects are in namespaces. It is empty if the
+// Version returns the preferred version of a resource, and whether it is namespaced. The version is empty if the
 // resource is not served.
 func Version(d discovery.ServerResourcesInterface, r schema.GroupResource) (_ schema.GroupVersionResource, namespaced bool, _ error) {
 	lists, err := d.ServerPreferredResources()

@@ -15,7 +15,7 @@ import (
 
 const name = "default"
 
-// New returns a controller that watches namespaces and service accounts. It creates a deleted account again.
+// New returns a controller that watches namespaces and service accounts. It recreates the account if it is deleted.
 func New(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
 	namespaces, accounts := informer.Namespaces(factory).Lister(), informer.ServiceAccounts(factory).Lister()
 	loop := reconcile.New("serviceaccount", 1, func(ctx context.Context, key string) error {

@@ -153,7 +153,7 @@ func (c *controller) reconcile(ctx context.Context, set *appsv1.StatefulSet) err
 	return errors.Join(failed, c.writeStatus(ctx, set, s.status))
 }
 
-// versionNamed returns the revision that pods had before the update.
+// versionNamed returns the named revision, or the update revision if it does not exist.
 func versionNamed(name string, update *appsv1.ControllerRevision, others []*appsv1.ControllerRevision) (version, error) {
 	found := update
 	for _, r := range others {

@@ -74,7 +74,7 @@ func claimName(set *appsv1.StatefulSet, template *v1.PersistentVolumeClaim, ordi
 	return fmt.Sprintf("%s-%s-%d", template.Name, set.Name, ordinal)
 }
 
-// claimOverhead stands for what a claim costs beyond its template: its metadata, its status and its volume.
+// claimOverhead estimates a claim's size beyond its template: metadata, status and the bound volume.
 const claimOverhead = 2 << 10
 
 // replicaBytes estimates the encoded size of one pod with its claims.

@@ -143,7 +143,7 @@ func (w *planner) updateStatus() {
 }
 
 // manage processes the pods in order: first those that should exist, then surplus ones, then those to update. With
-// OrderedReady, the first pod that is not as it should be ends the reconciliation.
+// OrderedReady, the first pod that is not in its desired state ends the reconciliation.
 func (w *planner) manage() {
 	if w.parallel() {
 		w.ensureAll()
@@ -199,8 +199,8 @@ func (w *planner) create(index int) {
 	}
 }
 
-// replaceIdle deletes an outdated pod that runs no container. It may never get ready, for example because of the
-// wrong image that the update corrects, and the update would wait for it.
+// replaceIdle deletes an outdated pod that has no running container. Such a pod may never become ready, for example
+// because of a bad image that the update fixes, and would block the update.
 func (w *planner) replaceIdle(p *v1.Pod) {
 	if w.old(p) && !runsContainer(p) {
 		w.deleteOutdated(p)
@@ -217,7 +217,7 @@ func runsContainer(p *v1.Pod) bool {
 // ensureRunning replaces or repairs a pod if necessary. ok is false if later pods have to wait for it.
 func (w *planner) ensureRunning(p *v1.Pod) (ok bool) {
 	switch {
-	case podcontrol.IsTerminal(p): // created again after its deletion
+	case podcontrol.IsTerminal(p): // recreated once it is deleted
 		w.remove(p)
 		return false
 	case p.Status.Phase == v1.PodPending && p.DeletionTimestamp == nil:
@@ -282,7 +282,7 @@ func (w *planner) rollingUpdate() {
 		}
 	}
 	from, _ := slices.BinarySearch(w.indexes, w.partition())
-	if w.parallel() { // deleting an unavailable pod costs nothing
+	if w.parallel() { // deleting an unavailable pod does not reduce availability
 		for _, i := range slices.Backward(w.indexes[from:]) {
 			if p := w.replicas[i]; w.old(p) && !w.available(p) {
 				w.deleteOutdated(p)

@@ -1,5 +1,5 @@
-// Package storagemigration carries out StorageVersionMigrations: it has the API server store all objects of a resource
-// again, in the current version and with the current encryption key.
+// Package storagemigration runs StorageVersionMigrations: it makes the API server rewrite every object of a resource in
+// the current storage version and with the current encryption key.
 package storagemigration
 
 import (
@@ -91,7 +91,7 @@ func finished(m *svmv1.StorageVersionMigration) bool {
 	return meta.IsStatusConditionTrue(m.Status.Conditions, string(svmv1.MigrationSucceeded)) || meta.IsStatusConditionTrue(m.Status.Conditions, string(svmv1.MigrationFailed))
 }
 
-// end reports the end of a migration; failure is nil if it has succeeded.
+// end marks a migration as failed, or as succeeded if failure is nil.
 func (c *controller) end(ctx context.Context, m *svmv1.StorageVersionMigration, failure error) (err error) {
 	if failure == nil {
 		_, err = c.report(ctx, m, svmv1.MigrationSucceeded, "StorageVersionMigrationSucceeded", "Migration completed")
@@ -108,8 +108,7 @@ func (c *controller) report(ctx context.Context, m *svmv1.StorageVersionMigratio
 	return c.client.StoragemigrationV1().StorageVersionMigrations().UpdateStatus(ctx, m, metav1.UpdateOptions{})
 }
 
-// storeAll has the API server write every object that is stored in another way than it would be now: it does so for a
-// patch that changes nothing.
+// storeAll sends a no-op patch for every object. The API server rewrites those whose stored encoding is out of date.
 func storeAll(ctx context.Context, objects metadata.Getter) error {
 	for next := ""; ; {
 		page, err := objects.List(ctx, metav1.ListOptions{Limit: pageSize, Continue: next})
@@ -139,7 +138,7 @@ func store(ctx context.Context, objects metadata.Getter, object *metav1.PartialO
 	return err
 }
 
-// isTransient reports whether another try may succeed.
+// isTransient reports whether a retry may succeed.
 func isTransient(err error) bool {
 	status := apierrors.APIStatus(nil)
 	return !errors.As(err, &status) || apierrors.IsServerTimeout(err) || apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err) ||

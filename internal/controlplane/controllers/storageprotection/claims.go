@@ -1,6 +1,5 @@
-// Package storageprotection keeps storage objects in use from being deleted, by finalizers: claims that pods use,
-// bound volumes, and VolumeAttributesClasses that are referenced. It also maintains the condition of claims that
-// says since when no pod uses them.
+// Package storageprotection uses finalizers to prevent the deletion of storage objects in use: claims used by pods,
+// bound volumes and referenced VolumeAttributesClasses. It also maintains the Unused condition of claims.
 package storageprotection
 
 import (
@@ -96,8 +95,8 @@ func (c *claims) release(ctx context.Context, claim *v1.PersistentVolumeClaim) e
 	return ignoreMissing(err)
 }
 
-// isUsed checks the cache. Before it returns false it asks the API server, because a new pod may be missing in the
-// cache.
+// isUsed reports whether by matches any pod. It confirms a negative result with the API server, because the cache may
+// be missing a new pod.
 func (c *claims) isUsed(ctx context.Context, claim *v1.PersistentVolumeClaim, by func(*v1.Pod, *v1.PersistentVolumeClaim) bool) (bool, error) {
 	if used, err := c.isUsedInCache(claim, by); used || err != nil {
 		return used, err
@@ -133,7 +132,8 @@ func names(p *v1.Pod, claim *v1.PersistentVolumeClaim, ephemerals bool) bool {
 	})
 }
 
-// isShutDown reports whether a pod only waits for its deletion. Its own finalizers may in turn wait for the claim.
+// isShutDown reports whether a deleted pod has stopped and awaits only removal. Its finalizers may in turn be waiting
+// for the claim.
 func isShutDown(p *v1.Pod) bool {
 	return p.DeletionTimestamp != nil && p.DeletionGracePeriodSeconds != nil && *p.DeletionGracePeriodSeconds == 0
 }

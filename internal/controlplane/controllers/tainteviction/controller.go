@@ -23,7 +23,7 @@ import (
 // Component names the source of the controller's events.
 const Component = "taint-eviction-controller"
 
-// workers evict the pods of a failed node at the same time. Each eviction waits for two writes.
+// workers is the number of concurrent evictions. Each one blocks on two writes.
 const workers = 16
 
 type controller struct {
@@ -98,7 +98,7 @@ func (c *controller) reconcile(ctx context.Context, p *v1.Pod) error {
 	now := c.clock.Now()
 	in, stay := evictIn(p, c.seen.update(node, now), now)
 	if stay {
-		return nil // a later change of the taints queues the pod again
+		return nil // a later taint change requeues the pod
 	}
 	if in > 0 {
 		c.loop.AddAfter(reconcile.KeyOf(p), in)

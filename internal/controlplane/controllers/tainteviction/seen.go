@@ -9,13 +9,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// seenTaints remembers since when the nodes have their NoExecute taints, as few clients say that.
+// seenTaints records when each NoExecute taint was first seen, because few clients set timeAdded.
 type seenTaints struct {
 	mu     sync.Mutex
 	byNode map[string][]v1.Taint
 }
 
-// update returns the node's NoExecute taints. Those without a time get that at which they were first seen.
+// update returns the node's NoExecute taints, with a missing timeAdded set to when the taint was first seen.
 func (s *seenTaints) update(node *v1.Node, now time.Time) []v1.Taint {
 	taints := noExecuteTaints(node)
 	s.mu.Lock()

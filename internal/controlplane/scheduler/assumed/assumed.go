@@ -1,5 +1,5 @@
-// Package assumed holds objects as they will be once the scheduler has written them. They take
-// precedence over the older versions in the informers' caches.
+// Package assumed caches objects as they will be once the scheduler has written them. Assumed objects take precedence
+// over older versions in the informer caches.
 package assumed
 
 import (
@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 )
 
-// Objects of one type. The zero value has none. All methods may be called from any goroutine.
+// Objects holds assumed objects of one type. The zero value is empty and ready to use. It is safe for concurrent use.
 type Objects[T interface {
 	comparable
 	metav1.Object

@@ -10,13 +10,13 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// allocated keeps account of the devices that claims have. Any goroutine may call set; only the
-// scheduler's calls devices.
+// allocated tracks the devices allocated to claims. Any goroutine may call set; only the scheduler's goroutine may call
+// devices.
 type allocated struct {
 	mu      sync.Mutex
-	changed map[types.UID]*resourceapi.AllocationResult // since the last call of devices; nil for a claim without
+	changed map[types.UID]*resourceapi.AllocationResult // since the last call to devices; nil if deallocated
 
-	counted map[types.UID]*resourceapi.AllocationResult // what all below contains
+	counted map[types.UID]*resourceapi.AllocationResult // the allocations already included in all
 	claims  map[structured.DeviceID]int                 // number of claims that have the device
 	all     structured.AllocatedState
 }
@@ -34,7 +34,7 @@ func newAllocated() *allocated {
 	}
 }
 
-// set notes the allocation of a claim; nil if it has none.
+// set records a claim's allocation, or nil if it has none.
 func (a *allocated) set(claim types.UID, allocation *resourceapi.AllocationResult) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -56,8 +56,8 @@ func (a *allocated) devices() structured.AllocatedState {
 	return a.all
 }
 
-// count adds the devices of an allocation, or removes them if by is -1. Devices for administrators stay
-// free for others.
+// count adds the devices of an allocation, or removes them if by is -1. Devices allocated with adminAccess remain
+// available to other claims.
 func (a *allocated) count(allocation *resourceapi.AllocationResult, by int) {
 	if allocation == nil {
 		return

@@ -41,7 +41,7 @@ type binding struct {
 
 var _ scheduler.Reservation = (*reservation)(nil)
 
-// Release makes devices available to other pods whose allocation was not written.
+// Release frees the devices whose allocation was not written, so that other pods can use them.
 func (r *reservation) Release() {
 	for _, b := range r.bindings {
 		r.finishAllocation(b.claim)
@@ -52,7 +52,7 @@ func (r *reservation) Release() {
 	r.Notify()
 }
 
-// finishAllocation removes a claim from those in flight. From then on its devices are those in the API.
+// finishAllocation removes a claim from inFlight. From then on, its allocation is taken from the API object.
 func (b *Binder) finishAllocation(claim *resourceapi.ResourceClaim) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -65,7 +65,7 @@ func (b *Binder) finishAllocation(claim *resourceapi.ResourceClaim) {
 	b.allocated.set(claim.UID, b.written.Latest(now).Status.Allocation)
 }
 
-// Bind writes the allocations and reservations, and waits for the devices that are only ready after that.
+// Bind writes the allocations and reservations, and waits for the devices' binding conditions.
 func (r *reservation) Bind(ctx context.Context) error {
 	for _, b := range r.bindings {
 		claim, err := r.write(ctx, b)
@@ -145,7 +145,7 @@ func (r *reservation) discard(ctx context.Context, created *resourceapi.Resource
 	return ignoreNotFound(err)
 }
 
-// write stores a binding in the claim's status. Others may change the claim at the same time.
+// write stores a binding in the claim's status, retrying on conflicts.
 func (r *reservation) write(ctx context.Context, b binding) (*resourceapi.ResourceClaim, error) {
 	client, claim := r.client.ResourceV1().ResourceClaims(b.claim.Namespace), b.claim.DeepCopy()
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() (err error) {
@@ -171,7 +171,8 @@ func (r *reservation) write(ctx context.Context, b binding) (*resourceapi.Resour
 	return claim, nil
 }
 
-// update writes one version of a claim. It returns nil and an error if that was outdated.
+// update makes one attempt to write the allocation and reservation. On failure it returns a nil claim, so that write
+// reads it again.
 func (r *reservation) update(ctx context.Context, claim *resourceapi.ResourceClaim, allocation *resourceapi.AllocationResult) (*resourceapi.ResourceClaim, error) {
 	client := r.client.ResourceV1().ResourceClaims(claim.Namespace)
 	if allocation != nil {

@@ -28,18 +28,18 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// features are those that v1.37 has on by default.
+// features are the DRA features that Kubernetes v1.37 enables by default.
 var features = structured.Features{
 	AdminAccess: true, PrioritizedList: true, PartitionableDevices: true, DeviceTaints: true,
 	DeviceBindingAndStatus: true, ConsumableCapacity: true, FractionalCapacityRange: true,
 }
 
-// compiledSelectors is how many CEL selectors are kept, as by kube-scheduler.
+// compiledSelectors is the size of the compiled CEL selector cache, as in kube-scheduler.
 const compiledSelectors = 10
 
 // Binder implements scheduler.Claims on the shared informers.
 type Binder struct {
-	scheduler.ChangeNotifier // of all objects that concern devices
+	scheduler.ChangeNotifier // notified of changes to any DRA object
 	client                   kubernetes.Interface
 	claims                   resourcelisters.ResourceClaimLister
 	classes                  classes
@@ -54,7 +54,7 @@ type Binder struct {
 
 var _ scheduler.Claims = (*Binder)(nil)
 
-// New registers with the informers, so it must be called before they start. It works until ctx ends.
+// New registers with the informers, so it must be called before they start. The Binder works until ctx is canceled.
 func New(ctx context.Context, client kubernetes.Interface, factory informer.Factory) (*Binder, error) {
 	slices, err := tracker.StartTracker(ctx, tracker.Options{
 		EnableDeviceTaintRules: true, EnableConsumableCapacity: true, KubeClient: client,
@@ -108,8 +108,8 @@ func (b *Binder) claimDeleted(o any) {
 	b.Notify()
 }
 
-// PodClaims returns the devices that a pod asks for. Allocated claims restrict the pod to the nodes that reach their
-// devices; the others are allocated for each node that Filter is called with.
+// PodClaims returns the device constraints of a pod. Allocated claims restrict the pod to nodes that can access their
+// devices; for the other claims, Filter attempts an allocation on each node.
 func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
 	extended, err := b.classes.extendedRequests(pod)
 	if err != nil || len(pod.Spec.ResourceClaims) == 0 && len(extended) == 0 {
@@ -152,7 +152,8 @@ func (b *Binder) boundExtended(pod *v1.Pod) *resourceapi.ResourceClaim {
 	return b.written.Latest(claim)
 }
 
-// claimOf returns a claim of the pod; nil if it needs none, or the reason why the pod has to wait.
+// claimOf resolves one of the pod's claim references. claim is nil if none is needed, or if the pod must wait, in which
+// case allNodes holds the reason.
 func (b *Binder) claimOf(pod *v1.Pod, reference *v1.PodResourceClaim) (claim *resourceapi.ResourceClaim, allNodes string, err error) {
 	name, mustCheckOwner, err := resourceclaim.Name(pod, reference)
 	if errors.Is(err, resourceclaim.ErrClaimNotFound) {
@@ -193,7 +194,7 @@ func (c classes) List() ([]*resourceapi.DeviceClass, error) {
 	return c.DeviceClassLister.List(labels.Everything())
 }
 
-// missing returns the reason why a claim can't be allocated for lack of a class.
+// missing returns a reason if the claim refers to a DeviceClass that does not exist, and otherwise "".
 func (c classes) missing(claim *resourceapi.ResourceClaim) string {
 	for _, r := range claim.Spec.Devices.Requests {
 		if r.Exactly != nil {
@@ -217,7 +218,7 @@ func (c classes) missingClass(request, class string) string {
 	return ""
 }
 
-// reachableFrom returns the nodes that reach the devices of an allocation; nil for all.
+// reachableFrom returns a selector for the nodes that can access an allocation's devices, or nil if all can.
 func reachableFrom(allocation *resourceapi.AllocationResult) (*nodeaffinity.NodeSelector, error) {
 	if allocation.NodeSelector == nil {
 		return nil, nil

@@ -1,14 +1,12 @@
-// Package devices allocates the devices that pods ask for by ResourceClaims (dynamic
-// resource allocation).
+// Package devices allocates the devices that pods request through ResourceClaims (dynamic resource allocation).
 //
-// Input: ResourceClaims, DeviceClasses, DeviceTaintRules, and the ResourceSlices in which
-// drivers list their devices. Output: the allocation in a claim's status, and the pods that
-// it is reserved for; the driver on the pod's node does the rest. State: the allocations for
-// pods about to be bound, until the informers show them.
+// It reads ResourceClaims, DeviceClasses, DeviceTaintRules, and the ResourceSlices in which drivers list their devices.
+// It writes a claim's allocation and the pods it is reserved for to its status; the driver on the pod's node does the
+// rest. Its only state is the allocations of pods about to be bound, kept until the informers show them.
 //
 //	PodClaims ──▶ Filter each node: allocate ──▶ Reserve (in flight) ──▶ Bind (written)
 //	                                                 └──Release, or an error──▶ forgotten
 //
-// Which devices meet a claim is decided by the library that kube-scheduler uses too,
+// Devices are matched to claims by the same library that kube-scheduler uses,
 // k8s.io/dynamic-resource-allocation/structured.
 package devices

@@ -34,7 +34,7 @@ func (c classes) extendedRequests(pod *v1.Pod) (map[v1.ResourceName]string, erro
 	if err != nil {
 		return nil, err
 	}
-	// Of several classes the newest counts.
+	// If several classes provide a resource, the newest wins.
 	slices.SortFunc(all, func(a, b *resourceapi.DeviceClass) int {
 		if order := a.CreationTimestamp.Compare(b.CreationTimestamp.Time); order != 0 {
 			return order
@@ -78,7 +78,8 @@ func extendedClaimFor(pod *v1.Pod, classOf map[v1.ResourceName]string, node *v1.
 	return c
 }
 
-// request adds the devices for one resource. An init container uses those of containers that don't run beside it.
+// request adds the device requests for one resource. An init container reuses the devices of containers that do not run
+// concurrently with it.
 func (c *extendedClaim) request(pod *v1.Pod, name v1.ResourceName, class string) {
 	inits := len(pod.Spec.InitContainers)
 	all := slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)

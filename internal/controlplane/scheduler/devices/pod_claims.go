@@ -30,10 +30,10 @@ type podClaims struct {
 	*Binder
 	pod           *v1.Pod
 	claims        []*resourceapi.ResourceClaim
-	reachable     map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector // of allocated claims that not every node reaches
-	unreachable   map[*resourceapi.ResourceClaim]bool                       // allocated claims that Filter has found a node not to reach
+	reachable     map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector // for allocated claims that only some nodes can access
+	unreachable   map[*resourceapi.ResourceClaim]bool                       // allocated claims for which Filter rejected a node
 	free          []*resourceapi.ResourceClaim                              // claims that have to be allocated
-	allocator     structured.Allocator                                      // of free
+	allocator     structured.Allocator                                      // allocates the claims in free
 	deviceClassOf map[v1.ResourceName]string                                // the class whose devices provide an extended resource
 	extended      map[v1.ResourceName]string                                // deviceClassOf; nil if the claim for these resources exists already
 	results       map[string]result                                         // by node
@@ -79,7 +79,7 @@ func (p *podClaims) add(claim *resourceapi.ResourceClaim) (allNodes string, err 
 	return p.classes.missing(claim), nil
 }
 
-// prepare makes the allocator if there is something to allocate.
+// prepare creates the allocator if there is something to allocate.
 func (p *podClaims) prepare() error {
 	if len(p.free) == 0 && len(p.extended) == 0 {
 		return nil
@@ -161,7 +161,7 @@ func (p *podClaims) ProvidesExtendedResource(resource v1.ResourceName) bool {
 	return p.deviceClassOf[resource] != ""
 }
 
-// Deallocate ends the allocation of one claim whose devices not every node reaches, unless other pods use it.
+// Deallocate deallocates one claim whose devices are inaccessible from some node, unless other pods use it.
 func (p *podClaims) Deallocate(ctx context.Context) error {
 	for claim := range p.unreachable {
 		if len(claim.Status.ReservedFor) > 1 || len(claim.Status.ReservedFor) == 1 && claim.Status.ReservedFor[0].UID != p.pod.UID {

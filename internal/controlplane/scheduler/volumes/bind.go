@@ -19,8 +19,8 @@ import (
 type reservation struct {
 	*Binder
 	node        *v1.Node
-	volumes     []*v1.PersistentVolume      // with claimRef set, one for each claim of matched
-	matched     []*v1.PersistentVolumeClaim // the claims that get them
+	volumes     []*v1.PersistentVolume      // with claimRef set; parallel to matched
+	matched     []*v1.PersistentVolumeClaim // claims matched to existing volumes
 	toProvision []*v1.PersistentVolumeClaim // with the selected node set, for the provisioner
 }
 

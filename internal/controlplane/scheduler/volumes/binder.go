@@ -30,7 +30,7 @@ const bindTimeout = 10 * time.Minute
 
 // Binder implements scheduler.Claims on the shared informers.
 type Binder struct {
-	scheduler.ChangeNotifier // of all objects that concern volumes
+	scheduler.ChangeNotifier // notified of changes to any storage object
 	client                   kubernetes.Interface
 	claims                   corelisters.PersistentVolumeClaimLister
 	volumes                  corelisters.PersistentVolumeLister
@@ -72,7 +72,7 @@ func New(client kubernetes.Interface, factory informer.Factory) (*Binder, error)
 	return b, nil
 }
 
-// PodClaims sorts the pod's claims into bound ones and those that wait for their first consumer.
+// PodClaims divides the pod's claims into bound ones and those that wait for their first consumer.
 func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
 	n := &podVolumes{Binder: b, choices: map[string]choice{}}
 	immediate := false
@@ -104,7 +104,8 @@ func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
 	return n, "", nil
 }
 
-// claimOf returns the claim of a volume, or nil for a volume without one.
+// claimOf returns the claim of a volume, or nil if it has none. If the claim is missing or unusable, allNodes holds the
+// reason.
 func (b *Binder) claimOf(pod *v1.Pod, vol *v1.Volume) (claim *v1.PersistentVolumeClaim, allNodes string, err error) {
 	name := pods.ClaimName(pod, vol)
 	if name == "" {
@@ -131,8 +132,8 @@ func (b *Binder) claimOf(pod *v1.Pod, vol *v1.Volume) (claim *v1.PersistentVolum
 	return b.assumedClaims.Latest(claim), "", nil
 }
 
-// addClaim adds a claim to the bound ones, or to those that wait for their first consumer. immediate is true for an
-// unbound claim that does not: the pod has to wait until the volume controller has bound it.
+// addClaim records a claim as bound or as WaitForFirstConsumer. immediate is true for any other unbound claim, for
+// which the pod must wait until the volume controller binds it.
 func (n *podVolumes) addClaim(claim *v1.PersistentVolumeClaim) (immediate bool, err error) {
 	if isFullyBound(claim) {
 		volume, err := n.volumes.Get(claim.Spec.VolumeName)
@@ -164,7 +165,7 @@ func isFullyBound(claim *v1.PersistentVolumeClaim) bool {
 	return complete && claim.Spec.VolumeName != ""
 }
 
-// volumesFor returns the volumes of a class that no other claim has. Each of them is compared with every node.
+// volumesFor returns the volumes of a class that are not bound to another claim. Filter checks each against every node.
 func (b *Binder) volumesFor(claim *v1.PersistentVolumeClaim, class string) ([]*v1.PersistentVolume, error) {
 	all, err := b.volumes.List(labels.Everything())
 	if err != nil {

@@ -46,7 +46,7 @@ type choice struct {
 	provision []newVolume
 }
 
-// newVolume is one that has to be provisioned for a claim.
+// newVolume is a volume that must be provisioned for a claim.
 type newVolume struct {
 	claim *v1.PersistentVolumeClaim
 	class string

@@ -60,7 +60,7 @@ func usesDriver(want []device, driver string) bool {
 	return false
 }
 
-// lacksDriver reports whether a node has no instance of a driver that pods may not be scheduled without.
+// lacksDriver reports whether a driver sets preventPodSchedulingIfMissing and is not installed on the node.
 func lacksDriver(node *storagev1.CSINode, driver *storagev1.CSIDriver) bool {
 	if driver == nil || driver.Spec.PreventPodSchedulingIfMissing == nil || !*driver.Spec.PreventPodSchedulingIfMissing {
 		return false

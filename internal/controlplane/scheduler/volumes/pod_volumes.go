@@ -27,7 +27,7 @@ var (
 	_ scheduler.VolumeScorer  = (*podVolumes)(nil)
 )
 
-// addLimited remembers what of a claim other pods may be in the way of.
+// addLimited records the claim for the ReadWriteOncePod and attach limit checks.
 func (n *podVolumes) addLimited(claim *v1.PersistentVolumeClaim) {
 	name := types.NamespacedName{Namespace: claim.Namespace, Name: claim.Name}
 	if slices.Contains(claim.Spec.AccessModes, v1.ReadWriteOncePod) && !slices.Contains(n.exclusive, name) {
@@ -38,7 +38,7 @@ func (n *podVolumes) addLimited(claim *v1.PersistentVolumeClaim) {
 	}
 }
 
-// ExclusiveClaims returns those with access mode ReadWriteOncePod.
+// ExclusiveClaims returns the claims with access mode ReadWriteOncePod.
 func (n *podVolumes) ExclusiveClaims() []types.NamespacedName { return n.exclusive }
 
 // Filter returns the reasons why the volumes are not available on a node.
@@ -50,12 +50,12 @@ func (n *podVolumes) Filter(node *v1.Node) []scheduler.Reason {
 	return reasons
 }
 
-// ScoreVolumes prefers nodes with more storage than the claims need, by what Filter found there.
+// ScoreVolumes prefers nodes with more storage than the claims need, based on the volumes that Filter chose.
 func (n *podVolumes) ScoreVolumes(node *v1.Node) int64 {
 	return n.choices[node.Name].score()
 }
 
-// FilterAttachLimits counts the node's devices only if one of its drivers has a limit.
+// FilterAttachLimits checks the node's CSI attach limits. It counts attached devices only if a driver has a limit.
 func (n *podVolumes) FilterAttachLimits(nodeName string, others []types.NamespacedName) []scheduler.Reason {
 	if len(n.devices) == 0 {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// storageUse is what the claims of a storage class request, and of how much.
+// storageUse is the storage that claims request from a class, and the capacity available to them.
 type storageUse struct{ requested, capacity int64 }
 
 // score is the percentage of storage that the claims leave free, averaged over their storage classes. As in

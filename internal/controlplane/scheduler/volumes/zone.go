@@ -6,7 +6,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// zoneLabels maps each label that says where a volume or node is to the label's current name.
+// zoneLabels maps each zone and region label, including the deprecated ones, to its current name.
 var zoneLabels = map[string]string{
 	v1.LabelFailureDomainBetaZone:   v1.LabelTopologyZone,
 	v1.LabelFailureDomainBetaRegion: v1.LabelTopologyRegion,

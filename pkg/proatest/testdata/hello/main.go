@@ -1,4 +1,4 @@
-// Command hello is the program of a test's image.
+// Command hello is the entrypoint of a test image.
 package main
 
 import "fmt"
