@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/pkg/proatest"
 )
 
-// failedTest is a test that says it has failed, and keeps its log.
+// failedTest is a test that reports failure and captures its log.
 type failedTest struct {
 	*testing.T
 	log *strings.Builder

@@ -43,8 +43,7 @@ spec:
   - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}
 `
 
-// TestAPIOnly applies a definition and an object of it, in the wrong order, and acts as a
-// user without rights.
+// TestAPIOnly applies a CRD and a custom resource, in the wrong order, and acts as a user without permissions.
 func TestAPIOnly(t *testing.T) {
 	c := proatest.Start(t, proatest.APIOnly())
 	c.Apply(fstest.MapFS{"crd/widgets.yaml": {Data: []byte(widgets)}, "README.md": {Data: []byte("# no manifest")}})
@@ -85,7 +84,7 @@ func TestPod(t *testing.T) {
 	}
 }
 
-// TestMain finds the program that `make build` has made.
+// TestMain finds the binary that `make build` produced.
 func TestMain(m *testing.M) {
 	if os.Getenv("PROA") == "" {
 		built, err := filepath.Abs("../../bin/proa")

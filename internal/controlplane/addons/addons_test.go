@@ -86,7 +86,7 @@ func TestFolderIsKeptApplied(t *testing.T) {
 		return got.Data["key"]
 	}
 
-	scan(0) // there is no folder yet
+	scan(0) // the directory does not exist yet
 	write("1-widget.yaml", widget)
 	write("2/settings.yaml", settings)
 	write("notes.txt", "no manifest")
@@ -101,7 +101,7 @@ func TestFolderIsKeptApplied(t *testing.T) {
 		t.Error("an unknown kind was accepted")
 	}
 
-	// A deleted object comes back.
+	// A deleted object is restored.
 	if err := client.CoreV1().ConfigMaps("default").Delete(ctx, "a", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}

@@ -164,7 +164,7 @@ func (c *cluster) node() {
 	}
 }
 
-// running calls node until the condition holds.
+// running calls c.node until the condition holds.
 func (c *cluster) running(what string, done func() bool) {
 	c.t.Helper()
 	c.eventually(what, func() bool { c.node(); return done() })
@@ -176,7 +176,7 @@ func (c *cluster) end(p v1.Pod, phase v1.PodPhase) {
 	c.must(c.Client.CoreV1().Pods(ns).UpdateStatus(c.t.Context(), &p, metav1.UpdateOptions{}))
 }
 
-// kubectl runs the stock client.
+// kubectl runs the upstream client.
 func (c *cluster) kubectl(args ...string) string {
 	c.t.Helper()
 	out, err := exec.CommandContext(c.t.Context(), "kubectl", append([]string{"--kubeconfig", c.Kubeconfig, "--cache-dir", c.Dir}, args...)...).CombinedOutput()
@@ -199,8 +199,8 @@ func selector() *metav1.LabelSelector {
 	return &metav1.LabelSelector{MatchLabels: map[string]string{"app": "a"}}
 }
 
-// A ReplicaSet that its deleted Deployment has left behind is adopted by the next Deployment with the same template,
-// which creates none of its own.
+// A ReplicaSet orphaned by its deleted Deployment is adopted by the next Deployment with the same template, which does
+// not create another.
 func TestAnOrphanedReplicaSetIsAdopted(t *testing.T) {
 	c := start(t)
 	ctx, apps := t.Context(), c.Client.AppsV1()
@@ -566,7 +566,7 @@ func TestQuotasAndBudgetsAreSummedUp(t *testing.T) {
 	c.eventually("no device", func() bool { return used("gpu.deviceclass.resource.k8s.io/devices") == "0" })
 }
 
-// TestARefusedObjectDoesNotCount adds to the usage as admission does before an object is stored, of which none comes.
+// TestARefusedObjectDoesNotCount charges the quota as admission does, for an object that is never stored.
 func TestARefusedObjectDoesNotCount(t *testing.T) {
 	c := start(t)
 	ctx, quotas := t.Context(), c.Client.CoreV1().ResourceQuotas(ns)

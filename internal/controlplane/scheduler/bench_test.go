@@ -58,7 +58,7 @@ func highPriority(p *v1.Pod) {
 	p.Spec.PriorityClassName = "high"
 }
 
-// ownWorkload gives a pod a label of its own, by which it prefers to be spread and to be alone on its node.
+// ownWorkload gives a pod a unique label, with a soft spread constraint and preferred anti-affinity on it.
 func ownWorkload(p *v1.Pod) {
 	labeled("color", p.Name)(p)
 	spreading(v1.LabelTopologyZone, 5, color(p.Name), anyway)(p)
@@ -189,7 +189,7 @@ func BenchmarkPreemption(b *testing.B) {
 	}
 }
 
-// scheduleByPreemption is like schedule, for a pod that needs the room of others.
+// scheduleByPreemption is like schedule, for a pod that must preempt others.
 func scheduleByPreemption(b *testing.B, c *Cluster, pod *v1.Pod, attempt int) {
 	b.Helper()
 	_, fitErr := c.Place(PodRequest{Pod: pod})

@@ -86,7 +86,7 @@ func TestDevicesAreAllocated(t *testing.T) {
 	}
 }
 
-// A selector that fails on one node is a mistake that the user has to see, so the pod does not go to another one.
+// A selector that fails on one node is a user error that must be reported, so the pod is not scheduled to another node.
 func TestABrokenSelectorIsShown(t *testing.T) {
 	c := start(t)
 	c.addNode("a", "4")
@@ -106,7 +106,7 @@ func TestABrokenSelectorIsShown(t *testing.T) {
 	}
 }
 
-// Devices stand for an extended resource on nodes that have no device plugin for it.
+// Devices provide an extended resource on nodes that have no device plugin for it.
 func TestExtendedResourcesAreDevices(t *testing.T) {
 	c := start(t)
 	c.addNode("plugin", "4", func(n *v1.Node) { n.Spec.Unschedulable = true })

@@ -32,8 +32,8 @@ func defaultSelectorOf(pod *v1.Pod) func() (labels.Selector, bool) {
 	return func() (labels.Selector, bool) { return labels.SelectorFromSet(pod.Labels), true }
 }
 
-// Whatever comes, changes and goes, an equivalence class that was updated by each change has the same counts as a new
-// one, and the scores that nodes remember are right.
+// After any sequence of changes, an incrementally updated equivalence class has the same counts as a new one, and the
+// nodes' cached scores are correct.
 func TestEquivalenceClassesAreUpToDate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := NewCluster()

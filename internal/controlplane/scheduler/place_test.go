@@ -110,7 +110,8 @@ func TestPlace(t *testing.T) {
 	}
 }
 
-// A large cluster is searched in the order in which its nodes were added. All of them are used, and users get them by name.
+// A large cluster is searched in the order in which its nodes were added. All of them are used, and reports list them
+// by name.
 func TestLargeClusterInAnyOrder(t *testing.T) {
 	const nodes = 3 * minFeasibleNodes
 	cluster := NewCluster()
@@ -183,14 +184,14 @@ func TestNoNodeIsOverfilled(t *testing.T) {
 	})
 }
 
-// volumeScores are those of claims, by node.
+// volumeScores is a fake PodClaims with a fixed volume score per node.
 type volumeScores map[string]int64
 
 func (s volumeScores) Filter(*v1.Node) []Reason            { return nil }
 func (s volumeScores) Reserve(string) (Reservation, error) { return nil, nil }
 func (s volumeScores) ScoreVolumes(n *v1.Node) int64       { return s[n.Name] }
 
-// deviceScores are those of claims, by node.
+// deviceScores is a fake PodClaims with a fixed device score per node.
 type deviceScores map[string]int64
 
 func (s deviceScores) Filter(*v1.Node) []Reason            { return nil }

@@ -196,7 +196,7 @@ func TestNoSecondPreemptionWhileVictimsAreDeleted(t *testing.T) {
 	}
 }
 
-// Of many pods that wait for their victims, the end of one victim wakes only those that it helps.
+// When a victim is deleted, only the waiting pods that it helps are retried.
 func TestVictimsEndHelpsItsPreemptor(t *testing.T) {
 	cluster := fullNodes("a", "b", "c")
 	first, second, small := makePod("p", "3", priority(5)), makePod("q", "3", priority(5)), makePod("r", "1")

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// answerTo prints all that the scheduler learns about a pod.
+// answerTo formats the full scheduling result for a pod.
 func answerTo(c *Cluster, pod *v1.Pod, budgets []*policyv1.PodDisruptionBudget) string {
 	name, fitErr := c.Place(PodRequest{Pod: pod})
 	if fitErr == nil {
@@ -25,7 +25,7 @@ func answerTo(c *Cluster, pod *v1.Pod, budgets []*policyv1.PodDisruptionBudget) 
 	return answer
 }
 
-// Whatever has changed since a pod was rejected, the next one gets the same answer as from a search of all nodes.
+// After any changes, a result from the cached rejections equals that of a full search.
 func TestRejectionsAreUpToDate(t *testing.T) {
 	nodeNames := rapid.SampledFrom([]string{"a", "b", "c"})
 	podNames := rapid.SampledFrom([]string{"p", "q", "r", "s", "t", "u", "v"})

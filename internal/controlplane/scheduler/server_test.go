@@ -184,7 +184,7 @@ func TestPendingPodsAreExplainedAndRetried(t *testing.T) {
 	}
 }
 
-// addHighPriority creates a priority class, and returns what gives it to a pod.
+// addHighPriority creates a priority class, and returns a function that assigns it to a pod.
 func (c cluster) addHighPriority() func(*v1.Pod) {
 	c.t.Helper()
 	_, err := c.Client.SchedulingV1().PriorityClasses().Create(c.t.Context(), &schedulingv1.PriorityClass{ObjectMeta: metav1.ObjectMeta{Name: "high"}, Value: 7}, metav1.CreateOptions{})
@@ -228,7 +228,7 @@ func TestPreemptionOnServer(t *testing.T) {
 	}
 }
 
-// A pod that goes elsewhere leaves the room on its nominated node to the pods that wait for it.
+// A pod that is scheduled elsewhere releases the reservation on its nominated node to waiting pods.
 func TestNominationEnds(t *testing.T) {
 	c := start(t)
 	high := c.addHighPriority()

@@ -55,7 +55,7 @@ func mounting(claim string) func(*v1.Pod) {
 	}
 }
 
-// volumeConflicts has the claims of pods of which the last one does not fit beside the others.
+// volumeConflicts lists one claim per pod, such that the last pod conflicts with the others.
 var volumeConflicts = map[string]struct {
 	mode   v1.PersistentVolumeAccessMode
 	claims []string

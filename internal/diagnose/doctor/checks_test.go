@@ -11,7 +11,7 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// TestMissingFeatureIsNamed has the kernel refuse an expression that no version knows.
+// TestMissingFeatureIsNamed uses an nftables expression that every kernel rejects.
 func TestMissingFeatureIsNamed(t *testing.T) {
 	all := features
 	defer func() { features = all }()
@@ -29,7 +29,7 @@ func TestMissingFeatureIsNamed(t *testing.T) {
 	}
 }
 
-// TestMemoryControllerOff: the remedy names the file that the machine has.
+// TestMemoryControllerOff checks that the remedy names the boot file that exists on the host.
 func TestMemoryControllerOff(t *testing.T) {
 	const known = "#subsys_name\thierarchy\tnum_cgroups\tenabled\ncpu\t0\t80\t1\nmemory\t0\t80\t0\n"
 	if !memoryDisabled(known, "") || !memoryDisabled("", "quiet cgroup_disable=memory\n") || memoryDisabled("memory\t0\t80\t1\n", "quiet\n") {
@@ -54,7 +54,7 @@ func TestMemoryControllerOff(t *testing.T) {
 	}
 }
 
-// TestWarning: what only some pods need does not keep a node from starting.
+// TestWarning checks that a missing optional feature does not keep a node from starting.
 func TestWarning(t *testing.T) {
 	checks := []Check{{Name: "extra", Remedy: "Do this", Without: "little is lost", Try: func() error { return errors.New("it broke") }}}
 	var out strings.Builder

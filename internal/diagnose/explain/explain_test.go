@@ -27,7 +27,7 @@ func ago(d time.Duration) time.Time { return now.Add(-d) }
 
 func metaAgo(d time.Duration) metav1.Time { return metav1.NewTime(ago(d)) }
 
-// pod from its spec and status as YAML.
+// pod parses a pod's spec and status from YAML.
 func pod(t *testing.T, text string) *v1.Pod {
 	t.Helper()
 	p := &v1.Pod{}
@@ -44,7 +44,7 @@ func pod(t *testing.T, text string) *v1.Pod {
 
 const since = `"2026-11-22T11:58:00Z"`
 
-// TestWhy holds what users read of pods in every kind of trouble.
+// TestWhy compares the output for each kind of pod problem with golden files.
 func TestWhy(t *testing.T) {
 	entry := func(d time.Duration, subject, what, why string) control.Entry {
 		return control.Entry{At: ago(d), Subject: subject, What: what, Why: why}
@@ -165,7 +165,7 @@ func TestWhy(t *testing.T) {
 	}
 }
 
-// TestTimeline holds the charts of short, long and troubled lives, wide and narrow.
+// TestTimeline compares the charts of short-lived, long-lived and failing pods with golden files, at several widths.
 func TestTimeline(t *testing.T) {
 	span := func(lane, kind string, from, to time.Duration, note string) control.Span {
 		s := control.Span{Lane: lane, Kind: kind, ID: fmt.Sprint(lane, kind, from), From: now.Add(from), Note: note}
@@ -235,7 +235,7 @@ func TestTimeline(t *testing.T) {
 	}
 }
 
-// checkWidth of the chart; the list below it may have long words.
+// checkWidth checks that the chart fits the terminal. The list below it may be wider.
 func checkWidth(t *testing.T, text string, width int) {
 	chart, _, _ := strings.Cut(text, "took")
 	for _, line := range strings.Split(chart, "\n") {

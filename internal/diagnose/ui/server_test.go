@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// apiServer answers every request with a table of one pod, and remembers what it was asked.
+// apiServer responds to every request with a table of one pod, and records the requests.
 type apiServer struct {
 	asked chan *http.Request
 }
@@ -35,7 +35,7 @@ func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		"uid":"u1","name":"web","namespace":"default","ownerReferences":[{"uid":"o0"},{"uid":"o1","controller":true}]}}}]}`)
 }
 
-// start returns a server of the page in front of an API server.
+// start returns a UI server in front of a fake API server.
 func start(t *testing.T) (*Server, *httptest.Server, *apiServer) {
 	t.Helper()
 	api := &apiServer{asked: make(chan *http.Request, 100)}
@@ -63,7 +63,7 @@ func withCookie(s *Server) alter {
 
 func header(name, value string) alter { return func(r *http.Request) { r.Header.Set(name, value) } }
 
-// ask returns the status, headers and text of an answer.
+// ask sends a request and returns the response's status, headers and body.
 func ask(t *testing.T, method, url string, changes ...alter) (int, http.Header, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url, nil)
@@ -161,7 +161,7 @@ func TestWhatIsForwarded(t *testing.T) {
 	} {
 		code, _, _ := ask(t, "GET", base+path, withCookie(s))
 		if code == http.StatusTemporaryRedirect || code == http.StatusMovedPermanently {
-			code = 404 // to the clean path, which is judged again
+			code = 404 // redirected to the cleaned path, which is checked again
 		}
 		if code != want {
 			t.Errorf("%s: %d, want %d", path, code, want)

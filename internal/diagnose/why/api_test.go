@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
-// TestWhyWithoutTheNode checks what users are told who may read a pod and not ask its node.
+// TestWhyWithoutTheNode checks the output for users who may read a pod but not query its node.
 func TestWhyWithoutTheNode(t *testing.T) {
 	pod := &v1.Pod{Spec: v1.PodSpec{NodeName: "vm"}, Status: v1.PodStatus{
 		Phase: v1.PodPending, StartTime: &metav1.Time{Time: time.Now()},

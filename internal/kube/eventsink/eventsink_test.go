@@ -30,7 +30,7 @@ func (c *counting) Patch(e *v1.Event, _ []byte) (*v1.Event, error) {
 	return e, nil
 }
 
-// start returns a function that records an event about a pod, and returns when nothing can be done without waiting.
+// start returns a function that records an event about a pod and waits until all goroutines are blocked.
 func start(ctx context.Context, client *counting, create Create) func(pod any, kind string) {
 	recorder := newBroadcaster(ctx, client, create).NewRecorder(runtime.NewScheme(), v1.EventSource{})
 	return func(pod any, kind string) {

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The index finds the same objects as a look at all of them.
+// The index finds the same objects as a full scan.
 func TestSelecting(t *testing.T) {
 	names, values := rapid.SampledFrom([]string{"app", "role", "tier"}), rapid.SampledFrom([]string{"", "a", "b"})
 	expression := rapid.Custom(func(t *rapid.T) metav1.LabelSelectorRequirement {

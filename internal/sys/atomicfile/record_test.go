@@ -23,7 +23,7 @@ func TestOverwrite(t *testing.T) {
 			}
 		}
 		text := bytes.Repeat([]byte{byte('a' + i)}, size)
-		given := append(text, 'x')[:size] // the caller's array goes on behind the text
+		given := append(text, 'x')[:size] // the slice has spare capacity after the text
 		if err := Overwrite(path, given); err != nil {
 			t.Fatal(err)
 		}

@@ -18,7 +18,7 @@ func TestReplaceKeepsModeOwnerAndLink(t *testing.T) {
 	if err := os.Symlink("../real/f", link); err != nil {
 		t.Fatal(err)
 	}
-	if err := Replace(link, []byte("new"), 0o640, os.Getuid(), os.Getgid()); err != nil { // a link to nothing yet
+	if err := Replace(link, []byte("new"), 0o640, os.Getuid(), os.Getgid()); err != nil { // a dangling symlink
 		t.Fatal(err)
 	}
 	expectFile(t, path, "new", 0o640, os.Getuid())

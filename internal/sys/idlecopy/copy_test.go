@@ -44,7 +44,7 @@ func TestCopy(t *testing.T) {
 	}
 }
 
-// A large buffer is held only while much arrives.
+// A large buffer is held only while throughput is high.
 func TestBuffer(t *testing.T) {
 	var b Buffer
 	for i, step := range []struct{ n, next int }{{1, smallSize}, {smallSize, largeSize}, {largeSize, largeSize}, {smallSize, largeSize}, {1, smallSize}} {

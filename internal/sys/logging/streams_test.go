@@ -15,7 +15,8 @@ import (
 	"github.com/go-logr/logr"
 )
 
-// TestStreamLog logs through the logger that Kubernetes' libraries get: ordinary ends of streams are no errors, all else is.
+// TestStreamLog logs through the logger that Kubernetes libraries use, and checks that only normal stream terminations
+// are demoted.
 func TestStreamLog(t *testing.T) {
 	reset := &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)}
 	tests := []struct {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The main thread never ends, so no goroutine may take it into another namespace.
+// The main thread never exits, so no goroutine may take it into another namespace.
 func init() { runtime.LockOSThread() }
 
 func TestBareNamespace(t *testing.T) {

@@ -22,7 +22,7 @@ func TestArgumentsOfARunningProcess(t *testing.T) {
 	}
 }
 
-// TestOlderKernelsCloseDescriptors: what the shell has open does not stay open in the server.
+// TestOlderKernelsCloseDescriptors checks that descriptors inherited from the shell do not leak into the server.
 func TestOlderKernelsCloseDescriptors(t *testing.T) {
 	inherited, err := unix.Dup(0)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestGrow looks at the stacks of many goroutines that have called Grow.
+// TestGrow measures the stacks of many goroutines that have called Grow.
 func TestGrow(t *testing.T) {
 	const goroutines = 1000
 	stacks := func() uint64 {

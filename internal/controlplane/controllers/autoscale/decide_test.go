@@ -65,7 +65,7 @@ func TestDecisions(t *testing.T) {
 	}{
 		"twice the target":                    {autoscaler(1, 10, cpu(50)), 2, []string{"100", "100"}, 0, 4, "ValidMetricFound"},
 		"within tolerance":                    {autoscaler(1, 10, cpu(50)), 2, []string{"54", "54"}, 0, 2, "ValidMetricFound"},
-		"half the target":                     {autoscaler(1, 10, cpu(50)), 4, []string{"25", "25", "25", "25"}, 0, 4, "ValidMetricFound"}, // the first evaluation stores 4 as a recommendation
+		"half the target":                     {autoscaler(1, 10, cpu(50)), 4, []string{"25", "25", "25", "25"}, 0, 4, "ValidMetricFound"}, // scale-down stabilization keeps the initial 4
 		"no faster than double":               {autoscaler(1, 100, cpu(10)), 3, []string{"100", "100", "100"}, 0, 6, "ScaleUpLimit"},
 		"four at once from one":               {autoscaler(1, 100, cpu(10)), 1, []string{"100"}, 0, 4, "ScaleUpLimit"},
 		"not over the maximum":                {autoscaler(1, 3, cpu(50)), 2, []string{"100", "100"}, 0, 3, "TooManyReplicas"},
@@ -179,7 +179,7 @@ func TestBehavior(t *testing.T) {
 	}
 }
 
-// A request without a unit, like 1 byte of memory, is used far more often than an int32 can say.
+// A tiny request, such as 1 byte of memory, gives a utilization that overflows an int32.
 func TestUtilizationOfATinyRequest(t *testing.T) {
 	ratio, percent, _, err := ratioOfRequests(map[string]sample{"p": {value: 1 << 40}}, map[string]int64{"p": 1}, 50)
 	if err != nil || percent != math.MaxInt32 || ratio < 1 {

@@ -33,7 +33,7 @@ func node(name, listens string, ready v1.ConditionStatus) *v1.Node {
 func TestEveryResolverIsListedForItsOwnNode(t *testing.T) {
 	want := wantSlices([]*v1.Node{
 		node("b", "10.42.1.1:53,[fd00:42:1::1]:53", v1.ConditionTrue),
-		node("a", "10.42.0.1:53", v1.ConditionFalse), // not ready, but its resolver answers
+		node("a", "10.42.0.1:53", v1.ConditionFalse), // not ready, but its resolver responds
 		node("gone", "10.42.2.1:53", v1.ConditionUnknown),
 		node("other", "10.42.3.1:1053", v1.ConditionTrue),
 		node("foreign", "", v1.ConditionTrue),

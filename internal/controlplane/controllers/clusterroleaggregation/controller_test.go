@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// TestRulesFollowTheSelectedRoles checks that an aggregated role has the rules of roles that are made and deleted later,
-// and not those of itself.
+// TestRulesFollowTheSelectedRoles checks that an aggregated role has the rules of roles as they are created and
+// deleted, and does not aggregate itself.
 func TestRulesFollowTheSelectedRoles(t *testing.T) {
 	ctx := t.Context()
 	part := map[string]string{"part-of": "operator"}

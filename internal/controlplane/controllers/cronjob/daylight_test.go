@@ -8,21 +8,21 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 )
 
-// TestDaylightSavingTime checks the starts on the days on which clocks are put forward and back.
+// TestDaylightSavingTime checks the start times on the days of daylight saving transitions.
 func TestDaylightSavingTime(t *testing.T) {
 	for _, c := range []struct{ zone, schedule, day, want string }{
-		{"Europe/Berlin", "0 2 * * *", "2026-10-25", "02:00+02:00"}, // the clock shows 02:00 twice
+		{"Europe/Berlin", "0 2 * * *", "2026-10-25", "02:00+02:00"}, // 02:00 occurs twice
 		{"Europe/Berlin", "30 1,2,3 * * *", "2026-10-25", "01:30+02:00 02:30+02:00 03:30+01:00"},
-		{"Europe/Berlin", "30 2 * * *", "2026-03-29", "03:30+02:00"}, // 02:00 is 03:00
+		{"Europe/Berlin", "30 2 * * *", "2026-03-29", "03:30+02:00"}, // the clock jumps from 02:00 to 03:00
 		{"Europe/Berlin", "0 2,3 * * *", "2026-03-29", "03:00+02:00"},
 		{"Europe/Berlin", "0 1-3 * * 0", "2026-03-29", "01:00+01:00 03:00+02:00"},
 		{"Europe/Berlin", "0 */2 * * *", "2026-10-25", strings.Join([]string{
 			"00:00+02:00", "02:00+02:00", "02:00+01:00", "04:00+01:00", "06:00+01:00", "08:00+01:00",
 			"10:00+01:00", "12:00+01:00", "14:00+01:00", "16:00+01:00", "18:00+01:00", "20:00+01:00", "22:00+01:00",
 		}, " ")},
-		{"America/Havana", "@daily", "2026-03-08", "01:00-04:00"},          // 00:00 is 01:00
-		{"America/Havana", "@daily", "2026-11-01", "00:00-04:00"},          // 01:00 is 00:00
-		{"Australia/Lord_Howe", "15 2 * * *", "2026-10-04", "02:45+11:00"}, // half an hour
+		{"America/Havana", "@daily", "2026-03-08", "01:00-04:00"},          // the clock jumps from 00:00 to 01:00
+		{"America/Havana", "@daily", "2026-11-01", "00:00-04:00"},          // the clock falls back from 01:00 to 00:00
+		{"Australia/Lord_Howe", "15 2 * * *", "2026-10-04", "02:45+11:00"}, // a 30-minute shift
 		{"UTC", "0 2 * * *", "2026-10-25", "02:00Z"},
 	} {
 		zone, err := time.LoadLocation(c.zone)

@@ -129,7 +129,7 @@ func (c *cluster) settle(t interface{ Fatalf(string, ...any) }) {
 	t.Fatalf("never settles: %s", c.shown())
 }
 
-// shown prints the ReplicaSets as image=size/available.
+// shown prints the ReplicaSets as image=size/replicas/available+terminating.
 func (c *cluster) shown() string {
 	var b strings.Builder
 	for _, rs := range c.sets {

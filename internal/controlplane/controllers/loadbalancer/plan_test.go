@@ -60,7 +60,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// Addresses that another controller has assigned are left alone, also if they replace those of this one.
+// Addresses that another controller has assigned are left alone, even if they replace this controller's.
 func TestAddressesOfAnotherController(t *testing.T) {
 	s := service("s", 0, 80)
 	nodes := []*v1.Node{node("a", v1.ConditionTrue, address(v1.NodeExternalIP, "192.0.2.1"))}
@@ -99,7 +99,7 @@ func TestAServiceWithoutEndpointsHasAddresses(t *testing.T) {
 	}
 }
 
-// A controller that removes what it has not assigned, as MetalLB does without a pool of addresses, is not fought with.
+// The controller does not fight one that removes foreign addresses, as MetalLB does without an address pool.
 func TestAddressesThatAnotherControllerRemoves(t *testing.T) {
 	s := service("s", 0, 80)
 	nodes := []*v1.Node{node("a", v1.ConditionTrue, address(v1.NodeExternalIP, "192.0.2.1"))}

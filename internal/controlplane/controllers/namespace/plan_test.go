@@ -67,7 +67,7 @@ func TestNamespaceIsEmptyOnlyForCertain(t *testing.T) {
 
 func TestLongDeletionsAreCheckedLessOften(t *testing.T) {
 	for deletingFor, want := range map[time.Duration]time.Duration{
-		-time.Second:     250 * time.Millisecond, // the API server's clock has whole seconds
+		-time.Second:     250 * time.Millisecond, // API timestamps have a resolution of one second
 		time.Second:      250 * time.Millisecond,
 		16 * time.Second: time.Second,
 		time.Hour:        8 * time.Second,

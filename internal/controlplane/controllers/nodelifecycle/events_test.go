@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// TestEventsOfANode follows a node that joins, is silent for too long, and is deleted. Only its ready pod is marked.
+// TestEventsOfANode follows a node that joins, stops sending heartbeats, and is deleted. Only its ready pod is marked.
 func TestEventsOfANode(t *testing.T) {
 	pod := func(name, node string, ready v1.ConditionStatus) *v1.Pod {
 		return &v1.Pod{

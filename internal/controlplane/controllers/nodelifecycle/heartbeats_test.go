@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// TestClocksOfNodesMayDiffer has nodes renew their leases by clocks that are days behind and ahead, and one clock is put
-// right. They count as silent when they no longer do.
+// TestClocksOfNodesMayDiffer renews leases with clocks that are days behind or ahead, including a clock correction.
+// Nodes become unreachable only when they stop renewing.
 func TestClocksOfNodesMayDiffer(t *testing.T) {
 	for _, skew := range []time.Duration{-48 * time.Hour, 48 * time.Hour} {
 		synctest.Test(t, func(t *testing.T) {

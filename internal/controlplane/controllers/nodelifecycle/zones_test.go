@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// TestEvictionsInAnOutage counts the nodes whose pods are evicted, 25 s after some have failed one shortly after the other.
+// TestEvictionsInAnOutage counts the nodes whose pods are evicted, 25 s after several nodes fail in quick succession.
 func TestEvictionsInAnOutage(t *testing.T) {
 	for name, test := range map[string]struct {
 		zones []health

@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// A node that comes when all ranges are taken gets the range of the next node that is deleted.
+// A node that joins when all ranges are taken gets the range of the next node that is deleted.
 func TestANodeWaitsForARange(t *testing.T) {
 	client := startController(t, "10.42.0.0/22")
 	ctx := t.Context()
@@ -53,7 +53,7 @@ func TestANodeWaitsForARange(t *testing.T) {
 	}
 }
 
-// A range grows by as much as the node needs and its neighbours leave free, also after they have gone.
+// A range grows as far as the node needs and the adjacent ranges allow, and grows further once they are freed.
 func TestARangeGrowsInPlace(t *testing.T) {
 	client := startController(t, "10.42.0.0/20")
 	nodes := client.CoreV1().Nodes()

@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// The cache may show an adoption between the two looks at it.
+// The cache may observe an adoption between the two index lookups.
 func TestAnObjectIsFoundWhileItIsAdopted(t *testing.T) {
 	owner := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", UID: "owner"}}
 	at, adopted := orphansOf("ns"), false

@@ -33,7 +33,7 @@ func TestAFailureIsTriedAgainAndRunEndsCleanly(t *testing.T) {
 	}
 }
 
-// Changes of a key with many objects are combined, those of a small one are handled at once.
+// Changes are batched for a key with many objects, and handled immediately for a small one.
 func TestChangesOfALargeSetAreCombined(t *testing.T) {
 	for size, want := range map[int]int{1: 200, 200: 10} {
 		synctest.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Admission does not know a new quota at once. What is created meanwhile is counted all the same.
+// Admission sees a new quota only after a delay. Objects created in the meantime are still counted.
 func TestObjectsCreatedRightAfterTheirQuotaAreCounted(t *testing.T) {
 	ctx := t.Context()
 	client := fake.NewClientset()

@@ -195,8 +195,8 @@ func TestPartition(t *testing.T) {
 	}
 }
 
-// TestAnUpdateReplacesWhatNeverRan checks that a corrected template gets past a pod that can't start, and that a pod that
-// runs, though it is not ready, is waited for.
+// TestAnUpdateReplacesWhatNeverRan checks that a corrected template replaces a pod that cannot start, but waits for a
+// pod that is running and not ready.
 func TestAnUpdateReplacesWhatNeverRan(t *testing.T) {
 	for name, c := range map[string]struct {
 		state v1.ContainerState

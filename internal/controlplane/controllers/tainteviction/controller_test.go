@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// TestTolerationBeginsWithTheTaint checks that an old pod stays for its tolerationSeconds on a node that gets a taint without a time, as
-// kubectl adds it.
+// TestTolerationBeginsWithTheTaint checks that an old pod stays for its tolerationSeconds on a node that gets a taint
+// without timeAdded, as kubectl adds it.
 func TestTolerationBeginsWithTheTaint(t *testing.T) {
 	hour := int64(3600)
 	pod := func(name string, tolerations ...v1.Toleration) *v1.Pod {
