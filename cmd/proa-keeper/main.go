@@ -44,12 +44,12 @@ func main() {
 
 func run() error {
 	cfg := server.Config{Version: version}
-	handover := flag.Int(server.HandoverFlag[1:], -1, "descriptor with the handover of the replaced program (set by an upgrade)")
+	handover := flag.Int(server.HandoverFlag[1:], -1, "file descriptor with the previous keeper's handover state (set by an upgrade)")
 	check := flag.Bool(server.CheckFlag[1:], false, "print the protocol version, and exit")
-	ready := flag.Int("ready-fd", -1, "descriptor that a byte is written to when the socket is served")
-	flag.StringVar(&cfg.Run, "run", "", "run folder, where the socket and the state are")
-	flag.StringVar(&cfg.Pause, "pause", "", "path of the pause program")
-	flag.StringVar(&cfg.Cgroup, "cgroup", "", "own cgroup, below every controller's root")
+	ready := flag.Int("ready-fd", -1, "file descriptor to write a byte to once the socket is ready")
+	flag.StringVar(&cfg.Run, "run", "", "run directory for the socket and state")
+	flag.StringVar(&cfg.Pause, "pause", "", "path to the pause binary")
+	flag.StringVar(&cfg.Cgroup, "cgroup", "", "the keeper's cgroup, relative to each controller's root")
 	flag.IntVar(&cfg.Pool, "pool", 2, "number of spare sandboxes that are kept ready")
 	flag.BoolVar(&cfg.UnderReaper, underReaperFlag[1:], false, "the parent process is a reaper (set by the keeper itself)")
 	isReset := flag.Bool(resetFlag[1:], false, "inherited process attributes have been reset (set by the keeper itself)")
@@ -64,7 +64,7 @@ func run() error {
 		cfg.Pause = pauseOfUpgrade(cfg.Pause)
 	}
 	if cfg.Run == "" || cfg.Pause == "" || flag.NArg() > 0 {
-		return errors.New("usage: proa-keeper -run FOLDER -pause PROGRAM [-pool N]")
+		return errors.New("usage: proa-keeper -run DIR -pause BINARY [-pool N]")
 	}
 	// The kernel's OOM killer ends this process last. Containers get a score of their own, pause processes keep this one.
 	// Without the privilege to set it the default score stays.
@@ -89,7 +89,7 @@ func run() error {
 		cfg.Handover = h
 	}
 	if err := cgroup.AvoidDelays(); err != nil { // for lack of rights, for example
-		cfg.Log.Info("Pods start some 10 ms later than they could", "err", err)
+		cfg.Log.Info("Pod startup is about 10 ms slower than it could be", "err", err)
 	}
 	backend, err := oci.New(cfg.Run+"/keeper/oci", cfg.Pause, cfg.Log)
 	if err != nil {

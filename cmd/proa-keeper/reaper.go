@@ -32,7 +32,7 @@ func restart(cfg server.Config, withReaper bool) error {
 	}
 	args := append(slices.Clone(os.Args[1:]), resetFlag)
 	if withReaper {
-		fmt.Fprintln(os.Stderr, "proa-keeper: exit codes may get lost when the keeper is killed:", startReaper(cfg.Run, cfg.Pause, self, args))
+		fmt.Fprintln(os.Stderr, "proa-keeper: exit codes may be lost if the keeper is killed:", startReaper(cfg.Run, cfg.Pause, self, args))
 	}
 	return fmt.Errorf("execute %s: %w", self, syscall.Exec(self, append([]string{os.Args[0]}, args...), os.Environ()))
 }
@@ -48,7 +48,7 @@ func startReaper(run, pause, self string, args []string) error {
 		return err
 	}
 	if !bytes.Contains(program, []byte("proa-reaper")) {
-		return fmt.Errorf("%s is no reaper", pause)
+		return fmt.Errorf("%s is not a reaper", pause)
 	}
 	exits, err := server.ExitLogOf(run).Create()
 	if err != nil {

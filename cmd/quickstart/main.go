@@ -33,11 +33,11 @@ type options struct {
 func main() {
 	var o options
 	flag.IntVar(&o.port, "port", 8080, "port to listen on")
-	flag.DurationVar(&o.startDelay, "start-delay", 0, "wait this long before listening, like a program that starts slowly")
-	flag.DurationVar(&o.failAfter, "fail-after", 0, "let /healthz and /readyz fail once this time has passed; 0 = never")
-	flag.Var(&o.holdMemory, "hold-memory", "memory to take and keep, like 64Mi")
-	flag.StringVar(&o.configDir, "config", "/etc/quickstart", "folder with the ConfigMap's values")
-	flag.StringVar(&o.infoDir, "podinfo", "/etc/podinfo", "folder with the pod's labels, from a downwardAPI volume")
+	flag.DurationVar(&o.startDelay, "start-delay", 0, "wait this long before listening, to simulate a slow start")
+	flag.DurationVar(&o.failAfter, "fail-after", 0, "fail /healthz and /readyz after this long; 0 = never")
+	flag.Var(&o.holdMemory, "hold-memory", "memory to allocate and hold, such as 64Mi")
+	flag.StringVar(&o.configDir, "config", "/etc/quickstart", "directory with the ConfigMap's values")
+	flag.StringVar(&o.infoDir, "podinfo", "/etc/podinfo", "directory with the pod's labels, from a downwardAPI volume")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
@@ -68,7 +68,7 @@ func run(ctx context.Context, o options) error {
 		return err
 	case <-ctx.Done():
 	}
-	log.Print("stopping: finishing the requests under way")
+	log.Print("stopping: draining in-flight requests")
 	s.stopping.Store(true)
 	grace, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

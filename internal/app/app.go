@@ -29,7 +29,7 @@ func RunRuntime(ctx context.Context, c config.Config) error {
 
 func run(ctx context.Context, c config.Config, role func(config.Config, config.Cluster) Role) error {
 	if os.Geteuid() != 0 && !c.APIOnly {
-		return errors.New("proa makes namespaces and mounts: run it as root (sudo)")
+		return errors.New("proa creates namespaces and mounts: run it as root (sudo)")
 	}
 	layout.ResetUmask()
 	if err := errors.Join(c.Layout.Make(), logging.SetUp(c.Layout.ServerLog())); err != nil {
@@ -116,7 +116,7 @@ func (s *system) started(ctx context.Context, components *errgroup.Group) {
 	s.config.Ready()
 	components.Go(func() error {
 		if err := reclaimMemory(ctx); err != nil {
-			s.log.Warn("Unused memory was not returned", "err", err)
+			s.log.Warn("Failed to release unused memory", "err", err)
 		}
 		return nil
 	})

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 
-var errStarting = errors.New("the cluster is still starting: try again when `proa status` says ready")
+var errStarting = errors.New("the cluster is still starting: try again when `proa status` reports ready")
 
 // controlRoutes returns the routes of the control socket.
 func (s *system) controlRoutes() *http.ServeMux {
@@ -46,7 +46,7 @@ func (s *system) checkPodNetwork(ctx context.Context) error {
 func (s *system) serverSettings(context.Context) ([]byte, error) {
 	switch ready, _ := s.progress.get(); {
 	case s.cluster.Server != "":
-		return nil, fmt.Errorf("this machine is a node of the cluster at %s: run `proa token create --server` on a server", s.cluster.Server)
+		return nil, fmt.Errorf("this host is a node of the cluster at %s: run `proa token create --server` on a server", s.cluster.Server)
 	case !ready:
 		return nil, errStarting
 	}

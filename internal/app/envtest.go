@@ -97,7 +97,7 @@ func apiServerConfig(c config.APIServer) (config apiserver.Config, err error) {
 	}
 	signer, ok := signing.(crypto.Signer)
 	if !ok {
-		return config, fmt.Errorf("--service-account-signing-key-file %s: the key can't sign", c.SigningKeyFile)
+		return config, fmt.Errorf("--service-account-signing-key-file %s: not a signing key", c.SigningKeyFile)
 	}
 	config.ServiceAccountKeys = []crypto.Signer{signer}
 	return config, nil

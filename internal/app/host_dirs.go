@@ -30,7 +30,7 @@ func (p *nodeAgent) makeHostDirs() (err error) {
 	}
 	switch err := provide(); {
 	case errors.Is(err, hostdirs.ErrTaken):
-		p.log.Info("Log collectors, CSI drivers and device plugins with stock manifests use the directories of another program", "reason", err)
+		p.log.Info("Log collectors, CSI drivers and device plugins with upstream manifests will use directories that belong to other software", "reason", err)
 	case err != nil:
 		p.log.Warn("Log collectors, CSI drivers and device plugins may not work", "err", err)
 	}

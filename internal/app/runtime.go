@@ -90,7 +90,7 @@ func (s *system) openRuntime(ctx context.Context) error {
 		}
 		err = s.containers.images.get().ImportFolder(ctx, s.layout.ImageArchives(), func(name string) { s.config.Progress("Importing images from " + name) })
 		if err != nil && ctx.Err() == nil {
-			s.log.Warn("Images of an archive are missing", "err", err)
+			s.log.Warn("Failed to import images from an archive", "err", err)
 		}
 		return ctx.Err()
 	})

@@ -35,7 +35,7 @@ func (p *nodeAgent) makeShutdown() error {
 			ctx, cancel := context.WithTimeout(ctx, statusFlushTimeout)
 			defer cancel()
 			if err := p.agent.FlushStatus(ctx, uid); err != nil {
-				p.log.Warn("Last status of a pod not sent in time", "podUID", uid, "err", err)
+				p.log.Warn("Timed out sending a pod's final status", "podUID", uid, "err", err)
 			}
 		},
 		Clock: p.kube.clock, Log: p.log,
@@ -97,13 +97,13 @@ func (s *system) stopPods(ctx context.Context) {
 		if len(steps) == 0 {
 			steps, _ = shutdown.Steps(shutdownGrace, shutdownCriticalGrace) // both are whole seconds
 		}
-		s.log.Info("The machine is shutting down: ending the pods", "within", shutdown.Total(steps))
+		s.log.Info("The host is shutting down, terminating pods", "within", shutdown.Total(steps))
 		for _, group := range shutdown.Plan(agent.Pods(), steps) {
 			var wg sync.WaitGroup
 			for _, pod := range group.Pods {
 				wg.Go(func() {
 					if err := agent.StopContainers(ctx, pod, group.GraceOf(pod)); err != nil {
-						s.log.Warn("Pod not stopped in order", "namespace", pod.Namespace, "name", pod.Name, "err", err)
+						s.log.Warn("Failed to stop pod gracefully", "namespace", pod.Namespace, "name", pod.Name, "err", err)
 					}
 				})
 			}
@@ -116,6 +116,6 @@ func (s *system) stopPods(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, keeperShutdownTimeout)
 	defer cancel()
 	if err := s.containers.keeper.get().Shutdown(ctx, true); err != nil {
-		s.log.Warn("The keeper does not end in order", "err", err)
+		s.log.Warn("Failed to stop the keeper gracefully", "err", err)
 	}
 }

@@ -69,7 +69,7 @@ func withStore(ctx context.Context, l layout.Layout, root string, fn func(images
 	}
 	store, err := images.Open(ctx, images.Config{Root: root, RegistriesConfigPath: l.Registries()})
 	if errors.Is(err, images.ErrInUse) {
-		return fmt.Errorf("the images in %s are in use, and no server answers on %s: another image command, or a server that is starting", l.Images(), l.ImagesSocket())
+		return fmt.Errorf("the images in %s are in use, and no server responds on %s: another image command is running, or a server is starting", l.Images(), l.ImagesSocket())
 	}
 	if err != nil {
 		return imageAccess(l, err)
@@ -79,7 +79,7 @@ func withStore(ctx context.Context, l layout.Layout, root string, fn func(images
 
 func imageAccess(l layout.Layout, err error) error {
 	if errors.Is(err, os.ErrPermission) {
-		return fmt.Errorf("%w (the images of %s are root's: use sudo)", err, l.Data)
+		return fmt.Errorf("%w (the images in %s are owned by root: use sudo)", err, l.Data)
 	}
 	return err
 }

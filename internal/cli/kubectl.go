@@ -77,7 +77,7 @@ func reachServer(ctx context.Context, l layout.Layout, args []string) []string {
 	if other == "" {
 		return args // kubectl says what is wrong
 	}
-	fmt.Fprintf(os.Stderr, "The server here is down; %s answers\n", other)
+	fmt.Fprintf(os.Stderr, "The local server is down; using %s\n", other)
 	return append([]string{"--server=https://" + other, "--tls-server-name=" + join.ServerName}, args...)
 }
 

@@ -22,7 +22,7 @@ func checkCopies(kubectl *cobra.Command, w io.Writer) {
 	cp.Run = func(cmd *cobra.Command, args []string) {
 		if len(args) == 2 && !strings.Contains(args[0], ":") {
 			if names := mistakenForPatterns(args[0]); len(names) > 0 {
-				fmt.Fprintf(w, "warning: kubectl cp does not copy %s: it takes these names for patterns. To copy everything: tar cf - %s | kubectl exec -i POD -- tar xf - -C FOLDER\n",
+				fmt.Fprintf(w, "warning: kubectl cp does not copy %s: it treats these names as glob patterns. To copy everything: tar cf - %s | kubectl exec -i POD -- tar xf - -C DIR\n",
 					strings.Join(names, ", "), args[0])
 			}
 		}

@@ -34,19 +34,19 @@ shutdownGracePeriod, this happens automatically when the host shuts down.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if s.CriticalGrace > 0 && s.Grace == 0 {
-				return errors.New("--critical-grace is a part of --grace: name that too")
+				return errors.New("--critical-grace is part of --grace: set that too")
 			}
 			l, err := findCluster()
 			if err != nil {
 				return err
 			}
-			err = withNotice(cmd.ErrOrStderr(), "Ending the node's pods", func() error {
+			err = withNotice(cmd.ErrOrStderr(), "Terminating the node's pods", func() error {
 				return control.Dial(l.Control()).ShutDown(cmd.Context(), s)
 			})
 			if err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), "the node's pods have ended; `proa down` stops the rest")
+			fmt.Fprintln(cmd.OutOrStdout(), "the node's pods have terminated; `proa down` stops the rest")
 			return nil
 		},
 	}

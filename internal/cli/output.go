@@ -26,7 +26,7 @@ func (o *output) Type() string { return "string" }
 
 func (o *output) Set(text string) error {
 	if text != "" && output(text) != asJSON {
-		return errors.New("want json, or nothing for text")
+		return errors.New("must be json, or empty for text")
 	}
 	*o = output(text)
 	return nil

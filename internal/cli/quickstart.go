@@ -134,8 +134,8 @@ Try next:
   kubectl exec %[1]s -- /quickstart --help
   kubectl port-forward %[1]s %[4]d
 
-No kubectl here? "%[6]s kubectl" is the real one, built in.
-"%[6]s why %[1]s%[7]s" says what a pod does and why; "%[6]s down%[7]s" stops everything.
+No kubectl here? "%[6]s kubectl" is upstream kubectl, built in.
+"%[6]s why %[1]s%[7]s" explains a pod's state; "%[6]s down%[7]s" stops everything.
 `, pod.Name, took.Seconds(), address, quickstart.Port, export, process.CommandName(), datadir.Flag(status.DataDir))
 }
 
@@ -148,7 +148,7 @@ func explainFailure(ctx context.Context, w io.Writer, l layout.Layout) {
 		answers, err = why.Pod(ctx, access, metav1.NamespaceDefault, quickstart.Pod)
 	}
 	if err != nil {
-		fmt.Fprintf(w, "The pod can't be explained: %s\n", printable.Block(err.Error()))
+		fmt.Fprintf(w, "Failed to diagnose the pod: %s\n", printable.Block(err.Error()))
 	}
 	for _, a := range answers {
 		a.Why(w, terminalStyle(), time.Now(), recentDecisions)

@@ -48,7 +48,7 @@ UTF-8 locale, the chart is drawn in ASCII.`,
 				}
 			}
 			if !shown {
-				return fmt.Errorf("pod %s/%s has done nothing on a node yet; `proa why %[2]s -n %[1]s` says why", namespace, answers[0].Pod.Name)
+				return fmt.Errorf("pod %s/%s has no activity on a node yet; `proa why %[2]s -n %[1]s` shows why", namespace, answers[0].Pod.Name)
 			}
 			return nil
 		},

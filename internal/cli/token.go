@@ -93,17 +93,17 @@ const asServer = "another server"
 // createToken makes a node's token, or a server's if there are settings for one.
 func createToken(ctx context.Context, out, notices io.Writer, config *rest.Config, server string, ttl time.Duration, settings []byte) error {
 	if ttl <= 0 {
-		return fmt.Errorf("--ttl %v: want a duration above zero, like 24h", ttl)
+		return fmt.Errorf("--ttl %v: must be a positive duration, such as 24h", ttl)
 	}
 	ca, err := pki.ParsePEM(config.CAData)
 	if err != nil {
-		return fmt.Errorf("authority of the kubeconfig: %w", err)
+		return fmt.Errorf("CA of the kubeconfig: %w", err)
 	}
 	token, err := join.CreateToken(ctx, config, ttl, settings)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(notices, "On the other machine, as root, within %s:\n\n", shortDuration(ttl))
+	fmt.Fprintf(notices, "On the other host, as root, within %s:\n\n", shortDuration(ttl))
 	fmt.Fprintf(out, "proa join --server %s --token %s --ca-hash %s\n", server, token, pki.CertHash(ca))
 	return nil
 }

@@ -79,7 +79,7 @@ func serveUI(cmd *cobra.Command, access clientcmd.ClientConfig, port uint16) err
 		return err
 	}
 	if _, err := cluster.API.Discovery().ServerVersion(); err != nil {
-		return fmt.Errorf("ask the API server: %w", err)
+		return fmt.Errorf("query the API server: %w", err)
 	}
 	server, err := ui.New(ui.Config{API: config, Namespace: namespace, Explain: func(ctx context.Context, namespace, name string) (any, error) {
 		return why.PodFromAPI(ctx, cluster, namespace, name)
@@ -93,7 +93,7 @@ func serveUI(cmd *cobra.Command, access clientcmd.ClientConfig, port uint16) err
 	}
 	url := server.URL(l)
 	fmt.Fprintln(cmd.OutOrStdout(), url)
-	fmt.Fprintln(cmd.ErrOrStderr(), "This URL opens the page once. Ctrl-C ends it.")
+	fmt.Fprintln(cmd.ErrOrStderr(), "This URL works only once. Press Ctrl-C to stop.")
 	closeBrowser := openBrowser(url)
 	defer closeBrowser()
 	return server.Serve(cmd.Context(), l)

@@ -74,12 +74,12 @@ func up(ctx context.Context, out, progress io.Writer, c config.Config, args []st
 		return userconfig.Print(out, c.Layout)
 	}
 	if status.Problem != "" {
-		fmt.Fprintf(out, "node %s runs, but %s\n", status.Node, status.Problem)
+		fmt.Fprintf(out, "node %s is running, but %s\n", status.Node, status.Problem)
 	} else {
 		fmt.Fprintf(out, "node %s is Ready after %.1f s\n", status.Node, time.Since(began).Seconds())
 	}
 	if c.Join.Server != "" && len(status.Servers) > 0 {
-		fmt.Fprintf(out, "it is a server of the cluster too, beside %s\n", strings.Join(slices.DeleteFunc(slices.Clone(status.Servers), func(name string) bool { return name == status.Node }), ", "))
+		fmt.Fprintf(out, "it is also a server of the cluster, alongside %s\n", strings.Join(slices.DeleteFunc(slices.Clone(status.Servers), func(name string) bool { return name == status.Node }), ", "))
 	}
 	if len(status.Servers) == 2 && status.Quorum == 2 {
 		fmt.Fprintf(progress, "The cluster has two servers. %s\n", strings.ToUpper(twoServers[:1])+twoServers[1:])

@@ -72,7 +72,7 @@ func (c Cluster) Subnets() (all []podnet.Subnet) {
 // ParseRanges parses one CIDR, or two for dual-stack.
 func ParseRanges(texts []string) (ranges []netip.Prefix, err error) {
 	if len(texts) == 0 || len(texts) > 2 {
-		return nil, fmt.Errorf("%q: want one range, or one for each IP family", texts)
+		return nil, fmt.Errorf("%q: must be one CIDR, or one per IP family", texts)
 	}
 	for _, text := range texts {
 		r, err := netip.ParsePrefix(text)

@@ -35,7 +35,7 @@ func (c Config) EncryptionFile() (string, error) {
 	for _, e := range entries {
 		name := strings.ToLower(e.Name())
 		if strings.HasPrefix(name, "encrypt") && slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(name)) {
-			return "", fmt.Errorf("%s is not read under this name: rename it to %s, or name it with --encryption-provider-config",
+			return "", fmt.Errorf("%s is ignored under this name: rename it to %s, or pass it with --encryption-provider-config",
 				filepath.Join(filepath.Dir(path), e.Name()), filepath.Base(path))
 		}
 	}

@@ -26,7 +26,7 @@ func (n Network) with(flags NetworkFlags) (Network, error) {
 	case flags.PodMTU == auto:
 		n.PodMTU = 0
 	case err != nil || mtu < minMTU || mtu > maxMTU:
-		return n, fmt.Errorf("--pod-mtu %s: want %q or a number between %d and %d", flags.PodMTU, auto, minMTU, maxMTU)
+		return n, fmt.Errorf("--pod-mtu %s: must be %q or a number between %d and %d", flags.PodMTU, auto, minMTU, maxMTU)
 	default:
 		n.PodMTU = mtu
 	}
@@ -35,7 +35,7 @@ func (n Network) with(flags NetworkFlags) (Network, error) {
 	case auto, "required":
 		n.RequireEncryption = flags.Encryption != auto
 	default:
-		return n, fmt.Errorf(`--pod-encryption %s: want "required" or %q`, flags.Encryption, auto)
+		return n, fmt.Errorf(`--pod-encryption %s: must be "required" or %q`, flags.Encryption, auto)
 	}
 	return n, nil
 }

@@ -29,7 +29,7 @@ func nodeName(wanted string) (string, error) {
 	}
 	name := nodeNameOf(host)
 	if name == "" {
-		return "", fmt.Errorf("no node can have the host's name %q; set another with --node-name", host)
+		return "", fmt.Errorf("the hostname %q is not a valid node name; set one with --node-name", host)
 	}
 	return name, nil
 }

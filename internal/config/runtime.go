@@ -39,18 +39,18 @@ func ResolveCNI(flags, before CNI, runtime string) (CNI, error) {
 	case c.ConfDir == builtIn || c.ConfDir == "" && len(flags.PluginDirs) == 0:
 		return CNI{}, nil
 	case c.ConfDir == "":
-		return c, fmt.Errorf("--cni-bin-dir needs --cni-conf-dir, the folder that says which plugins to use")
+		return c, fmt.Errorf("--cni-bin-dir needs --cni-conf-dir, the directory with the CNI configuration")
 	case runtime != "" && flags.ConfDir == "":
 		return CNI{}, nil
 	case runtime != "":
-		return c, fmt.Errorf("--cni-conf-dir: the container runtime at %s runs CNI plugins itself, by its own settings", runtime)
+		return c, fmt.Errorf("--cni-conf-dir: the container runtime at %s runs CNI plugins itself, using its own configuration", runtime)
 	}
 	if len(c.PluginDirs) == 0 {
 		c.PluginDirs = pluginDirs
 	}
 	for _, dir := range append([]string{c.ConfDir}, c.PluginDirs...) {
 		if !filepath.IsAbs(dir) {
-			return c, fmt.Errorf("--cni-conf-dir, --cni-bin-dir: want absolute paths, not %q", dir)
+			return c, fmt.Errorf("--cni-conf-dir, --cni-bin-dir: must be absolute paths, not %q", dir)
 		}
 	}
 	return c, nil

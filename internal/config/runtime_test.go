@@ -35,7 +35,7 @@ func TestPluginSettings(t *testing.T) {
 		"back":               {flags: CNI{ConfDir: builtIn}, before: used},
 		"plugins alone":      {flags: CNI{PluginDirs: []string{"/b"}}, says: "needs --cni-conf-dir"},
 		"a relative path":    {flags: CNI{ConfDir: "net.d"}, says: `not "net.d"`},
-		"with containerd":    {flags: CNI{ConfDir: "/conf"}, runtime: "unix:///c.sock", says: "by its own settings"},
+		"with containerd":    {flags: CNI{ConfDir: "/conf"}, runtime: "unix:///c.sock", says: "using its own configuration"},
 		"then on containerd": {before: used, runtime: "unix:///c.sock"},
 	} {
 		got, err := ResolveCNI(c.flags, c.before, c.runtime)

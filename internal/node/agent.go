@@ -81,7 +81,7 @@ func New(cfg Config) (*Agent, error) {
 func (a *Agent) Run(ctx context.Context) error {
 	kept, err := a.journal.Load()
 	if err != nil {
-		a.cfg.Log.Warn("Part of the pod journal can't be read", "err", err)
+		a.cfg.Log.Warn("Failed to read part of the pod journal", "err", err)
 	}
 	runtimeName, seen, err := a.waitForRuntime(ctx)
 	if err != nil {
@@ -117,7 +117,7 @@ func (a *Agent) waitForRuntime(ctx context.Context) (string, map[types.UID]obser
 				return version.RuntimeName, seen, nil
 			}
 		}
-		a.cfg.Log.Warn("Container runtime does not respond, trying again", "err", err)
+		a.cfg.Log.Warn("Container runtime does not respond, will retry", "err", err)
 		select {
 		case <-ctx.Done():
 			return "", nil, ctx.Err()
@@ -147,7 +147,7 @@ func (a *Agent) newLoop(ctx context.Context, runtimeName string, kept map[types.
 	})
 	stored, err := a.history.Load(a.cfg.Clock.Now().Add(-loop.HistoryRetention))
 	if err != nil {
-		a.cfg.Log.Warn("Part of the pods' histories can't be read", "err", err)
+		a.cfg.Log.Warn("Failed to read some pod histories", "err", err)
 	}
 	memories := map[types.UID]podlife.Memory{}
 	for uid, e := range kept {
@@ -230,7 +230,7 @@ func (a *Agent) serve(ctx context.Context, seen map[types.UID]observe.Snapshot, 
 	part := func(name string, run func() error) {
 		wg.Go(func() {
 			if err := run(); ctx.Err() == nil {
-				cancel(fmt.Errorf("node agent: %s ended: %w", name, errors.Join(err, errUnexpectedEnd)))
+				cancel(fmt.Errorf("node agent: %s exited: %w", name, errors.Join(err, errUnexpectedEnd)))
 			}
 		})
 	}
@@ -339,7 +339,7 @@ func (a *Agent) setBurstableShares(admitted []*v1.Pod) {
 		}
 	}
 	if err := c.SetBurstable(shares); err != nil {
-		a.cfg.Log.Warn("CPU shares of the Burstable QoS class not set", "err", err)
+		a.cfg.Log.Warn("Failed to set CPU shares of the Burstable QoS class", "err", err)
 	}
 }
 

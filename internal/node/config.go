@@ -102,7 +102,7 @@ func (c *Config) Validate() error {
 		c.Policy = podlife.DefaultPolicy()
 	}
 	if c.Policy.RestartInitial <= 0 || c.Policy.RestartMax < c.Policy.RestartInitial || c.Policy.RetryInitial <= 0 || c.Policy.ImageInitial <= 0 {
-		errs = append(errs, errors.New("node agent: back-off times must be positive, the longest not below the first"))
+		errs = append(errs, errors.New("node agent: back-off durations must be positive, and the maximum at least the initial one"))
 	}
 	if c.Metrics == nil {
 		c.Metrics = metrics.New()

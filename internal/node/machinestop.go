@@ -46,7 +46,7 @@ func (a *Agent) stopContainer(ctx context.Context, executor *execute.Executor, p
 	do := func(ctx context.Context, action podlife.Action) {
 		action.Container, action.ContainerID, action.Grace = c.Name, c.ID, left()
 		if out := executor.Do(ctx, execute.Request{Pod: pod, Action: action}); out.Failed {
-			a.cfg.Log.Warn("Container not stopped in order", pods.LogAttr(pod), "container", c.Name, "action", action.Kind, "err", out.Message)
+			a.cfg.Log.Warn("Failed to stop container gracefully", pods.LogAttr(pod), "container", c.Name, "action", action.Kind, "err", out.Message)
 		}
 	}
 	if hasPreStop(pod, c.Name) {

@@ -111,7 +111,7 @@ func (a *Agent) terminateOrphans(ctx context.Context, seen map[types.UID]observe
 	}
 	for uid, pod := range left {
 		if ctx.Err() == nil && !a.loop.Known(uid) {
-			a.cfg.Log.Info("Ending a pod that was deleted while the agent was down", pods.LogAttr(pod))
+			a.cfg.Log.Info("Terminating a pod that was deleted while the agent was down", pods.LogAttr(pod))
 			a.loop.TerminateOrphan(pod)
 		}
 	}
@@ -130,7 +130,7 @@ func (a *Agent) podsOnDisk() []types.UID {
 	var out []types.UID
 	add := func(what string, uids []types.UID, err error) {
 		if err != nil {
-			a.cfg.Log.Warn("Leftovers of pods not listed", "what", what, "err", err)
+			a.cfg.Log.Warn("Failed to list orphaned pod resources", "what", what, "err", err)
 		}
 		out = append(out, uids...)
 	}
@@ -178,6 +178,6 @@ func (a *Agent) runtimeChanged(ctx context.Context, uid types.UID) {
 		}
 	}
 	orphan := podFromSnapshot(s)
-	a.cfg.Log.Info("Ending a pod that is in no source of pods", pods.LogAttr(orphan))
+	a.cfg.Log.Info("Terminating an orphaned pod", pods.LogAttr(orphan))
 	a.loop.TerminateOrphan(orphan)
 }

@@ -106,7 +106,7 @@ func writeLayer(to io.Writer, fsys fs.FS, command []string) error {
 			return w.WriteHeader(h)
 		case 0:
 		default:
-			return fmt.Errorf("%s is neither a file nor a folder nor a link", name)
+			return fmt.Errorf("%s is not a file, directory or symlink", name)
 		}
 		if len(command) > 0 && path.Clean(command[0]) == "/"+name {
 			h.Mode |= 0o111

@@ -58,7 +58,7 @@ func startServer(with []Option) (*server, error) {
 	}
 	err = errors.Join(err, s.cmd.Wait())
 	_ = os.Remove(data) // the server may already have removed it
-	return nil, fmt.Errorf("proatest: the cluster does not start: %w\n%s", err, s.log)
+	return nil, fmt.Errorf("proatest: the cluster failed to start: %w\n%s", err, s.log)
 }
 
 // stop terminates the server, which deletes the cluster.
@@ -67,7 +67,7 @@ func (s *server) stop() error {
 		return fmt.Errorf("proatest: stop the cluster: %w\n%s", err, s.log)
 	}
 	if err := s.cmd.Wait(); err != nil {
-		return fmt.Errorf("proatest: the cluster did not stop in order: %w\n%s", err, s.log)
+		return fmt.Errorf("proatest: the cluster did not stop gracefully: %w\n%s", err, s.log)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func findProgram() (string, error) {
 	if path, err := exec.Command("go", "tool", "-n", "proa").Output(); err == nil {
 		return strings.TrimSpace(string(path)), nil
 	}
-	return "", errors.New("proatest: there is no proa on the PATH, and the module has no tool of that name: install proa, or name the program in $PROA")
+	return "", errors.New("proatest: there is no proa on the PATH, and the module has no tool of that name: install proa, or set $PROA to the binary's path")
 }
 
 // tailSize is how much of the server's log is kept, in bytes.

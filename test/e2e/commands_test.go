@@ -114,12 +114,12 @@ spec:
 	if out, err = s.cluster.Proa(t.Context(), "timeline", name, "-n", s.namespace); err != nil {
 		t.Fatal(err)
 	}
-	s.contains(out, "runs #0", "runs #1", "waits: CrashLoopBackOff")
+	s.contains(out, "run #0", "run #1", "back-off: CrashLoopBackOff")
 	s.kubectl("delete", "pod", name)
 	if out, err = s.cluster.Proa(t.Context(), "why", name, "-n", s.namespace); err != nil {
 		t.Fatal(err)
 	}
-	s.contains(out, "is gone since", "asked for: Deleted")
+	s.contains(out, "is gone (removed ", "requested: Deleted")
 	s.until("the controller made another", func() bool {
 		next := s.kubectl("get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].metadata.name}")
 		return next != "" && !strings.Contains(next, name)

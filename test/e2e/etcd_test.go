@@ -154,7 +154,7 @@ func TestExternalEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Args = nobody
-	if err := c.Up(t.Context()); err == nil || !strings.Contains(err.Error(), "does not answer") || !strings.Contains(err.Error(), "certificate required") {
+	if err := c.Up(t.Context()); err == nil || !strings.Contains(err.Error(), "does not respond") || !strings.Contains(err.Error(), "certificate required") {
 		t.Errorf("without a client certificate: %v", err)
 	}
 }
@@ -182,7 +182,7 @@ func TestTwoServersOnAnExternalEtcd(t *testing.T) {
 	if _, err := second.Kubectl(t.Context(), "wait", "--for=condition=Ready", "pod/after", "--timeout="+patience.String()); err != nil {
 		t.Fatal(err)
 	}
-	s.proa(first, "why after", "on node second", "nothing holds it up") // by way of the other server
+	s.proa(first, "why after", "on node second", "nothing is blocking the pod") // by way of the other server
 	up(t, first)
 	s.proa(first, "status", "second")
 	if err := second.Down(t.Context(), true); err != nil {

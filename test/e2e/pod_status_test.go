@@ -63,7 +63,7 @@ spec:
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.contains(out, "waits for a node", "does not fit on node "+s.node(), "node(s) didn't match Pod's node affinity/selector", "label a node as the pod's nodeSelector")
+	s.contains(out, "is waiting for a node", "does not fit on node "+s.node(), "node(s) didn't match Pod's node affinity/selector", "label a node to match the pod's nodeSelector")
 	s.contains(s.kubectl("describe", "pod", "no-config"), "FailedMount", `MountVolume.SetUp failed for volume "v" : configmap "none" not found`)
 	s.contains(s.kubectl("describe", "pod", "terminating"), "Status:                    Terminating (lasts", "Termination Grace Period:  600s", "Killing", "Stopping container c")
 	s.contains(s.kubectl("describe", "pod", "crashes"), "Reason:       CrashLoopBackOff", "Last State:     Terminated", "BackOff")

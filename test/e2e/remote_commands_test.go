@@ -59,7 +59,7 @@ func commandsForOtherNodes(s *session, first string, second *cluster.Cluster) {
 	if err := os.WriteFile(file, []byte(s.proa(s.cluster, fmt.Sprint("kubeconfig --server ", second.Machine.Host))), 0o600); err != nil {
 		s.Fatal(err)
 	}
-	s.proa(second, "why near --kubeconfig "+file, "on node "+first, "nothing holds it up")
+	s.proa(second, "why near --kubeconfig "+file, "on node "+first, "nothing is blocking the pod")
 	s.proa(second, "image ls -o json --node "+first+" --kubeconfig "+file, `"node": "`+first+`"`, "example.test/all:1")
 
 	// The scheduler's reasons for each node come from the server that runs it.

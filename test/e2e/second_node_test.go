@@ -312,7 +312,7 @@ func TestRefusedJoins(t *testing.T) {
 		"nothing":        {nil, "proa token create"},
 		"no hash":        {good[:4], "--ca-hash"},
 		"another hash":   {[]string{"--server", server, "--token", good[3], "--ca-hash", "sha256:" + strings.Repeat("0", 64)}, "another cluster"},
-		"a wrong token":  {[]string{"--server", server, "--token", "abcdef.0123456789abcdef", "--ca-hash", good[5]}, "does not know this token"},
+		"a wrong token":  {[]string{"--server", server, "--token", "abcdef.0123456789abcdef", "--ca-hash", good[5]}, "token is unknown to the server"},
 		"no https":       {[]string{"--server", "http://" + machine.Host.String(), "--token", good[3], "--ca-hash", good[5]}, "want https://"},
 		"a taken name":   {append([]string{"--node-name", s.node()}, good...), "kubectl delete node " + s.node()},
 		"a bad name":     {append([]string{"--node-name", "No_Name"}, good...), "--node-name"},

@@ -257,7 +257,7 @@ func (f *faultyServers) refusesWrites(victim int) {
 		f.unconfirmed = append(f.unconfirmed, name)
 		out, err = f.all[victim].Kubectl(ctx, "create", "configmap", name+"-again")
 	}
-	if err == nil || !strings.Contains(out, "most of the cluster's servers") {
+	if err == nil || !strings.Contains(out, "a quorum of the cluster's servers") {
 		f.Errorf("a write to the server that is cut off: %v %s", err, out)
 	}
 	f.Logf("  the server that is cut off refuses a write after %v: %s", time.Since(began), strings.TrimSpace(out))
@@ -299,7 +299,7 @@ type term struct {
 	began, end time.Time
 }
 
-var leads = regexp.MustCompile(`^time=(\S+) .*msg="This server leads( no more)?" lease=(\S+)`)
+var leads = regexp.MustCompile(`^time=(\S+) .*msg="(?:Acquired|(Lost)) leadership" lease=(\S+)`)
 
 // checkOneLeads checks by the servers' logs that no two of them led at a time. A paused server
 // does nothing until it goes on, and ends its term then.

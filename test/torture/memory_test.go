@@ -41,7 +41,7 @@ func TestWatchesInLittleMemory(t *testing.T) {
 		}
 	}
 	t.Logf("after %d watches: %v", open, err)
-	if !apierrors.IsTooManyRequests(err) || !strings.Contains(err.Error(), "short of memory") {
+	if !apierrors.IsTooManyRequests(err) || !strings.Contains(err.Error(), "low on memory") {
 		t.Errorf("the refusal is %v", err)
 	}
 	if open < 2500 {

@@ -137,7 +137,7 @@ func TestPage(t *testing.T) {
 	p := page{t, ctx}
 
 	p.do(chromedp.Navigate(url))
-	p.read("Nothing runs yet")
+	p.read("No pods running yet")
 
 	cluster.Apply(fstest.MapFS{"pods.yaml": {Data: []byte(pods)}})
 	createPods(t, cluster, 5000)
@@ -163,7 +163,7 @@ func TestPage(t *testing.T) {
 	t.Run("a pending pod", func(t *testing.T) {
 		p := page{t, ctx}
 		p.open("#/pods/default/huge")
-		p.read("pod waits for a node")
+		p.read("pod is waiting for a node")
 	})
 	t.Run("a log with markup", func(t *testing.T) {
 		p := page{t, ctx}

@@ -20,7 +20,7 @@ import (
 func main() {
 	log.SetFlags(0)
 	out := flag.String("o", "bin/quickstart.tar", "file to write")
-	arch := flag.String("arch", runtime.GOARCH, "processor to build for")
+	arch := flag.String("arch", runtime.GOARCH, "architecture to build for")
 	flag.Parse()
 	if err := generate(*out, *arch); err != nil {
 		log.Fatal("quickstart image: ", err)

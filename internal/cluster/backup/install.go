@@ -34,10 +34,10 @@ func Resume(l layout.Layout) error {
 		return nil
 	}
 	if !l.HoldsCluster() {
-		return fmt.Errorf("a restore into %s was interrupted: run `proa restore FILE` again, or remove %s to begin a new cluster", l.Data, staging)
+		return fmt.Errorf("a restore into %s was interrupted: run `proa restore FILE` again, or remove %s to create a new cluster", l.Data, staging)
 	}
 	if err := os.RemoveAll(staging); err != nil {
-		return fmt.Errorf("remove what an interrupted restore has left: %w", err)
+		return fmt.Errorf("clean up after an interrupted restore: %w", err)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func checkDisks(l layout.Layout, staging string) error {
 	for _, f := range files {
 		path := filepath.Join(l.Data, f.Name())
 		if unix.Lstat(path, &other) == nil && other.Dev != data.Dev {
-			return fmt.Errorf("%s is a disk of its own, which can't be replaced: unmount it, restore, copy the new folder to the disk, and mount it again", path)
+			return fmt.Errorf("%s is a mount point and cannot be replaced: unmount it, restore, copy the new directory to the disk, and mount it again", path)
 		}
 	}
 	return nil
@@ -136,9 +136,9 @@ func syncDisk(dir string) error {
 func explain(err error) error {
 	switch {
 	case errors.Is(err, ErrDamaged):
-		return fmt.Errorf("%w\nNothing was changed. Take another backup, or one of the snapshots that `proa restore` lists", err)
+		return fmt.Errorf("%w\nNothing was changed. Use another backup, or one of the snapshots that `proa restore` lists", err)
 	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("%w\nNothing was changed. A restore needs space for all that is in the backup: free some, or name a folder on another disk with --data-dir", err)
+		return fmt.Errorf("%w\nNothing was changed. A restore needs space for the whole backup: free some space, or set --data-dir to a directory on another disk", err)
 	}
 	return err
 }

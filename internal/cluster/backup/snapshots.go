@@ -101,7 +101,7 @@ func (s Schedule) Run(ctx context.Context) error {
 		}
 		next, err := s.step(ctx)
 		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("No snapshot of the cluster was written", "err", err)
+			s.Log.Warn("Failed to write a cluster snapshot", "err", err)
 		}
 		timer.Reset(next)
 	}
@@ -157,7 +157,7 @@ func (s Schedule) Take(ctx context.Context) error {
 // size. An existing file is replaced once the new one is complete.
 func WriteFile(path string, write func(io.Writer) error) (int64, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return 0, fmt.Errorf("backup: %s is a folder: name a file in it", path)
+		return 0, fmt.Errorf("backup: %s is a directory: specify a file name", path)
 	}
 	f, err := os.OpenFile(path+unfinished, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
 	if err != nil {
@@ -167,7 +167,7 @@ func WriteFile(path string, write func(io.Writer) error) (int64, error) {
 	defer f.Close()
 	size, err := writeAndCheck(f, write)
 	if errors.Is(err, syscall.ENOSPC) {
-		return 0, fmt.Errorf("backup: %w\nNo backup was written. Free some space, or name a file on another disk", err)
+		return 0, fmt.Errorf("backup: %w\nNo backup was written. Free some space, or specify a file on another disk", err)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("backup: %w", err)

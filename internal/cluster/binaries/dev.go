@@ -14,7 +14,7 @@ import (
 func Dir(layout.Layout) (string, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return "", fmt.Errorf("find our own program: %w", err)
+		return "", fmt.Errorf("find the proa binary: %w", err)
 	}
 	dir := filepath.Dir(self)
 	if _, err := os.Stat(filepath.Join(dir, "proa-keeper")); err != nil {

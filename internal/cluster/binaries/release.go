@@ -23,19 +23,19 @@ var payload embed.FS
 func Dir(l layout.Layout) (string, error) {
 	dir := filepath.Join(l.Data, "bin")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", fmt.Errorf("lay out programs: %w", err)
+		return "", fmt.Errorf("install embedded binaries: %w", err)
 	}
 	for _, name := range []string{"proa-keeper", "pause"} {
 		want, err := payload.ReadFile("payload/" + name)
 		if err != nil {
-			return "", fmt.Errorf("lay out programs: %w", err)
+			return "", fmt.Errorf("install embedded binaries: %w", err)
 		}
 		path := filepath.Join(dir, name)
 		if have, err := os.ReadFile(path); err == nil && bytes.Equal(have, want) {
 			continue
 		}
 		if err := atomicfile.Write(path, want, 0o700); err != nil {
-			return "", fmt.Errorf("lay out programs: %w", err)
+			return "", fmt.Errorf("install embedded binaries: %w", err)
 		}
 	}
 	return dir, nil

@@ -27,7 +27,7 @@ func removeCgroups(ctx context.Context, parent string) error {
 			time.Sleep(10 * time.Millisecond) // a killed process stays in its cgroup until it is reaped
 		}
 		if _, err := os.Stat(dir); err == nil {
-			failed = append(failed, fmt.Errorf("cgroup %s can't be removed", dir))
+			failed = append(failed, fmt.Errorf("cannot remove cgroup %s", dir))
 		}
 	}
 	return errors.Join(failed...)

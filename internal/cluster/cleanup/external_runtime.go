@@ -53,7 +53,7 @@ func podUIDs(dir string) (sets.Set[string], error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list the pods' folders: %w", err)
+		return nil, fmt.Errorf("list pod directories: %w", err)
 	}
 	uids := sets.New[string]()
 	for _, d := range dirs {

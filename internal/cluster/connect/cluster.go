@@ -92,7 +92,7 @@ func (a *Cluster) RequireAPI() error {
 
 // NotAServer returns the error for commands that only work where the control plane runs.
 func NotAServer(node control.Status) error {
-	return fmt.Errorf("this is a node of the cluster at %s: do this on the machine of its server", node.APIServer)
+	return fmt.Errorf("this is a node of the cluster at %s: run this command on a server", node.APIServer)
 }
 
 // Node returns a client of the named node.
@@ -137,7 +137,7 @@ func (p nodeProxy) RoundTrip(req *http.Request) (*http.Response, error) {
 	case json.Unmarshal(body, &status) == nil && status.Kind == "Status":
 		return nil, &apierrors.StatusError{ErrStatus: status}
 	case resp.StatusCode == http.StatusNotFound:
-		return nil, errors.New("it does not offer this: it has an older release, or another container runtime")
+		return nil, errors.New("not supported: it runs an older release or an external container runtime")
 	case !json.Valid(body):
 		return nil, fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(body))
 	}

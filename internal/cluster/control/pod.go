@@ -36,7 +36,7 @@ func queryPod[T any](ctx context.Context, c *Client, path, namespace, name strin
 	}
 	defer resp.Body.Close()
 	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil {
-		return answer, fmt.Errorf("read the answer to %s: %w", path, err)
+		return answer, fmt.Errorf("read the response to %s: %w", path, err)
 	}
 	return answer, nil
 }

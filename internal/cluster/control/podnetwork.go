@@ -38,7 +38,7 @@ func (c *Client) CheckPodNetwork(ctx context.Context) error {
 	}
 	var result networkProblem
 	if err := json.NewDecoder(resp.Body).Decode(&result); err != nil {
-		return fmt.Errorf("read the check of the pods' network: %w", err)
+		return fmt.Errorf("read the pod network check result: %w", err)
 	}
 	if result.Problem != "" {
 		return errors.New(result.Problem)

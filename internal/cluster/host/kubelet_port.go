@@ -24,7 +24,7 @@ func ListenKubelet(l layout.Layout, c *config.Cluster, configured int, primary b
 	if port := listener.Addr().(*net.TCPAddr).Port; configured == 0 && c.KubeletPort == 0 && port != defaultKubeletPort {
 		c.KubeletPort = port
 		if err := c.Save(l.Cluster()); err != nil {
-			log.Warn("The port of the node may change with the next start", "err", err)
+			log.Warn("The kubelet port may change on the next start", "err", err)
 		}
 	}
 	return listener, nil

@@ -32,7 +32,7 @@ func openCluster(list string, c config.Config) (config.Cluster, error) {
 	}
 	unlock, err := lockList(list)
 	if err != nil {
-		slog.Warn("New clusters may choose the addresses of this one while it is stopped", "err", err)
+		slog.Warn("New clusters may reuse this cluster's address ranges while it is stopped", "err", err)
 		return config.LoadCluster(c, nil)
 	}
 	defer unlock()
@@ -42,7 +42,7 @@ func openCluster(list string, c config.Config) (config.Cluster, error) {
 	}
 	link := filepath.Join(list, c.Layout.ID)
 	if err := os.Symlink(c.Layout.Data, link); err != nil && !errors.Is(err, fs.ErrExist) {
-		return config.Cluster{}, fmt.Errorf("add the cluster to the machine's list: %w", err)
+		return config.Cluster{}, fmt.Errorf("add the cluster to the host's cluster list: %w", err)
 	}
 	return loaded, nil
 }

@@ -19,10 +19,10 @@ import (
 func ClaimPrimary(l layout.Layout, log *slog.Logger) bool {
 	other, err := claimPrimary(l, layout.DefaultData)
 	if err != nil {
-		log.Warn("Other clusters on this machine may use the same static pods and directories", "err", err)
+		log.Warn("Other clusters on this host may use the same static pods and directories", "err", err)
 	}
 	if other != "" {
-		log.Info("Another cluster on this machine has the kubelet's port and directories, and the static pods of the default path", "cluster", other)
+		log.Info("Another cluster on this host owns the default kubelet port, directories and static pod path", "cluster", other)
 	}
 	return other == ""
 }
@@ -68,7 +68,7 @@ func readPrimary(file string) (string, error) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("primary cluster of the machine: %w", err)
+		return "", fmt.Errorf("primary cluster of the host: %w", err)
 	}
 	dir := strings.TrimSpace(string(data))
 	if _, err := os.Stat(layout.Layout{Data: dir}.Cluster()); err != nil {

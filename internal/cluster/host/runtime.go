@@ -48,5 +48,5 @@ func checkNoPods(l layout.Layout, before, now config.CNI) error {
 	if attached == 0 {
 		return nil
 	}
-	return fmt.Errorf("--cni-conf-dir: %d pods on this node still use the previous network: end them with `proa down`, then start the cluster again with the new one", attached)
+	return fmt.Errorf("--cni-conf-dir: %d pods on this node still use the previous network: stop them with `proa down`, then start the cluster again with the new one", attached)
 }

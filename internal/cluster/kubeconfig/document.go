@@ -32,28 +32,28 @@ type document struct {
 // parse reads a file that a client can read too.
 func parse(text []byte) (*document, error) {
 	if _, err := clientcmd.Load(text); err != nil {
-		return nil, fmt.Errorf("it is no kubeconfig: %w", err)
+		return nil, fmt.Errorf("not a kubeconfig: %w", err)
 	}
 	d := &document{compact: compactLists.Match(text) || !listBelowKey.Match(text)}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	err := decoder.Decode(&d.node)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
-		return nil, fmt.Errorf("it is no kubeconfig: %w", err)
+		return nil, fmt.Errorf("not a kubeconfig: %w", err)
 	case err != nil || d.node.Content[0].Tag == "!!null":
 		d.before = text
 		d.node = yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{{Kind: yaml.MappingNode}}}
 	}
 	d.root = d.node.Content[0]
 	if d.root.Kind != yaml.MappingNode {
-		return nil, errors.New("it is no kubeconfig: want a mapping")
+		return nil, errors.New("not a kubeconfig: expected a YAML mapping")
 	}
 	if err == nil && decoder.Decode(new(yaml.Node)) == nil {
-		return nil, errors.New("it holds more than one document: add the context by hand")
+		return nil, errors.New("the file has more than one YAML document: add the context manually")
 	}
 	for _, list := range []string{"clusters", "contexts", "users"} {
 		if n := field(d.root, list); n != nil && n.Kind != yaml.SequenceNode && n.Tag != "!!null" {
-			return nil, fmt.Errorf("its %s are no plain list: add the context by hand", list)
+			return nil, fmt.Errorf("its %s field is not a plain list: add the context manually", list)
 		}
 	}
 	if len(d.root.Content) == 0 {

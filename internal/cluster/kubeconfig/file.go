@@ -80,7 +80,7 @@ func edit(ctx context.Context, path string, owner Owner, change func([]byte) ([]
 	}
 	changed, err := change(text)
 	if err != nil {
-		return fmt.Errorf("kubeconfig %s stays as it is: %w", path, err)
+		return fmt.Errorf("kubeconfig %s was not changed: %w", path, err)
 	}
 	if string(changed) == string(text) {
 		return nil
@@ -112,7 +112,7 @@ func lock(ctx context.Context, path string) (unlock func(), err error) {
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("another program changes %s; if none does, remove %s", path, name)
+			return nil, fmt.Errorf("another process is modifying %s; if not, remove %s", path, name)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

@@ -57,7 +57,7 @@ func merge(text []byte, access Access, names []string) (merged []byte, context s
 		}
 	}
 	if name == "" {
-		return nil, "", fmt.Errorf("other clusters have the names %q already", names)
+		return nil, "", fmt.Errorf("the names %q are already used by other clusters", names)
 	}
 	d.setCluster(name, access)
 	context, user := d.setContext(name)
@@ -135,7 +135,7 @@ func unchanged(before, after []byte, cluster, user string) error {
 		read[i] = config
 	}
 	if !reflect.DeepEqual(read[0], read[1]) {
-		return errors.New("its other entries would change: add the context by hand")
+		return errors.New("editing it would change other entries: add the context manually")
 	}
 	return nil
 }

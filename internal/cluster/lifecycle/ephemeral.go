@@ -39,16 +39,16 @@ func CreateEphemeral(progress io.Writer, c *config.Config) error {
 		err = makeEmpty(dir)
 	}
 	if err != nil {
-		return fmt.Errorf("data folder of --ephemeral: %w", err)
+		return fmt.Errorf("data directory for --ephemeral: %w", err)
 	}
 	if c.Layout, err = layout.For(dir); err != nil {
 		return err
 	}
 	if err := unix.Mount(layout.EphemeralSource, dir, "tmpfs", 0, "mode=0700"); err != nil && !c.APIOnly {
-		return errors.Join(fmt.Errorf("mount a file system in memory at %s: %w", dir, err), os.Remove(dir))
+		return errors.Join(fmt.Errorf("mount tmpfs at %s: %w", dir, err), os.Remove(dir))
 	}
 	c.Parent, c.NoService = caller.PID, true
-	fmt.Fprintf(progress, "the cluster in %s ends with process %d (%s)\n", dir, caller.PID, caller.Name)
+	fmt.Fprintf(progress, "the cluster in %s stops when process %d (%s) exits\n", dir, caller.PID, caller.Name)
 	return nil
 }
 
@@ -101,7 +101,7 @@ func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, ru
 				return
 			}
 			if err := errors.Join(userconfig.Print(os.Stdout, c.Layout), closeOutput()); err != nil {
-				slog.Error("The kubeconfig was not printed", "err", err)
+				slog.Error("Failed to print the kubeconfig", "err", err)
 			}
 		}
 		return runEphemeral(ctx, c, run)

@@ -36,7 +36,7 @@ func StartRootless(ctx context.Context, progress io.Writer, c config.Config) err
 		return err
 	}
 	if rootless.ManagedBySystemd() && !rootless.Lingers() {
-		fmt.Fprintln(progress, "The cluster ends when you log out. To keep it, and to have it start at boot: loginctl enable-linger")
+		fmt.Fprintln(progress, "The cluster stops when you log out. To keep it running and start it at boot, run: loginctl enable-linger")
 	}
 	return nil
 }

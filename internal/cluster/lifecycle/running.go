@@ -18,9 +18,9 @@ import (
 // reportDifference prints how the running server differs from the requested one, and how to restart it.
 func reportDifference(ctx context.Context, w io.Writer, l layout.Layout, running control.Status, args []string) {
 	if unused := unusedFlags(process.Arguments(running.PID), args); len(unused) > 0 {
-		fmt.Fprintf(w, "The server runs already, without %s. To change that: %s, then the same command again (pods go on)\n", strings.Join(unused, " "), stopCommand(ctx, l, running.PID))
+		fmt.Fprintf(w, "The server is already running without %s. To apply the change, run %s, then repeat this command (pods keep running)\n", strings.Join(unused, " "), stopCommand(ctx, l, running.PID))
 	} else if running.Version != version.Proa {
-		fmt.Fprintf(w, "The server is still %s. To run %s: %s (pods go on)\n", running.Version, version.Proa, restartCommand(ctx, l, running.PID))
+		fmt.Fprintf(w, "The server is still running %s. To switch to %s: %s (pods keep running)\n", running.Version, version.Proa, restartCommand(ctx, l, running.PID))
 	}
 }
 

@@ -17,7 +17,7 @@ func Image() (io.ReadCloser, error) {
 	}
 	f, err := os.Open(filepath.Join(filepath.Dir(self), "quickstart.tar"))
 	if err != nil {
-		return nil, fmt.Errorf("quickstart image: %w; `make build` makes it", err)
+		return nil, fmt.Errorf("quickstart image: %w; run `make build` to build it", err)
 	}
 	return f, nil
 }

@@ -102,7 +102,7 @@ func checkCgroup(folder string) error {
 
 func checkWritable(folder string) error {
 	if err := unix.Access(folder, unix.W_OK); err != nil {
-		return fmt.Errorf("the cgroup %s is not the user's", folder)
+		return fmt.Errorf("cgroup %s is not owned by the user", folder)
 	}
 	return nil
 }

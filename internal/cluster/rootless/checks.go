@@ -70,7 +70,7 @@ func CheckCgroups() error {
 		return checkOwnCgroups()
 	}
 	if !unifiedAlone() {
-		return errors.New("systemd gives users no cgroups of cgroup v1")
+		return errors.New("systemd does not delegate cgroup v1 to users")
 	}
 	uid := os.Getuid()
 	return checkCgroup(filepath.Join(cgroupRoot, "user.slice", fmt.Sprintf("user-%d.slice", uid), fmt.Sprintf("user@%d.service", uid)))

@@ -87,12 +87,12 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 // that are gone.
 func (c Config) create(ctx context.Context) (r record, err error) {
 	if err := errors.Join(os.RemoveAll(c.Run), os.MkdirAll(c.Run, 0o711)); err != nil {
-		return r, fmt.Errorf("run folder: %w", err)
+		return r, fmt.Errorf("run directory: %w", err)
 	}
 	first := exec.CommandContext(ctx, "sleep", "infinity")
 	first.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWUSER, Pdeathsig: syscall.SIGKILL}
 	if err := first.Start(); err != nil {
-		return r, fmt.Errorf("make a user namespace: %w", err)
+		return r, fmt.Errorf("create user namespace: %w", err)
 	}
 	defer func() {
 		_ = first.Process.Kill()

@@ -34,7 +34,7 @@ func processOf(pid int) (process, error) {
 		return process{}, err
 	}
 	if p.State == 'Z' {
-		return process{}, fmt.Errorf("process %d has ended", pid)
+		return process{}, fmt.Errorf("process %d has exited", pid)
 	}
 	return process{pid, strconv.FormatUint(p.StartTime, 10)}, nil
 }
@@ -48,10 +48,10 @@ func (p process) alive() bool {
 func (p process) end() error {
 	for deadline := time.Now().Add(10 * time.Second); p.alive(); time.Sleep(5 * time.Millisecond) {
 		if err := syscall.Kill(p.PID, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
-			return fmt.Errorf("end process %d: %w", p.PID, err)
+			return fmt.Errorf("stop process %d: %w", p.PID, err)
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("process %d does not end", p.PID)
+			return fmt.Errorf("process %d did not exit", p.PID)
 		}
 	}
 	return nil

@@ -54,7 +54,7 @@ func (s Unit) start(ctx context.Context, progress io.Writer) error {
 	_ = os.Remove(socket) // of a command that was killed
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
-		return fmt.Errorf("listen to the server's progress: %w", err)
+		return fmt.Errorf("listen for the server's startup progress: %w", err)
 	}
 	context.AfterFunc(ctx, func() { listener.Close() }) // removes the socket, too
 	if _, err := s.systemctl(ctx, "daemon-reload"); err != nil {

@@ -54,7 +54,7 @@ func Follow(progress io.Writer, r io.Reader) error {
 const stageLimit = 10 * time.Minute
 
 // ErrExited means that the server exited during startup without reporting a reason.
-var ErrExited = errors.New("the server ended before its node was Ready")
+var ErrExited = errors.New("the server exited before its node was Ready")
 
 // AwaitReady waits for a server that another command or systemd has started, as long as its
 // start makes progress.

@@ -37,7 +37,7 @@ func Reporter(l layout.Layout) func(line string) {
 			err = manager.Notify("READY=1", "STATUS=The node is Ready")
 		}
 		if err != nil {
-			slog.Warn("Failed to report the progress of the start to systemd", "err", err)
+			slog.Warn("Failed to report startup progress to systemd", "err", err)
 		}
 		if listener == nil || line == "started" {
 			return

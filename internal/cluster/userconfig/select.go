@@ -23,7 +23,7 @@ func UseCluster(l layout.Layout) error {
 	case errors.Is(err, fs.ErrNotExist) && datadir.IsDefault(l.Data) && fspath.Exists(clientcmd.RecommendedHomeFile):
 		return nil
 	case errors.Is(err, fs.ErrNotExist) && fspath.Exists(l.Cluster()):
-		return fmt.Errorf("%s is the folder of a node whose control plane is elsewhere: run this on its server's machine", l.Data)
+		return fmt.Errorf("%s is the data directory of a worker node: run this command on a server", l.Data)
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("there is no cluster in %s; start one with: proa up --data-dir %[1]s", l.Data)
 	case errors.Is(err, fs.ErrPermission):

@@ -25,6 +25,6 @@ func (m Mark) Check(folder string) error {
 	if m.Format <= Format {
 		return nil
 	}
-	return fmt.Errorf("%s has format %d, written by proa %s, and this is proa %s, which knows formats up to %d: install proa %[3]s or newer; nothing was changed",
+	return fmt.Errorf("%s has format %d, written by proa %s, but this is proa %s, which supports formats up to %d: install proa %[3]s or newer; nothing was changed",
 		folder, m.Format, m.Version, version.Proa, Format)
 }

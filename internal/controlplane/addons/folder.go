@@ -44,7 +44,7 @@ func (f *Folder) Run(ctx context.Context) error {
 	defer ticks.Stop()
 	for {
 		if err := f.scan(ctx, time.Now()); err != nil && ctx.Err() == nil {
-			f.Log.Warn("The folder of manifests can't be read", "err", err)
+			f.Log.Warn("Failed to read the manifests directory", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -90,7 +90,7 @@ func (f *Folder) apply(ctx context.Context, path string, known *file, now time.T
 		known.next, failure = now.Add(retryInterval), fmt.Sprint(err)
 	}
 	if failure != "" && failure != known.failure && ctx.Err() == nil {
-		f.Log.Warn("A manifest can't be applied; it is tried again", "file", path, "err", err)
+		f.Log.Warn("Failed to apply a manifest, will retry", "file", path, "err", err)
 	}
 	known.failure = failure
 }

@@ -89,5 +89,5 @@ func (s *Server) explainUnreadable(err error) error {
 		return fmt.Errorf("%w; add the key that it was encrypted with to %s, after the first one", err, file)
 	}
 	return fmt.Errorf("%w; it was encrypted with the keys of an EncryptionConfiguration, and this start has none: "+
-		"put encryption.yaml back into the data folder, or name the file with --encryption-provider-config", err)
+		"put encryption.yaml back into the data directory, or pass the file with --encryption-provider-config", err)
 }

@@ -24,7 +24,7 @@ func refuseInShortage(next http.Handler, short func() bool, longRunning request.
 			next.ServeHTTP(w, r)
 			return
 		}
-		err := apierrors.NewTooManyRequests("the server is short of memory: it takes no more watches and sessions until others have ended", shortageRetrySeconds)
+		err := apierrors.NewTooManyRequests("the server is low on memory: it rejects new watches and sessions until others close", shortageRetrySeconds)
 		responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Group: info.APIGroup, Version: info.APIVersion}, w, r)
 	})
 }

@@ -40,7 +40,7 @@ func TestRefuseInShortage(t *testing.T) {
 		if answer.Code != test.want {
 			t.Errorf("%+v: status %d", test, answer.Code)
 		}
-		if answer.Code != http.StatusOK && !strings.Contains(answer.Body.String(), "short of memory") {
+		if answer.Code != http.StatusOK && !strings.Contains(answer.Body.String(), "low on memory") {
 			t.Errorf("the answer does not say why: %s", answer.Body)
 		}
 	}

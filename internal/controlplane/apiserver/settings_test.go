@@ -139,7 +139,7 @@ func TestLostEncryptionKeys(t *testing.T) {
 	}
 	otherKeys := write(t, strings.Replace(encryptionRules, "name: one, secret: MDEy", "name: two, secret: OTk5", 1))
 	for _, test := range []struct{ file, want string }{
-		{"", "put encryption.yaml back into the data folder"},
+		{"", "put encryption.yaml back into the data directory"},
 		{otherKeys, "add the key that it was encrypted with to " + otherKeys},
 	} {
 		keys = test.file

@@ -66,7 +66,7 @@ func Select(selection []string, loops []*reconcile.Loop) ([]*reconcile.Loop, err
 	known := slices.Sorted(maps.Values(controllerNames))
 	for _, s := range selection {
 		if s != "*" && !slices.Contains(known, strings.TrimPrefix(s, "-")) {
-			return nil, fmt.Errorf("--controllers: there is no %q; known are %s", s, strings.Join(known, ", "))
+			return nil, fmt.Errorf("--controllers: unknown controller %q; valid names are %s", s, strings.Join(known, ", "))
 		}
 	}
 	return slices.DeleteFunc(loops, func(l *reconcile.Loop) bool { return !Selected(selection, controllerNames[l.Name]) }), nil

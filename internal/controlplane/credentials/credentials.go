@@ -56,7 +56,7 @@ func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
 	}
 	authority, err := open(dir)
 	if errors.Is(err, pki.ErrLost) {
-		return nil, fmt.Errorf("%w\nWithout it nobody can log in. `proa restore --settings` brings the keys back from the latest snapshot and keeps the state", err)
+		return nil, fmt.Errorf("%w\nNo client can authenticate without it. `proa restore --settings` restores the keys from the latest snapshot and keeps the cluster state", err)
 	}
 	if err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ func (r Renewal) Run(ctx context.Context) error {
 			continue
 		}
 		if err := r.renew(ctx); err != nil && ctx.Err() == nil {
-			r.Log.Error("Certificates can't be renewed; it is tried again", "err", err)
+			r.Log.Error("Failed to renew certificates, will retry", "err", err)
 		}
 	}
 }
@@ -49,7 +49,7 @@ func (r Renewal) renew(ctx context.Context) error {
 		return err
 	}
 	if err := r.Renewed(ctx); err != nil { // the files belong to users and may be invalid
-		r.Log.Warn("A kubeconfig file has the old certificate", "err", err)
+		r.Log.Warn("A kubeconfig file still has the old certificate", "err", err)
 	}
 	if err := r.Credentials.issueServing(); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (r Renewal) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.Log.Info("Certificates are renewed")
+	r.Log.Info("Renewed certificates")
 	return r.SetServingCert(cert, key)
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrDamaged says that the member can't start from the files in its directory.
-var ErrDamaged = errors.New("etcd's files are damaged")
+var ErrDamaged = errors.New("etcd's files are corrupt")
 
 func databaseFile(dir string) string { return filepath.Join(dir, "member", "snap", "db") }
 
@@ -74,7 +74,7 @@ func databaseSize(path string) (int64, error) {
 		}
 	}
 	if size == 0 {
-		return 0, fmt.Errorf("%w: %s is no database", ErrDamaged, path)
+		return 0, fmt.Errorf("%w: %s is not a database", ErrDamaged, path)
 	}
 	return size, nil
 }

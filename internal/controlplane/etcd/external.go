@@ -45,7 +45,7 @@ func startExternal(ctx context.Context, c Config) (*Store, error) {
 			err = unhealthy
 		}
 		client.Close()
-		return nil, fmt.Errorf("etcd %v does not answer: %w", c.Endpoints, err)
+		return nil, fmt.Errorf("etcd %v does not respond: %w", c.Endpoints, err)
 	}
 	return s, nil
 }

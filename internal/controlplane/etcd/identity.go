@@ -19,7 +19,7 @@ const identityKey = "proa.dev/cluster-id"
 var ErrNoState = errors.New("the cluster has run before, and its state is missing")
 
 // ErrOtherCluster says that the state is another cluster's.
-var ErrOtherCluster = errors.New("the state is another cluster's")
+var ErrOtherCluster = errors.New("the state belongs to another cluster")
 
 // Identify returns the ID of the cluster whose state is in the store, and gives a new
 // state one. known is the ID that the caller has noted, or empty. existing says that

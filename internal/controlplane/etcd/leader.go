@@ -35,6 +35,6 @@ func requireLeader(ctx context.Context, member leadership) error {
 		return ctx.Err()
 	case <-timeout.C:
 		return &refusal{http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable,
-			"this server can't reach most of the cluster's servers: nothing can be written here until it does; the others may go on without it"}
+			"this server cannot reach a quorum of the cluster's servers: it rejects writes until it can; the other servers may still be available"}
 	}
 }

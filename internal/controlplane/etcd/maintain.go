@@ -32,7 +32,7 @@ const (
 // errFull is the answer to writes while the state has reached its limit.
 func errFull(limit int64) error {
 	return &refusal{http.StatusInsufficientStorage, "InsufficientStorage",
-		fmt.Sprintf("the state of the cluster has reached its limit of %d MiB: nothing can be written until objects are deleted, and up to a minute after that", limit>>20)}
+		fmt.Sprintf("the cluster state has reached its quota of %d MiB: writes are rejected until objects are deleted, and for up to a minute afterwards", limit>>20)}
 }
 
 // explainFull replaces etcd's error for a state that has reached its limit.
@@ -52,7 +52,7 @@ func (s *Store) Maintain(ctx context.Context) {
 	defer ticks.Stop()
 	for {
 		if err := s.maintain(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("etcd's database can't be made smaller", "err", err)
+			s.log.Warn("Failed to defragment the etcd database", "err", err)
 		}
 		select {
 		case <-ctx.Done():

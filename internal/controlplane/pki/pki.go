@@ -64,7 +64,7 @@ func Open(dir string) (*Authority, error) {
 }
 
 // ErrLost says that a key of an existing cluster is missing or can't be read.
-var ErrLost = errors.New("a key of the cluster is lost")
+var ErrLost = errors.New("a cluster key is missing")
 
 // OpenExisting is Open for a cluster that has run before: it creates no new keys, because
 // nobody would trust them.
@@ -166,7 +166,7 @@ func (a *Authority) InternalClient(user string, groups ...string) (tls.Certifica
 func (a *Authority) issue(template *x509.Certificate) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("make key for %s: %w", template.Subject.CommonName, err)
+		return tls.Certificate{}, fmt.Errorf("generate key for %s: %w", template.Subject.CommonName, err)
 	}
 	template.SerialNumber, err = newSerial()
 	if err != nil {
@@ -215,7 +215,7 @@ func loadOrCreateCA(path, commonName string, key *ecdsa.PrivateKey) (*x509.Certi
 		return nil, fmt.Errorf("parse %s: %w", path, err)
 	}
 	if !key.PublicKey.Equal(cert.PublicKey) {
-		return nil, fmt.Errorf("%s does not belong to the key beside it", path)
+		return nil, fmt.Errorf("%s does not match its private key", path)
 	}
 	return cert, nil
 }

@@ -54,7 +54,7 @@ func Explain(ctx context.Context, access *connect.Cluster, namespace, from, to s
 	}
 	result := evaluateFamilies(policies.Items, c, client.name, strings.TrimSuffix(server.name+":"+port, ":"))
 	if !result.Allowed && port == "" {
-		result.Hint = "this is about all ports; ask about one with --to " + server.name + ":PORT"
+		result.Hint = "this result covers all ports; check a single port with --to " + server.name + ":PORT"
 	}
 	return result, nil
 }

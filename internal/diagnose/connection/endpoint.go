@@ -65,7 +65,7 @@ func findAddress(ctx context.Context, api kubernetes.Interface, addr netip.Addr)
 			continue
 		}
 		if s.Namespace != clusterdns.Namespace || s.Labels["k8s-app"] != clusterdns.Labels()["k8s-app"] {
-			return end, fmt.Errorf("%s is the address of service %s/%s, and policies look at the pod behind it: name one", addr, s.Namespace, s.Name)
+			return end, fmt.Errorf("%s is the address of service %s/%s, but policies apply to its backend pods: specify a pod", addr, s.Namespace, s.Name)
 		}
 		end.Peer = policy.Resolver{Namespace: s.Namespace, Labels: clusterdns.Labels(), Addr: addr}.Peer()
 	}
@@ -79,7 +79,7 @@ func (e endpoint) port(text string) (policy.Port, error) {
 	number, protocol, _ := strings.Cut(text, "/")
 	p := policy.Port{Protocol: protocolNumbers[strings.ToUpper(protocol)]}
 	if p.Protocol == 0 {
-		return p, fmt.Errorf("port %q: want tcp, udp or sctp behind the slash", text)
+		return p, fmt.Errorf("port %q: the protocol must be tcp, udp or sctp", text)
 	}
 	if text == "" {
 		return p, nil
@@ -95,5 +95,5 @@ func (e endpoint) port(text string) (policy.Port, error) {
 			}
 		}
 	}
-	return p, fmt.Errorf("port %q: want a number, with /udp or /sctp if it is not TCP, or the name of a port of the pod", text)
+	return p, fmt.Errorf("port %q: must be a number, optionally followed by /udp or /sctp, or the name of one of the pod's ports", text)
 }

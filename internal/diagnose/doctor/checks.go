@@ -40,28 +40,28 @@ type Config struct {
 func Checks(c Config) []Check {
 	checks := []Check{
 		{Name: "root", Remedy: "Run it again with sudo", Try: root, Gate: true},
-		{Name: "namespaces", Remedy: "Use a kernel (or a container) that may make network, mount, PID, IPC and UTS namespaces", Try: namespaces},
-		{Name: "overlay file system", Remedy: "Load it with `modprobe overlay`, and keep the data folder on a disk file system such as ext4 or xfs", Try: func() error { return overlay(c.DataDir) }},
+		{Name: "namespaces", Remedy: "Use a kernel (or a container) that allows creating network, mount, PID, IPC and UTS namespaces", Try: namespaces},
+		{Name: "overlay file system", Remedy: "Load it with `modprobe overlay`, and keep the data directory on a disk file system such as ext4 or xfs", Try: func() error { return overlay(c.DataDir) }},
 		{Name: "control groups", Remedy: "Mount cgroup v2 at /sys/fs/cgroup, or the v1 controllers cpu, cpuset, memory, pids and devices", Try: controllers},
 		{Name: "network", Remedy: "Allow NET_ADMIN, and load nf_tables with `modprobe nf_tables`", Try: network},
-		{Name: "links to other nodes", Remedy: "Load it with `modprobe vxlan`", Without: "pods reach no other nodes' pods", Try: tunnels},
+		{Name: "links to other nodes", Remedy: "Load it with `modprobe vxlan`", Without: "pods cannot reach pods on other nodes", Try: tunnels},
 		{Name: "forwarding", Remedy: "Allow net.ipv4.ip_forward to be set: `sysctl -w net.ipv4.ip_forward=1`", Try: forwarding},
 		{Name: "shared mounts", Remedy: "Share them with `mount --make-rshared /`", Without: "volumes with mountPropagation, such as those of CSI drivers, do not work", Try: sharedRoot},
 		diskSpace(c),
 	}
 	if c.Programs != nil {
-		checks = append(checks, Check{Name: "programs", Remedy: "`proa kubectl` works as it is", Without: "only another container runtime can run pods", Try: c.Programs})
+		checks = append(checks, Check{Name: "programs", Remedy: "`proa kubectl` still works", Without: "pods can only run on an external container runtime", Try: c.Programs})
 	}
 	if c.PodNetwork != nil {
 		checks = append(checks, Check{
-			Name: "pod network", Remedy: "Have every firewall accept packets from and to these addresses",
-			Without: "probes, services and names may fail", Try: c.PodNetwork,
+			Name: "pod network", Remedy: "Configure every firewall to accept packets from and to these addresses",
+			Without: "probes, services and DNS may fail", Try: c.PodNetwork,
 		})
 	}
 	if c.APIPort != 0 {
 		checks = append(checks, Check{
 			Name:   fmt.Sprintf("port %d", c.APIPort),
-			Remedy: "Stop what listens there (`ss -ltnp`), or name another port with --api-port",
+			Remedy: "Stop the process that listens on it (`ss -ltnp`), or choose another port with --api-port",
 			Try:    func() error { return portFree(c.APIPort) },
 		})
 	}
@@ -116,7 +116,7 @@ func overlay(dataDir string) (err error) {
 	if err != nil {
 		err = fmt.Errorf("mount overlay in %s: %w", dir, err)
 		if errors.Is(err, unix.EPERM) && userns.RunningInUserNS() {
-			return remedied{err, "Use Linux 5.11 or newer, which allows it to ordinary users, or run proa with sudo"}
+			return remedied{err, "Use Linux 5.11 or newer, which allows unprivileged overlay mounts, or run proa with sudo"}
 		}
 		return err
 	}
@@ -188,7 +188,7 @@ func sharedRoot() error {
 	}
 	for _, m := range mounts {
 		if m.Mountpoint == "/" && !strings.Contains(m.Optional, "shared:") {
-			return errors.New("the root file system is mounted privately")
+			return errors.New("the root file system has private mount propagation")
 		}
 	}
 	return nil
@@ -210,9 +210,9 @@ func forwarding() error {
 // space.
 func diskSpace(c Config) Check {
 	if c.Exists {
-		return Check{Name: "disk space", Remedy: "Free some space", Without: "the cluster can't be changed, and images can't be pulled", Try: func() error { return space(c.DataDir, minFreeExisting) }}
+		return Check{Name: "disk space", Remedy: "Free some space", Without: "API writes and image pulls fail", Try: func() error { return space(c.DataDir, minFreeExisting) }}
 	}
-	return Check{Name: "disk space", Remedy: "Free some space, or name another folder with --data-dir", Try: func() error { return space(c.DataDir, minFreeNew) }}
+	return Check{Name: "disk space", Remedy: "Free some space, or choose another directory with --data-dir", Try: func() error { return space(c.DataDir, minFreeNew) }}
 }
 
 func space(dataDir string, minFree uint64) error {
@@ -222,7 +222,7 @@ func space(dataDir string, minFree uint64) error {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	if free := fs.Bavail * uint64(fs.Bsize); free < minFree {
-		return fmt.Errorf("%s has %d MiB free, want %d", dir, free>>20, minFree>>20)
+		return fmt.Errorf("%s has %d MiB free, needs %d", dir, free>>20, minFree>>20)
 	}
 	return nil
 }

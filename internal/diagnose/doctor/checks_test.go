@@ -58,7 +58,7 @@ func TestMemoryControllerOff(t *testing.T) {
 func TestWarning(t *testing.T) {
 	checks := []Check{{Name: "extra", Remedy: "Do this", Without: "little is lost", Try: func() error { return errors.New("it broke") }}}
 	var out strings.Builder
-	if failed := Print(&out, checks); failed != 0 || out.String() != "warn  extra: it broke. Do this. Without it little is lost\n" {
+	if failed := Print(&out, checks); failed != 0 || out.String() != "warn  extra: it broke. Do this. Until then, little is lost\n" {
 		t.Errorf("%d failed: %s", failed, out.String())
 	}
 	if p := Run(checks); len(p) != 1 || p[0].Fatal() {

@@ -69,14 +69,14 @@ func Print(w io.Writer, checks []Check) (failed int) {
 	for _, c := range checks {
 		err := c.Try()
 		if err != nil && c.Without != "" {
-			fmt.Fprintf(w, "warn  %s. Without it %s\n", Problem{c, err}, c.Without)
+			fmt.Fprintf(w, "warn  %s. Until then, %s\n", Problem{c, err}, c.Without)
 			continue
 		}
 		if err != nil {
 			failed++
 			fmt.Fprintf(w, "FAIL  %s\n", Problem{c, err})
 			if c.Gate {
-				fmt.Fprintln(w, "      (the rest can be checked once that is mended)")
+				fmt.Fprintln(w, "      (the remaining checks can run once this is fixed)")
 				break
 			}
 			continue

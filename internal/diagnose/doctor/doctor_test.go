@@ -51,7 +51,7 @@ func TestPrintSaysALineACheck(t *testing.T) {
 		},
 		"a gate": {
 			[]Check{{Name: "root", Remedy: "Do this", Try: bad, Gate: true}, {Name: "next", Try: bad}},
-			"FAIL  root: it broke. Do this\n      (the rest can be checked once that is mended)\n",
+			"FAIL  root: it broke. Do this\n      (the remaining checks can run once this is fixed)\n",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

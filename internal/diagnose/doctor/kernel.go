@@ -90,10 +90,10 @@ func network() error {
 		return err
 	}
 	if errors.Is(reasons[0], unix.EPERM) {
-		return fmt.Errorf("may not be changed: %w", reasons[0])
+		return fmt.Errorf("not permitted to configure it: %w", reasons[0])
 	}
 	return remedied{
 		fmt.Errorf("the kernel lacks %s (%w)", strings.Join(missing, ", "), reasons[0]),
-		"Load the modules with `modprobe -a " + strings.Join(modules, " ") + "`; a kernel that has none of them can't run pods",
+		"Load the modules with `modprobe -a " + strings.Join(modules, " ") + "`; a kernel without them cannot run pods",
 	}
 }

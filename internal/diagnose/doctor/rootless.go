@@ -12,11 +12,11 @@ import (
 // RootlessChecks returns the host checks for a rootless cluster. An apiPort of 0 skips the port check.
 func RootlessChecks(apiPort int) []Check {
 	checks := []Check{
-		{Name: "programs for ordinary users", Remedy: "Install the packages uidmap and passt, or run proa with sudo", Try: rootless.CheckPrograms},
-		{Name: "subordinate IDs", Remedy: "Have root give you a range that no other user has: `usermod --add-subuids 100000-165535 --add-subgids 100000-165535 USER`", Try: rootless.CheckIDs},
+		{Name: "tools for rootless mode", Remedy: "Install the packages uidmap and passt, or run proa with sudo", Try: rootless.CheckPrograms},
+		{Name: "subordinate IDs", Remedy: "As root, assign the user a range that no other user has: `usermod --add-subuids 100000-165535 --add-subgids 100000-165535 USER`", Try: rootless.CheckIDs},
 		{Name: "user namespaces", Remedy: namespacesRemedy(), Try: rootless.CheckNamespaces},
 		{Name: "tun device", Remedy: "Load it with `modprobe tun`, and let all users open it: `chmod 666 /dev/net/tun`", Try: rootless.CheckTunDevice},
-		{Name: "control groups of the user", Remedy: cgroupsRemedy(), Try: rootless.CheckCgroups},
+		{Name: "cgroup delegation", Remedy: cgroupsRemedy(), Try: rootless.CheckCgroups},
 	}
 	if apiPort != 0 {
 		all := Checks(Config{APIPort: apiPort})
@@ -27,14 +27,14 @@ func RootlessChecks(apiPort int) []Check {
 
 func namespacesRemedy() string {
 	if rootless.RestrictedByAppArmor() {
-		return fmt.Sprintf("Have root allow them to proa: write `abi <abi/4.0>, include <tunables/global> profile proa %s flags=(unconfined) { userns, }` to /etc/apparmor.d/proa, and run `apparmor_parser -r /etc/apparmor.d/proa`", process.Executable())
+		return fmt.Sprintf("As root, allow them for proa: write `abi <abi/4.0>, include <tunables/global> profile proa %s flags=(unconfined) { userns, }` to /etc/apparmor.d/proa, and run `apparmor_parser -r /etc/apparmor.d/proa`", process.Executable())
 	}
-	return "Have root allow them: `sysctl -w user.max_user_namespaces=10000`, and on older Debians `sysctl -w kernel.unprivileged_userns_clone=1`"
+	return "As root, enable them: `sysctl -w user.max_user_namespaces=10000`, and on older Debian releases `sysctl -w kernel.unprivileged_userns_clone=1`"
 }
 
 func cgroupsRemedy() string {
 	if rootless.ManagedBySystemd() {
-		return "Have root write the lines `[Service]` and `Delegate=cpu cpuset io memory pids` to /etc/systemd/system/user@.service.d/delegate.conf, run `systemctl daemon-reload`, and log in again"
+		return "As root, write the lines `[Service]` and `Delegate=cpu cpuset io memory pids` to /etc/systemd/system/user@.service.d/delegate.conf, run `systemctl daemon-reload`, and log in again"
 	}
-	return "Log in by SSH or at the console, not by su, so that systemd gives you a control group; without systemd have root make one that you own, and start proa in it"
+	return "Log in over SSH or at the console, not with su, so that systemd delegates a cgroup to you; without systemd, create a cgroup as root, chown it to the user, and start proa in it"
 }

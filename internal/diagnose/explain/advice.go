@@ -14,21 +14,21 @@ var knownReasons = []struct {
 	reason *regexp.Regexp
 	remedy string
 }{
-	{regexp.MustCompile(`(configmap|secret|persistentvolumeclaim|serviceaccount)s? "([^"]+)" not found`), `create the $1 $2 in the pod's namespace: the pod goes on by itself`},
+	{regexp.MustCompile(`(configmap|secret|persistentvolumeclaim|serviceaccount)s? "([^"]+)" not found`), `create the $1 $2 in the pod's namespace; the pod then starts automatically`},
 	{regexp.MustCompile(`couldn't find key (\S+) in (ConfigMap|Secret) (\S+)`), `add the key $1 to the $2 $3`},
-	{regexp.MustCompile(`runAsNonRoot`), `set runAsUser to a user that is not root, or use an image that does`},
-	{regexp.MustCompile(`^0/\d+ nodes are available:.*untolerated taint`), `give the pod a toleration for the taint, or a node without it`},
-	{regexp.MustCompile(`^0/\d+ nodes are available:.*Insufficient (\S+?)[,.]`), `lower the pod's request of $1, or end other pods: kubectl describe node shows who has it`},
-	{regexp.MustCompile(`^0/\d+ nodes are available:.*node affinity/selector`), `label a node as the pod's nodeSelector or node affinity wants it`},
-	{regexp.MustCompile(`^0/\d+ nodes are available:.*free ports`), `another pod has the hostPort: end it, or take another port`},
-	{regexp.MustCompile(`^0/\d+ nodes are available:.*unschedulable`), `kubectl uncordon lets the node take pods again`},
-	{regexp.MustCompile(`unbound immediate PersistentVolumeClaims`), `a volume must be made for the claim: kubectl describe pvc says what it waits for`},
-	{regexp.MustCompile(`error processing PVC (\S+): PVC is not bound`), `the scheduler has the claim's volume made, and a pod with spec.nodeName goes past it: use the nodeSelector kubernetes.io/hostname`},
-	{regexp.MustCompile(`unable to start container process:.*(not found in \$PATH|no such file or directory)`), `the image has no such file: correct the container's command, or take another image`},
-	{regexp.MustCompile(`unable to start container process:.*permission denied`), `the container's user may not execute it: correct its mode in the image, or runAsUser`},
+	{regexp.MustCompile(`runAsNonRoot`), `set runAsUser to a non-root user, or use an image that runs as one`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*untolerated taint`), `add a toleration for the taint to the pod, or add a node without the taint`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*Insufficient (\S+?)[,.]`), `lower the pod's $1 request, or delete other pods; kubectl describe node lists their requests`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*node affinity/selector`), `label a node to match the pod's nodeSelector or node affinity`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*free ports`), `another pod uses the hostPort: delete that pod, or choose another port`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*unschedulable`), `run kubectl uncordon to make the node schedulable again`},
+	{regexp.MustCompile(`unbound immediate PersistentVolumeClaims`), `the claim has no volume yet; kubectl describe pvc shows why`},
+	{regexp.MustCompile(`error processing PVC (\S+): PVC is not bound`), `the scheduler triggers provisioning of the claim's volume, and spec.nodeName bypasses the scheduler: use the nodeSelector kubernetes.io/hostname instead`},
+	{regexp.MustCompile(`unable to start container process:.*(not found in \$PATH|no such file or directory)`), `the command does not exist in the image: fix the container's command, or use another image`},
+	{regexp.MustCompile(`unable to start container process:.*permission denied`), `the container's user may not execute the command: fix its file mode in the image, or change runAsUser`},
 	{regexp.MustCompile(`OOMKilled`), `raise its memory limit`},
-	{regexp.MustCompile(`DeadlineExceeded`), `activeDeadlineSeconds is over: give a new pod more time`},
-	{regexp.MustCompile(`^Evicted: .*low on resource`), `the node was short of it: requests in the pod's spec keep it from going first`},
+	{regexp.MustCompile(`DeadlineExceeded`), `the pod exceeded activeDeadlineSeconds: recreate it with a higher value`},
+	{regexp.MustCompile(`^Evicted: .*low on resource`), `the node ran low on this resource: set resource requests so that the pod is not evicted first`},
 }
 
 // advice returns the remedy for a finding that has none of its own.
@@ -44,11 +44,11 @@ func advice(pod *v1.Pod, f Finding) string {
 	logs := fmt.Sprintf("kubectl logs -n %s %s -c %s", pod.Namespace, pod.Name, f.Subject)
 	switch {
 	case strings.Contains(f.What, "the init container to end"):
-		return "what it does: " + logs
-	case strings.HasPrefix(f.What, "waits for back-off"):
-		return "what it said: " + logs + " --previous"
-	case strings.HasPrefix(f.What, "ended with exit code"):
-		return "what it said: " + logs
+		return "check its logs: " + logs
+	case strings.HasPrefix(f.What, "is waiting for back-off"):
+		return "check its logs: " + logs + " --previous"
+	case strings.HasPrefix(f.What, "terminated with exit code"):
+		return "check its logs: " + logs
 	}
 	return ""
 }
@@ -69,13 +69,13 @@ func probeRequirement(p *v1.Probe, kind string) string {
 		if scheme == "" {
 			scheme = "http"
 		}
-		return fmt.Sprintf("it must answer GET %s://%s:%s/%s with a status from 200 to 399%s", scheme, orPod(p.HTTPGet.Host), p.HTTPGet.Port.String(), strings.TrimPrefix(p.HTTPGet.Path, "/"), times)
+		return fmt.Sprintf("it must respond to GET %s://%s:%s/%s with a status from 200 to 399%s", scheme, orPod(p.HTTPGet.Host), p.HTTPGet.Port.String(), strings.TrimPrefix(p.HTTPGet.Path, "/"), times)
 	case p.TCPSocket != nil:
-		return fmt.Sprintf("it must take connections at %s:%s%s", orPod(p.TCPSocket.Host), p.TCPSocket.Port.String(), times)
+		return fmt.Sprintf("it must accept connections at %s:%s%s", orPod(p.TCPSocket.Host), p.TCPSocket.Port.String(), times)
 	case p.GRPC != nil:
-		return fmt.Sprintf("its gRPC health service on port %d must say SERVING%s", p.GRPC.Port, times)
+		return fmt.Sprintf("its gRPC health service on port %d must report SERVING%s", p.GRPC.Port, times)
 	case p.Exec != nil:
-		return fmt.Sprintf("the command %q must end with exit code 0%s", strings.Join(p.Exec.Command, " "), times)
+		return fmt.Sprintf("the command %q must exit with code 0%s", strings.Join(p.Exec.Command, " "), times)
 	}
 	return ""
 }

@@ -19,14 +19,14 @@ type symbol struct {
 }
 
 var symbols = []symbol{
-	{"backOff", '·', '.', yellow, "backs off"},
-	{"pull", '░', '~', cyan, "pulls"},
-	{"start", '▒', ':', blue, "starts"},
-	{"run", '▄', '=', yellow, "runs"},
-	{"ready", '█', '#', green, "is ready"},
+	{"backOff", '·', '.', yellow, "back-off"},
+	{"pull", '░', '~', cyan, "pulling"},
+	{"start", '▒', ':', blue, "starting"},
+	{"run", '▄', '=', yellow, "running"},
+	{"ready", '█', '#', green, "ready"},
 	{"postStart", '▚', 'h', purple, "hook"},
 	{"preStop", '▚', 'h', purple, "hook"},
-	{"stop", '▓', 'x', red, "is told to end"},
+	{"stop", '▓', 'x', red, "stopping"},
 	// Pod-level spans.
 	{"cgroup", '▒', ':', blue, ""},
 	{"volumes", '▒', ':', blue, ""},
@@ -48,7 +48,7 @@ var phaseSymbols = map[string]symbol{
 
 // Symbols for the end of a container's run.
 var (
-	endedWell = symbol{unicode: '✓', ascii: 'v', color: green, legend: "ended well"}
+	endedWell = symbol{unicode: '✓', ascii: 'v', color: green, legend: "succeeded"}
 	endedBad  = symbol{unicode: '✗', ascii: '!', color: red, legend: "failed"}
 )
 
@@ -273,17 +273,17 @@ func spanLine(s Style, x control.Span, began, end time.Time, lanes int) string {
 func spanWord(x control.Span) string {
 	switch x.Kind {
 	case "backOff":
-		return "waits:"
+		return "back-off:"
 	case "pull":
-		return "pulls"
+		return "pull"
 	case "start":
-		return "starts"
+		return "start"
 	case "run":
-		return "runs"
+		return "run"
 	case "postStart", "preStop":
 		return x.Kind + " hook"
 	case "stop":
-		return "is told to end"
+		return "stop"
 	case "release":
 		return ""
 	}

@@ -68,27 +68,27 @@ func TestWhy(t *testing.T) {
 			Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app}]}, status: {phase: Pending, containerStatuses: [{name: app, state: {waiting: {reason: ImagePullBackOff}}}]}}`),
 			Explanation: &control.Explanation{
 				Phase: "Preparing",
-				Waits: []control.Wait{{Subject: "app", For: "another try to pull r.example/app:1, which failed: 401 Unauthorized", Since: ago(12 * time.Second), Until: ago(-8 * time.Second),
+				Waits: []control.Wait{{Subject: "app", For: "another attempt to pull r.example/app:1, which failed: 401 Unauthorized", Since: ago(12 * time.Second), Until: ago(-8 * time.Second),
 					Hint: "r.example asks for a password: secret regcred is for docker.io"}},
-				Log: []control.Entry{entry(33*time.Second, "", "Admitted", "the node has room, and its labels and taints allow it"), entry(12*time.Second, "app", "PullImage failed", "r.example/app:1: 401 Unauthorized")},
+				Log: []control.Entry{entry(33*time.Second, "", "Admitted", "the pod fits the node's resources, labels and taints"), entry(12*time.Second, "app", "PullImage failed", "r.example/app:1: 401 Unauthorized")},
 			},
 		}},
 		{name: "a missing ConfigMap", answer: Answer{
 			Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app}]}, status: {phase: Pending}}`),
 			Explanation: &control.Explanation{Waits: []control.Wait{{
-				For: `another try of MountVolumes, which failed: MountVolume.SetUp failed for volume "v" : configmap "settings" not found`, Since: ago(time.Second), Until: ago(-time.Second)}}},
+				For: `another attempt at MountVolumes, which failed: MountVolume.SetUp failed for volume "v" : configmap "settings" not found`, Since: ago(time.Second), Until: ago(-time.Second)}}},
 		}},
 		{name: "a claim that the scheduler has not seen", answer: Answer{
 			Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app}]}, status: {phase: Pending}}`),
 			Explanation: &control.Explanation{Waits: []control.Wait{{
-				For:   `another try of MountVolumes, which failed: Unable to attach or mount volumes: error processing PVC default/data: PVC is not bound`,
+				For:   `another attempt at MountVolumes, which failed: Unable to attach or mount volumes: error processing PVC default/data: PVC is not bound`,
 				Since: ago(time.Second), Until: ago(-time.Second)}}},
 		}},
 		{name: "a crash loop", limit: 2, answer: Answer{
 			Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app}]}, status: {phase: Running, containerStatuses: [{name: app, state: {waiting: {reason: CrashLoopBackOff}}}]}}`),
 			Explanation: &control.Explanation{
 				Waits: []control.Wait{{Subject: "app", For: "back-off 40s after exit code 1", Since: ago(7 * time.Second), Until: ago(-33 * time.Second)}},
-				Log: []control.Entry{entry(90*time.Second, "app", "StartContainer", "exit code 1; restartPolicy Always; back-off 20s is over"),
+				Log: []control.Entry{entry(90*time.Second, "app", "StartContainer", "exit code 1; restartPolicy Always; back-off 20s has elapsed"),
 					entry(7*time.Second, "app", "Back-off", "exit code 1; restartPolicy Always; wait 40s until 12:00:33"), entry(7*time.Second, "", "x", "y")},
 			},
 		}},
@@ -136,12 +136,12 @@ func TestWhy(t *testing.T) {
 				p.DeletionTimestamp, p.DeletionGracePeriodSeconds = new(metaAgo(10*time.Second)), new(int64(30))
 				return p
 			}(),
-			Explanation: &control.Explanation{Phase: "Done", Waits: []control.Wait{{For: "the API to drop the object (finalizers hold it)", Since: ago(9 * time.Second),
-				Hint: "the programs that set the finalizers must remove them: example.com/hold"}}},
+			Explanation: &control.Explanation{Phase: "Done", Waits: []control.Wait{{For: "finalizers to be removed from the pod object", Since: ago(9 * time.Second),
+				Hint: "the controllers that added the finalizers must remove them: example.com/hold"}}},
 		}},
 		{name: "its node is silent", answer: Answer{Pod: pod(t, `{spec: {nodeName: lost, containers: [{name: app}]}, status: {phase: Running}}`)}},
 		{name: "gone", answer: Answer{Explanation: &control.Explanation{
-			Namespace: "default", Name: "web", GoneAt: ago(20 * time.Minute), Log: []control.Entry{entry(20*time.Minute, "", "Forgotten", "nothing of the pod is left, nor is its object")},
+			Namespace: "default", Name: "web", GoneAt: ago(20 * time.Minute), Log: []control.Entry{entry(20*time.Minute, "", "Forgotten", "the pod's resources and API object are gone")},
 		}}},
 		{name: "at work", answer: Answer{
 			Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app}]}, status: {phase: Pending}}`),

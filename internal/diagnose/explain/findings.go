@@ -80,11 +80,11 @@ func unscheduled(pod *v1.Pod, nodes []Node) []Finding {
 	if pod.Spec.NodeName != "" || c != nil && c.Status == v1.ConditionTrue {
 		return nil
 	}
-	f := Finding{What: "waits for a node", Since: pod.CreationTimestamp.Time}
+	f := Finding{What: "is waiting for a node", Since: pod.CreationTimestamp.Time}
 	if c == nil {
 		f.Remedy = "the scheduler has not tried to schedule it yet"
 		if pod.Spec.SchedulerName != v1.DefaultSchedulerName {
-			f.Remedy = fmt.Sprintf("it needs the scheduler %q: check that this one is running", pod.Spec.SchedulerName)
+			f.Remedy = fmt.Sprintf("the pod uses the scheduler %q: check that it is running", pod.Spec.SchedulerName)
 		}
 		return []Finding{f}
 	}
@@ -94,7 +94,7 @@ func unscheduled(pod *v1.Pod, nodes []Node) []Finding {
 		for _, g := range pod.Spec.SchedulingGates {
 			names = append(names, g.Name)
 		}
-		f.Remedy = "the programs that set the scheduling gates must remove them: " + strings.Join(names, ", ")
+		f.Remedy = "the controllers that added the scheduling gates must remove them: " + strings.Join(names, ", ")
 	}
 	out := []Finding{f}
 	for _, n := range nodes {
@@ -113,7 +113,7 @@ func ended(pod *v1.Pod) []Finding {
 	for _, s := range statuses(pod) {
 		if t := s.State.Terminated; t != nil && (t.ExitCode != 0 || t.Message != "") {
 			out = append(out, Finding{
-				Subject: s.Name, What: fmt.Sprintf("ended with exit code %d", t.ExitCode), Because: joinReason(informativeReason(t.Reason), t.Message), Since: t.FinishedAt.Time,
+				Subject: s.Name, What: fmt.Sprintf("terminated with exit code %d", t.ExitCode), Because: joinReason(informativeReason(t.Reason), t.Message), Since: t.FinishedAt.Time,
 			})
 		}
 	}
@@ -144,7 +144,7 @@ func waiting(pod *v1.Pod, w control.Wait) Finding {
 	if why == "" && strings.HasPrefix(what, "back-off") {
 		why = lastTermination(pod, w.Subject)
 	}
-	return Finding{Subject: w.Subject, What: "waits for " + what, Because: why, Since: w.Since, Until: w.Until, Remedy: w.Hint}
+	return Finding{Subject: w.Subject, What: "is waiting for " + what, Because: why, Since: w.Since, Until: w.Until, Remedy: w.Hint}
 }
 
 // lastTermination returns the message of the container's last termination.
@@ -190,7 +190,7 @@ func probed(s v1.ContainerStatus, kind string, probe *v1.Probe, e *control.Expla
 	if kind == "Startup" {
 		f.What = "has not started up"
 	}
-	f.Because = "its " + strings.ToLower(kind) + " probe has no verdict yet"
+	f.Because = "its " + strings.ToLower(kind) + " probe has no result yet"
 	if e == nil {
 		return f
 	}
@@ -206,7 +206,7 @@ func probed(s v1.ContainerStatus, kind string, probe *v1.Probe, e *control.Expla
 		p.Output = strings.TrimSpace(p.Output)
 		switch p.Verdict {
 		case "Failure":
-			f.Because = fmt.Sprintf("its %s probe failed (%d in a row, %d are enough): %s", strings.ToLower(kind), p.Run, p.Threshold, p.Output)
+			f.Because = fmt.Sprintf("its %s probe failed (%d in a row, threshold %d): %s", strings.ToLower(kind), p.Run, p.Threshold, p.Output)
 		case "":
 			f.Because = fmt.Sprintf("its %s probe has not passed yet: %s", strings.ToLower(kind), p.Output)
 		}
@@ -222,15 +222,15 @@ func readinessGates(pod *v1.Pod) []Finding {
 	}
 	return []Finding{{
 		What: "is not ready, though its containers are", Because: c.Message, Since: c.LastTransitionTime.Time,
-		Remedy: "the programs that the readiness gates belong to must set their conditions to True",
+		Remedy: "the controllers that own the readiness gates must set their conditions to True",
 	}}
 }
 
 func resizes(pod *v1.Pod) []Finding {
 	var out []Finding
 	if c := condition(pod, v1.PodResizePending); c != nil {
-		out = append(out, Finding{What: "waits for room for its new resources", Because: joinReason(c.Reason, c.Message), Since: c.LastTransitionTime.Time,
-			Remedy: "its containers keep their present resources until other pods on the node end or request less"})
+		out = append(out, Finding{What: "is waiting for node capacity to resize", Because: joinReason(c.Reason, c.Message), Since: c.LastTransitionTime.Time,
+			Remedy: "its containers keep their current resources until other pods on the node terminate or request less"})
 	}
 	if c := condition(pod, v1.PodResizeInProgress); c != nil {
 		out = append(out, Finding{What: "is being resized", Because: joinReason(c.Reason, c.Message), Since: c.LastTransitionTime.Time})
@@ -245,10 +245,10 @@ func withoutNode(pod *v1.Pod, e *control.Explanation) []Finding {
 	}
 	what := "is not known to its node yet"
 	if pod.DeletionTimestamp != nil {
-		what = "is being deleted, and its node has not confirmed that it ended"
+		what = "is being deleted, and its node has not confirmed that it terminated"
 	}
 	return []Finding{{What: what, Because: "node " + pod.Spec.NodeName,
-		Remedy: "check the node with `kubectl get node " + pod.Spec.NodeName + "`; if it is lost for good, delete the pod with `kubectl delete pod --force`"}}
+		Remedy: "check the node with `kubectl get node " + pod.Spec.NodeName + "`; if it is permanently lost, delete the pod with `kubectl delete pod --force`"}}
 }
 
 func condition(pod *v1.Pod, kind v1.PodConditionType) *v1.PodCondition {

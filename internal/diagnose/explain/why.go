@@ -25,7 +25,7 @@ func (a *Answer) Why(w io.Writer, s Style, now time.Time, limit int) {
 	}
 	a.writeDoing(w, s, now)
 	if len(a.Findings)+len(e.InFlight) == 0 && e.GoneAt.IsZero() && a.Pod != nil {
-		fmt.Fprintln(w, "  nothing holds it up")
+		fmt.Fprintln(w, "  nothing is blocking the pod")
 	}
 	writeLog(w, s, e.Log, limit)
 }
@@ -35,7 +35,7 @@ func (a *Answer) headline(now time.Time) string {
 	if a.Pod == nil {
 		head := fmt.Sprintf("%s/%s is gone", e.Namespace, e.Name)
 		if !e.GoneAt.IsZero() {
-			head += " since " + Duration(now.Sub(e.GoneAt))
+			head += " (removed " + Duration(now.Sub(e.GoneAt)) + " ago)"
 		}
 		return head
 	}
@@ -88,10 +88,10 @@ func (f Finding) write(w io.Writer, s Style, now time.Time) {
 	line := fmt.Sprintf("  %s %s", s.paint(cyan, printable.Line(subject)), printable.Line(f.What))
 	var times []string
 	if !f.Until.IsZero() {
-		times = append(times, "in "+Duration(f.Until.Sub(now)))
+		times = append(times, Duration(f.Until.Sub(now))+" left")
 	}
 	if !f.Since.IsZero() && f.Since.Before(now) {
-		times = append(times, "since "+Duration(now.Sub(f.Since)))
+		times = append(times, "since "+Duration(now.Sub(f.Since))+" ago")
 	}
 	if len(times) > 0 {
 		line += s.paint(dim, " ("+strings.Join(times, ", ")+")")
@@ -126,7 +126,7 @@ func writeLog(w io.Writer, s Style, log []control.Entry, limit int) {
 	}
 	fmt.Fprintln(w, s.paint(bold, "Decisions"))
 	if skipped > 0 {
-		fmt.Fprintln(w, s.paint(dim, fmt.Sprintf("  … %d before these (--all)", skipped)))
+		fmt.Fprintln(w, s.paint(dim, fmt.Sprintf("  … %d earlier (--all)", skipped)))
 	}
 	subjects, whats := 3, 0
 	for _, e := range log {

@@ -70,7 +70,7 @@ func (c *Checker) Run(ctx context.Context, network Network, saved config.Cluster
 	}
 	reason := filter.Problem()
 	if chains, err := packetfilter.DroppingChains(); err == nil && len(chains) > 0 {
-		reason = errors.Join(reason, fmt.Errorf("these chains of other firewalls may drop their packets: %s", strings.Join(chains, ", ")))
+		reason = errors.Join(reason, fmt.Errorf("these firewall chains may drop pod traffic: %s", strings.Join(chains, ", ")))
 	}
 	text := fmt.Sprintf("pods have addresses in %s, and connections fail %s", podnet.Join(saved.Ranges.Clusters()), strings.Join(failed, ", "))
 	if reason != nil {
@@ -127,7 +127,7 @@ func (p *testPod) attach(ctx context.Context, n Network, name string) (detach fu
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("make a network namespace: %w", err)
+		return nil, fmt.Errorf("create network namespace: %w", err)
 	}
 	p.addrs, err = n.Attach(ctx, cri.AttachRequest{
 		SandboxID: name, Namespace: metav1.NamespaceSystem, Name: name, UID: name, NetNS: fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), p.namespace),

@@ -49,12 +49,12 @@ func newForwarder(api *rest.Config) (http.Handler, error) {
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			writeError(w, fmt.Errorf("the API server does not answer: %w", err))
+			writeError(w, fmt.Errorf("the API server does not respond: %w", err))
 		},
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.RawPath != "" || !forwarded.MatchString(r.URL.Path) {
-			http.Error(w, "the page does not use this path of the API", http.StatusNotFound)
+			http.Error(w, "the web UI does not use this API path", http.StatusNotFound)
 			return
 		}
 		// Keep the browser from treating an API response as an active page.

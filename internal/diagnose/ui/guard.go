@@ -44,7 +44,7 @@ func (g *guard) admit(w http.ResponseWriter, r *http.Request) bool {
 		// Rejecting other host names prevents DNS rebinding.
 		refuse(w, "This page is served at 127.0.0.1 and localhost only.")
 	case !g.sameOrigin(r):
-		refuse(w, "This request comes from another page.")
+		refuse(w, "Cross-origin requests are not allowed.")
 	case g.knows(r):
 		if !r.URL.Query().Has("token") {
 			return true
@@ -53,7 +53,7 @@ func (g *guard) admit(w http.ResponseWriter, r *http.Request) bool {
 	case !r.URL.Query().Has("token"):
 		refuse(w, "Open the URL that `proa ui` printed.")
 	case !g.redeem(r.URL.Query().Get("token")):
-		refuse(w, "This URL opens the page once, and has been used or is of an earlier run. Run `proa ui` again for a new one.")
+		refuse(w, "This URL works only once, and has been used or is from an earlier run. Run `proa ui` again for a new one.")
 	default:
 		http.SetCookie(w, &http.Cookie{Name: cookieName, Value: g.cookie, Path: g.path, HttpOnly: true, SameSite: http.SameSiteStrictMode})
 		g.enter(w)

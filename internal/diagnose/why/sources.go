@@ -28,7 +28,7 @@ func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*exp
 		if err := a.RequireAPI(); err != nil {
 			return nil, fmt.Errorf("pod %s/%s is not on this node; %w", namespace, name, err)
 		}
-		return nil, fmt.Errorf("pod %s/%s is not known; one that is gone is remembered for an hour", namespace, name)
+		return nil, fmt.Errorf("pod %s/%s not found; the history of a deleted pod is kept for an hour", namespace, name)
 	}
 	for _, answer := range answers {
 		answer.Find()

@@ -64,7 +64,7 @@ func New(c Config) (*Network, error) {
 	}
 	var err error
 	if n.left, err = n.records.all(); err != nil {
-		c.Log.Warn("Failed to read the records of pods' networks", "err", err)
+		c.Log.Warn("Failed to read pod network records", "err", err)
 	}
 	return n, nil
 }
@@ -76,11 +76,11 @@ func (n *Network) Recover(ctx context.Context) {
 		id := r.Runtime.ContainerID
 		if !r.live() {
 			if err := n.records.detach(ctx, r); err != nil && n.attached(id) {
-				n.config.Log.Warn("A CNI plugin did not release the network of an ended pod", "sandbox", id, "err", err)
+				n.config.Log.Warn("A CNI plugin did not release the network of a terminated pod", "sandbox", id, "err", err)
 			}
 		} else if err := n.records.check(ctx, r); err != nil && n.attached(id) {
 			// No warning, because portmap 1.1 misses rules of the IP family that a pod does not have.
-			n.config.Log.Info("A CNI plugin reports a fault in a pod's network; if the pod can't be reached, delete it so that it is created again", "sandbox", id, "err", err)
+			n.config.Log.Info("A CNI plugin reports an error in a pod's network; if the pod is unreachable, delete it so that it is recreated", "sandbox", id, "err", err)
 		}
 		if ctx.Err() != nil {
 			return
@@ -176,7 +176,7 @@ func (n *Network) addrs(result types.Result) (addrs []netip.Addr, err error) {
 		}
 	}
 	if len(addrs) == 0 {
-		return nil, errors.New("the plugins gave the pod no address")
+		return nil, errors.New("the plugins assigned no address to the pod")
 	}
 	if len(n.config.PodCIDRs) > 0 {
 		primary := n.config.PodCIDRs[0].Addr().Is4()

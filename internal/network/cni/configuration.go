@@ -65,7 +65,7 @@ func firstNetwork(dir string) (list *libcni.NetworkConfigList, path string, err 
 		list, err = singlePlugin(path)
 	}
 	if err == nil && len(list.Plugins) == 0 {
-		err = errors.New("it names no plugins")
+		err = errors.New("it lists no plugins")
 	}
 	if err != nil {
 		return nil, "", fmt.Errorf("CNI configuration %s: %w", path, err)

@@ -24,8 +24,8 @@ const (
 )
 
 var (
-	errNoUpstream = errors.New("the node's resolv.conf names no resolver")
-	errTooMany    = errors.New("too many queries to upstream at once")
+	errNoUpstream = errors.New("the node's resolv.conf lists no nameserver")
+	errTooMany    = errors.New("too many concurrent upstream queries")
 )
 
 // forwarder answers queries from upstream, with a cache.
@@ -126,7 +126,7 @@ func exchangeWith(ctx context.Context, server netip.AddrPort, k cacheKey) (*dns.
 	case err != nil:
 		return nil, fmt.Errorf("ask %s: %w", server, err)
 	case len(answer.Question) != 1 || !strings.EqualFold(answer.Question[0].Name, k.name) || answer.Question[0].Qtype != k.qtype:
-		return nil, fmt.Errorf("ask %s: the answer is for another query", server)
+		return nil, fmt.Errorf("query %s: the response does not match the query", server)
 	case answer.Rcode == dns.RcodeServerFailure || answer.Rcode == dns.RcodeRefused:
 		return nil, fmt.Errorf("ask %s: %s", server, dns.RcodeToString[answer.Rcode])
 	}

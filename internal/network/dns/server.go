@@ -209,7 +209,7 @@ func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
 	answer.Compress = true
 	answer.Truncate(size)
 	if err := w.WriteMsg(answer); err != nil {
-		s.log.Debug("A DNS answer was not sent", "to", w.RemoteAddr(), "err", err)
+		s.log.Debug("Failed to send a DNS response", "to", w.RemoteAddr(), "err", err)
 	}
 }
 
@@ -264,7 +264,7 @@ func (s *Server) upstream(ctx context.Context, q *dns.Msg, question dns.Question
 	o := q.IsEdns0()
 	m, err := s.forward.resolve(ctx, question, o != nil && o.Do(), q.CheckingDisabled)
 	if err != nil {
-		s.log.Debug("A name was not resolved upstream", "name", question.Name, "err", err)
+		s.log.Debug("Failed to resolve a name upstream", "name", question.Name, "err", err)
 		return &dns.Msg{MsgHdr: dns.MsgHdr{Rcode: dns.RcodeServerFailure}}
 	}
 	return m

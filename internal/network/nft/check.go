@@ -20,7 +20,7 @@ func (t *Table) Check() error {
 	}
 	for name, elements := range t.Elements {
 		if t.Sets[name] == nil && len(elements) > 0 {
-			return fmt.Errorf("set %s has elements and is not there", name)
+			return fmt.Errorf("set %s has elements but does not exist", name)
 		}
 		for _, e := range elements {
 			if err := t.checkExpr(e.Verdict.Expr()); err != nil {
@@ -42,10 +42,10 @@ func (t *Table) checkExpr(e expr.Any) error {
 		chain = e.Chain
 	}
 	if set != "" && t.Sets[set] == nil {
-		return fmt.Errorf("set %s is not there", set)
+		return fmt.Errorf("set %s does not exist", set)
 	}
 	if chain != "" && t.Chains[chain] == nil {
-		return fmt.Errorf("chain %s is not there", chain)
+		return fmt.Errorf("chain %s does not exist", chain)
 	}
 	return nil
 }

@@ -134,7 +134,7 @@ func (f *Filter) repair(changed map[nft.TableID]bool) error {
 	var broken []*table
 	for id, t := range f.tables {
 		if changed[id] && t.installed {
-			f.config.Log.Info("Another program changed the packet filter; the rules are put back", "table", id.String())
+			f.config.Log.Info("Another process changed the packet filter; restoring the rules", "table", id.String())
 		}
 		if changed[id] || !t.installed {
 			broken = append(broken, t)
@@ -179,7 +179,7 @@ func (f *Filter) Run(ctx context.Context) error {
 		case by, ok := <-changes:
 			if !ok {
 				if ctx.Err() == nil {
-					return errors.New("packetfilter: the kernel's reports of changes ended")
+					return errors.New("packetfilter: the kernel's change notification stream closed")
 				}
 				return nil
 			}

@@ -136,7 +136,7 @@ func (d firewalld) setPeersIn(zone string, peers []netip.Addr) error {
 // openOwned opens a table that only the process that created it may change, or says what the user can do.
 func (f *Filter) openOwned(table nft.TableID) error {
 	if table.Name != firewalldTable {
-		return fmt.Errorf("another process owns the nftables table %s, which may drop the packets of pods: have it begin its input, forward and output chains with `meta mark & %#x != 0 accept comment %q`",
+		return fmt.Errorf("another process owns the nftables table %s, which may drop pod traffic: configure it to begin its input, forward and output chains with `meta mark & %#x != 0 accept comment %q`",
 			table, nft.AcceptMark, comment(f.config.ClusterID))
 	}
 	if err := withFirewalld(f.config.ClusterID, func(d firewalld) error { return d.open(f.tunnelPeers()) }); err != nil {

@@ -159,7 +159,7 @@ func (f *Filter) insertAcceptRules() (owned tableSet, err error) {
 	for _, c := range all.filters() {
 		opened, err := f.open(all, c)
 		if opened {
-			f.config.Log.Info("Another firewall drops packets; it now accepts those of pods and services", "table", c.Table.Name, "chain", c.Name)
+			f.config.Log.Info("Another firewall drops packets; added rules to accept pod and service traffic", "table", c.Table.Name, "chain", c.Name)
 		}
 		if table := (nft.TableID{Family: c.Table.Family, Name: c.Table.Name}); errors.Is(err, syscall.EPERM) && ownedTables(conn)[table] {
 			owned[table] = true

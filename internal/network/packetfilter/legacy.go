@@ -24,7 +24,7 @@ var legacyFilters = []legacyFilter{
 }
 
 // errNoLegacyProgram means that the machine has no program that can change the rules of ip_tables.
-var errNoLegacyProgram = errors.New("the kernel filters packets by ip_tables too, and the program iptables-legacy is not installed to accept those of pods there: install the package iptables")
+var errNoLegacyProgram = errors.New("the kernel also filters packets with ip_tables, and iptables-legacy, which is needed to accept pod traffic there, is not installed: install the iptables package")
 
 // inUse reports whether anybody has made it filter packets.
 func (l legacyFilter) inUse() (bool, error) {

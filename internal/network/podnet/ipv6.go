@@ -23,7 +23,7 @@ const ipv6Settings = "/proc/sys/net/ipv6/conf"
 // CheckIPv6 returns an error if the kernel cannot run a cluster with IPv6.
 func CheckIPv6() error {
 	if _, err := os.Stat(ipv6Settings); errors.Is(err, fs.ErrNotExist) {
-		return errors.New("the kernel of this machine has no IPv6 (boot parameter ipv6.disable=1?): leave out the IPv6 ranges")
+		return errors.New("the host's kernel has no IPv6 (boot parameter ipv6.disable=1?): omit the IPv6 ranges")
 	}
 	return checkIPv6Lookups()
 }

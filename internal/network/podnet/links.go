@@ -60,7 +60,7 @@ func addNodeLink(c Config) error {
 	name := nodeLinkName(c.ClusterID)
 	err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name, HardwareAddr: hardwareAddr(c.Subnets[0].node())}})
 	if err != nil && !errors.Is(err, syscall.EEXIST) {
-		return fmt.Errorf("make link %s: %w", name, err)
+		return fmt.Errorf("create link %s: %w", name, err)
 	}
 	link, err := netlink.LinkByName(name)
 	if err != nil {
@@ -110,7 +110,7 @@ func addNodeAddr(link netlink.Link, a netip.Addr) error {
 		}
 	}
 	if err := netlink.AddrReplace(link, address(a)); err != nil {
-		return fmt.Errorf("give %s the address %s: %w", name, a, err)
+		return fmt.Errorf("configure %s with address %s: %w", name, a, err)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func addPodLink(a attachment, path string, gateways []netip.Addr, mtu int) error
 		PeerHardwareAddr: hardwareAddr(a.Addr),
 	}
 	if err := netlink.LinkAdd(veth); err != nil {
-		return fmt.Errorf("make link %s: %w", a.Link, err)
+		return fmt.Errorf("create link %s: %w", a.Link, err)
 	}
 	if err := configurePodEnd(ns, a, gateways); err != nil {
 		return err
@@ -182,7 +182,7 @@ func configurePodEnd(ns netns.NsHandle, a attachment, gateways []netip.Addr) err
 	}
 	for _, addr := range a.addrs() {
 		if err := h.AddrAdd(link, address(addr)); err != nil {
-			return fmt.Errorf("give the pod the address %s: %w", addr, err)
+			return fmt.Errorf("assign address %s to the pod: %w", addr, err)
 		}
 	}
 	if err := h.LinkSetUp(link); err != nil {

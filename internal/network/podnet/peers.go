@@ -126,7 +126,7 @@ func (p *Peers) Run(ctx context.Context) error {
 			err = p.Tunnel.Sync(p.accept(nodes, addrs))
 		}
 		if err != nil {
-			p.Log.Warn("Some nodes' pods can't be reached", "err", err)
+			p.Log.Warn("Pods on some nodes are unreachable", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -190,7 +190,7 @@ func (p *Peers) announceKey() (waiting bool) {
 	}
 	if e.Missing != nil && !p.unencryptedLogged && !p.Tunnel.RequireEncryption {
 		p.unencryptedLogged = true
-		p.Log.Info("Packets to other nodes are not encrypted, as this machine has no WireGuard", "err", e.Missing)
+		p.Log.Info("Traffic to other nodes is not encrypted because this host has no WireGuard", "err", e.Missing)
 	}
 	return e.Waiting
 }
@@ -203,7 +203,7 @@ func (p *Peers) refresh(ctx context.Context, old MachineAddrs) MachineAddrs {
 		return old
 	}
 	if now.Own != old.Own {
-		p.Log.Info("The machine's address has changed", "old", old.Own, "new", now.Own)
+		p.Log.Info("The host's address has changed", "old", old.Own, "new", now.Own)
 		p.Announce(MachineAnnotation, now.Own.String())
 	}
 	return now

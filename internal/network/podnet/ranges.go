@@ -31,7 +31,7 @@ func RangesOf(cluster, service []netip.Prefix) (r Ranges, err error) {
 		first, second *netip.Prefix
 	}{{"--cluster-cidr", cluster, &r.Cluster, &r.SecondCluster}, {"--service-cidr", service, &r.Service, &r.SecondService}} {
 		if len(f.values) > 2 || len(f.values) == 2 && f.values[0].Addr().Is4() == f.values[1].Addr().Is4() {
-			return Ranges{}, fmt.Errorf("%s %s: want one range, or two of which one is IPv4 and one IPv6", f.flag, Join(f.values))
+			return Ranges{}, fmt.Errorf("%s %s: must be one CIDR, or one IPv4 and one IPv6 CIDR", f.flag, Join(f.values))
 		}
 		for i, v := range f.values {
 			*[]*netip.Prefix{f.first, f.second}[i] = v
@@ -123,7 +123,7 @@ func (r Ranges) Validate() error {
 			return err
 		}
 		if r.Cluster.IsValid() && !InFamily(r.Clusters(), p.Addr()).IsValid() {
-			return fmt.Errorf("--service-cidr %s: no pod has an address of this family: name a range of it with --cluster-cidr too", p)
+			return fmt.Errorf("--service-cidr %s: no pod has an address of this family: add a CIDR of that family to --cluster-cidr", p)
 		}
 	}
 	return nil
@@ -131,7 +131,7 @@ func (r Ranges) Validate() error {
 
 func validate(flag string, r netip.Prefix, service bool) error {
 	if from, to := sizes(r, service); r.Bits() < from || r.Bits() > to {
-		return fmt.Errorf("%s %s: want a range between /%d and /%d", flag, r, from, to)
+		return fmt.Errorf("%s %s: the prefix length must be between /%d and /%d", flag, r, from, to)
 	}
 	if r != r.Masked() {
 		return fmt.Errorf("%s %s: the range begins at %s", flag, r, r.Masked())
@@ -295,7 +295,7 @@ func choose(want choice, ipv6 bool, taken func(netip.Prefix) bool) (choice, erro
 		}
 		return c, nil
 	}
-	return choice{}, errors.New("the machine has routes to all private addresses: name ranges that you don't need with --cluster-cidr and --service-cidr")
+	return choice{}, errors.New("the host has routes to all private address ranges: choose unused ranges with --cluster-cidr and --service-cidr")
 }
 
 func slash16(block netip.Addr, second byte) netip.Prefix {
@@ -323,7 +323,7 @@ func (r Ranges) check(clusterID string, used []route) error {
 			continue
 		}
 		if i := slices.IndexFunc(r.All(), u.inside); i >= 0 {
-			return fmt.Errorf("another cluster of this machine uses the addresses %s of this one (link %s): stop it with `proa down --data-dir FOLDER`, or delete this cluster (`proa down --purge`) and create it again", r.All()[i], u.link)
+			return fmt.Errorf("another cluster on this host uses this cluster's addresses %s (link %s): stop it with `proa down --data-dir DIR`, or delete this cluster (`proa down --purge`) and create it again", r.All()[i], u.link)
 		}
 	}
 	return nil

@@ -83,7 +83,7 @@ func removalsEnded(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	return errors.New("network: the kernel's reports of addresses and routes ended")
+	return errors.New("network: the kernel's address and route notification stream closed")
 }
 
 func receiveRemovals(ctx context.Context, conn *netlink.Conn, removed chan<- int) {

@@ -33,7 +33,7 @@ func (n *Network) Run(ctx context.Context, log *slog.Logger) error {
 			retry = time.After(10 * repairPause)
 		}
 		if restored > 0 {
-			log.Info("Routes to pods that another program had removed are back", "pods", restored)
+			log.Info("Restored pod routes that another process had removed", "pods", restored)
 		}
 		select {
 		case <-ctx.Done():

@@ -93,7 +93,7 @@ func (n *Network) overlappedRange(own netip.Prefix, used []route) error {
 func divertedRange(r netip.Prefix) error {
 	routes, err := netlink.RouteGet(nodeAddr(r).Next().AsSlice())
 	if err == nil && len(routes) > 0 && routes[0].Table > 0 && routes[0].Table != unix.RT_TABLE_MAIN && routes[0].Table != unix.RT_TABLE_LOCAL {
-		return fmt.Errorf("routing table %d takes the packets to the cluster's range %s: exclude the range from the VPN, or give its rule (`ip rule`) a priority above %d", routes[0].Table, r, rulePriority)
+		return fmt.Errorf("routing table %d captures traffic to the cluster's range %s: exclude the range from the VPN, or give its rule (`ip rule`) a priority above %d", routes[0].Table, r, rulePriority)
 	}
 	return nil
 }

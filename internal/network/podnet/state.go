@@ -29,7 +29,7 @@ func load(dir string) (map[string]attachment, error) {
 		}
 		var a attachment
 		if err := json.Unmarshal(data, &a); err != nil || !a.Addr.IsValid() {
-			slog.Warn("Deleted a damaged network state file", "path", path, "err", err)
+			slog.Warn("Deleted a corrupt network state file", "path", path, "err", err)
 			_ = os.Remove(path)
 			continue
 		}

@@ -225,7 +225,7 @@ func (t *Tunnel) ensureLink(peers []Peer) (netlink.Link, error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("make link %s to other nodes: %w", t.name, err)
+		return nil, fmt.Errorf("create link %s to other nodes: %w", t.name, err)
 	}
 	if link.Attrs().MTU != mtu {
 		if err := netlink.LinkSetMTU(link, mtu); err != nil {

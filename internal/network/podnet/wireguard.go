@@ -131,7 +131,7 @@ func (l *wireguardLink) ensureLink(client *wgctrl.Client, mtu int) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("make link %s: %w", l.name, err)
+		return fmt.Errorf("create link %s: %w", l.name, err)
 	}
 	device, err := client.Device(l.name)
 	if err != nil {

@@ -83,7 +83,7 @@ func (n Node) Limit(nodes corelisters.NodeLister) error {
 		if podnet.PodsIn(own[i]) >= wanted || f.Grown(own[i], wanted, taken) != own[i] {
 			continue
 		}
-		return fmt.Errorf("takes %d pods instead of %d: its range of addresses, %s, can't grow. %s",
+		return fmt.Errorf("is limited to %d pods instead of %d: its pod CIDR, %s, cannot grow. %s",
 			podnet.PodsIn(own[i]), wanted, own[i], n.moreAddresses(own[i], netip.PrefixFrom(own[i].Addr(), f.Bits(wanted)), all))
 	}
 	return nil
@@ -92,7 +92,7 @@ func (n Node) Limit(nodes corelisters.NodeLister) error {
 // moreAddresses returns what the user can do to replace the node's range by a larger one.
 func (n Node) moreAddresses(own, wanted netip.Prefix, nodes []*v1.Node) string {
 	if n.Cluster.Server != "" || n.Cluster.Joined != "" {
-		return "It gets a larger one when this machine leaves the cluster (`proa down --purge`) and joins it again"
+		return "To get a larger one, remove this host from the cluster (`proa down --purge`) and join it again"
 	}
 	var neighbours []string
 	for _, other := range nodes {
@@ -103,5 +103,5 @@ func (n Node) moreAddresses(own, wanted netip.Prefix, nodes []*v1.Node) string {
 	if len(neighbours) == 0 {
 		return fmt.Sprintf("The cluster's range, %s, is too small", podnet.InFamily(n.Cluster.Ranges.Clusters(), own.Addr()))
 	}
-	return fmt.Sprintf("It can when these nodes have left the cluster (`proa down --purge` there) and joined it again: %s", strings.Join(neighbours, ", "))
+	return fmt.Sprintf("To make room, remove these nodes from the cluster (`proa down --purge` on each) and join them again: %s", strings.Join(neighbours, ", "))
 }

@@ -24,8 +24,8 @@ func TestPodLimit(t *testing.T) {
 		{"few pods", "10.42.0.0/16", "", "10.42.1.0/24", 253, ""},
 		{"the range can grow", "10.42.0.0/16", "", "10.42.2.0/24", 500, ""},
 		{"it can grow, but not enough", "10.42.0.0/16", "", "10.42.2.0/24", 600, ""}, // until it has grown
-		{"a neighbour is in the way", "10.42.0.0/16", "", "10.42.1.0/24", 500, "takes 253 pods instead of 500: its range of addresses, 10.42.0.0/24, can't grow. It can when these nodes have left the cluster (`proa down --purge` there) and joined it again: beta"},
-		{"a server that has joined", "10.42.0.0/16", "https://192.0.2.1:6443", "10.42.1.0/24", 500, "joins it again"},
+		{"a neighbour is in the way", "10.42.0.0/16", "", "10.42.1.0/24", 500, "is limited to 253 pods instead of 500: its pod CIDR, 10.42.0.0/24, cannot grow. To make room, remove these nodes from the cluster (`proa down --purge` on each) and join them again: beta"},
+		{"a server that has joined", "10.42.0.0/16", "https://192.0.2.1:6443", "10.42.1.0/24", 500, "join it again"},
 		{"a small cluster", "10.42.0.0/23", "", "", 500, "The cluster's range, 10.42.0.0/23, is too small"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -59,7 +59,7 @@ func (p *Proxy) ServeStatus(ctx context.Context) error {
 	for address, handler := range map[string]http.Handler{healthAddress: health, metricsAddress: metrics} {
 		stop, err := serve(address, handler)
 		if err != nil {
-			p.config.Log.Info("Another program has a port of kube-proxy's", "err", err)
+			p.config.Log.Info("A kube-proxy port is in use by another process", "err", err)
 			continue
 		}
 		defer stop()

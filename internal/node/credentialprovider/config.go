@@ -32,7 +32,7 @@ func Load(file, binDir string, log *slog.Logger) (*Providers, error) {
 	}
 	for _, provider := range p.all {
 		if _, err := os.Stat(provider.program); err != nil {
-			log.Warn("The program of a credential provider is missing", "provider", provider.Name, "config", file, "err", err)
+			log.Warn("Credential provider binary not found", "provider", provider.Name, "config", file, "err", err)
 		}
 	}
 	p.log = log
@@ -58,7 +58,7 @@ func parse(data []byte, binDir string) (*Providers, error) {
 			errs = append(errs, fmt.Errorf("providers[%d]: %w", i, err))
 		}
 		if names[c.Name] {
-			errs = append(errs, fmt.Errorf("providers[%d].name: there are two of %q", i, c.Name))
+			errs = append(errs, fmt.Errorf("providers[%d].name: duplicate name %q", i, c.Name))
 		}
 		names[c.Name] = true
 		p.all = append(p.all, provider{CredentialProvider: c, program: filepath.Join(binDir, c.Name), cache: newCache()})
@@ -73,16 +73,16 @@ func check(c kubelet.CredentialProvider) error {
 			errs = append(errs, errors.New(message))
 		}
 	}
-	refuse(c.Name == "" || c.Name == "." || c.Name == ".." || strings.ContainsAny(c.Name, "/ "), fmt.Sprintf("name %q is not the name of a program", c.Name))
+	refuse(c.Name == "" || c.Name == "." || c.Name == ".." || strings.ContainsAny(c.Name, "/ "), fmt.Sprintf("name %q is not a valid binary name", c.Name))
 	refuse(c.APIVersion != credentialprovider.SchemeGroupVersion.String(), fmt.Sprintf("apiVersion %q is not supported, but %s is", c.APIVersion, credentialprovider.SchemeGroupVersion))
 	refuse(len(c.MatchImages) == 0, "matchImages: at least one is required")
 	for _, pattern := range c.MatchImages {
 		host, _, _ := strings.Cut(pattern, "/")
 		_, err := path.Match(host, "")
-		refuse(host == "" || strings.Contains(pattern, "://") || err != nil, fmt.Sprintf("matchImages: %q is not like registry.example:5000/path", pattern))
+		refuse(host == "" || strings.Contains(pattern, "://") || err != nil, fmt.Sprintf("matchImages: %q must have the form registry.example:5000/path", pattern))
 	}
 	refuse(c.DefaultCacheDuration == nil, "defaultCacheDuration is required")
 	refuse(c.DefaultCacheDuration != nil && c.DefaultCacheDuration.Duration < 0, "defaultCacheDuration must not be negative")
-	refuse(c.TokenAttributes != nil, "tokenAttributes are not supported: the program gets no service account token")
+	refuse(c.TokenAttributes != nil, "tokenAttributes are not supported: the plugin receives no service account token")
 	return errors.Join(errs...)
 }

@@ -96,7 +96,7 @@ func (p provider) run(ctx context.Context, image string) (*credentialprovider.Cr
 		return nil, fmt.Errorf("%s: its response is not JSON: %w", p.program, err)
 	}
 	if response.APIVersion != p.APIVersion || response.Kind != "CredentialProviderResponse" {
-		return nil, fmt.Errorf("%s answered with a %q of %q, not a CredentialProviderResponse of %s", p.program, response.Kind, response.APIVersion, p.APIVersion)
+		return nil, fmt.Errorf("%s returned a %q of %q, not a CredentialProviderResponse of %s", p.program, response.Kind, response.APIVersion, p.APIVersion)
 	}
 	return &response, nil
 }

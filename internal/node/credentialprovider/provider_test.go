@@ -99,10 +99,10 @@ func TestConfigurationErrors(t *testing.T) {
 	good := fmt.Sprintf(configuration, "p")
 	for _, c := range []struct{ old, new, want string }{
 		{"kubelet.config.k8s.io/v1", "kubelet.config.k8s.io/v9", "a CredentialProviderConfig of apiVersion kubelet.config.k8s.io/v1 is needed"},
-		{"name: p", "name: ../p", `providers[0]: name "../p" is not the name of a program`},
+		{"name: p", "name: ../p", `providers[0]: name "../p" is not a valid binary name`},
 		{"kubelet.k8s.io/v1\n", "kubelet.k8s.io/v1alpha1\n", "but credentialprovider.kubelet.k8s.io/v1 is"},
 		{"  defaultCacheDuration: 10m\n", "", "defaultCacheDuration is required"},
-		{`"*.registry.example"`, `"https://r.example"`, `matchImages: "https://r.example" is not like`},
+		{`"*.registry.example"`, `"https://r.example"`, `matchImages: "https://r.example" must have the form`},
 		{"args", "arg", `unknown field "arg"`},
 		{"  args: [get]\n", "  tokenAttributes: {serviceAccountTokenAudience: a}\n", "tokenAttributes are not supported"},
 	} {

@@ -151,7 +151,7 @@ func (m *Manager) EnsureCSINode(ctx context.Context) error {
 			return nil
 		}
 		if ctx.Err() == nil && !apierrors.IsNotFound(err) {
-			m.cfg.Log.Warn("CSINode not made, will be tried again", "err", err)
+			m.cfg.Log.Warn("Failed to create CSINode, will retry", "err", err)
 		}
 		select {
 		case <-time.After(wait):

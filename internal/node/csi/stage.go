@@ -97,7 +97,7 @@ func removeStaging(dir string) error {
 func (m *Manager) unstageUnused(ctx context.Context, d *driver) {
 	left, err := records(filepath.Join(m.cfg.Plugins, pluginName, d.name, "*"))
 	if err != nil {
-		m.cfg.Log.Warn("Staged volumes can't be listed", "driver", d.name, "err", err)
+		m.cfg.Log.Warn("Failed to list staged volumes", "driver", d.name, "err", err)
 		return
 	}
 	for _, r := range left {

@@ -83,7 +83,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	defer m.tasks.Wait()
 	listener, err := m.listen()
 	if err != nil {
-		m.cfg.Log.Warn("Device plugins can't register", "dir", m.cfg.Dir, "err", err)
+		m.cfg.Log.Warn("Device plugins cannot register", "dir", m.cfg.Dir, "err", err)
 		<-ctx.Done()
 		return nil
 	}

@@ -97,6 +97,6 @@ func (m *Manager) save() {
 		err = atomicfile.Write(m.cfg.State, data, 0o600)
 	}
 	if err != nil {
-		m.cfg.Log.Warn("Allocated devices not saved", "file", m.cfg.State, "err", err)
+		m.cfg.Log.Warn("Failed to save allocated devices", "file", m.cfg.State, "err", err)
 	}
 }

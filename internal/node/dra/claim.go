@@ -89,11 +89,11 @@ func newClaim(pod *v1.Pod, ref podClaim, c *resourceapi.ResourceClaim) (*claim, 
 func (c *claim) conflict(now *claim) error {
 	switch {
 	case c.UID != now.UID:
-		return fmt.Errorf("old ResourceClaim with same name %s and different UID %s still exists until its pod has ended", c.Name, c.UID)
+		return fmt.Errorf("old ResourceClaim with same name %s and different UID %s still exists until its pod has terminated", c.Name, c.UID)
 	case c.releasing:
 		return fmt.Errorf("ResourceClaim %s is being unprepared", c.Name)
 	case !slices.Equal(c.Allocated, now.Allocated):
-		return fmt.Errorf("ResourceClaim %s is still prepared with other devices until its last pod has ended", c.Name)
+		return fmt.Errorf("ResourceClaim %s is still prepared with other devices until its last pod has terminated", c.Name)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func (m *Manager) findSlices(ctx context.Context) (done bool) {
 	found, err := m.cfg.Client.ResourceV1().ResourceSlices().List(ctx, m.slicesOf(""))
 	if err != nil {
 		if ctx.Err() == nil {
-			m.cfg.Log.Warn("ResourceSlices of this node not listed, trying again", "err", err)
+			m.cfg.Log.Warn("Failed to list the node's ResourceSlices, will retry", "err", err)
 		}
 		return false
 	}
@@ -53,12 +53,12 @@ func (m *Manager) deleteSlices(ctx context.Context) time.Duration {
 	for _, name := range due {
 		if err := m.cfg.Client.ResourceV1().ResourceSlices().DeleteCollection(ctx, metav1.DeleteOptions{}, m.slicesOf(name)); err != nil {
 			if ctx.Err() == nil {
-				m.cfg.Log.Warn("ResourceSlices of a DRA driver that is gone not deleted, trying again", "driver", name, "err", err)
+				m.cfg.Log.Warn("Failed to delete the ResourceSlices of a removed DRA driver, will retry", "driver", name, "err", err)
 			}
 			next = min(next, retryInterval)
 			continue
 		}
-		m.cfg.Log.Info("ResourceSlices of a DRA driver that is gone deleted", "driver", name)
+		m.cfg.Log.Info("Deleted the ResourceSlices of a removed DRA driver", "driver", name)
 		m.mu.Lock()
 		if _, still := m.lost[name]; still {
 			m.lost[name] = time.Time{}

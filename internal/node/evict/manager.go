@@ -81,7 +81,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		if err := m.reconcile(ctx, time.Now()); err != nil && ctx.Err() == nil {
-			m.cfg.Log.Warn("Resources of the node not watched", "err", err)
+			m.cfg.Log.Warn("Failed to observe node resources", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -194,7 +194,7 @@ func (m *Manager) reportConditions(out Output) {
 
 func (m *Manager) evict(out Output, now time.Time) {
 	if out.Resource != "" && len(out.Evict) == 0 {
-		m.cfg.Log.Warn("Short of a resource and no pod to evict", "resource", out.Resource)
+		m.cfg.Log.Warn("Node is under resource pressure but has no pod to evict", "resource", out.Resource)
 	}
 	for _, eviction := range out.Evict {
 		for _, pod := range m.cfg.Pods() {

@@ -51,7 +51,7 @@ func Parse(w Options) ([]Threshold, field.ErrorList) {
 	add(field.NewPath("evictionSoft"), w.Soft, orEmptyMap(w.SoftGrace))
 	for name := range w.SoftGrace {
 		if _, soft := w.Soft[name]; !soft {
-			errs = append(errs, field.Invalid(field.NewPath("evictionSoftGracePeriod").Key(name), w.SoftGrace[name], "there is no evictionSoft threshold of this signal"))
+			errs = append(errs, field.Invalid(field.NewPath("evictionSoftGracePeriod").Key(name), w.SoftGrace[name], "there is no evictionSoft threshold for this signal"))
 		}
 	}
 	errs = append(errs, addReclaim(out, w.MinReclaim)...)
@@ -87,7 +87,7 @@ func parseGrace(grace map[string]string, name string) (time.Duration, field.Erro
 	at := field.NewPath("evictionSoftGracePeriod").Key(name)
 	text, set := grace[name]
 	if !set {
-		return 0, field.ErrorList{field.Required(at, "a soft threshold needs one")}
+		return 0, field.ErrorList{field.Required(at, "required for a soft threshold")}
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 {

@@ -11,7 +11,7 @@ import (
 // removing would delete the mounted data.
 func (e *Executor) removeData(r Request) error {
 	if err := tree.Remove(e.podDir(r.Pod)); err != nil {
-		return fmt.Errorf("remove pod folder: %w", err)
+		return fmt.Errorf("remove pod directory: %w", err)
 	}
 	if e.Userns != nil {
 		e.Userns.release(r.Pod.UID)

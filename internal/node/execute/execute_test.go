@@ -84,7 +84,7 @@ func TestPullHint(t *testing.T) {
 		{pullAttempt{image: "r.example/a", unreadable: []string{"regcred"}}, "401", "r.example asks for a password, and secret regcred can't be read: create it in the pod's namespace"},
 		{pullAttempt{image: "r.example/a", matching: []credential{{secret: "regcred"}}}, "403 Forbidden", "r.example refuses the password of secret regcred for this image"},
 		{pullAttempt{image: "nginx:9"}, "docker.io/library/nginx:9: not found", "docker.io has no such image or tag: check the name"},
-		{pullAttempt{image: "r.example:5000/a"}, "http: server gave HTTP response to HTTPS client", "r.example:5000 speaks HTTP: say so in registries.yaml"},
+		{pullAttempt{image: "r.example:5000/a"}, "http: server gave HTTP response to HTTPS client", "r.example:5000 uses plain HTTP: configure that in registries.yaml"},
 		{pullAttempt{image: "r.example:4010/a:v403"}, "pull r.example:4010/a:v403: no such image: asked http://r.example:4010: r.example:4010/a:v403: not found",
 			"r.example:4010 has no such image or tag: check the name"},
 		{pullAttempt{image: "r.example/a"}, "the moon is full", ""},

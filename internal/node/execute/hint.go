@@ -26,14 +26,14 @@ var pullHints = []struct {
 		return host + " has no such image or tag: check the name"
 	}},
 	{[]string{"http response to https client"}, func(_ pullAttempt, host string) string {
-		return host + " speaks HTTP: say so in registries.yaml"
+		return host + " uses plain HTTP: configure that in registries.yaml"
 	}},
 	{[]string{"x509", "certificate"}, func(_ pullAttempt, host string) string {
-		return "the node does not trust " + host + "'s certificate: registries.yaml can name its authority"
+		return "the node does not trust " + host + "'s certificate: configure its CA in registries.yaml"
 	}},
 	{[]string{"no such host", "connection refused", "no route to host", "network is unreachable", "i/o timeout", "deadline exceeded", "server misbehaving"},
 		func(_ pullAttempt, host string) string {
-			return "the node does not reach " + host + ": registries.yaml can name a mirror, `proa image import` brings the image in without one"
+			return "the node cannot reach " + host + ": configure a mirror in registries.yaml, or load the image with `proa image import`"
 		}},
 }
 

@@ -38,7 +38,7 @@ func (e *Executor) pullImage(ctx context.Context, r Request) podlife.Outcome {
 			return podlife.Outcome{ImageRef: resp.Image.Id}
 		case policy == v1.PullNever:
 			out := failed("ErrImageNeverPull", fmt.Errorf("Container image %q is not present with pull policy of Never", r.Action.Image))
-			out.Hint = "bring it in with `proa image import`, or let imagePullPolicy be IfNotPresent"
+			out.Hint = "load it with `proa image import`, or set imagePullPolicy to IfNotPresent"
 			return out
 		}
 	}

@@ -22,7 +22,7 @@ func (e *Executor) createSandbox(ctx context.Context, r Request) error {
 		return err
 	}
 	if err := os.MkdirAll(config.LogDirectory, 0o755); err != nil {
-		return fmt.Errorf("make log folder: %w", err)
+		return fmt.Errorf("create log directory: %w", err)
 	}
 	for _, omitted := range container.OmittedDNS(r.Pod, e.Node()) {
 		e.Event(r.Pod, podlife.Event{Warning: true, Reason: "DNSConfigForming", Message: omitted})

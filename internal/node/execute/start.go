@@ -43,7 +43,7 @@ func (e *Executor) startContainer(ctx context.Context, r Request) podlife.Outcom
 		out.Created, out.ContainerID = true, resp.ContainerId
 	}
 	if err := e.linkLog(r, out.ContainerID); err != nil {
-		e.Log.Warn("Log not linked", pods.LogAttr(r.Pod), "container", r.Action.Container, "err", err)
+		e.Log.Warn("Failed to symlink the container log", pods.LogAttr(r.Pod), "container", r.Action.Container, "err", err)
 	}
 	if err := ctx.Err(); err != nil {
 		out.Failed, out.Reason, out.Message = true, podlife.Cancelled, message(err)

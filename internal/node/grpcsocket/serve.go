@@ -19,7 +19,7 @@ import (
 func Serve(ctx context.Context, path string, server *grpc.Server, log *slog.Logger) error {
 	listener, err := listen(path)
 	if err != nil {
-		log.Warn("An API of the node is not available", "socket", path, "err", err)
+		log.Warn("A node API is not available", "socket", path, "err", err)
 		<-ctx.Done()
 		return nil
 	}

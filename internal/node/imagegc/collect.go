@@ -61,7 +61,7 @@ func New(cfg Config) (*Collector, error) {
 		cfg.Policy = DefaultPolicy()
 	}
 	if p := cfg.Policy; p.LowPercent > p.HighPercent || p.LowPercent < 0 || p.HighPercent > 100 {
-		return nil, fmt.Errorf("image collection: thresholds %d and %d percent don't fit", p.LowPercent, p.HighPercent)
+		return nil, fmt.Errorf("image collection: invalid thresholds %d and %d percent", p.LowPercent, p.HighPercent)
 	}
 	if cfg.Disk == nil {
 		cfg.Disk = func() (Disk, error) { return statfs(cfg.Dir) }
@@ -89,7 +89,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		if _, err := c.Collect(ctx, 0); err != nil && ctx.Err() == nil {
-			c.cfg.Log.Warn("Images not collected", "err", err)
+			c.cfg.Log.Warn("Image garbage collection failed", "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -17,15 +17,15 @@ import (
 func unsupported(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) error {
 	switch mode := claim.Spec.VolumeMode; {
 	case mode != nil && *mode == v1.PersistentVolumeBlock:
-		return fmt.Errorf("%s provides file systems, no block volumes", localpath.Provisioner)
+		return fmt.Errorf("%s does not support block volumes", localpath.Provisioner)
 	case claim.Spec.Selector != nil:
 		return errors.New("claim Selector is not supported")
 	case claim.Spec.DataSource != nil || claim.Spec.DataSourceRef != nil:
-		return fmt.Errorf("%s fills volumes from no data source", localpath.Provisioner)
+		return fmt.Errorf("%s does not support data sources", localpath.Provisioner)
 	case len(class.Parameters) > 0:
-		return fmt.Errorf("%s takes no parameters", localpath.Provisioner)
+		return fmt.Errorf("%s does not support parameters", localpath.Provisioner)
 	case len(class.MountOptions) > 0:
-		return fmt.Errorf("%s takes no mount options: its volumes are folders", localpath.Provisioner)
+		return fmt.Errorf("%s does not support mount options: its volumes are directories", localpath.Provisioner)
 	}
 	return nil
 }

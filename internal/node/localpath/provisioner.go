@@ -131,7 +131,7 @@ func (p *Provisioner) next(ctx context.Context) bool {
 		p.queue.Forget(key)
 		return true
 	case ctx.Err() == nil && !apierrors.IsConflict(err) && !errors.Is(err, errInUse):
-		p.Log.Warn("Failed to create or delete a local volume, trying again", "key", key, "err", err)
+		p.Log.Warn("Failed to create or delete a local volume, will retry", "key", key, "err", err)
 	}
 	p.queue.AddRateLimited(key)
 	return true

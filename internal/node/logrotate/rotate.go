@@ -81,7 +81,7 @@ func (r *Rotator) Run(ctx context.Context) error {
 		case <-tick.C:
 		}
 		if err := r.RotateAll(ctx); err != nil && ctx.Err() == nil {
-			r.cfg.Log.Warn("Logs not rotated", "err", err)
+			r.cfg.Log.Warn("Failed to rotate logs", "err", err)
 		}
 	}
 }

@@ -332,7 +332,7 @@ func (l *Loop) Pod(namespace, name string) *v1.Pod {
 // after every source of pods has delivered its pods.
 func (l *Loop) CloseHistories() {
 	if err := l.explanations.closeUnknown(l.Known); err != nil {
-		l.cfg.Log.Warn("Pod history not saved", "err", err)
+		l.cfg.Log.Warn("Failed to save pod history", "err", err)
 	}
 }
 

@@ -77,7 +77,7 @@ func (l *Loop) syncNextMirror() bool {
 	case l.ctx.Err() != nil:
 		return false
 	case err != nil:
-		l.cfg.Log.Warn("Syncing a mirror pod failed, trying again", "pod", name.String(), "err", err)
+		l.cfg.Log.Warn("Failed to sync a mirror pod, will retry", "pod", name.String(), "err", err)
 		l.mirrors.AddRateLimited(name)
 	case !done:
 		l.mirrors.AddRateLimited(name)

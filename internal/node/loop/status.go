@@ -208,7 +208,7 @@ func (s *StatusManager) send(p *pendingStatus) {
 		}
 		s.mu.Unlock()
 		if err != nil && !isPermanent(err) {
-			s.log.Warn("Sending a pod status failed, trying again", pods.LogAttr(object), "err", err)
+			s.log.Warn("Failed to send a pod status, will retry", pods.LogAttr(object), "err", err)
 			select {
 			case <-s.ctx.Done():
 			case <-s.clock.After(wait):

@@ -62,7 +62,7 @@ func Load(c config.Node, l layout.Layout, log *slog.Logger) (*settings.Settings,
 			config.StaticPodPath = filepath.Join(filepath.Dir(path), config.StaticPodPath)
 		}
 		if len(ignored) > 0 {
-			log.Warn("Settings of the node without effect here", "file", path, "fields", strings.Join(ignored, ", "))
+			log.Warn("Ignoring unsupported node settings", "file", path, "fields", strings.Join(ignored, ", "))
 		}
 	}
 	flags := applyFlags(config, c)

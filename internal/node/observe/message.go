@@ -91,7 +91,7 @@ func logTail(path string) string {
 // may be something else, such as a FIFO.
 func readTail(path string, n int64) ([]byte, error) {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // not even a link to a neighbouring file
-		return nil, errors.New("is no regular file")
+		return nil, errors.New("is not a regular file")
 	}
 	f, err := safeopen.Regular(filepath.Dir(path), filepath.Base(path))
 	if err != nil {

@@ -38,7 +38,7 @@ func TestTerminationMessage(t *testing.T) {
 		"log on error":        {path: file("empty", ""), policy: "FallbackToLogsOnError", code: 1, want: "first\nin parts\n"},
 		"no log on success":   {path: file("empty", ""), policy: "FallbackToLogsOnError", want: ""},
 		"gone":                {path: filepath.Join(dir, "none"), want: ""},
-		"a link is no file":   {path: filepath.Join(dir, "link"), want: "Error on reading termination log " + filepath.Join(dir, "link") + ": is no regular file"},
+		"a link is no file":   {path: filepath.Join(dir, "link"), want: "Error on reading termination log " + filepath.Join(dir, "link") + ": is not a regular file"},
 	} {
 		status := &runtimeapi.ContainerStatus{
 			LogPath:     log,

@@ -101,7 +101,7 @@ func (r *Registry) handleSocket(task, ctx context.Context, path string, made tim
 			return
 		}
 		if task.Err() == nil {
-			r.Log.Warn("Plugin not registered, will be tried again", "socket", path, "err", err)
+			r.Log.Warn("Failed to register plugin, will retry", "socket", path, "err", err)
 		}
 		select {
 		case <-time.After(wait):

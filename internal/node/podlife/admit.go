@@ -14,7 +14,7 @@ func (d *decision) admit() {
 		d.waitFor("", "admission by the node", time.Time{})
 	case a.Admitted:
 		d.mem.Admitted, d.mem.Allocated = true, AllocationOf(d.in.Pod)
-		d.log("", "Admitted", "the node has room, and its labels and taints allow it")
+		d.log("", "Admitted", "the pod fits the node's resources, labels and taints")
 	default:
 		d.event(true, "", a.Reason, "%s", a.Message)
 		d.beginStop(StopRejected, a.Reason, "Pod was rejected: "+a.Message, 0, a.Message)

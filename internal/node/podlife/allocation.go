@@ -111,7 +111,7 @@ func (d *decision) updateAllocation() {
 		d.decideResize()
 	} else if d.mem.ResizePending != nil {
 		d.mem.ResizePending = nil
-		d.log("", "Resize taken back", "the spec asks for what the pod has")
+		d.log("", "Resize reverted", "the spec matches the allocated resources")
 	}
 	d.in.Pod = AllocatedPod(d.in.Pod, d.mem)
 }
@@ -122,12 +122,12 @@ func (d *decision) decideResize() {
 	verdict, generation := d.in.Desired.Resize, d.in.Pod.Generation
 	switch {
 	case verdict == nil:
-		d.waitFor("", "the node's decision on its new resources", time.Time{})
+		d.waitFor("", "the node to admit its resize", time.Time{})
 	case verdict.Admitted:
 		d.mem.Allocated, d.mem.ResizePending = AllocationOf(d.in.Pod), nil
 		d.mem.ResizeInProgress = &ResizeCondition{Generation: generation, Since: d.in.Now}
 		d.event(false, "", "ResizeStarted", "Pod resize started: %s", resizeEventMessage(d.in.Pod, generation, ""))
-		d.log("", "Resize granted", "the node has room for what the spec asks for now")
+		d.log("", "Resize granted", "the node has capacity for the new requests")
 	default:
 		d.deferResize(verdict, generation)
 	}
@@ -137,7 +137,7 @@ func (d *decision) decideResize() {
 func (d *decision) deferResize(verdict *Admission, generation int64) {
 	// The loop wakes the pod when other pods free resources; a node whose capacity
 	// grows is only noticed by trying again.
-	d.waitFor("", "room for its new resources: "+verdict.Message, d.in.Now.Add(d.in.Policy.RetryMax))
+	d.waitFor("", "node capacity to resize: "+verdict.Message, d.in.Now.Add(d.in.Policy.RetryMax))
 	old := d.mem.ResizePending
 	now := &ResizeCondition{Reason: v1.PodReasonDeferred, Message: verdict.Message, Generation: generation, Since: d.in.Now}
 	if old != nil {

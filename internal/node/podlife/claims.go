@@ -22,6 +22,6 @@ func (d *decision) prepareClaims() {
 // unprepareClaims releases the devices once neither containers nor the network use them.
 func (d *decision) unprepareClaims() {
 	if d.in.Observed.Claims != Absent && d.sandboxesStopped() && !d.inProgress(PrepareClaims, "") {
-		d.request(Action{ID: "unprepare-claims", Kind: UnprepareClaims, Why: "no container is left to use the devices"})
+		d.request(Action{ID: "unprepare-claims", Kind: UnprepareClaims, Why: "no remaining container uses the devices"})
 	}
 }

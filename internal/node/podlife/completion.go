@@ -26,7 +26,7 @@ func (d *decision) detectCompletion() {
 			return
 		}
 	}
-	d.beginStop(StopCompleted, "", "", d.gracePeriod(), "every container has ended and none is to run again")
+	d.beginStop(StopCompleted, "", "", d.gracePeriod(), "all containers have exited and none will restart")
 }
 
 // failedInitContainer returns an init container that failed and is not restarted, or nil.

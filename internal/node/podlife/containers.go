@@ -53,13 +53,13 @@ func (d *decision) superviseRunning(v *containerState) {
 	case v.inst.State == InstanceUnknown:
 		d.requestKill(v, killRequest{
 			message: fmt.Sprintf("%s is in %q state, try killing it before restart", containerNoun(v), "unknown"),
-			why:     "the runtime can't tell its state", deadline: due,
+			why:     "the runtime reports its state as unknown", deadline: due,
 		})
 	case v.role == Init:
 	case v.inst.Hash != "" && v.inst.Hash != HashContainer(v.spec):
 		d.requestKill(v, killRequest{
 			message: fmt.Sprintf("%s %s definition changed%s", containerNoun(v), v.spec.Name, restartSuffix(v, true)),
-			why:     "its image in the spec is now " + v.spec.Image, deadline: due, replace: true,
+			why:     "its image was changed to " + v.spec.Image, deadline: due, replace: true,
 		})
 	case v.mem.Hook != nil && v.mem.Hook.Attempt == v.inst.Attempt && v.mem.Hook.Failed:
 		d.requestKill(v, killRequest{message: "FailedPostStartHook", why: "its postStart hook failed", deadline: due})

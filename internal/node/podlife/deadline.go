@@ -21,5 +21,5 @@ func (d *decision) enforceDeadline() {
 	const message = "Pod was active on the node longer than the specified deadline"
 	d.event(false, "", "DeadlineExceeded", message)
 	d.beginStop(StopDeadline, "DeadlineExceeded", message, d.gracePeriod(),
-		fmt.Sprintf("activeDeadlineSeconds %d since %s is over", *s, d.mem.StartTime.UTC().Format(time.RFC3339)))
+		fmt.Sprintf("activeDeadlineSeconds %d exceeded, counted from %s", *s, d.mem.StartTime.UTC().Format(time.RFC3339)))
 }

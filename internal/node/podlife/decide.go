@@ -35,7 +35,7 @@ func (d *decision) run() {
 		}
 	}
 	if !d.in.Observed.Known {
-		d.waitFor("", "the first look at the runtime", time.Time{})
+		d.waitFor("", "the initial state from the runtime", time.Time{})
 		return
 	}
 	d.updateAllocation()
@@ -94,7 +94,7 @@ func (d *decision) request(a Action) {
 		return
 	}
 	if r, ok := d.mem.Retries[a.ID]; ok && r.At.After(d.in.Now) {
-		d.waitFor(a.Container, fmt.Sprintf("another try of %s, which failed: %s", a.Kind, r.Message), r.At)
+		d.waitFor(a.Container, fmt.Sprintf("another attempt at %s, which failed: %s", a.Kind, r.Message), r.At)
 		d.hint(r.Hint)
 		return
 	}

@@ -8,9 +8,9 @@ func (d *decision) startEphemeralContainers() {
 		case v.alive():
 			d.continueKill(v, true)
 		case v.inst == nil:
-			d.startContainer(v, "a user asked for it")
+			d.startContainer(v, "it was added as an ephemeral container")
 		case v.inst.State == InstanceCreated:
-			d.startContainer(v, "a user asked for it")
+			d.startContainer(v, "it was added as an ephemeral container")
 		}
 	}
 }

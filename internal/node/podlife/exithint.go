@@ -28,14 +28,14 @@ func exitHint(v *containerState) string {
 		limit := v.spec.Resources.Limits[v1.ResourceMemory]
 		return fmt.Sprintf("it ran out of memory: its limit is %s", limit.String())
 	case endedInBackground(i):
-		return "its main process ended by itself after " + i.FinishedAt.Sub(i.StartedAt).Round(10*time.Millisecond).String() +
-			", and with it the container: a program that puts itself in the background must be told to stay in the foreground"
+		return "its main process exited after " + i.FinishedAt.Sub(i.StartedAt).Round(10*time.Millisecond).String() +
+			", which stops the container: if the process daemonizes, configure it to run in the foreground"
 	case i.ExitCode == 126:
-		return "exit code 126: the command is there and can't be executed"
+		return "exit code 126: the command exists but is not executable"
 	case i.ExitCode == 127:
 		return "exit code 127: the command is not in the image"
 	case signals[i.ExitCode] != "":
-		return fmt.Sprintf("exit code %d: it was ended by the signal %s", i.ExitCode, signals[i.ExitCode])
+		return fmt.Sprintf("exit code %d: killed by signal %s", i.ExitCode, signals[i.ExitCode])
 	}
 	return ""
 }

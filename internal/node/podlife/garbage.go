@@ -17,20 +17,20 @@ func (d *decision) collectGarbage() {
 		v := d.container(inst.Name)
 		switch {
 		case inst.Alive():
-			d.stopUntrackedInstances(d.in.Now.Add(d.gracePeriod()), "a newer instance of the container exists, or none is wanted")
+			d.stopUntrackedInstances(d.in.Now.Add(d.gracePeriod()), "a newer instance of the container exists, or it should not be running")
 			used[inst.SandboxID] = true
 		case v != nil && inst.State == InstanceExited && kept[inst.Name] < d.in.Policy.MaxDeadContainers:
 			kept[inst.Name]++
 			used[inst.SandboxID] = true
 		default:
-			d.removeInstance(inst, "newer ones of it are kept")
+			d.removeInstance(inst, "only newer instances are retained")
 			used[inst.SandboxID] = true
 		}
 	}
 	current := d.sandbox()
 	for _, s := range d.in.Observed.Sandboxes {
 		if d.wasStopped(s.ID) && !used[s.ID] && current != nil && s.ID != current.ID && s.Attempt < current.Attempt {
-			d.request(Action{ID: "remove-sandbox:" + s.ID, Kind: RemoveSandbox, SandboxID: s.ID, Why: "a newer one took its place"})
+			d.request(Action{ID: "remove-sandbox:" + s.ID, Kind: RemoveSandbox, SandboxID: s.ID, Why: "a newer sandbox replaced it"})
 		}
 	}
 }

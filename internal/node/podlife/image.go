@@ -34,7 +34,7 @@ func (d *decision) requestPull(m *ImageMemory, a Action) {
 		d.request(a)
 		return
 	}
-	d.waitFor(subject(a), fmt.Sprintf("another try to pull %s, which failed: %s", a.Image, m.Error.Message), m.RetryAt)
+	d.waitFor(subject(a), fmt.Sprintf("another attempt to pull %s, which failed: %s", a.Image, m.Error.Message), m.RetryAt)
 	d.hint(m.Error.Hint)
 	if m.BackOffReported || !hasPullBackOff(m.Error.Reason) {
 		return
@@ -83,7 +83,7 @@ func (d *decision) ensureImageVolumes() bool {
 			ready = false
 			d.requestPull(&m, Action{
 				ID: "pull-volume:" + vol.Name, Kind: PullImage, Volume: vol.Name, Image: vol.Image.Reference,
-				Why: fmt.Sprintf("it is a volume, pullPolicy %s", vol.Image.PullPolicy),
+				Why: fmt.Sprintf("image volume, pullPolicy %s", vol.Image.PullPolicy),
 			})
 			d.mem.Volumes[vol.Name] = m
 		}

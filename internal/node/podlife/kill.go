@@ -54,17 +54,17 @@ func (d *decision) continueKill(v *containerState, mayStop bool) {
 	if preStop(v.spec) != nil && !k.HookDone && k.KillAt.IsZero() && v.running() {
 		if left > 0 {
 			d.waitFor(v.spec.Name, "its preStop hook", k.Deadline)
-			d.hint("when the grace period is over, the container is stopped even if the hook still runs")
+			d.hint("when the grace period expires, the container is stopped even if the hook is still running")
 			d.request(Action{
 				ID: "prestop:" + k.ID, Kind: RunHook, Hook: PreStop, Container: v.spec.Name, ContainerID: k.ID, Why: k.Why,
 			})
 			return
 		}
 		k.HookDone = true
-		d.log(v.spec.Name, "preStop hook given up", "the grace period is used up")
+		d.log(v.spec.Name, "preStop hook abandoned", "the grace period has expired")
 	}
 	if !mayStop && left > 0 {
-		d.waitFor(v.spec.Name, "the containers that end before the sidecar", k.Deadline)
+		d.waitFor(v.spec.Name, "the containers that must stop before the sidecar", k.Deadline)
 		return
 	}
 	d.stopContainer(v, d.in.Now.Add(max(left, d.in.Policy.MinimumGrace)))
@@ -102,6 +102,6 @@ func (d *decision) stopContainer(v *containerState, at time.Time) {
 		ID: fmt.Sprintf("stop:%s:%d", k.ID, k.Attempts), Kind: StopContainer, Container: v.spec.Name, ContainerID: k.ID,
 		Grace: max(k.KillAt.Sub(d.in.Now), 0), Why: k.Why,
 	})
-	d.waitFor(v.spec.Name, "the container to end: "+k.Why, time.Time{})
-	d.hint("it has got its stop signal, and will be killed at " + k.KillAt.UTC().Format(time.TimeOnly))
+	d.waitFor(v.spec.Name, "the container to exit: "+k.Why, time.Time{})
+	d.hint("it was sent its stop signal and will be killed at " + k.KillAt.UTC().Format(time.TimeOnly))
 }

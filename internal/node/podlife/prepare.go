@@ -11,7 +11,7 @@ import (
 func (d *decision) prepare() {
 	o := d.in.Observed
 	if o.Cgroup != Present {
-		d.request(Action{ID: "cgroup", Kind: EnsureCgroup, CgroupAllocation: d.mem.CgroupAllocation, Why: "the pod's limits hold for all its containers"})
+		d.request(Action{ID: "cgroup", Kind: EnsureCgroup, CgroupAllocation: d.mem.CgroupAllocation, Why: "pod-level limits apply to all its containers"})
 	}
 	if o.Volumes != Present {
 		d.request(Action{ID: "volumes", Kind: MountVolumes, Why: "containers mount them"})
@@ -25,9 +25,9 @@ func (d *decision) prepare() {
 		return
 	}
 	attempt := d.nextSandboxAttempt()
-	why := "the pod has none"
+	why := "the pod has no sandbox"
 	if attempt > 0 {
-		why = "the last one is gone"
+		why = "the previous sandbox is gone"
 	}
 	d.request(Action{ID: fmt.Sprintf("sandbox:%d", attempt), Kind: CreateSandbox, Attempt: attempt, Why: why})
 }
@@ -56,7 +56,7 @@ func (d *decision) clearOldSandboxes() bool {
 			if d.killInSandbox(s.ID) {
 				continue // the sandbox keeps its network until its last process has ended
 			}
-			d.request(Action{ID: "stop-sandbox:" + s.ID, Kind: StopSandbox, SandboxID: s.ID, Why: "it is not ready any more"})
+			d.request(Action{ID: "stop-sandbox:" + s.ID, Kind: StopSandbox, SandboxID: s.ID, Why: "the sandbox is no longer ready"})
 		}
 	}
 	if current == nil && d.mem.InitializedSandbox != "" {
@@ -72,7 +72,7 @@ func (d *decision) reportLostSandbox(s Sandbox) {
 	}
 	d.mem.LostSandbox = s.ID
 	d.event(false, "", "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.")
-	d.log("", "Sandbox lost", "the sandbox is not ready: its pause process ended")
+	d.log("", "Sandbox lost", "the sandbox is not ready: its pause process exited")
 }
 
 // killInSandbox ends all containers in a sandbox. It reports whether any is still alive or being
@@ -89,7 +89,7 @@ func (d *decision) killInSandbox(sandbox string) bool {
 		}
 	}
 	if busy {
-		d.waitFor("", "the containers of the lost sandbox to end", time.Time{})
+		d.waitFor("", "the containers of the lost sandbox to exit", time.Time{})
 	}
 	return busy
 }

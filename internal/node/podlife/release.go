@@ -11,7 +11,7 @@ func (d *decision) release() {
 	gone := d.mem.Stop.DeleteObject || d.mem.Stop.Orphaned
 	d.stopSandboxes()
 	if d.in.Observed.Volumes != Absent && !d.inProgress(MountVolumes, "") && !d.hasUnstartedContainer() {
-		d.request(Action{ID: "unmount", Kind: UnmountVolumes, Why: "no container is left to use them"})
+		d.request(Action{ID: "unmount", Kind: UnmountVolumes, Why: "no remaining container uses them"})
 	}
 	d.unprepareClaims()
 	if gone {
@@ -107,16 +107,16 @@ func (d *decision) forget() {
 		return
 	}
 	if !d.mem.DataRemoved {
-		d.request(Action{ID: "rmdata", Kind: RemoveData, Why: "nothing of the pod is left but its folder and logs"})
+		d.request(Action{ID: "rmdata", Kind: RemoveData, Why: "only the pod's directory and logs remain"})
 		return
 	}
 	if d.mem.Stop.Orphaned {
 		d.out.Forget = true
-		d.log("", "Forgotten", "nothing of the pod is left, nor is its object")
+		d.log("", "Forgotten", "the pod's resources and API object are gone")
 		return
 	}
-	d.waitFor("", "the API to drop the object (finalizers hold it)", time.Time{})
+	d.waitFor("", "finalizers to be removed from the pod object", time.Time{})
 	if f := d.in.Pod.Finalizers; len(f) > 0 {
-		d.hint("the programs that set the finalizers must remove them: " + strings.Join(f, ", "))
+		d.hint("the controllers that added the finalizers must remove them: " + strings.Join(f, ", "))
 	}
 }

@@ -67,7 +67,7 @@ func (d *decision) updateResizeCondition(done bool) {
 	case done && r != nil:
 		d.mem.ResizeInProgress = nil
 		d.event(false, "", "ResizeCompleted", "Pod resize completed: %s", resizeEventMessage(d.in.Pod, r.Generation, ""))
-		d.log("", "Resize completed", "every container has what was granted")
+		d.log("", "Resize completed", "every container has its allocated resources")
 	case !done && r == nil:
 		d.mem.ResizeInProgress = &ResizeCondition{Generation: d.in.Pod.Generation, Since: d.in.Now}
 	}

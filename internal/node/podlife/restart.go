@@ -27,7 +27,7 @@ func (d *decision) mayRestart(v *containerState) bool {
 func (d *decision) restartReason(v *containerState) string {
 	c := v.spec
 	if v.replaced() {
-		return "ended by us: " + v.mem.Replaced.Why
+		return "stopped by the node: " + v.mem.Replaced.Why
 	}
 	if rule, ok := pods.RestartRule(c, v.inst.ExitCode); ok {
 		return fmt.Sprintf("its restartPolicyRules: %s on %s %v", rule.Action, rule.ExitCodes.Operator, rule.ExitCodes.Values)
@@ -49,7 +49,7 @@ func (d *decision) restartDue(v *containerState) (why string, ok bool) {
 		return "", false
 	}
 	if b.Wait > 0 {
-		why += fmt.Sprintf("; back-off %s is over", b.Wait)
+		why += fmt.Sprintf("; back-off %s has elapsed", b.Wait)
 	}
 	return why, true
 }
@@ -83,7 +83,7 @@ func (d *decision) scheduleRestart(v *containerState) BackOff {
 func (d *decision) warnAboutBackgroundProcess(v *containerState) {
 	if v.role == Main && !v.replaced() && endedInBackground(v.inst) {
 		d.event(false, v.spec.Name, "MainProcessEnded",
-			"The main process ended by itself with exit code 0, and with it the container. If it put itself in the background: it must stay in the foreground.")
+			"The main process exited with code 0, which stopped the container. If the process daemonizes, configure it to run in the foreground.")
 	}
 }
 

@@ -64,7 +64,7 @@ func (d *decision) restartAllRequested() bool {
 			return false
 		}
 		d.mem.RestartAll = &RestartAll{Trigger: v.spec.Name, Code: v.inst.ExitCode, Since: d.in.Now}
-		d.log(v.spec.Name, "RestartAllContainers", fmt.Sprintf("%s; its restartPolicyRules say so", exitDescription(v.inst)))
+		d.log(v.spec.Name, "RestartAllContainers", fmt.Sprintf("%s; matched its restartPolicyRules", exitDescription(v.inst)))
 		return true
 	}
 	return false
@@ -85,7 +85,7 @@ func (d *decision) removeAllInstances() bool {
 		})
 	}
 	if left {
-		d.waitFor("", "the removal of all containers, which restart", time.Time{})
+		d.waitFor("", "all containers to be removed before they restart", time.Time{})
 	}
 	return left
 }

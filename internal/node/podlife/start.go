@@ -23,7 +23,7 @@ func (d *decision) startContainer(v *containerState, why string) {
 		return
 	}
 	if f := v.mem.StartFailure; f != nil && d.in.Now.Before(v.mem.StartRetry.At) {
-		d.waitFor(v.spec.Name, "another try to start it, which failed: "+f.Message, v.mem.StartRetry.At)
+		d.waitFor(v.spec.Name, "another attempt to start it, which failed: "+f.Message, v.mem.StartRetry.At)
 		d.hint(f.Hint)
 		return
 	}

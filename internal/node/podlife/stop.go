@@ -11,7 +11,7 @@ func (d *decision) stopContainers() {
 	s := d.mem.Stop
 	d.cancel(PullImage, MountVolumes, PrepareClaims, CreateSandbox, StartContainer, ResizePod)
 	d.cancelPostStart()
-	why := fmt.Sprintf("the pod stops: %s", s.Kind)
+	why := fmt.Sprintf("the pod is stopping: %s", s.Kind)
 	turn := true
 	for _, v := range d.withRole(Main, Init, Ephemeral) {
 		if v.alive() {

@@ -21,7 +21,7 @@ func (d *decision) applyStopRequest() {
 		return
 	}
 	if d.mem.Stop == nil {
-		d.beginStop(w.Stop, w.Reason, w.Message, w.Grace, "asked for: "+string(w.Stop))
+		d.beginStop(w.Stop, w.Reason, w.Message, w.Grace, "requested: "+string(w.Stop))
 		d.mem.Stop.OverLimit = w.OverLimit
 	} else if at := d.stopDeadline(w.Grace); at.Before(d.mem.Stop.Deadline) {
 		d.log("", "Grace shortened", "to "+w.Grace.String())
@@ -40,7 +40,7 @@ func (d *decision) applyTerminalPhase() {
 		return
 	}
 	d.mem.Terminal = &TerminalStatus{Phase: st.Phase, Reason: st.Reason, Message: st.Message}
-	d.beginStop(StopTerminal, st.Reason, st.Message, d.gracePeriod(), "the API has the pod as "+string(st.Phase))
+	d.beginStop(StopTerminal, st.Reason, st.Message, d.gracePeriod(), "the pod's phase in the API is "+string(st.Phase))
 }
 
 func (d *decision) beginStop(kind StopKind, reason, message string, grace time.Duration, why string) {

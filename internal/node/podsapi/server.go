@@ -144,7 +144,7 @@ func (s *Server) WatchPods(_ *pb.WatchPodsRequest, stream grpc.ServerStreamingSe
 		case e, open := <-changes.ResultChan():
 			if !open {
 				s.cfg.Metrics.PodsWatchDropped()
-				return status.Error(codes.ResourceExhausted, "the client took the events too slowly: watch again")
+				return status.Error(codes.ResourceExhausted, "the client consumed events too slowly: watch again")
 			}
 			if err := send(stream, eventTypes[e.Type], e.Object.(*v1.Pod)); err != nil {
 				return err

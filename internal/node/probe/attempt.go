@@ -72,7 +72,7 @@ func (r *Runner) runHandler(ctx context.Context, e *probeState, podIP string) (a
 	case handler.GRPC != nil:
 		return grpcProbe(ctx, handler.GRPC, podIP, limit), nil
 	}
-	return attemptResult{}, errors.New("probe names no handler")
+	return attemptResult{}, errors.New("probe specifies no handler")
 }
 
 func hostOr(host, podIP string) string {

@@ -39,7 +39,7 @@ func (f refusal) lasting(now time.Time) error {
 	if f.err == nil || now.Sub(f.since) < refusalGracePeriod {
 		return nil
 	}
-	return fmt.Errorf("the API server refuses what it reports: %w", f.err)
+	return fmt.Errorf("the API server rejects its status updates: %w", f.err)
 }
 
 func (r *Registrar) noteRefusal(err error) {

@@ -233,7 +233,7 @@ func (r *Registrar) Run(ctx context.Context) error {
 		if err == nil {
 			r.startLease(ctx)
 		} else if ctx.Err() == nil {
-			r.cfg.Log.Warn("Node not reported, will be tried again", "node", r.cfg.Name, "err", err)
+			r.cfg.Log.Warn("Failed to report node status, will retry", "node", r.cfg.Name, "err", err)
 		}
 		if err == nil && r.lastReady {
 			retry = firstRetry
@@ -295,7 +295,7 @@ func (r *Registrar) listImages(ctx context.Context) []v1.ContainerImage {
 	}
 	list, err := r.cfg.Images.ListImages(ctx, &runtimeapi.ListImagesRequest{})
 	if err != nil {
-		r.cfg.Log.Warn("Images not listed", "err", err)
+		r.cfg.Log.Warn("Failed to list images", "err", err)
 		return nil
 	}
 	r.imagesAt = now
@@ -317,7 +317,7 @@ func (r *Registrar) refreshMachine(now time.Time) {
 	}
 	machine, err := ReadMachine(r.cfg.Root, r.cfg.DataDir)
 	if err != nil {
-		r.cfg.Log.Warn("Failed to read the machine's capacity, keeping the last values", "err", err)
+		r.cfg.Log.Warn("Failed to read the host's capacity, keeping the last values", "err", err)
 		return
 	}
 	r.machineAt = now

@@ -46,11 +46,11 @@ func (l Logind) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.Is(err, fs.ErrNotExist):
-			l.Log.Info("No message bus: the machine's shutdown ends pods in order only after `proa node shutdown`")
+			l.Log.Info("No D-Bus: pods terminate gracefully on host shutdown only if `proa node shutdown` runs first")
 			<-ctx.Done()
 			return ctx.Err()
 		}
-		l.Log.Warn("systemd-logind does not answer, will be tried again", "err", err)
+		l.Log.Warn("systemd-logind does not respond, will retry", "err", err)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -90,7 +90,7 @@ func (l Logind) watch(ctx context.Context) error {
 			case !ok:
 			case begins:
 				if err := l.Shutdown(ctx); err != nil && ctx.Err() == nil {
-					l.Log.Warn("Pods not ended in order", "err", err)
+					l.Log.Warn("Failed to terminate pods gracefully", "err", err)
 				}
 				lock.Close() // lets the machine shut down
 			default:
@@ -116,7 +116,7 @@ func shutdownBegins(s *dbus.Signal) (begins, ok bool) {
 // inhibit takes a lock that delays shutdowns. It is held as long as the file is open.
 func inhibit(ctx context.Context, manager dbus.BusObject) (*os.File, error) {
 	var fd dbus.UnixFD
-	call := manager.CallWithContext(ctx, login1Manager+".Inhibit", 0, "shutdown", "proa", "pods end in order", "delay")
+	call := manager.CallWithContext(ctx, login1Manager+".Inhibit", 0, "shutdown", "proa", "graceful pod termination", "delay")
 	if err := call.Store(&fd); err != nil {
 		return nil, fmt.Errorf("take the shutdown lock: %w", err)
 	}
@@ -131,7 +131,7 @@ func (l Logind) checkDelay(manager dbus.BusObject) {
 		return
 	}
 	if delay := time.Duration(most) * time.Microsecond; delay < l.MaxDuration {
-		l.Log.Warn("systemd-logind waits less than pods may take to end: set InhibitDelayMaxSec in /etc/systemd/logind.conf.d/",
+		l.Log.Warn("The systemd-logind inhibit delay is shorter than the shutdown grace period: set InhibitDelayMaxSec in /etc/systemd/logind.conf.d/",
 			"waits", delay, "needed", l.MaxDuration)
 	}
 }

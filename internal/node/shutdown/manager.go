@@ -82,11 +82,11 @@ func (m *Manager) Shutdown(ctx context.Context, steps ...Step) error {
 		steps = m.cfg.Steps
 	}
 	m.setActive(true)
-	m.cfg.Log.Info("Node shuts down", "within", Total(steps))
+	m.cfg.Log.Info("Node is shutting down", "within", Total(steps))
 	var all []*v1.Pod
 	for _, group := range Plan(m.cfg.Pods(), steps) {
 		for _, pod := range group.Pods {
-			m.cfg.Log.Info("Pod ends for the node's shutdown", pods.LogAttr(pod), "grace", group.GraceOf(pod))
+			m.cfg.Log.Info("Terminating pod for node shutdown", pods.LogAttr(pod), "grace", group.GraceOf(pod))
 			m.cfg.Evict(pod, group.GraceOf(pod))
 		}
 		if err := m.awaitEnd(ctx, group); err != nil {

@@ -44,7 +44,7 @@ type directory struct {
 func (f *directory) run(ctx context.Context, set func([]*v1.Pod)) {
 	watcher, err := fsnotify.NewWatcher()
 	if err != nil {
-		f.log.Warn("Static pod manifests are polled, since the directory can't be watched", "path", f.path, "every", f.every, "err", err)
+		f.log.Warn("Cannot watch the static pod directory, falling back to polling", "path", f.path, "every", f.every, "err", err)
 		watcher = &fsnotify.Watcher{}
 	} else {
 		defer watcher.Close()
@@ -179,6 +179,6 @@ func (f *directory) reportError(name string, err error) {
 		f.reported = map[string]string{}
 	}
 	f.reported[name] = err.Error()
-	f.log.Error("Static pod manifest not used", "file", name, "err", err)
+	f.log.Error("Ignoring static pod manifest", "file", name, "err", err)
 	f.event(invalidManifest, fmt.Sprintf("static pod manifest %s not used: %v", name, err))
 }

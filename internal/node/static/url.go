@@ -42,7 +42,7 @@ func (p *urlSource) run(ctx context.Context, set func([]*v1.Pod)) {
 		}
 		if err != nil && ctx.Err() == nil && p.reported != err.Error() {
 			p.reported = err.Error()
-			p.log.Error("Static pod manifests not read", "url", p.url, "err", err)
+			p.log.Error("Failed to read static pod manifests", "url", p.url, "err", err)
 			p.event(invalidManifest, fmt.Sprintf("static pod manifests at %s not used: %v", p.url, err))
 		}
 		select {
@@ -81,7 +81,7 @@ func (p *urlSource) saveCache(data []byte) {
 		err = os.Rename(temporary, p.cache)
 	}
 	if err != nil {
-		p.log.Warn("Static pod manifests not cached", "file", p.cache, "err", err)
+		p.log.Warn("Failed to cache static pod manifests", "file", p.cache, "err", err)
 	}
 }
 

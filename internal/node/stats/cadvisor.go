@@ -38,7 +38,7 @@ func (p *Provider) containerMetrics(ctx context.Context) *runtimeMetrics {
 	}
 	metrics, err := runtime.ListPodSandboxMetrics(ctx, &runtimeapi.ListPodSandboxMetricsRequest{})
 	if err != nil {
-		p.cfg.Log.Warn("container metrics not read", "err", err)
+		p.cfg.Log.Warn("Failed to read container metrics", "err", err)
 		return nil
 	}
 	out := &runtimeMetrics{descriptors: map[string]*runtimeapi.MetricDescriptor{}, pods: metrics.GetPodMetrics()}

@@ -77,7 +77,7 @@ func ReadHost(root fs.FS, now time.Time) (Host, error) {
 func table(root fs.FS, name, separator string) (map[string]uint64, error) {
 	data, err := fs.ReadFile(root, name)
 	if err != nil {
-		return nil, fmt.Errorf("sample of the machine: %w", err)
+		return nil, fmt.Errorf("sample host usage: %w", err)
 	}
 	out := map[string]uint64{}
 	for line := range strings.SplitSeq(string(data), "\n") {
@@ -95,7 +95,7 @@ func table(root fs.FS, name, separator string) (map[string]uint64, error) {
 func (h *Host) readStat(root fs.FS) error {
 	data, err := fs.ReadFile(root, "proc/stat")
 	if err != nil {
-		return fmt.Errorf("sample of the machine: %w", err)
+		return fmt.Errorf("sample host usage: %w", err)
 	}
 	for scan := bufio.NewScanner(bytes.NewReader(data)); scan.Scan(); {
 		words := strings.Fields(scan.Text())

@@ -108,7 +108,7 @@ func (p *Provider) CAdvisor() http.Handler {
 func (p *Provider) summaryOrNil(ctx context.Context, onlyCPUAndMemory bool) *statsapi.Summary {
 	summary, err := p.Summary(ctx, onlyCPUAndMemory)
 	if err != nil {
-		p.cfg.Log.Warn("metrics without stats", "err", err)
+		p.cfg.Log.Warn("Serving metrics without stats", "err", err)
 		return nil
 	}
 	return summary

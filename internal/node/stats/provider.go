@@ -161,7 +161,7 @@ func (p *Provider) addDisk(ctx context.Context, in *Input) error {
 	if p.cfg.Images != nil {
 		info, err := p.cfg.Images.ImageFsInfo(ctx, &runtimeapi.ImageFsInfoRequest{})
 		if err != nil {
-			p.cfg.Log.Warn("image store not measured", "err", err)
+			p.cfg.Log.Warn("Failed to measure the image store", "err", err)
 		} else {
 			in.Images = &Usage{}
 			for _, store := range info.GetImageFilesystems() {

@@ -124,7 +124,7 @@ func (c *credential) update(request *certificatesv1.PodCertificateRequest) (answ
 // createRequest makes a key and a PodCertificateRequest for it, which proves that the requester has the key.
 func (m *Manager) createRequest(ctx context.Context, pod *v1.Pod, want *v1.PodCertificateProjection) (*pendingRequest, error) {
 	if m.cfg.Node == nil || m.cfg.Node() == nil {
-		return nil, errors.New("a certificate needs a node that the API server knows")
+		return nil, errors.New("a pod certificate requires a registered node")
 	}
 	node := m.cfg.Node()
 	account, err := m.cfg.Client.CoreV1().ServiceAccounts(pod.Namespace).Get(ctx, pod.Spec.ServiceAccountName, metav1.GetOptions{})

@@ -68,7 +68,7 @@ func (c *csiVolume) setUp(ctx context.Context, m *Manager, v *podVolume, _ *inpu
 	}
 	if c.mounted.Fresh && c.mounted.Expands { // it may have been enlarged while no pod had it
 		if err := m.cfg.CSI.Expand(ctx, c.request(v), v.dir); err != nil {
-			m.cfg.Log.Warn("Failed to enlarge a volume; it is tried again", pods.LogAttr(v.pod), "volume", v.name, "err", err)
+			m.cfg.Log.Warn("Failed to expand a volume, will retry", pods.LogAttr(v.pod), "volume", v.name, "err", err)
 		}
 	}
 	err = onFirstMount(v.dir, func() error {
@@ -134,7 +134,7 @@ func (m *Manager) republish(ctx context.Context, state *podState) {
 		defer cancel()
 		for dir, v := range volumes {
 			if _, err := m.cfg.CSI.Mount(ctx, v, dir, true); err != nil && ctx.Err() == nil {
-				m.cfg.Log.Warn("Volume not published again", pods.LogAttr(v.Pod), "volume", v.Name, "err", err)
+				m.cfg.Log.Warn("Failed to republish volume", pods.LogAttr(v.Pod), "volume", v.Name, "err", err)
 			}
 		}
 	})

@@ -39,7 +39,7 @@ func downwardValue(pod *v1.Pod, item *v1.DownwardAPIVolumeFile, allocatable v1.R
 	case item.ResourceFieldRef != nil:
 		return resourceValue(pod, item.ResourceFieldRef, allocatable)
 	}
-	return "", fmt.Errorf("downwardAPI file %s names neither a field nor a resource", item.Path)
+	return "", fmt.Errorf("downwardAPI file %s specifies neither a field nor a resource", item.Path)
 }
 
 func resourceValue(pod *v1.Pod, ref *v1.ResourceFieldSelector, allocatable v1.ResourceList) (string, error) {

@@ -55,7 +55,7 @@ func (m *Manager) expand(ctx context.Context, state *podState) {
 			defer v.expanding.Store(false)
 			if err := enlarge(ctx); err != nil && ctx.Err() == nil {
 				v.refused.Store(m.cfg.Now().Unix())
-				m.cfg.Log.Warn("Failed to enlarge a volume; it is tried again", pods.LogAttr(state.pod), "volume", v.name, "err", err)
+				m.cfg.Log.Warn("Failed to expand a volume, will retry", pods.LogAttr(state.pod), "volume", v.name, "err", err)
 			}
 		})
 	}

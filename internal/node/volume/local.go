@@ -55,7 +55,7 @@ func (l local) setUp(_ context.Context, _ *Manager, v *podVolume, _ *inputs) err
 	root := l.path
 	switch device := isBlockDevice(info); {
 	case v.block() && !device:
-		return fmt.Errorf("local volume %s is no block device", l.path)
+		return fmt.Errorf("local volume %s is not a block device", l.path)
 	case v.block():
 		return nil
 	case device:
@@ -64,7 +64,7 @@ func (l local) setUp(_ context.Context, _ *Manager, v *podVolume, _ *inputs) err
 			return err
 		}
 	case !info.IsDir():
-		return fmt.Errorf("local volume %s is neither a folder nor a block device", l.path)
+		return fmt.Errorf("local volume %s is neither a directory nor a block device", l.path)
 	}
 	return onFirstMount(v.dir, func() error {
 		if v.shared || v.readOnly {

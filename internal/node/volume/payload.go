@@ -191,7 +191,7 @@ func (p Payload) validateTree() error {
 	for name := range p {
 		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
 			if _, clash := p[dir]; clash {
-				return fmt.Errorf("invalid path: %s is a file and a folder of %s", dir, name)
+				return fmt.Errorf("invalid path: %s is both a file and a parent directory of %s", dir, name)
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func (c *Config) complete() error {
 	case c.Keeper == nil, c.Images == nil, c.Network == nil:
 		return errors.New("cri: config needs keeper, images and network")
 	case c.StateDir == "", c.ContainersDir == "":
-		return errors.New("cri: config needs the state and containers folders")
+		return errors.New("cri: config needs the state and containers directories")
 	case c.CgroupParent == "":
 		return errors.New("cri: config needs a cgroup parent")
 	}

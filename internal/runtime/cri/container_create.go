@@ -215,7 +215,7 @@ func (m *containerCreation) mounts(ctx context.Context, in *spec.Input) error {
 func (m *containerCreation) source(ctx context.Context, n int, mount *runtimeapi.Mount) (string, error) {
 	if mount.Image.GetImage() != "" {
 		if mount.HostPath != "" {
-			return "", newError(codes.InvalidArgument, "mount %s: a host path and an image exclude each other", mount.ContainerPath)
+			return "", newError(codes.InvalidArgument, "mount %s: host path and image are mutually exclusive", mount.ContainerPath)
 		}
 		if !mount.Readonly {
 			return "", newError(codes.InvalidArgument, "mount %s: an image volume is read-only", mount.ContainerPath)

@@ -33,7 +33,7 @@ func (s *Service) StopContainer(ctx context.Context, req *runtimeapi.StopContain
 	}
 	stopped, err := s.signalAndWait(ctx, c, syscall.SIGKILL, true, killTimeout)
 	if err == nil && !stopped {
-		err = errors.New("it does not end after a KILL: a process may hang in the kernel")
+		err = errors.New("still running after SIGKILL: a process may be stuck in the kernel")
 	}
 	if err != nil {
 		return nil, wrap(err, "kill container %s", c.id)

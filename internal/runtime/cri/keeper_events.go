@@ -28,7 +28,7 @@ func (s *Service) followKeeper(ctx context.Context, changes <-chan keeper.Event)
 			if err == nil {
 				break
 			}
-			s.cfg.Log.Warn("Keeper does not answer", "err", err)
+			s.cfg.Log.Warn("Keeper does not respond", "err", err)
 			select {
 			case <-time.After(wait):
 			case <-ctx.Done():

@@ -17,7 +17,7 @@ func findMount(path string) (*mountinfo.Info, error) {
 	if found := topMount(table, path); found != nil {
 		return found, nil
 	}
-	return nil, fmt.Errorf("%s is on no mount", path)
+	return nil, fmt.Errorf("no mount found for %s", path)
 }
 
 // topMount returns the last of the mounts with the longest mount point that contains path, or nil.

@@ -156,7 +156,7 @@ func (s *Service) restore(ctx context.Context) error {
 func (s *Service) clean(ctx context.Context, todo plan) {
 	report := func(what, id string, err error) {
 		if err != nil {
-			s.cfg.Log.Warn("Failed to remove what an earlier run has left", "what", what, "id", id, "err", err)
+			s.cfg.Log.Warn("Failed to clean up after an earlier run", "what", what, "id", id, "err", err)
 		}
 	}
 	for _, id := range todo.dropContainers {

@@ -31,9 +31,9 @@ func badArchive(err error) error {
 	}
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: it ends too early", ErrBadArchive)
+		return fmt.Errorf("%w: it is truncated", ErrBadArchive)
 	case errors.Is(err, tar.ErrHeader):
-		return fmt.Errorf("%w: it is not a tar file, or damaged", ErrBadArchive)
+		return fmt.Errorf("%w: it is corrupt or not a tar file", ErrBadArchive)
 	case strings.Contains(err.Error(), "unrecognized image format"):
 		return fmt.Errorf("%w: it has neither an oci-layout nor a manifest.json", ErrBadArchive)
 	}
@@ -63,7 +63,7 @@ func OpenArchive(path string) (io.ReadCloser, error) {
 		return os.Open(path)
 	}
 	if _, err := os.Stat(filepath.Join(path, ocispec.ImageLayoutFile)); err != nil {
-		return nil, &Error{Op: "import", Ref: path, Kind: ErrBadArchive, Err: fmt.Errorf("the folder has no %s file", ocispec.ImageLayoutFile)}
+		return nil, &Error{Op: "import", Ref: path, Kind: ErrBadArchive, Err: fmt.Errorf("the directory has no %s file", ocispec.ImageLayoutFile)}
 	}
 	r, w := io.Pipe()
 	go func() { w.CloseWithError(tarLayout(w, path)) }()

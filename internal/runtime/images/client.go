@@ -115,7 +115,7 @@ func (c *Client) stream(ctx context.Context, path string, body io.Reader, header
 			if errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
-			return nil, fmt.Errorf("image store: it stopped in the middle: %w", err)
+			return nil, fmt.Errorf("image store: the response was interrupted: %w", err)
 		}
 		switch {
 		case m.Error != nil:

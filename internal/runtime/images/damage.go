@@ -42,7 +42,7 @@ func (s *Store) setDamageAside() error {
 			return err
 		}
 	}
-	s.config.Log.Warn("The image store was damaged and is empty now: images are pulled again when pods need them, and imported ones must be imported again", "err", damage)
+	s.config.Log.Warn("The image store was corrupt and has been reset: images are pulled again when pods need them, and imported ones must be imported again", "err", damage)
 	return nil
 }
 

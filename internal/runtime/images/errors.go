@@ -108,13 +108,13 @@ func kindOf(err error) (hint string, kind error) {
 	text := err.Error()
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return "nothing of it was kept", ErrDiskFull
+		return "the partial data was discarded", ErrDiskFull
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return "", ErrInterrupted
 	case strings.Contains(text, "no match for platform"):
 		return "", ErrNoPlatform
 	case isCorrupt(text):
-		return "nothing of it was kept", ErrCorrupt
+		return "the partial data was discarded", ErrCorrupt
 	}
 	return "", nil
 }
@@ -153,11 +153,11 @@ func remoteKind(err error) (hint string, kind error) {
 	case errors.As(err, &file):
 		return "", nil
 	case errors.As(err, &dns):
-		return "its name can't be looked up", ErrUnreachable
+		return "DNS lookup of the registry failed", ErrUnreachable
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "nothing listens at its address", ErrUnreachable
+		return "nothing is listening at the registry's address", ErrUnreachable
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return "trying again continues where it stopped", ErrInterrupted
+		return "a retry resumes the download", ErrInterrupted
 	case errors.As(err, &netErr), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return "", ErrUnreachable
 	}
@@ -167,11 +167,11 @@ func remoteKind(err error) (hint string, kind error) {
 func statusKind(code int) (hint string, kind error) {
 	switch {
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
-		return "the image does not exist or needs credentials that allow to pull it", ErrUnauthorized
+		return "the image does not exist or requires credentials", ErrUnauthorized
 	case code == http.StatusNotFound:
 		return "", ErrNotFound
 	case code == http.StatusTooManyRequests:
-		return "the registry limits how often it may be asked", ErrUnreachable
+		return "the registry is rate limiting requests", ErrUnreachable
 	case code >= 500:
 		return "", ErrUnreachable
 	}

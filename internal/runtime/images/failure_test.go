@@ -218,7 +218,7 @@ func TestPullStalls(t *testing.T) {
 		}
 	})
 	_, err := s.Pull(t.Context(), reg.ref(), images.PullOptions{})
-	if !errors.Is(err, images.ErrInterrupted) || !strings.Contains(err.Error(), "nothing arrived for 50ms") {
+	if !errors.Is(err, images.ErrInterrupted) || !strings.Contains(err.Error(), "no data received for 50ms") {
 		t.Error(err)
 	}
 	reg.set(func() { reg.blob = nil })

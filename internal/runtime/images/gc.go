@@ -112,11 +112,11 @@ func (s *Store) recover(ctx context.Context) error {
 	s.background(func(ctx context.Context) {
 		for _, l := range stale {
 			if err := s.leases.Delete(ctx, l); err != nil {
-				s.config.Log.Error("Failed to drop what an earlier pull left", "lease", l.ID, "err", err)
+				s.config.Log.Error("Failed to clean up after an earlier pull", "lease", l.ID, "err", err)
 			}
 		}
 		if err := s.forceFullGC(ctx); err != nil {
-			s.config.Log.Error("Failed to collect what an earlier process left", "err", err)
+			s.config.Log.Error("Failed to collect content left by an earlier process", "err", err)
 		}
 		s.requestGC()
 	})
@@ -160,14 +160,14 @@ func (s *Store) endLease(lease string, abort func(context.Context), failure erro
 		abort(ctx)
 	}
 	if err := s.leases.Delete(ctx, leases.Lease{ID: lease}); err != nil {
-		s.config.Log.Error("Failed to end a lease on image content", "lease", lease, "err", err)
+		s.config.Log.Error("Failed to release a lease on image content", "lease", lease, "err", err)
 	}
 	if failure == nil {
 		s.requestGC()
 		return
 	}
 	if err := s.forceFullGC(ctx); err != nil {
-		s.config.Log.Warn("Image garbage collection may leave folders until the next start", "err", err)
+		s.config.Log.Warn("Image garbage collection may leave directories until the next start", "err", err)
 	}
 	if err := s.runGC(ctx); err != nil {
 		s.config.Log.Error("Image garbage collection failed", "err", err)

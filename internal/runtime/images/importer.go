@@ -77,7 +77,7 @@ func normalizeAll(names []string) ([]string, error) {
 			return nil, err
 		}
 		if strings.Contains(full, "@") {
-			return nil, &Error{Op: "import", Ref: n, Kind: ErrBadReference, Err: errors.New("the name for an import has a tag, not a digest")}
+			return nil, &Error{Op: "import", Ref: n, Kind: ErrBadReference, Err: errors.New("the name of an imported image must have a tag, not a digest")}
 		}
 		out = append(out, full)
 	}
@@ -147,7 +147,7 @@ func (i *importer) unpack(ctx context.Context, target ocispec.Descriptor) (Image
 	if err := i.store.ingest(ctx, target, i.platform, nil, i.tracker); err != nil {
 		if errdefs.IsNotFound(err) && !strings.Contains(err.Error(), "no match for platform") {
 			// A damaged blob has another digest, so it looks like a missing one.
-			return Image{}, fmt.Errorf("%w: content that it refers to is missing or damaged: %s", ErrBadArchive, notFoundText(err))
+			return Image{}, fmt.Errorf("%w: content that it refers to is missing or corrupt: %s", ErrBadArchive, notFoundText(err))
 		}
 		if errors.Is(err, io.ErrUnexpectedEOF) {
 			return Image{}, badArchive(err)

@@ -154,7 +154,7 @@ func (x *indexed) lookupShort(ref string, otherwise error) (string, error) {
 	case 1:
 		return ids[0], nil
 	}
-	return "", &Error{Op: "find image", Ref: ref, Kind: ErrBadReference, Err: fmt.Errorf("%d images have an ID that begins so", len(ids))}
+	return "", &Error{Op: "find image", Ref: ref, Kind: ErrBadReference, Err: fmt.Errorf("ambiguous ID prefix: %d images match", len(ids))}
 }
 
 func notFound(ref string) error { return &Error{Op: "find image", Ref: ref, Kind: ErrNotFound} }

@@ -110,7 +110,7 @@ func (f countingFetcher) Fetch(ctx context.Context, desc ocispec.Descriptor) (io
 		cancel(nil)
 		return nil, err
 	}
-	stalled := fmt.Errorf("%w: nothing arrived for %s", ErrInterrupted, f.stall)
+	stalled := fmt.Errorf("%w: no data received for %s", ErrInterrupted, f.stall)
 	timer := time.AfterFunc(f.stall, func() { cancel(stalled) })
 	timer.Stop()
 	return &countingReader{ReadCloser: rc, tracker: f.tracker, ctx: ctx, cancel: cancel, timer: timer, stall: f.stall}, nil

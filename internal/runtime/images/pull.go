@@ -79,7 +79,7 @@ func (p *pull) fetch(ctx context.Context, t *tracker) (Image, error) {
 		return Image{}, p.withEndpoints(registries, err)
 	}
 	if target.MediaType == cimages.MediaTypeDockerSchema1Manifest {
-		return Image{}, fmt.Errorf("%w: it has the Docker schema 1 format of before 2017 and must be rebuilt", ErrUnsupported)
+		return Image{}, fmt.Errorf("%w: it uses the obsolete Docker schema 1 format and must be rebuilt", ErrUnsupported)
 	}
 	if img, ok, err := p.present(ctx, target); ok || err != nil {
 		t.done()

@@ -82,14 +82,14 @@ func (r Registries) validate() error {
 		for _, m := range reg.Mirrors {
 			u, err := url.Parse(m)
 			if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-				return fmt.Errorf("%s: mirror %q is not like http://host:port or https://host/path", host, m)
+				return fmt.Errorf("%s: mirror %q must have the form http://host:port or https://host/path", host, m)
 			}
 		}
 		if reg.MirrorOnly && len(reg.Mirrors) == 0 {
 			return fmt.Errorf("%s: mirrorOnly without mirrors", host)
 		}
 		if (reg.CertFile == "") != (reg.KeyFile == "") {
-			return fmt.Errorf("%s: certFile and keyFile come together", host)
+			return fmt.Errorf("%s: certFile and keyFile must be set together", host)
 		}
 	}
 	return nil

@@ -65,10 +65,10 @@ type Config struct {
 
 func (c *Config) setDefaults() error {
 	if c.Root == "" {
-		return errors.New("images: no root folder")
+		return errors.New("images: no root directory")
 	}
 	if strings.ContainsAny(c.Root, ",:\\") {
-		return fmt.Errorf("images: folder %s: overlayfs can't mount from a path with a comma, colon or backslash", c.Root)
+		return fmt.Errorf("images: directory %s: overlayfs cannot mount from a path with a comma, colon or backslash", c.Root)
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)

@@ -207,7 +207,7 @@ func layerDir(mounts []mount.Mount) (string, []archive.ApplyOpt, error) {
 		}
 	}
 	if upper == "" {
-		return "", nil, fmt.Errorf("layer's %s mount has no upper folder", m.Type)
+		return "", nil, fmt.Errorf("layer's %s mount has no upper directory", m.Type)
 	}
 	return upper, []archive.ApplyOpt{archive.WithConvertWhiteout(convertWhiteout), archive.WithParents(lower)}, nil
 }

@@ -173,7 +173,7 @@ func decode(m Method, body []byte, out any) error {
 		return nil
 	}
 	if err := json.Unmarshal(body, out); err != nil {
-		return fmt.Errorf("%s: decode answer: %w", m, err)
+		return fmt.Errorf("%s: decode response: %w", m, err)
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func startKeeper(ctx context.Context, cfg LaunchConfig) error {
 	select {
 	case err := <-ended:
 		if err == nil {
-			err = errors.New("it ended at once")
+			err = errors.New("it exited immediately")
 		}
 		return err
 	case <-ctx.Done():

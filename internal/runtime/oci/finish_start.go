@@ -42,5 +42,5 @@ func (r *Runtime) FinishStart(id string, pid int) (running bool, err error) {
 			return true, nil
 		}
 	}
-	return false, errors.New("the container's process does not go on to its command")
+	return false, errors.New("the container's init process did not execute its command")
 }

@@ -24,12 +24,12 @@ func generatePatch(profile *configs.Seccomp) ([]bpf.Instruction, error)
 func completeFilter(profile *configs.Seccomp, record []byte) ([]byte, error) {
 	const head = 16 // a magic number, the length of the calls and that of the program
 	if len(record) < head {
-		return nil, errors.New("damaged record of a seccomp profile")
+		return nil, errors.New("corrupt seccomp profile record")
 	}
 	calls, length := binary.NativeEndian.Uint32(record[8:]), binary.NativeEndian.Uint32(record[12:])
 	program := record[head:]
 	if uint64(calls)+uint64(length) != uint64(len(program)) {
-		return nil, errors.New("damaged record of a seccomp profile")
+		return nil, errors.New("corrupt seccomp profile record")
 	}
 	patch, err := generatePatch(profile)
 	if err != nil {

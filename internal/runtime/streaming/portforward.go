@@ -57,10 +57,10 @@ func (s *Server) forwardPorts(w http.ResponseWriter, sandbox string) {
 // checkForward refuses streams that do not say what they are for.
 func checkForward(h http.Header) error {
 	if port, err := strconv.ParseUint(h.Get(portforward.PortHeader), 10, 16); err != nil || port == 0 {
-		return fmt.Errorf("%q is no port", h.Get(portforward.PortHeader))
+		return fmt.Errorf("%q is not a valid port", h.Get(portforward.PortHeader))
 	}
 	if kind := h.Get(portforward.StreamType); kind != portforward.StreamTypeData && kind != portforward.StreamTypeError {
-		return fmt.Errorf("%q is no type of stream", kind)
+		return fmt.Errorf("%q is not a valid stream type", kind)
 	}
 	return nil
 }

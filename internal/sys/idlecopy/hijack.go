@@ -21,7 +21,7 @@ func (h hijacker) Unwrap() http.ResponseWriter { return h.ResponseWriter }
 func (h hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	inner, ok := h.ResponseWriter.(http.Hijacker)
 	if !ok {
-		return nil, nil, fmt.Errorf("the connection can't be taken over: %T: %w", h.ResponseWriter, http.ErrNotSupported)
+		return nil, nil, fmt.Errorf("cannot hijack the connection: %T: %w", h.ResponseWriter, http.ErrNotSupported)
 	}
 	c, buffered, err := inner.Hijack()
 	if err != nil {

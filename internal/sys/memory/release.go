@@ -45,7 +45,7 @@ func ReleaseProgram() error {
 		// It fails on kernels without huge pages, where it is not needed.
 		_ = m.advise(unix.MADV_NOHUGEPAGE)
 		if err := m.advise(unix.MADV_DONTNEED); err != nil {
-			return fmt.Errorf("release the program's pages: %w", err)
+			return fmt.Errorf("release the binary's pages: %w", err)
 		}
 	}
 	return nil

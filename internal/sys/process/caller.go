@@ -37,7 +37,7 @@ func Caller() (Process, error) {
 		p = parent
 	}
 	if err != nil || p.PID <= 1 {
-		return Process{}, errors.New("the process that the cluster is to end with has ended already")
+		return Process{}, errors.New("the process that the cluster's lifetime is tied to has already exited")
 	}
 	return p, nil
 }

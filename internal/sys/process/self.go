@@ -51,4 +51,4 @@ func Arguments(pid int) []string {
 }
 
 // ErrNotRoot is returned when only root can read the cluster's files.
-var ErrNotRoot = errors.New("this takes root: run it again with sudo")
+var ErrNotRoot = errors.New("this command requires root: run it again with sudo")

@@ -82,7 +82,7 @@ func AwaitPod(ctx context.Context, client kubernetes.Interface, name string, act
 			case podReady(pod):
 				return pod, nil
 			case restarts(pod) >= restartLimit:
-				return nil, fmt.Errorf("pod %s does not become Ready: its container has ended %d times", name, restarts(pod))
+				return nil, fmt.Errorf("pod %s is not becoming Ready: its container has exited %d times", name, restarts(pod))
 			}
 			changed, phase = time.Now(), pod.Status.Phase
 		case <-poll.C:
@@ -90,7 +90,7 @@ func AwaitPod(ctx context.Context, client kubernetes.Interface, name string, act
 				seen, changed = now, time.Now()
 			}
 			if time.Since(changed) > stallLimit {
-				return nil, fmt.Errorf("pod %s is not Ready (phase %s), and nothing has happened to it for %v", name, phase, stallLimit)
+				return nil, fmt.Errorf("pod %s is not Ready (phase %s) and has made no progress for %v", name, phase, stallLimit)
 			}
 		}
 	}

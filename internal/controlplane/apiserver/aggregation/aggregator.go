@@ -104,7 +104,7 @@ func (a *Aggregator) Run(ctx context.Context) {
 		},
 	})
 	if err != nil {
-		a.config.Log.Error("APIServices can't be watched", "err", err)
+		a.config.Log.Error("Failed to watch APIServices", "err", err)
 		return
 	}
 	a.wg.Go(func() {

@@ -186,7 +186,7 @@ func (k *monitor) publish(answer []byte, serves bool) {
 	}
 	found, err := resourcesOf(answer)
 	if err != nil {
-		k.aggregator.config.Log.Warn("An aggregated API's list of resources can't be read", "apiService", k.service.Name, "err", err)
+		k.aggregator.config.Log.Warn("Failed to read an aggregated API's discovery document", "apiService", k.service.Name, "err", err)
 		return
 	}
 	k.discovery, k.stale = answer, false

@@ -59,7 +59,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	if w.status == 0 {
 		cancel()
-		return nil, errors.New("in-process request: the handler panicked before it answered")
+		return nil, errors.New("in-process request: the handler panicked before it responded")
 	}
 	return newResponse(req, w.status, w.sent, &body{w: w, cancel: cancel}), nil
 }

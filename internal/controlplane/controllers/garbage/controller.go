@@ -299,7 +299,7 @@ func (c *collector) evaluate(ctx context.Context, v view) error {
 		live.ResourceVersion = ""
 	}
 	if verdict.remove != nil {
-		slog.Debug("Deleting what lost its owners", "kind", v.object.kind.Kind, "namespace", v.object.namespace, "name", v.object.name)
+		slog.Debug("Deleting an object whose owners are gone", "kind", v.object.kind.Kind, "namespace", v.object.namespace, "name", v.object.name)
 		return c.remove(ctx, v.object.identity, live, *verdict.remove)
 	}
 	return nil

@@ -169,7 +169,7 @@ func (n *controller) assign(ctx context.Context, node *v1.Node, pods int) error 
 		share, ok := f.newRange(pods, n.last[i], n.taken)
 		if !ok {
 			if !n.full {
-				slog.Warn("No pod addresses are left for further nodes", "node", node.Name, "range", f.Cluster)
+				slog.Warn("No pod CIDRs are left for new nodes", "node", node.Name, "range", f.Cluster)
 			}
 			n.full = true
 			n.waiting.Insert(node.Name)

@@ -84,7 +84,7 @@ func (c Config) term(ctx context.Context) error {
 		Name: c.Lease, Lock: lock, LeaseDuration: periods.term(), RenewDeadline: periods.Deadline, RetryPeriod: periods.Retry,
 		Callbacks: leaderelection.LeaderCallbacks{
 			OnStartedLeading: func(ctx context.Context) {
-				c.Log.Info("This server leads", "lease", c.Lease)
+				c.Log.Info("Acquired leadership", "lease", c.Lease)
 				err := c.Lead(ctx)
 				end()
 				led <- err
@@ -102,9 +102,9 @@ func (c Config) term(ctx context.Context) error {
 	if err := <-led; err != nil {
 		return err
 	}
-	c.Log.Info("This server leads no more", "lease", c.Lease)
+	c.Log.Info("Lost leadership", "lease", c.Lease)
 	if err := release(context.WithoutCancel(ctx), lock); err != nil {
-		c.Log.Warn("A lease was not released; another server takes it when it has run out", "lease", c.Lease, "err", err)
+		c.Log.Warn("Failed to release a lease; another server can acquire it once it expires", "lease", c.Lease, "err", err)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func release(ctx context.Context, lock *leaseLock) error {
 		return err
 	}
 	if held.HolderIdentity != lock.Identity() {
-		return errors.New("another server has taken it")
+		return errors.New("another server has acquired it")
 	}
 	now := metav1.Now()
 	return lock.Interface.Update(ctx, resourcelock.LeaderElectionRecord{LeaderTransitions: held.LeaderTransitions, LeaseDurationSeconds: 1, RenewTime: now, AcquireTime: now})

@@ -41,7 +41,7 @@ const (
 	servicesUser = "proa:node-services"
 )
 
-var errUnknownToken = errors.New("the server does not know this token, or it has expired: make another with `proa token create`")
+var errUnknownToken = errors.New("the token is unknown to the server or has expired: create another with `proa token create`")
 
 // Config of a Member. Token and CAHash are needed until Dir has the node's keys.
 type Config struct {
@@ -91,7 +91,7 @@ func (m *Member) loadCA(ctx context.Context) (err error) {
 	m.caPEM, err = os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if m.config.CAHash == "" || m.config.Token == "" {
-			return errors.New("joining a cluster takes --token and --ca-hash, as `proa token create` prints them on its server")
+			return errors.New("joining a cluster requires --token and --ca-hash, which `proa token create` prints on a server")
 		}
 		if m.ca, err = fetchCA(ctx, m.server, m.config.CAHash); err != nil {
 			return err
@@ -106,7 +106,7 @@ func (m *Member) loadCA(ctx context.Context) (err error) {
 		return fmt.Errorf("join: %s: %w", path, err)
 	}
 	if hash := m.config.CAHash; hash != "" && hash != pki.CertHash(m.ca) {
-		return fmt.Errorf("this folder holds a node of another cluster, whose CA has the hash %s; `proa down --purge` removes it", pki.CertHash(m.ca))
+		return fmt.Errorf("this data directory holds a node of another cluster, whose CA has the hash %s; `proa down --purge` removes it", pki.CertHash(m.ca))
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (m *Member) ensureClientCert(ctx context.Context) error {
 		return nil
 	}
 	if m.config.Token == "" {
-		return errors.New("the node's certificate has expired, or is gone: join again with a new token of `proa token create`")
+		return errors.New("the node's certificate has expired or is missing: join again with a new token from `proa token create`")
 	}
 	return m.requestClientCert(ctx)
 }
@@ -161,11 +161,11 @@ func (m *Member) requestClientCert(ctx context.Context) error {
 		return errUnknownToken
 	}
 	if err != nil {
-		return fmt.Errorf("join: ask for a certificate: %w", err)
+		return fmt.Errorf("join: request a certificate: %w", err)
 	}
 	signed, err := csr.WaitForCertificate(ctx, api, name, uid)
 	if err != nil {
-		return fmt.Errorf("join: the server signs no certificate for this node: %w", err)
+		return fmt.Errorf("join: the server did not sign a certificate for this node: %w", err)
 	}
 	_, err = m.client.Update(signed, keyPEM)
 	return err
@@ -213,7 +213,7 @@ func (m *Member) Reachable(ctx context.Context) error {
 	if _, answered := errors.AsType[*apierrors.StatusError](err); err == nil || answered {
 		return nil
 	}
-	return fmt.Errorf("no server of its cluster answers: %w", err)
+	return fmt.Errorf("no server of its cluster responds: %w", err)
 }
 
 // ServerPort returns the port of the cluster's API servers.

@@ -54,7 +54,7 @@ func OfferSettings(ctx context.Context, api kubernetes.Interface, bootstrap *v1.
 		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Secret", Name: bootstrap.Name, UID: bootstrap.UID}},
 	}
 	if _, err := api.CoreV1().Secrets(meta.Namespace).Create(ctx, &v1.Secret{ObjectMeta: meta, Data: map[string][]byte{settingsKey: sealed}}, metav1.CreateOptions{}); err != nil {
-		return "", fmt.Errorf("keep the settings for the new server: %w", err)
+		return "", fmt.Errorf("store the settings for the new server: %w", err)
 	}
 	role := &rbacv1.Role{ObjectMeta: meta, Rules: []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"secrets"}, ResourceNames: []string{meta.Name}, Verbs: []string{"get"}}}}
 	if _, err := api.RbacV1().Roles(meta.Namespace).Create(ctx, role, metav1.CreateOptions{}); err != nil {
@@ -78,7 +78,7 @@ func FetchSettings(ctx context.Context, c Config) ([]byte, error) {
 		return nil, err
 	}
 	if c.CAHash == "" {
-		return nil, errors.New("joining a cluster takes --token and --ca-hash, as `proa token create --server` prints them")
+		return nil, errors.New("joining a cluster requires --token and --ca-hash, which `proa token create --server` prints")
 	}
 	ca, err := fetchCA(ctx, server, c.CAHash)
 	if err != nil {
@@ -97,7 +97,7 @@ func FetchSettings(ctx context.Context, c Config) ([]byte, error) {
 	case apierrors.IsUnauthorized(err):
 		return nil, errUnknownToken
 	case apierrors.IsForbidden(err):
-		return nil, errors.New("the token is for a node: `proa token create --server` makes one for a server")
+		return nil, errors.New("the token is for a node: `proa token create --server` creates one for a server")
 	case err != nil:
 		return nil, fmt.Errorf("fetch the cluster's keys: %w", err)
 	}

@@ -47,7 +47,7 @@ func CreateToken(ctx context.Context, config *rest.Config, ttl time.Duration, se
 		return "", err
 	}
 	if secret, err = api.CoreV1().Secrets(secret.Namespace).Create(ctx, secret, metav1.CreateOptions{}); err != nil {
-		return "", fmt.Errorf("keep the token: %w", err)
+		return "", fmt.Errorf("store the token: %w", err)
 	}
 	if settings != nil {
 		if token, err = OfferSettings(ctx, api, secret, token, settings); err != nil {

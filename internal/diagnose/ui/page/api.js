@@ -2,7 +2,7 @@
 
 export class Refused extends Error {
   constructor(code, status) {
-    super(status.message || `the answer is ${code}`);
+    super(status.message || `HTTP status ${code}`);
     this.code = code;
     this.causes = status.details?.causes ?? [];
   }

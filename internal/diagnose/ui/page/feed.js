@@ -111,14 +111,14 @@ export async function connect(notice) {
     connection = new AbortController();
     try {
       await read(await request('live', { signal: connection.signal }), () => notice(''));
-      throw new Error('the stream has ended');
+      throw new Error('the stream was closed');
     } catch (error) {
       if (connection.signal.aborted) {
         await new Promise((go) => { seen = go; });
         continue;
       }
-      if (error.code === 403) return notice('This page has ended. Run `proa ui` again.');
-      notice('proa does not answer. If `proa ui` has ended, run it again.');
+      if (error.code === 403) return notice('This session has expired. Run `proa ui` again.');
+      notice('proa is not responding. If `proa ui` has exited, run it again.');
       await new Promise((go) => setTimeout(go, 2000));
     }
   }

@@ -15,7 +15,7 @@ export class Logs {
     this.previous = h('input', { type: 'checkbox', onchange: () => this.start() });
     this.state = h('span', { class: 'quiet', role: 'status' });
     this.output = h('pre', { class: 'log', role: 'log', tabindex: 0, 'aria-label': 'Log', 'aria-live': 'off' });
-    this.element = h('div', {}, h('div', { class: 'tools' }, this.choice, h('label', {}, this.previous, ' before the last restart'), this.state), this.output);
+    this.element = h('div', {}, h('div', { class: 'tools' }, this.choice, h('label', {}, this.previous, ' previous instance'), this.state), this.output);
   }
 
   // update takes the pod's newest state. A container that has restarted has a new log.
@@ -67,7 +67,7 @@ export class Logs {
         if (done) break;
         this.add(value);
       }
-      text(this.state, this.size ? 'the container has ended' : 'nothing was written');
+      text(this.state, this.size ? 'the container has exited' : 'no output');
     } catch (error) {
       if (!reading.signal.aborted) text(this.state, error.message);
     }

@@ -16,7 +16,7 @@ export function objectPage(main, resource, namespace, name) {
   const pods = new List('Pods', podColumns, link);
   const none = h('p', { class: 'quiet' });
   const row = () => [...rows[resource].values()].find((r) => r.name === name && (r.namespace ?? '') === namespace);
-  const more = tabs(`More of this ${kinds[resource]}`, {
+  const more = tabs(`Details of this ${kinds[resource]}`, {
     Pods: { element: h('div', {}, none, pods.element), show: () => draw(), stop() {} },
     Events: new Events(namespace, name, () => row()?.uid),
     YAML: new Editor(url(resource, namespace, name)),

@@ -43,7 +43,7 @@ export function overview(main, filter) {
 
   function fill(part, all, shown, error, empty) {
     text(part.number, shown.length === all.length ? String(all.length || '') : `${shown.length} of ${all.length}`);
-    text(part.note, error ?? (all.length === 0 ? empty : shown.length === 0 ? 'None matches the filter.' : ''));
+    text(part.note, error ?? (all.length === 0 ? empty : shown.length === 0 ? 'Nothing matches the filter.' : ''));
     part.note.hidden = !part.note.textContent;
   }
 
@@ -58,26 +58,26 @@ export function overview(main, filter) {
 
     const allNodes = [...rows.nodes.values()];
     const shownNodes = sorted(allNodes);
-    fill(parts.nodes, allNodes, shownNodes, errors.nodes, listed.has('nodes') ? 'There is no node.' : '…');
+    fill(parts.nodes, allNodes, shownNodes, errors.nodes, listed.has('nodes') ? 'No nodes.' : '…');
     redraw(nodes, shownNodes.slice(0, 100).map((n) => node(n, usage.get(n.name))));
 
     const allWorkloads = Object.keys(workloadKinds).flatMap((k) => [...rows[k].values()]).filter((r) => !r.owner);
     const shownWorkloads = sorted(allWorkloads);
-    fill(parts.workloads, allWorkloads, shownWorkloads, errors.deployments, listed.has('deployments') ? 'There are no deployments, jobs or the like.' : '…');
+    fill(parts.workloads, allWorkloads, shownWorkloads, errors.deployments, listed.has('deployments') ? 'No workloads.' : '…');
     workloads.element.hidden = !shownWorkloads.length;
     workloads.set(shownWorkloads);
 
     const shownPods = sorted(allPods);
-    fill(parts.pods, allPods, shownPods, errors.pods, listed.has('pods') ? 'There is no pod yet. Try: kubectl run web --image=nginx' : '…');
+    fill(parts.pods, allPods, shownPods, errors.pods, listed.has('pods') ? 'No pods yet. Try: kubectl run web --image=nginx' : '…');
     pods.element.hidden = !shownPods.length;
     pods.set(shownPods);
   }
 
   function headline(all, bad) {
     const running = all.filter((p) => p.state.mood === 'good').length;
-    text(title, bad.length ? `${count(bad.length, 'pod needs', 'pods need')} attention` : all.length ? 'All is well' : 'Nothing runs yet');
+    text(title, bad.length ? `${count(bad.length, 'pod needs', 'pods need')} attention` : all.length ? 'All pods are healthy' : 'No pods running yet');
     const used = [...usage.values()].reduce((n, u) => ({ cpu: n.cpu + u.cpu, memory: n.memory + u.memory }), { cpu: 0, memory: 0 });
-    text(summary, [`${count(running, 'pod runs', 'pods run')}`, usage.size && `${cpu(used.cpu)} CPU and ${bytes(used.memory)} in use`].filter(Boolean).join(' · '));
+    text(summary, [`${count(running, 'pod running', 'pods running')}`, usage.size && `${cpu(used.cpu)} CPU and ${bytes(used.memory)} in use`].filter(Boolean).join(' · '));
   }
 
   function drawTroubles(bad) {
@@ -85,7 +85,7 @@ export function overview(main, filter) {
     const shown = bad.slice(0, explained).map(([p, ...alike]) => {
       const found = reasons.get(p.uid)?.findings ?? [];
       return h('li', {}, h('p', {}, h('a', { href: link(p) }, p.name), ' ', h('span', { class: 'quiet' }, p.namespace), ' ', state(p.state),
-        alike.length > 0 && h('span', { class: 'quiet' }, ` and ${alike.length} more of its kind`)),
+        alike.length > 0 && h('span', { class: 'quiet' }, ` and ${alike.length} more like it`)),
         found.length > 0 && h('ul', { class: 'why' }, finding(found[0])));
     });
     if (bad.length > explained) shown.push(h('li', { class: 'quiet' }, `and ${bad.slice(explained).flat().length.toLocaleString('en')} more`));

@@ -33,7 +33,7 @@ export const workloadColumns = [
 
 // finding shows one reason of `proa why`, with the words of the command line.
 export function finding(f, now = Date.now()) {
-  const times = [f.until && 'in ' + duration(Date.parse(f.until) - now), f.since && Date.parse(f.since) < now && 'since ' + duration(now - Date.parse(f.since))];
+  const times = [f.until && duration(Date.parse(f.until) - now) + ' left', f.since && Date.parse(f.since) < now && 'since ' + duration(now - Date.parse(f.since)) + ' ago'];
   const when = times.filter(Boolean).join(', ');
   return h('li', {},
     h('p', {}, h('b', {}, f.subject || 'pod'), ' ', f.what, when && h('span', { class: 'quiet' }, ` (${when})`)),
@@ -53,7 +53,7 @@ export class Events {
         const list = await events(namespace, name, uid?.(), { signal });
         redraw(this.body, list.map((e) => h('tr', { class: e.bad && 'bad' },
           h('td', { class: 'quiet' }, age(e.at) + (e.times > 1 ? ` ×${e.times}` : '')), h('td', {}, e.reason), h('td', {}, e.message))));
-        this.note.textContent = list.length ? '' : 'There are none. Events are kept for an hour.';
+        this.note.textContent = list.length ? '' : 'No events. Events are kept for an hour.';
       } catch (error) {
         if (!signal.aborted) this.note.textContent = error.message;
       }

@@ -23,7 +23,7 @@ export function podPage(main, namespace, name) {
   const logs = new Logs(namespace, name);
   let uid;
   let curves;
-  const more = tabs('More of this pod', { Log: logs, Events: new Events(namespace, name, () => uid), Decisions: decisionsPanel(decisions), YAML: new Editor(url('pods', namespace, name)) });
+  const more = tabs('Details of this pod', { Log: logs, Events: new Events(namespace, name, () => uid), Decisions: decisionsPanel(decisions), YAML: new Editor(url('pods', namespace, name)) });
   main.append(h('div', { class: 'title' }, h('p', { class: 'quiet' }, h('a', { href: '#/' }, 'Overview'), ` / ${namespace}`), h('div', { class: 'heading' }, title, badge), facts),
     h('section', { 'aria-label': 'Why' }, reasons), life, usage, more.element);
   more.choose('Log');
@@ -47,7 +47,7 @@ export function podPage(main, namespace, name) {
     try {
       answers = await why(namespace, name, { signal });
     } catch (error) {
-      if (!signal.aborted) reasons.replaceChildren(h('li', { class: 'quiet' }, error.code === 404 ? 'This pod is not known. One that is gone is remembered for an hour.' : error.message));
+      if (!signal.aborted) reasons.replaceChildren(h('li', { class: 'quiet' }, error.code === 404 ? 'Pod not found. The history of a deleted pod is kept for an hour.' : error.message));
       return;
     }
     const answer = answers[0];
@@ -55,7 +55,7 @@ export function podPage(main, namespace, name) {
     const now = Date.now();
     const doing = (answer.explanation?.inFlight ?? []).map((a) => h('li', {}, h('p', {}, h('b', {}, 'now'), ` ${a.kind} ${a.container ?? ''}: ${a.why}`)));
     const all = [...answer.findings.map((f) => finding(f, now)), ...doing];
-    redraw(reasons, all.length ? all : [h('li', { class: 'quiet' }, answer.pod ? 'Nothing holds it up.' : 'This pod is gone. What follows is remembered for an hour.')]);
+    redraw(reasons, all.length ? all : [h('li', { class: 'quiet' }, answer.pod ? 'Nothing is blocking the pod.' : 'This pod is gone. Its history is kept for an hour.')]);
     if (answer.explanation) {
       life.hidden = !answer.explanation.spans?.length;
       timeline.set(answer.explanation);

@@ -7,8 +7,8 @@ import { clock, duration } from './format.js';
 const quantum = 20; // ms, the unit of the logarithm
 
 const kinds = {
-  backOff: ['wait', 'backs off'], pull: ['pull', 'pulls'], start: ['start', 'starts'], run: ['run', 'runs'], ready: ['ready', 'is ready'],
-  postStart: ['hook', 'hook'], preStop: ['hook', 'hook'], stop: ['stop', 'is told to end'], resize: ['hook', 'is resized'],
+  backOff: ['wait', 'back-off'], pull: ['pull', 'pulling'], start: ['start', 'starting'], run: ['run', 'running'], ready: ['ready', 'ready'],
+  postStart: ['hook', 'hook'], preStop: ['hook', 'hook'], stop: ['stop', 'stopping'], resize: ['hook', 'resizing'],
 };
 const phases = { Admitting: 'wait', Preparing: 'start', Initializing: 'run', Running: 'on', Stopping: 'stop', Releasing: 'wait' };
 const order = ['phase', ...Object.keys(kinds)];
@@ -56,7 +56,7 @@ export class Timeline {
     this.element = h('div', { class: 'timeline' },
       h('div', { class: 'tools' }, button('Zoom out', '−', () => this.zoom(2)), button('Zoom in', '+', () => this.zoom(0.5)), button('Show all', 'All', () => this.see(0, 1))),
       this.picture, this.legend(), this.readout,
-      h('details', {}, h('summary', {}, 'Every step'),
+      h('details', {}, h('summary', {}, 'All steps'),
         h('div', { class: 'scroll' }, h('table', {}, h('thead', {}, h('tr', {}, ['At', 'Took', 'Of', 'What'].map((t) => h('th', { scope: 'col' }, t)))), this.steps))));
     this.picture.addEventListener('keydown', (e) => this.key(e));
     this.picture.addEventListener('wheel', (e) => this.wheel(e), { passive: false });
@@ -69,7 +69,7 @@ export class Timeline {
   destroy() { this.resized.disconnect(); }
 
   legend() {
-    const items = [['pull', 'pulls'], ['start', 'starts'], ['run', 'runs'], ['ready', 'is ready'], ['wait', 'waits'], ['stop', 'is told to end']];
+    const items = [['pull', 'pulling'], ['start', 'starting'], ['run', 'running'], ['ready', 'ready'], ['wait', 'waiting'], ['stop', 'stopping']];
     return h('p', { class: 'legend quiet' }, items.map(([c, t]) => h('span', {}, h('i', { class: c }), t)));
   }
 

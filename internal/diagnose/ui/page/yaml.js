@@ -12,7 +12,7 @@ export class Editor {
     this.area = h('textarea', { class: 'yaml', spellcheck: 'false', autocapitalize: 'off', autocomplete: 'off', wrap: 'off', 'aria-label': 'YAML', oninput: () => this.changed() });
     this.check = h('button', { type: 'button', onclick: () => this.put(true) }, 'Check');
     this.save = h('button', { type: 'button', class: 'main', onclick: () => this.put(false) }, 'Save');
-    this.undo = h('button', { type: 'button', onclick: () => this.load() }, 'Read again');
+    this.undo = h('button', { type: 'button', onclick: () => this.load() }, 'Reload');
     this.answer = h('div', { class: 'answer', role: 'status' });
     this.element = h('div', {}, h('div', { class: 'tools' }, this.check, this.save, this.undo), this.answer, this.area);
   }
@@ -41,7 +41,7 @@ export class Editor {
     this.say('…');
     try {
       await request(`${this.path}?${query}`, { method: 'PUT', body: this.area.value, headers: { 'Content-Type': 'application/yaml', Accept: 'application/json' } });
-      if (dryRun) return this.say('The API server would take it.', 'good');
+      if (dryRun) return this.say('Dry run succeeded.', 'good');
       await this.load();
       this.say('Saved.', 'good');
     } catch (error) {

@@ -339,7 +339,7 @@ func (h Hierarchies) killAll(path string, timeout time.Duration, list func(path 
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("cgroup %s: %d processes do not die", path, len(pids))
+			return fmt.Errorf("cgroup %s: %d processes did not exit", path, len(pids))
 		}
 		// cgroup.kill (v2, from Linux 5.14) also kills processes that are forked meanwhile.
 		if h.Unified == "" || write(h.dir("", path), "cgroup.kill", "1") != nil {

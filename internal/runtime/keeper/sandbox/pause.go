@@ -52,18 +52,18 @@ type Program struct {
 func OpenProgram(path string) (*Program, error) {
 	content, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("pause program: %w", err)
+		return nil, fmt.Errorf("pause binary: %w", err)
 	}
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil, fmt.Errorf("pause program %s: %w", path, err)
+		return nil, fmt.Errorf("pause binary %s: %w", path, err)
 	}
 	defer unix.Close(fd)
 	// A high number, because os.StartProcess overwrites descriptors with low numbers before it executes the
 	// program (go.dev/issue/61751).
 	high, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 100)
 	if err != nil {
-		return nil, fmt.Errorf("pause program %s: %w", path, err)
+		return nil, fmt.Errorf("pause binary %s: %w", path, err)
 	}
 	return &Program{os.NewFile(uintptr(high), path), content}, nil
 }
@@ -227,7 +227,7 @@ func awaitReady(ready *os.File) error {
 	case n == 2:
 		return fmt.Errorf("step %q: %w", report[0], syscall.Errno(report[1]))
 	case errors.Is(err, io.EOF):
-		return errors.New("it ended before it was ready")
+		return errors.New("it exited before it was ready")
 	default:
 		return err
 	}

@@ -44,7 +44,7 @@ func (s *Server) startPrepared(c *containerEntry) (keeper.ContainerStatus, error
 	case st.State == keeper.Exited && st.StartedAt.IsZero():
 		cause := st.StartError
 		if cause == "" {
-			cause = fmt.Sprintf("container process ended before it was started (exit code %d)", st.ExitCode)
+			cause = fmt.Sprintf("container process exited before it was started (exit code %d)", st.ExitCode)
 		}
 		return st, &keeper.StartError{ID: c.id, Message: cause}
 	case st.State != keeper.Created:
@@ -120,4 +120,4 @@ func withStartError(record containerRecord, cause error) containerRecord {
 }
 
 // errStartInterrupted is the start error of a container whose keeper ended before the command ran.
-var errStartInterrupted = errors.New("the keeper ended while the container was being started")
+var errStartInterrupted = errors.New("the keeper exited while the container was being started")

@@ -35,6 +35,6 @@ func (c *idleCollector) collect() {
 	err := memory.ReleaseHeap()
 	c.first.Do(func() { err = errors.Join(err, memory.ReleaseProgram()) })
 	if err != nil {
-		c.log.Warn("Memory was not given back", "err", err)
+		c.log.Warn("Failed to release memory", "err", err)
 	}
 }

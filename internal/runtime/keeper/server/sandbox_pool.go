@@ -99,7 +99,7 @@ func (p *sandboxPool) refill() {
 		}
 		spare, err := p.s.startPause(sandbox.Namespaces{Net: true, IPC: true, UTS: true}, nil)
 		if err != nil {
-			p.s.cfg.Log.Warn("Failed to make a spare sandbox", "err", err)
+			p.s.cfg.Log.Warn("Failed to create a spare sandbox", "err", err)
 			return
 		}
 		p.mu.Lock()

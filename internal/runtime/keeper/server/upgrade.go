@@ -129,7 +129,7 @@ func (s *Server) upgrade(requester *connection, path string) error {
 		s.abandon(err)
 	}
 	err = s.execute(path, h)
-	s.cfg.Log.Error("Failed to execute the new keeper, going on with the old", "path", path, "err", err)
+	s.cfg.Log.Error("Failed to execute the new keeper, continuing with the old one", "path", path, "err", err)
 	s.abandon(s.execute("/proc/self/exe", h))
 	return nil
 }
@@ -153,7 +153,7 @@ func checkProgram(path string) error {
 	protocol, err := strconv.Atoi(strings.TrimPrefix(got, checkPrefix))
 	// A newer protocol is accepted: every keeper reads the records and the handover of older ones.
 	if err != nil || protocol < keeper.Protocol {
-		return fmt.Errorf("upgrade to %s: it answers %q instead of %q: %w", path, got, CheckAnswer(), keeper.ErrInvalid)
+		return fmt.Errorf("upgrade to %s: it reports %q instead of %q: %w", path, got, CheckAnswer(), keeper.ErrInvalid)
 	}
 	return nil
 }

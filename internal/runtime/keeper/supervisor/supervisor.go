@@ -56,7 +56,7 @@ func launch(ctx context.Context, l layout.Layout, binaries string) (*keeper.Clie
 		Run: l.Run, Cgroup: l.Cgroup() + "/keeper", Log: log,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("start proa-keeper (`make build` makes it beside proa): %w; see %s", err, l.KeeperLog())
+		return nil, fmt.Errorf("start proa-keeper (`make build` builds it next to proa): %w; see %s", err, l.KeeperLog())
 	}
 	return client, nil
 }
@@ -80,7 +80,7 @@ func Run(ctx context.Context, l layout.Layout, binaries string, setPID func(int)
 		client, err := launch(ctx, l, binaries)
 		if err != nil {
 			if ctx.Err() == nil {
-				log.Warn("The keeper has ended and can't be started again", "err", err)
+				log.Warn("The keeper exited and could not be restarted", "err", err)
 			}
 			select {
 			case <-ctx.Done():

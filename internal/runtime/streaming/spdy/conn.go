@@ -36,7 +36,7 @@ const (
 	maxUnreadTotal = 64 << 20 // bytes that wait in all streams; more end the connection
 )
 
-var errTooMuchUnread = errors.New("too much data that nobody reads")
+var errTooMuchUnread = errors.New("too much unread data")
 
 // Config of a Conn.
 type Config struct {
