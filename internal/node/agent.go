@@ -45,14 +45,14 @@ type Agent struct {
 	journal       *journal.Journal
 	history       *history.Files
 	observer      *observe.Observer
-	executor      *execute.Executor   // from Run on
-	loop          *loop.Loop          // from Run on
-	status        *loop.StatusManager // from Run on
+	executor      *execute.Executor   // set by Run
+	loop          *loop.Loop          // set by Run
+	status        *loop.StatusManager // set by Run
 	ready         chan struct{}       // closed once loop is set
 	sourcesSynced atomic.Bool         // every source of pods has delivered its pods
 }
 
-// New returns an agent. It does nothing before Run.
+// New returns an agent. It does nothing until Run is called.
 func New(cfg Config) (*Agent, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -76,8 +76,8 @@ func New(cfg Config) (*Agent, error) {
 	return &Agent{cfg: cfg, journal: j, history: h, observer: observer, ready: make(chan struct{})}, nil
 }
 
-// Run runs the pods until ctx ends, and returns when all goroutines of the agent have ended. The
-// containers go on.
+// Run runs the pods until ctx is canceled, and returns when all goroutines of the agent have exited. The containers
+// keep running.
 func (a *Agent) Run(ctx context.Context) error {
 	kept, err := a.journal.Load()
 	if err != nil {
@@ -106,8 +106,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	return err
 }
 
-// waitForRuntime waits until the container runtime answers, and returns its name and the state of
-// all pods.
+// waitForRuntime waits until the container runtime responds, and returns its name and the state of all pods.
 func (a *Agent) waitForRuntime(ctx context.Context) (string, map[types.UID]observe.Snapshot, error) {
 	for {
 		version, err := a.cfg.Runtime.Version(ctx, &runtimeapi.VersionRequest{})
@@ -168,7 +167,7 @@ func (a *Agent) newLoop(ctx context.Context, runtimeName string, kept map[types.
 	return err
 }
 
-// imageAccess opens the records of pulled images; nil: any pod may use any image.
+// imageAccess opens the records of pulled images. A nil result means that any pod may use any image.
 func (a *Agent) imageAccess(ctx context.Context) (execute.ImageAccess, error) {
 	if a.cfg.ShareImages {
 		return nil, nil
@@ -217,7 +216,7 @@ func hookClient() *http.Client {
 	}
 }
 
-// serve passes pods and changes to the loop until ctx ends or a part fails.
+// serve passes pods and changes to the loop until ctx is canceled or a component fails.
 func (a *Agent) serve(ctx context.Context, seen map[types.UID]observe.Snapshot, kept map[types.UID]journal.Entry) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -303,15 +302,14 @@ func (a *Agent) nodeFacts() container.Node {
 	return n
 }
 
-// thermalFiles returns the thermal_throttle directories of the machine's CPUs, see
-// container.Node.Thermal.
+// thermalFiles returns the thermal_throttle directories of the host's CPUs, see container.Node.Thermal.
 var thermalFiles = sync.OnceValue(func() []string {
-	paths, _ := filepath.Glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle") // the pattern is good
+	paths, _ := filepath.Glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle") // the pattern is valid
 	return paths
 })
 
-// deleteObject completes a graceful deletion: it sends the last status and deletes the object, but
-// no other one of the same name.
+// deleteObject completes a graceful deletion: it sends the last status and deletes the object, but never another pod
+// with the same name.
 func (a *Agent) deleteObject(ctx context.Context, pod *v1.Pod) error {
 	if err := a.status.Flush(ctx, pod.UID); err != nil {
 		return fmt.Errorf("send last status: %w", err)
@@ -358,8 +356,8 @@ func (a *Agent) podsInAPI() []*v1.Pod {
 	return out
 }
 
-// Pods returns the pods of this node, including static pods, with their newest status. The caller
-// must not change them. Before Run there are none.
+// Pods returns the pods of this node, including static pods, with their newest status. The caller must not modify them.
+// Before Run there are none.
 func (a *Agent) Pods() []*v1.Pod {
 	if !a.running() {
 		return nil
@@ -367,18 +365,18 @@ func (a *Agent) Pods() []*v1.Pod {
 	return a.loop.Pods()
 }
 
-// PodsKnown reports whether Pods has all pods of this node. An agent that has just started does not know them yet.
+// PodsKnown reports whether Pods returns all pods of this node. An agent that has just started does not know them yet.
 func (a *Agent) PodsKnown() bool { return a.sourcesSynced.Load() && a.loop.PodsKnown() }
 
-// WatchPods returns what Pods returns and a watch of what happens to the pods from then on, see loop.Loop.Watch. It must only
-// be called once PodsKnown is true.
+// WatchPods returns the same list as Pods and a watch of subsequent changes; see loop.Loop.Watch. It must only be
+// called once PodsKnown is true.
 func (a *Agent) WatchPods() ([]*v1.Pod, watch.Interface) { return a.loop.Watch() }
 
-// startTime is how long Pod waits for the sources of pods.
+// startTime is how long Pod waits for the pod sources to sync.
 const startTime = 10 * time.Second
 
-// Pod returns one of them by name. An agent that has just started has not heard of all its pods; then Pod waits for the
-// one it does not know.
+// Pod returns a pod of this node by name. If the pod is unknown and the agent has just started, Pod waits for the pod
+// sources to sync.
 func (a *Agent) Pod(ctx context.Context, namespace, name string) (*v1.Pod, bool) {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
@@ -400,8 +398,8 @@ func (a *Agent) Pod(ctx context.Context, namespace, name string) (*v1.Pod, bool)
 	}
 }
 
-// Active reports whether containers of the pod may run or start. Until all sources of pods have been
-// read, that is so for every pod.
+// Active reports whether containers of the pod may run or start. Until all pod sources have synced, it returns true for
+// every pod.
 func (a *Agent) Active(uid types.UID) bool {
 	return !a.sourcesSynced.Load() || a.loop.Active(uid)
 }
@@ -415,21 +413,21 @@ func (a *Agent) Why(namespace, name string) []Explanation {
 	return a.loop.Why(namespace, name)
 }
 
-// RetryNow makes a pod repeat its failed actions at once, since what they failed for may have changed.
+// RetryNow makes a pod retry its failed actions immediately, because the cause of the failure may be gone.
 func (a *Agent) RetryNow(uid types.UID) {
 	if a.running() {
 		a.loop.RetryNow(uid)
 	}
 }
 
-// DevicesChanged has a pod report the health of its devices again.
+// DevicesChanged makes a pod report the health of its devices again.
 func (a *Agent) DevicesChanged(uid types.UID) {
 	if a.running() {
 		a.loop.DevicesChanged(uid)
 	}
 }
 
-// FlushStatus returns when the API server has the newest status of the pod, or ctx has ended.
+// FlushStatus blocks until the API server has the newest status of the pod, or ctx is canceled.
 func (a *Agent) FlushStatus(ctx context.Context, uid types.UID) error {
 	if !a.running() {
 		return nil

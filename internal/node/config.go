@@ -19,13 +19,13 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// Config has the dependencies and settings of an Agent.
+// Config holds the dependencies and settings of an Agent.
 type Config struct {
 	NodeName string
 	Client   kubernetes.Interface
-	// CreateEvent stores events without a request of Client. It may be nil.
+	// CreateEvent stores events directly, bypassing Client. It may be nil.
 	CreateEvent eventsink.Create
-	// UpdateStatus stores the status of a pod without a request of Client. It may be nil.
+	// UpdateStatus stores the status of a pod directly, bypassing Client. It may be nil.
 	UpdateStatus loop.UpdateStatus
 	// Informers are shared by the whole process. The agent uses those for pods and services
 	// and does not start them.
@@ -36,11 +36,11 @@ type Config struct {
 	Volumes    Volumes
 	Probes     Probes
 	Cgroups    execute.Cgroups // normally a *cgroup.Tree
-	StaticPods StaticPodSource // of static pods; nil: none
-	MirrorPods MirrorPods      // of static pods; nil: none
+	StaticPods StaticPodSource // nil if there are no static pods
+	MirrorPods MirrorPods      // nil if there are no static pods
 
-	// Node returns the node object, or nil while there is none. Pods are admitted by it;
-	// static pods by LocalNode if it is nil.
+	// Node returns the node object, or nil while there is none. Pods are admitted against it; while it is nil, static
+	// pods are admitted against LocalNode.
 	Node      func() *v1.Node
 	LocalNode func() *v1.Node // the node as the agent would register it; may be nil
 	// HostIPs returns the node's addresses, at most one for each IP family, the primary first.
@@ -51,9 +51,9 @@ type Config struct {
 
 	// DevicePlugins adds devices to containers; may be nil.
 	DevicePlugins execute.DevicePlugins
-	// Claims prepares the devices of ResourceClaims; nil: pods with claims don't start.
+	// Claims prepares the devices of ResourceClaims. If nil, pods with claims don't start.
 	Claims Claims
-	// CredentialProviders have passwords of registries; may be nil.
+	// CredentialProviders supply registry credentials; may be nil.
 	CredentialProviders execute.CredentialProviders
 	// ShareImages lets pods use private images that others have pulled, without credentials of their own.
 	ShareImages bool
@@ -61,18 +61,18 @@ type Config struct {
 	// DataDir is the cluster's data directory, for pods' data, logs and the journal.
 	DataDir    string
 	SeccompDir string // of Localhost profiles; default DataDir/seccomp
-	// ClusterDomain and ClusterDNS configure DNS in pods. ResolvConf is the file for pods
-	// with dnsPolicy Default; "": they have no DNS server.
+	// ClusterDomain and ClusterDNS configure DNS in pods. ResolvConf is the file for pods with dnsPolicy Default; if it
+	// is empty, they have no DNS server.
 	ClusterDomain string
 	ClusterDNS    []string
 	ResolvConf    string
 
-	// Metrics has the figures of the agent's work; nil: nobody reads them.
+	// Metrics records the agent's metrics. If nil, they are not exported.
 	Metrics *metrics.Metrics
 
 	Policy podlife.Policy // zero: podlife.DefaultPolicy
 	Limits container.LimitPolicy
-	// IDsPerPod is how many users and groups a pod's own user namespace has; 0: 65536.
+	// IDsPerPod is the number of UIDs and GIDs in a pod's user namespace. Zero means 65536.
 	IDsPerPod int64
 
 	Clock clock.WithTicker

@@ -9,13 +9,13 @@
 // Package journal persists the memory that must survive the agent, always before an
 // action that depends on it starts.
 //
-// An Agent may be killed and started again at any time: the containers belong to the
-// runtime and go on, and the agent finds them by their labels.
+// An Agent may be killed and started again at any time: the containers belong to the runtime and keep running, and the
+// agent finds them by their labels.
 //
 //	agent.go       New, Run: how the parts are connected
 //	config.go      dependencies and settings
 //	pods.go        sources of pods: the API, static pods, leftovers on the node
-//	reclaim.go     what the eviction manager asks of the agent
+//	reclaim.go     operations that the eviction manager calls
 //	objects.go     API objects that pods refer to
 //	latestnode.go  the node object, bypassing the cache
 //	ports.go       interfaces of the dependencies

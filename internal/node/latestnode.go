@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// latestNode reads the node object from the API server; nil if that fails or takes long, since pods
+// latestNode reads the node object from the API server. It returns nil on error or after a short timeout, since pods
 // wait for it.
 func (a *Agent) latestNode() *v1.Node {
 	known := a.cfg.Node()

@@ -13,11 +13,9 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// StopContainers ends the containers of a pod before the machine stops: each runs its
-// preStop hook and has the rest of the grace period to end, sidecars after the others. It
-// returns when all have ended. The pod's object stays as it is, so that its containers
-// start again with the machine. To be called after Run has returned, or else the agent
-// starts them again.
+// StopContainers stops a pod's containers before the host shuts down. Each runs its preStop hook and has the rest of
+// the grace period to exit; sidecars stop last. It returns when all have exited. The API object is unchanged, so the
+// containers restart when the host boots. It must be called after Run has returned, or the agent restarts them.
 func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Duration) error {
 	seen, err := a.observer.Pod(ctx, pod.UID)
 	if err != nil {
@@ -37,8 +35,7 @@ func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Dura
 	return ctx.Err()
 }
 
-// leastGrace is what a container gets whose hook, or the others of its pod, used up the
-// grace period.
+// leastGrace is the minimum grace period for a container whose hook, or the pod's other containers, used up the pod's.
 const leastGrace = time.Second
 
 func (a *Agent) stopContainer(ctx context.Context, executor *execute.Executor, pod *v1.Pod, c podlife.Instance, deadline time.Time) {

@@ -93,8 +93,8 @@ func (a *Agent) terminateStaticOrphans(manifests []*v1.Pod, kept map[types.UID]j
 	}
 }
 
-// terminateOrphans ends pods that exist on the node but in no source of pods: they were deleted
-// while the agent was down. It must only be called after all sources have delivered their pods.
+// terminateOrphans stops pods that exist on the node but in no pod source: they were deleted while the agent was down.
+// It must only be called after all sources have delivered their pods.
 func (a *Agent) terminateOrphans(ctx context.Context, seen map[types.UID]observe.Snapshot, kept map[types.UID]journal.Entry) {
 	left := map[types.UID]*v1.Pod{}
 	for _, uid := range a.podsOnDisk() {
@@ -163,7 +163,7 @@ func podFromSnapshot(s observe.Snapshot) *v1.Pod {
 	return pod
 }
 
-// runtimeChanged handles a change of a pod in the runtime. A pod that is in no source is ended.
+// runtimeChanged handles a change of a pod in the runtime. A pod that is in no source is stopped.
 func (a *Agent) runtimeChanged(ctx context.Context, uid types.UID) {
 	if a.loop.RuntimeChanged(uid) || !a.sourcesSynced.Load() {
 		return

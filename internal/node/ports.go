@@ -9,7 +9,7 @@ import (
 // The interfaces of the agent's dependencies. Each is declared by the package that uses
 // it; the aliases list them in one place.
 type (
-	// Runtime and Images are implemented by package cri: cri.InProcess and cri.NewRemote.
+	// Runtime and Images are implemented by package cri: cri.InProcess and cri.Dial.
 	Runtime = cri.Runtime
 	Images  = cri.Images
 	// Volumes is implemented by package volume.

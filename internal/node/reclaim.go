@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// Evict stops a pod for the node's sake. The pod gets the condition DisruptionTarget and, unless all
-// its containers exit with code 0, the phase Failed with the reason and message.
+// Evict stops a pod to protect the node. The pod gets the condition DisruptionTarget and, unless all its containers
+// exit with code 0, the phase Failed with the reason and message.
 func (a *Agent) Evict(uid types.UID, reason, message string, grace time.Duration) {
 	if a.running() {
 		a.loop.Evict(uid, podlife.Desired{Reason: reason, Message: message, Grace: grace})

@@ -1,5 +1,5 @@
-// Package admission decides whether a node accepts a pod that is bound to it. It checks the
-// state and the features of the node; whether the pod's resources fit is checked before.
+// Package admission decides whether a node accepts a pod that is bound to it. It checks the state and the features of
+// the node; whether the pod's resources fit is checked earlier.
 package admission
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/node/sysctl"
 )
 
-// Node is what the decision depends on.
+// Node holds the node state that admission depends on.
 type Node struct {
 	ShuttingDown bool
 	Sysctls      sysctl.Allowed // the sysctls that pods may set

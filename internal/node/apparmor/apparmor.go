@@ -1,4 +1,4 @@
-// Package apparmor decides whether a node can enforce the AppArmor profiles of a pod. PURE.
+// Package apparmor decides whether a node can enforce the AppArmor profiles of a pod. It is pure.
 package apparmor
 
 import (
@@ -10,11 +10,11 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// Reason of a pod that is not admitted.
+// Reason is the status reason of a rejected pod.
 const Reason = "AppArmor"
 
-// Refuse returns why the pod can't run on a host with or without AppArmor (enabled), or "" if it
-// can. Whether a profile is loaded shows when the container is created.
+// Refuse returns why the pod can't run on a host with or without AppArmor (enabled), or "" if it can. Whether a profile
+// is loaded is only detected when the container is created.
 func Refuse(enabled bool, pod *v1.Pod) string {
 	if enabled || !requiresAppArmor(pod) {
 		return ""

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// LimitAll limits all pods together, so that they cannot use what is reserved for the system. A
-// memory limit of 0 means none.
+// LimitAll sets the combined limits of all pods, so that they cannot use what is reserved for the system. A memory
+// limit of 0 means unlimited.
 func (t *Tree) LimitAll(milliCPU, memory int64) error {
 	t.allMemory = memory
 	return errors.Join(

@@ -1,7 +1,6 @@
-// Package cgroup manages the cgroups above those of the containers: one for all
-// pods, one for the QoS classes Burstable and BestEffort, one for each pod. The
-// container runtime makes the cgroups of containers below these. Cgroup v1 and v2
-// are both supported.
+// Package cgroup manages the cgroups above those of the containers: one for all pods, one for the QoS classes Burstable
+// and BestEffort, one for each pod. The container runtime creates the cgroups of containers below these. Cgroup v1 and
+// v2 are both supported.
 //
 //	BASE                  all pods, like /proa-1a2b3c4d/kubepods
 //	├── podUID            Guaranteed
@@ -38,9 +37,9 @@ type Tree struct {
 	root string // mount point, /sys/fs/cgroup
 	base string // cgroup of all pods, with a leading slash
 	v2   bool
-	// dirs are the mount points of the hierarchies, by controller (v1), or the only one, by "" (v2).
+	// dirs maps each controller to the mount point of its hierarchy (v1), or "" to the unified hierarchy (v2).
 	dirs       map[string]string
-	pids       int64 // at most in a pod; 0 = no limit
+	pids       int64 // maximum per pod; 0 = no limit
 	noCPUQuota bool
 	allMemory  int64 // see LimitAll
 }
@@ -49,11 +48,11 @@ type Tree struct {
 // must be called before Ensure.
 func (t *Tree) LimitPIDs(limit int64) { t.pids = limit }
 
-// IgnoreCPULimits has pods run without a CPU quota. It must be called before Ensure.
+// IgnoreCPULimits makes pods run without a CPU quota. It must be called before Ensure.
 func (t *Tree) IgnoreCPULimits() { t.noCPUQuota = true }
 
-// Open finds the hierarchies below root (normally /sys/fs/cgroup) and makes base
-// and the cgroups of the QoS classes in it.
+// Open finds the hierarchies below root (normally /sys/fs/cgroup) and creates base and the cgroups of the QoS classes
+// in it.
 func Open(root, base string) (*Tree, error) {
 	t := &Tree{root: root, base: path.Clean("/" + base), dirs: map[string]string{}}
 	if _, err := os.Stat(filepath.Join(root, "cgroup.controllers")); err == nil {
@@ -77,7 +76,7 @@ func Open(root, base string) (*Tree, error) {
 			return nil, err
 		}
 	}
-	// BestEffort pods get the CPU time that the others leave.
+	// BestEffort pods get the CPU time that other pods leave unused.
 	return t, t.write("cpu", t.base+"/besteffort", cpuShares(t.v2, 2))
 }
 
@@ -91,7 +90,7 @@ func (t *Tree) Features() (v2, swap bool) {
 	return t.v2, err == nil
 }
 
-// Parent is the cgroup of a pod, in which the runtime makes those of its containers.
+// Parent returns the pod's cgroup, under which the runtime creates the container cgroups.
 func (t *Tree) Parent(pod *v1.Pod) string {
 	dir := "pod" + string(pod.UID)
 	switch pods.QOSClass(pod) {
@@ -103,7 +102,7 @@ func (t *Tree) Parent(pod *v1.Pod) string {
 	return t.base + "/" + dir
 }
 
-// Ensure makes the pod's cgroup and sets its limits; a zero value is no limit.
+// Ensure creates the pod's cgroup and sets its limits; a zero value means unlimited.
 func (t *Tree) Ensure(pod *v1.Pod, r *runtimeapi.LinuxContainerResources) error {
 	dir := t.Parent(pod)
 	if err := t.mkdir(dir); err != nil {
@@ -137,7 +136,7 @@ func (t *Tree) SetBurstable(shares int64) error {
 	return t.write("cpu", t.base+"/burstable", cpuShares(t.v2, shares))
 }
 
-// MemoryUsage of all processes of the pod, in bytes.
+// MemoryUsage returns the memory used by all processes of the pod, in bytes.
 func (t *Tree) MemoryUsage(pod *v1.Pod) (uint64, error) {
 	hierarchy, file := t.dirs["memory"], "memory.usage_in_bytes"
 	if t.v2 {
@@ -150,8 +149,8 @@ func (t *Tree) MemoryUsage(pod *v1.Pod) (uint64, error) {
 	return strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
 }
 
-// Remove deletes the pod's cgroup and those below it, which must have no processes,
-// in every hierarchy. That there is none is no error.
+// Remove deletes the pod's cgroup and its descendants, which must have no processes, in every hierarchy. A missing
+// cgroup is not an error.
 func (t *Tree) Remove(uid types.UID) error {
 	var errs []error
 	for _, hierarchy := range t.hierarchies() {
@@ -183,8 +182,8 @@ func (t *Tree) Present() ([]types.UID, error) {
 	return out, nil
 }
 
-// hierarchies returns the mount points of all hierarchies, also of those that this package
-// does not use: the runtime makes cgroups of containers there too.
+// hierarchies returns the mount points of all hierarchies, including those that this package does not use: the runtime
+// creates container cgroups there too.
 func (t *Tree) hierarchies() []string {
 	if t.v2 {
 		return []string{t.root}
@@ -258,7 +257,7 @@ func (t *Tree) delegate(dir string) error {
 	return nil
 }
 
-// setting is a file of a controller and its content.
+// setting is a controller's interface file and the value to write to it.
 type setting struct{ file, value string }
 
 func (t *Tree) write(controller, dir string, s setting) error {
@@ -276,8 +275,7 @@ func (t *Tree) write(controller, dir string, s setting) error {
 func cpuShares(v2 bool, shares int64) setting {
 	shares = min(max(shares, 2), 262144)
 	if v2 {
-		// The two scales, 2…262144 and 1…10000, laid over one another, as the
-		// OCI runtimes do it.
+		// Map shares (2…262144) linearly to weight (1…10000), as the OCI runtimes do.
 		return setting{"cpu.weight", strconv.FormatInt(1+(shares-2)*9999/262142, 10)}
 	}
 	return setting{"cpu.shares", strconv.FormatInt(shares, 10)}

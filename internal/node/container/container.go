@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/expand"
 )
 
-// Input has what a container's config needs besides the pod.
+// Input holds what a container's config needs besides the pod.
 type Input struct {
 	Attempt   int    // restart count
 	Hash      string // of the container's spec, see podlife.HashContainer

@@ -112,9 +112,9 @@ func policyResolver(pod *v1.Pod, node Node) Resolver {
 	}
 }
 
-// nodeResolver returns the node's resolver as the pod can use it. A pod with a network of its own
-// can't reach servers on the node's loopback addresses, like docker's 127.0.0.11, nor on its links, like
-// a router's fe80::1%eth0: the cluster's DNS server, which forwards to them, takes their place.
+// nodeResolver returns the node's resolver as the pod can use it. A pod with its own network namespace can't reach
+// servers on the node's loopback addresses, like docker's 127.0.0.11, nor on link-local addresses, like a router's
+// fe80::1%eth0: the cluster's DNS server, which forwards to them, takes their place.
 func nodeResolver(pod *v1.Pod, node Node) Resolver {
 	r := node.Resolver
 	if pod.Spec.HostNetwork || len(node.ClusterDNS) == 0 || !slices.ContainsFunc(r.Servers, onlyForTheNode) {
@@ -142,8 +142,8 @@ func union(a, b []string) []string {
 // oneLine keeps an option, which the API does not validate, from adding lines to resolv.conf.
 var oneLine = strings.NewReplacer("\n", " ", "\r", " ", "\x00", " ").Replace
 
-// mergeOptions returns the options of have that the pod does not set, followed by the pod's. Of several
-// options with one name the last one counts.
+// mergeOptions returns the options of have that the pod does not set, followed by the pod's. If several options have
+// the same name, the last one wins.
 func mergeOptions(have []string, own []v1.PodDNSConfigOption) []string {
 	last := map[string]int{}
 	for i, o := range own {

@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// Node has the facts about the node that pods can read or are configured by.
+// Node holds the node properties that pods can read or that affect their configuration.
 type Node struct {
 	Name          string
 	IPs           []string // the primary address first
@@ -42,10 +42,10 @@ type LimitPolicy struct {
 	// OneProcessOOM kills only the process that ran out of memory, also with cgroup v2
 	// (singleProcessOOMKill).
 	OneProcessOOM bool
-	// NoSeccompDefault runs containers without a seccomp profile in their spec unconfined.
+	// NoSeccompDefault runs containers unconfined if their spec has no seccomp profile.
 	NoSeccompDefault bool
-	// NoCPUQuota lets containers use more than their CPU limit where nobody else needs it: the limit is not
-	// enforced (cpuCFSQuota).
+	// NoCPUQuota disables the enforcement of CPU limits (cpuCFSQuota), so containers can use idle CPU beyond their
+	// limit.
 	NoCPUQuota bool
 }
 
@@ -87,7 +87,7 @@ func resourceValue(pod *v1.Pod, own *v1.Container, ref *v1.ResourceFieldSelector
 			return "", fmt.Errorf("container %s not found", ref.ContainerName)
 		}
 	}
-	// Not a copy of the container: one for each of its variables would take quadratic time.
+	// Avoid copying the container: a copy per variable would take quadratic time.
 	resources := v1.ResourceRequirements{Requests: c.Resources.Requests, Limits: pods.EffectiveLimits(pod, c, allocatable)}
 	return resourcehelper.ExtractContainerResourceValue(ref, &v1.Container{Resources: resources})
 }

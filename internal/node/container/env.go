@@ -16,7 +16,7 @@ import (
 type Sources struct {
 	ConfigMap func(namespace, name string) (*v1.ConfigMap, error)
 	Secret    func(namespace, name string) (*v1.Secret, error)
-	// Services of all namespaces; serviceEnv selects those for the pod.
+	// Services holds the Services of all namespaces; serviceEnv selects those for the pod.
 	Services []*v1.Service
 	// Volume returns the host directory of one of the pod's volumes, for fileKeyRef.
 	Volume func(name string) (string, error)
@@ -31,7 +31,7 @@ type Env struct {
 
 var errEnvTooLarge = fmt.Errorf("the environment exceeds %d bytes, more than a process can be given", expand.MaxExecSize)
 
-// Map returns the variables by name; the caller must not change it.
+// Map returns the variables by name; the caller must not modify it.
 func (e *Env) Map() map[string]string { return e.values }
 
 func (e *Env) set(name, value string) error {
@@ -79,7 +79,7 @@ type envResolver struct {
 	env       *Env
 }
 
-// add defines one variable. Its value may refer to earlier variables and to the service variables, links.
+// add defines one variable. Its value may refer to earlier variables and to the service variables in links.
 func (r *envResolver) add(v *v1.EnvVar, links map[string]string) error {
 	if v.ValueFrom != nil && v.Value == "" {
 		value, found, err := r.value(v.ValueFrom)

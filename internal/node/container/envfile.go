@@ -13,11 +13,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
-// maxEnvFile is how far the file of a fileKeyRef is searched, in bytes. A container has written it.
+// maxEnvFile is the maximum number of bytes read from the file of a fileKeyRef, which is written by a container.
 const maxEnvFile = 8 << 20
 
-// fileKey resolves a fileKeyRef. As in the kubelet, an empty value counts as a missing key, and
-// optional excuses a missing key but not a missing file.
+// fileKey resolves a fileKeyRef. As in the kubelet, an empty value counts as a missing key, and optional tolerates a
+// missing key but not a missing file.
 func (r *envResolver) fileKey(ref *v1.FileKeySelector) (string, bool, error) {
 	dir, err := r.sources.Volume(ref.VolumeName)
 	if err != nil {

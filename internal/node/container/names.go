@@ -27,7 +27,7 @@ const (
 	AnnotationContainerMessage = "dev.proa.container.terminationMessageFile"
 )
 
-// maxHostname is the kernel's limit for host names (64) less one, as upstream.
+// maxHostname is the kernel's limit for host names (64) minus one, as upstream.
 const maxHostname = 63
 
 // Hostname returns the host name of the pod's sandbox.
@@ -76,8 +76,8 @@ func LogLinkName(pod *v1.Pod, containerName, id string) string {
 	return fitFileName("", pod.Name, "_"+pod.Namespace+"_"+containerName+"-"+id+".log")
 }
 
-// LogLinkPattern returns a glob that matches all of the pod's LogLinkNames. For a long name it may
-// also match those of pods whose names begin alike.
+// LogLinkPattern returns a glob that matches all of the pod's LogLinkNames. For a long name it may also match those of
+// pods whose names share a prefix.
 func LogLinkPattern(pod *v1.Pod) string {
 	const neverShortened = 50 // namespace, container name and ID leave room for at least this much
 	name := pod.Name
@@ -87,7 +87,7 @@ func LogLinkPattern(pod *v1.Pod) string {
 	return name + "_" + pod.Namespace + "_*"
 }
 
-// fitFileName joins the three parts, with as much of middle as a file name has room for.
+// fitFileName joins the three parts, truncating middle to fit the file name limit.
 func fitFileName(prefix, middle, suffix string) string {
 	room := max(maxFileName-len(prefix)-len(suffix), 0)
 	return prefix + middle[:min(len(middle), room)] + suffix

@@ -55,15 +55,15 @@ func Resources(pod *v1.Pod, c *v1.Container, node Node) *runtimeapi.LinuxContain
 		r.Unified = map[string]string{}
 	}
 	if node.CgroupV2 && !node.Limits.OneProcessOOM {
-		// The OOM killer ends all processes of the container, since one that lacks some of
-		// them rarely works.
+		// The OOM killer kills all processes of the container, since a container that has lost some of them rarely
+		// works.
 		r.Unified["memory.oom.group"] = "1"
 	}
 	setSwapLimit(r, node, swapLimit(pod, c, node))
 	return r
 }
 
-// effectiveLimits returns the container's limits, completed by those of the pod.
+// effectiveLimits returns the container's limits, falling back to the pod-level limits.
 func effectiveLimits(pod *v1.Pod, c *v1.Container) v1.ResourceList {
 	if pod.Spec.Resources == nil {
 		return c.Resources.Limits
@@ -92,9 +92,8 @@ func setSwapLimit(r *runtimeapi.LinuxContainerResources, node Node, bytes int64)
 	}
 }
 
-// swapLimit returns how much swap the container may use, in bytes: none by default; with
-// LimitedSwap, the part of the node's swap that equals the container's part of the node's memory
-// (KEP-2400).
+// swapLimit returns how much swap the container may use, in bytes: none by default; with LimitedSwap, the fraction of
+// the node's swap that equals the container's fraction of the node's memory (KEP-2400).
 func swapLimit(pod *v1.Pod, c *v1.Container, node Node) int64 {
 	request, limit := c.Resources.Requests.Memory(), c.Resources.Limits.Memory()
 	critical := pod.Spec.Priority != nil && *pod.Spec.Priority >= systemCriticalPods
@@ -136,8 +135,7 @@ func allContainersLimited(pod *v1.Pod, name v1.ResourceName) bool {
 	return true
 }
 
-// shares returns cpu.shares: 1024 for each requested core. Without a request the limit counts as
-// one.
+// shares returns cpu.shares: 1024 for each requested core. Without a request the limit is used.
 func shares(r v1.ResourceRequirements) int64 {
 	cpu, ok := r.Requests[v1.ResourceCPU]
 	if !ok {

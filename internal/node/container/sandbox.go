@@ -5,7 +5,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// SandboxInput has what a sandbox's config needs besides the pod.
+// SandboxInput holds what a sandbox's config needs besides the pod.
 type SandboxInput struct {
 	Attempt      uint32
 	CgroupParent string                    // the pod's cgroup, relative to the root of each controller

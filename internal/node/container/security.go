@@ -30,7 +30,7 @@ type ImageUser struct {
 	Name string
 }
 
-// effectiveSecurityContext returns the container's security context, completed by the pod's.
+// effectiveSecurityContext returns the container's security context, with unset fields taken from the pod's.
 func effectiveSecurityContext(pod *v1.Pod, c *v1.Container) *v1.SecurityContext {
 	out := &v1.SecurityContext{}
 	if c.SecurityContext != nil {

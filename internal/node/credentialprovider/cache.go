@@ -11,7 +11,8 @@ import (
 
 type auths map[string]credentialprovider.AuthConfig
 
-// cache holds the responses of a program. Its lock is held while a program runs, so that pods that start together ask once.
+// cache holds the responses of a plugin. Its lock is held while the plugin runs, so that pods that start concurrently
+// trigger only one call.
 type cache struct {
 	mu      sync.Mutex
 	entries map[string]entry
@@ -25,7 +26,7 @@ type entry struct {
 
 func newCache() *cache { return &cache{entries: map[string]entry{}, now: time.Now} }
 
-// get returns the credentials for an image from a program's earlier response that covers it, or else from ask.
+// get returns the credentials for an image from a cached plugin response that covers it, or else from ask.
 func (c *cache) get(p provider, image reference.Named, ask func() (*credentialprovider.CredentialProviderResponse, error)) (auths, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,8 +19,8 @@ const (
 	configKind    = "CredentialProviderConfig"
 )
 
-// Load reads a CredentialProviderConfig. binDir is the folder of the programs. One that is missing is logged and no error: a
-// cluster that was restored on another machine starts without it.
+// Load reads a CredentialProviderConfig. binDir is the directory of the plugin binaries. A missing binary is only
+// logged, so that a cluster restored on another host can start without it.
 func Load(file, binDir string, log *slog.Logger) (*Providers, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {

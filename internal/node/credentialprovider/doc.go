@@ -1,11 +1,11 @@
-// Package credentialprovider asks programs of the machine for the passwords of image registries, as a stock kubelet does
-// (KEP-2133). Registries of clouds hand out passwords that are valid for hours, which no Secret can hold.
+// Package credentialprovider runs exec plugins on the host to get image registry credentials, as the upstream kubelet
+// does (KEP-2133). Cloud registries issue credentials that expire within hours, so a Secret cannot hold them.
 //
-// In: a CredentialProviderConfig and the folder of the programs; the image that is about to be pulled. Out: credentials by
-// registry.
+// In: a CredentialProviderConfig and the directory of the plugins; the image that is about to be pulled. Out:
+// credentials by registry.
 //
 //	config.go    PURE  file → Providers, with all its errors
-//	provider.go        runs a program: request on standard input, response on standard output
-//	cache.go           keeps responses as long as they say
+//	provider.go        runs a plugin: request on standard input, response on standard output
+//	cache.go           caches responses for the duration that they specify
 //	match.go     PURE  whether a registry's pattern covers an image
 package credentialprovider

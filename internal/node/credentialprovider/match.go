@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Matches reports whether pattern, which is host[:port][/path], covers the repository of an image: the path is a prefix of the
-// repository's, and "*" in the host matches within a part between dots.
+// Matches reports whether pattern, which is host[:port][/path], covers the repository of an image: the path is a prefix
+// of the repository's, and "*" in the host matches within one DNS label.
 func Matches(pattern, repository string) bool {
 	wantHost, wantPath, _ := strings.Cut(pattern, "/")
 	host, rest, _ := strings.Cut(repository, "/")

@@ -19,10 +19,10 @@ import (
 	credentialprovider "k8s.io/kubelet/pkg/apis/credentialprovider/v1"
 )
 
-// timeout bounds a run of a program, like upstream's.
+// timeout bounds a run of a plugin, like upstream's.
 const timeout = time.Minute
 
-// Providers are the programs of a CredentialProviderConfig. They are safe for concurrent use.
+// Providers are the plugins of a CredentialProviderConfig. They are safe for concurrent use.
 type Providers struct {
 	all []provider
 	log *slog.Logger
@@ -34,14 +34,14 @@ type provider struct {
 	cache   *cache
 }
 
-// Credential is a password with the registry that it is for, as in Matches.
+// Credential holds credentials and the registry pattern that they apply to (see Matches).
 type Credential struct {
 	Provider, Registry string
 	Username, Password string
 }
 
-// Credentials asks the programs whose patterns cover the image, and returns what they have for any registry, in the order of the
-// configuration. A program that fails is logged: another one may have the password, or none is needed.
+// Credentials runs the plugins whose patterns match the image and returns their credentials for all registries, in
+// configuration order. A plugin failure is only logged: another plugin may have the credentials, or none may be needed.
 func (p *Providers) Credentials(ctx context.Context, image string) []Credential {
 	named, err := reference.ParseNormalizedNamed(image)
 	if err != nil {
@@ -64,7 +64,7 @@ func (p *Providers) Credentials(ctx context.Context, image string) []Credential 
 	return found
 }
 
-// run starts the program with a request for the image, which upstream names without tag and digest.
+// run executes the plugin with a request for the image. As upstream, the image name has no tag or digest.
 func (p provider) run(ctx context.Context, image string) (*credentialprovider.CredentialProviderResponse, error) {
 	request, err := json.Marshal(credentialprovider.CredentialProviderRequest{
 		TypeMeta: metav1.TypeMeta{APIVersion: p.APIVersion, Kind: "CredentialProviderRequest"}, Image: image,

@@ -8,8 +8,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// InProcess returns a Runtime, which also has Events, for a CRI server in this process. Calls go
-// directly to the server, without serialization.
+// InProcess returns a Runtime, which also implements Events, for a CRI server in this process. Calls go directly to the
+// server, without serialization.
 func InProcess(server runtimeapi.RuntimeServiceServer) Runtime {
 	return &inProcess{server}
 }

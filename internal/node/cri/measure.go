@@ -10,7 +10,7 @@ import (
 // Done is called after every call to the runtime. operation is the name that a kubelet's metrics give it.
 type Done func(operation string, took time.Duration, err error)
 
-// Measure returns the services with done called after each call that waits for an answer.
+// Measure wraps the services so that done is called after each unary call.
 func Measure(r Runtime, i Images, done Done) (Runtime, Images) {
 	runtime := &measuredRuntime{r, done}
 	images := &measuredImages{i, done}

@@ -6,9 +6,9 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Runtime is what the agent asks of a CRI RuntimeService. The methods are those
-// of runtimeapi.RuntimeServiceServer, so a server in this process is one as it
-// stands (InProcess adds the event stream); Dial makes one of a socket.
+// Runtime is the subset of the CRI RuntimeService that the agent uses. Its methods match
+// runtimeapi.RuntimeServiceServer, so an in-process server implements it directly (InProcess adds the event stream).
+// Dial returns an implementation for a socket.
 type Runtime interface {
 	Version(context.Context, *runtimeapi.VersionRequest) (*runtimeapi.VersionResponse, error)
 	Status(context.Context, *runtimeapi.StatusRequest) (*runtimeapi.StatusResponse, error)
@@ -38,11 +38,11 @@ type Runtime interface {
 	UpdateRuntimeConfig(context.Context, *runtimeapi.UpdateRuntimeConfigRequest) (*runtimeapi.UpdateRuntimeConfigResponse, error)
 }
 
-// Events is an optional interface of a Runtime that reports changes of containers at once. Without
-// it the agent lists containers more often.
+// Events is an optional interface of a Runtime that reports container changes immediately. Without it the agent lists
+// containers more often.
 type Events interface {
-	// ContainerEvents calls f for each event, one after the other, until ctx ends or the stream breaks. It
-	// always returns an error.
+	// ContainerEvents calls f for each event, sequentially, until ctx is canceled or the stream breaks. It always
+	// returns an error.
 	ContainerEvents(ctx context.Context, f func(*runtimeapi.ContainerEventResponse)) error
 }
 

@@ -12,8 +12,8 @@ import (
 // maxMessage is the limit of upstream's CRI client. gRPC's default of 4 MiB is too small for a list of many containers.
 const maxMessage = 16 << 20
 
-// Dial returns a client for a CRI socket ("unix:///run/containerd/containerd.sock"). It connects with
-// the first call, and again when the connection breaks.
+// Dial returns a client for a CRI socket ("unix:///run/containerd/containerd.sock"). It connects on the first call and
+// reconnects when the connection breaks.
 func Dial(endpoint string) (*Remote, error) {
 	conn, err := grpc.NewClient(endpoint,
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -41,10 +41,10 @@ var (
 	_ Events  = (*Remote)(nil)
 )
 
-// Close ends the connection.
+// Close closes the connection.
 func (r *Remote) Close() error { return r.conn.Close() }
 
-// ContainerEvents calls f for every event, until ctx ends or the connection breaks. It always returns an error.
+// ContainerEvents calls f for every event, until ctx is canceled or the connection breaks. It always returns an error.
 func (r *Remote) ContainerEvents(ctx context.Context, f func(*runtimeapi.ContainerEventResponse)) error {
 	stream, err := r.runtime.GetContainerEvents(ctx, &runtimeapi.GetEventsRequest{})
 	if err != nil {

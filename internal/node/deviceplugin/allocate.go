@@ -17,8 +17,8 @@ import (
 // Reason is the status reason of a pod that is rejected because it can't get its devices.
 const Reason = "UnexpectedAdmissionError"
 
-// Admit allocates the devices that the pod's containers request. A pod that has devices already
-// keeps them. The text of the error is the status message of the rejected pod.
+// Admit allocates the devices that the pod's containers request. A pod that already has devices keeps them. The text of
+// the error is the status message of the rejected pod.
 func (m *Manager) Admit(ctx context.Context, pod *v1.Pod) error {
 	if !m.requestsDevices(pod) {
 		return nil
@@ -53,8 +53,7 @@ func (m *Manager) requestsDevices(pod *v1.Pod) bool {
 	return false
 }
 
-// releaseEnded frees the devices of other pods that have ended, and reports whether the pod itself
-// has devices.
+// releaseEnded frees the devices of other pods that have terminated, and reports whether the pod itself has devices.
 func (m *Manager) releaseEnded(pod types.UID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -63,9 +62,8 @@ func (m *Manager) releaseEnded(pod types.UID) bool {
 	return has
 }
 
-// allocatePod allocates devices to the containers in the order of their start. The devices of an
-// init container can be used again by the later ones, except those of sidecars, which go on
-// running.
+// allocatePod allocates devices to the containers in start order. The devices of an init container can be reused by
+// later containers, except those of sidecars, which keep running.
 func (m *Manager) allocatePod(ctx context.Context, pod *v1.Pod) (podDevices, error) {
 	out := podDevices{}
 	reusable := map[string]map[string]bool{} // by resource
@@ -96,8 +94,8 @@ func (m *Manager) allocatePod(ctx context.Context, pod *v1.Pod) (podDevices, err
 	return out, nil
 }
 
-// allocate asks the plugin of a resource for n devices. It returns nil if the resource has no
-// plugin. earlier has the devices that the pod has got so far.
+// allocate asks the plugin of a resource for n devices. It returns nil if the resource has no plugin. earlier holds the
+// devices allocated to the pod so far.
 func (m *Manager) allocate(ctx context.Context, earlier podDevices, resource string, n int, reusable map[string]bool) (*allocation, error) {
 	m.mu.Lock()
 	p := m.plugins[resource]

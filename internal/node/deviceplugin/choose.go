@@ -8,13 +8,12 @@ import (
 
 // candidates are the devices that a container may get.
 type candidates struct {
-	// reusable devices belong to init containers of the same pod that have ended by then. They are
-	// taken first.
+	// reusable devices belong to init containers of the same pod that have exited by then. They are taken first.
 	reusable []string
 	free     []string
 }
 
-// newCandidates returns the healthy devices that are free or reusable. used has those of all pods.
+// newCandidates returns the healthy devices that are free or reusable. used holds the devices allocated to any pod.
 func newCandidates(devices map[string]bool, reusable, used map[string]bool) candidates {
 	var c candidates
 	for _, id := range slices.Sorted(maps.Keys(devices)) {
@@ -29,7 +28,7 @@ func newCandidates(devices map[string]bool, reusable, used map[string]bool) cand
 	return c
 }
 
-// choose returns n devices: the ones that the plugin prefers if they are candidates.
+// choose returns n devices, favoring the candidates that the plugin prefers.
 func (c candidates) choose(resource string, n int, preferred []string) ([]string, error) {
 	all := slices.Concat(c.reusable, c.free)
 	if len(all) < n {

@@ -11,8 +11,8 @@ import (
 	pb "k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1"
 )
 
-// AddDevices adds to the container's config what the plugins want it to have for the devices that
-// Admit allocated to it.
+// AddDevices adds to the container's config the settings that the plugins returned for the devices that Admit allocated
+// to it.
 func (m *Manager) AddDevices(ctx context.Context, pod types.UID, config *runtimeapi.ContainerConfig) error {
 	m.mu.Lock()
 	allocations := m.pods[pod][config.GetMetadata().GetName()]
@@ -27,7 +27,7 @@ func (m *Manager) AddDevices(ctx context.Context, pod types.UID, config *runtime
 	return nil
 }
 
-// addTo adds the plugin's part to a container. What the pod itself sets has precedence.
+// addTo adds the plugin's settings to a container config. The pod's own settings take precedence.
 func (a *allocation) addTo(c *runtimeapi.ContainerConfig) {
 	for _, env := range a.Env {
 		if !slices.ContainsFunc(c.Envs, func(has *runtimeapi.KeyValue) bool { return has.Key == env.Key }) {

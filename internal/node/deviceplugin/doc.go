@@ -1,10 +1,10 @@
 // Package deviceplugin implements the node's side of the device plugin API
-// (k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1). Device plugins are programs that offer devices of
-// the machine as extended resources; pods request them by their limits.
+// (k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1). Device plugins are processes that advertise host devices as extended
+// resources; pods request them in their limits.
 //
 //	plugin ──Register──▶ kubelet.sock ─▶ ListAndWatch ─▶ capacity and allocatable of the node
 //	pod is admitted ─▶ choose devices ─▶ Allocate ─▶ environment, mounts and devices of its containers
 //
-// Allocations are kept in a file, because containers outlive the agent. Devices are free again once
-// their pod has ended. Messages are those of the kubelet.
+// Allocations are kept in a file, because containers outlive the agent. Devices are free again once their pod has
+// terminated. Messages are those of the kubelet.
 package deviceplugin

@@ -30,7 +30,7 @@ const Socket = "kubelet.sock"
 // upstream. They are not allocatable.
 const stoppedCapacityPeriod = 5 * time.Minute
 
-// Config has the dependencies and settings of a Manager.
+// Config holds the dependencies and settings of a Manager.
 type Config struct {
 	Dir   string // directory of the registration socket and of the plugins' sockets
 	State string // file that allocations are kept in
@@ -51,7 +51,7 @@ type Manager struct {
 	admission sync.Mutex // held while a pod is admitted, so that no two get the same device
 
 	mu      sync.Mutex
-	ctx     context.Context // of Run; nil before
+	ctx     context.Context // Run's context; nil until Run is called
 	plugins map[string]*plugin
 	pods    map[types.UID]podDevices
 }
@@ -68,7 +68,7 @@ func New(cfg Config) (*Manager, error) {
 	return m, m.load()
 }
 
-// Run serves registrations until ctx ends.
+// Run serves registrations until ctx is canceled.
 func (m *Manager) Run(ctx context.Context) error {
 	m.mu.Lock()
 	m.ctx = ctx
@@ -97,8 +97,8 @@ func (m *Manager) Run(ctx context.Context) error {
 	return nil
 }
 
-// listen creates the registration socket. It removes all old sockets first, by which running
-// plugins notice that they must register again.
+// listen creates the registration socket. It removes all old sockets first, which signals running plugins to register
+// again.
 func (m *Manager) listen() (net.Listener, error) {
 	if err := os.MkdirAll(m.cfg.Dir, 0o750); err != nil {
 		return nil, err
@@ -199,7 +199,7 @@ func (m *Manager) removeCapacityLater(p *plugin) {
 	})
 }
 
-// publish runs the steps that pass on a change of a resource's devices. A panic skips its step until the next change.
+// publish runs the steps that propagate a change of a resource's devices. A panic skips its step until the next change.
 func (m *Manager) publish(name string, steps ...func()) {
 	for _, step := range steps {
 		contain.Do("deviceplugin", name, step)

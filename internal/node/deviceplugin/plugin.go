@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/node/plugins"
 )
 
-// callTimeout limits each call of a plugin, except ListAndWatch.
+// callTimeout is the timeout of each call to a plugin, except ListAndWatch.
 const callTimeout = pb.KubeletPreStartContainerRPCTimeoutInSecs * time.Second
 
 // plugin is a device plugin that has registered, in this run or in an earlier one.
@@ -29,7 +29,7 @@ type plugin struct {
 	err     error
 }
 
-// stop ends watch and all calls.
+// stop cancels watch and all calls.
 func (p *plugin) stop() {
 	if p.cancel != nil {
 		p.cancel()
@@ -50,8 +50,8 @@ func (p *plugin) client() (pb.DevicePluginClient, error) {
 	return pb.NewDevicePluginClient(p.conn), nil
 }
 
-// watch calls changed with the plugin's devices whenever it reports them, until ctx ends or the
-// plugin stops. It always returns an error.
+// watch calls changed with the plugin's devices whenever it reports them, until ctx is canceled or the plugin stops. It
+// always returns an error.
 func (p *plugin) watch(ctx context.Context, changed func(map[string]bool)) error {
 	client, err := p.client()
 	if err != nil {

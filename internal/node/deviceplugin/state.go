@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// podDevices has the allocations of a pod by container and resource.
+// podDevices holds the allocations of a pod by container and resource.
 type podDevices map[string]map[string]*allocation
 
 // devices returns the IDs of all devices of a resource that the pod has.
@@ -29,8 +29,8 @@ func (p podDevices) devices(resource string) map[string]bool {
 	return out
 }
 
-// allocation has the devices of one resource that a container got, and what the plugin adds to the
-// container for them.
+// allocation holds the devices of one resource allocated to a container, and the container settings that the plugin
+// returned for them.
 type allocation struct {
 	Devices     []string                `json:"devices"`
 	Env         []*runtimeapi.KeyValue  `json:"env,omitempty"`
@@ -57,14 +57,14 @@ func newAllocation(ids []string, r *pb.ContainerAllocateResponse) *allocation {
 	return a
 }
 
-// state is the content of the file.
+// state is the content of the state file.
 type state struct {
 	// Resources has the IDs of all devices by resource.
 	Resources map[string][]string      `json:"resources"`
 	Pods      map[types.UID]podDevices `json:"pods"`
 }
 
-// load reads the file. Devices are unhealthy until their plugin has registered again.
+// load reads the state file. Devices are unhealthy until their plugin has registered again.
 func (m *Manager) load() error {
 	var s state
 	if err := atomicfile.ReadJSON(m.cfg.State, &s); err != nil {
@@ -83,8 +83,8 @@ func (m *Manager) load() error {
 	return nil
 }
 
-// save writes the file. An error is only logged, since the containers have their devices all the same
-// and the next change is saved again.
+// save writes the state file. An error is only logged, since the containers have their devices regardless and the next
+// change is saved again.
 func (m *Manager) save() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -18,7 +18,7 @@ type claim struct {
 	Name      string      `json:"name"`
 	UID       types.UID   `json:"uid"`
 	Pods      []types.UID `json:"pods"`
-	// Allocated has what the scheduler has allocated, as driver/pool/device.
+	// Allocated lists the devices that the scheduler has allocated, as driver/pool/device.
 	Allocated []string `json:"allocated"`
 	// Drivers has the claim's devices by driver. They are known once they are prepared.
 	Drivers  map[string][]device `json:"drivers"`
@@ -29,7 +29,7 @@ type claim struct {
 
 // device is a prepared device.
 type device struct {
-	Requests []string `json:"requests,omitempty"` // of the claim that it is for; none: for all
+	Requests []string `json:"requests,omitempty"` // the claim's requests that it serves; empty means all
 	Pool     string   `json:"pool"`
 	Name     string   `json:"name"`
 	ShareID  *string  `json:"shareID,omitempty"`
@@ -41,11 +41,11 @@ func (c *claim) key() string { return c.Namespace + "/" + c.Name }
 // podClaim refers to a claim of a pod.
 type podClaim struct {
 	name      string
-	generated bool // for the pod: it must be the pod's own
+	generated bool // generated for the pod, which must own it
 }
 
-// claimsOf returns the claims of a pod, also the one that the scheduler has created for extended
-// resources. Those that the pod turned out not to need are left out.
+// claimsOf returns the claims of a pod, including the one that the scheduler has created for extended resources. Those
+// that the pod turned out not to need are left out.
 func claimsOf(pod *v1.Pod) ([]podClaim, error) {
 	var out []podClaim
 	for i := range pod.Spec.ResourceClaims {
@@ -84,8 +84,8 @@ func newClaim(pod *v1.Pod, ref podClaim, c *resourceapi.ResourceClaim) (*claim, 
 	return out, nil
 }
 
-// conflict returns why a pod can't use its claim while c, which has the same name, is still prepared.
-// That is so if the pod that c was prepared for was deleted by force and has not ended yet.
+// conflict returns why a pod can't use its claim while c, which has the same name, is still prepared. This happens if
+// the pod that c was prepared for was force-deleted and has not terminated yet.
 func (c *claim) conflict(now *claim) error {
 	switch {
 	case c.UID != now.UID:

@@ -4,7 +4,7 @@
 //	package plugins finds a driver ─▶ Register
 //	Prepare:    claims of the pod ─▶ allocated, reserved for it? ─▶ NodePrepareResources ─▶ CDI devices
 //	AddDevices: CDI devices of the claims, or single requests, that a container uses
-//	Unprepare:  NodeUnprepareResources, when no pod of the node has the claim any more
+//	Unprepare:  NodeUnprepareResources, when no pod of the node has the claim anymore
 //
 //	claim.go      PURE: which claims a pod has, which devices a container gets
 //	prepare.go    Prepare, AddDevices and Unprepare

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/node/plugins"
 )
 
-// callTimeout limits each call of a driver, as upstream.
+// callTimeout is the timeout of each call to a driver, as upstream.
 const callTimeout = 45 * time.Second
 
 // client is the part of a driver's API that this package uses, in its newest version.
@@ -55,7 +55,7 @@ func connect(p plugins.Plugin) (*driver, error) {
 	return d, nil
 }
 
-// watch keeps the connection open and calls changed when it is made or lost, until ctx ends.
+// watch keeps the connection open and calls changed when it is made or lost, until ctx is canceled.
 func (d *driver) watch(ctx context.Context, changed func(connected bool)) {
 	for {
 		state := d.conn.GetState()
@@ -102,12 +102,12 @@ func (d *driver) unprepare(ctx context.Context, claims []*pb.Claim) error {
 	return checkAnswer("NodeUnprepareResources", claims, answer.GetClaims())
 }
 
-// callError returns the driver's own words with the name of the call, which a gRPC error would hide.
+// callError returns the driver's error message prefixed with the name of the call, which a gRPC error would hide.
 func callError(call string, err error) error {
 	return fmt.Errorf("%s: %s", call, status.Convert(err).Message())
 }
 
-// checkAnswer returns the first error about a claim, also if the driver has left one out.
+// checkAnswer returns the first per-claim error in a response. A claim missing from the response is an error too.
 func checkAnswer[T interface{ GetError() string }](call string, claims []*pb.Claim, answer map[string]T) error {
 	missing := 0
 	for _, c := range claims {

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/node/plugins"
 )
 
-// component names this package in contained panics. Their object is the driver.
+// component is the name under which this package's recovered panics are reported. Their object is the driver.
 const component = "dra"
 
 var _ plugins.Handler = (*Manager)(nil)
@@ -71,8 +71,8 @@ func (m *Manager) remove(d *driver) {
 	m.updateLost(d.Name)
 }
 
-// driver returns the newest instance of a driver, of those that are connected if there is one. If
-// there is none, the pod is tried again as soon as one registers.
+// driver returns the newest instance of a driver, preferring connected ones. If there is no instance, the pod is
+// retried as soon as one registers.
 func (m *Manager) driver(name string, pod types.UID) (*driver, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -91,7 +91,7 @@ func (m *Manager) driver(name string, pod types.UID) (*driver, error) {
 	return all[len(all)-1], nil
 }
 
-// updateLost notes since when no instance of a driver is connected. The caller holds m.mu.
+// updateLost records when a driver lost its last connected instance. The caller holds m.mu.
 func (m *Manager) updateLost(name string) {
 	if slices.ContainsFunc(m.drivers[name], func(d *driver) bool { return d.connected }) {
 		delete(m.lost, name)

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// healthTimeout is how long a report about a device counts if it does not say that itself.
+	// healthTimeout is how long a device health report is valid if it does not specify a timeout.
 	healthTimeout = 30 * time.Second
 	// healthRetry is the time between two attempts to watch the health of a driver's devices.
 	healthRetry = 5 * time.Second
 )
 
-// deviceID is the place of a device in the pools of its driver.
+// deviceID identifies a device within the pools of its driver.
 type deviceID struct{ pool, name string }
 
 // deviceHealth is what a driver has reported about a device.
@@ -67,7 +67,7 @@ func newHealthClient(conn *grpc.ClientConn, services []string) healthClient {
 	return nil
 }
 
-// watchHealth takes the driver's reports until ctx ends.
+// watchHealth receives the driver's health reports until ctx is canceled.
 func (m *Manager) watchHealth(ctx context.Context, d *driver) {
 	for ctx.Err() == nil {
 		stream, err := d.health.NodeWatchResources(ctx, &healthapi.NodeWatchResourcesRequest{})
@@ -87,7 +87,7 @@ func (m *Manager) watchHealth(ctx context.Context, d *driver) {
 	}
 }
 
-// takeHealth takes a report, which may leave out devices.
+// takeHealth applies a health report, which may omit devices.
 func (m *Manager) takeHealth(d *driver, report *healthapi.NodeWatchResourcesResponse) {
 	changed := m.storeHealth(d, report)
 	m.wakeUp() // there may be an earlier time at which a report expires
@@ -109,7 +109,7 @@ func (m *Manager) storeHealth(d *driver, report *healthapi.NodeWatchResourcesRes
 	return changed
 }
 
-// expireHealth forgets reports that no longer count, and returns the time until the next one expires.
+// expireHealth drops expired reports, and returns the time until the next one expires.
 func (m *Manager) expireHealth() time.Duration {
 	next := time.Hour
 	var changed []string
@@ -133,7 +133,7 @@ func (m *Manager) expireHealth() time.Duration {
 	return next
 }
 
-// healthChanged has the pods that use devices of the driver report their status again.
+// healthChanged makes the pods that use devices of the driver report their status again.
 func (m *Manager) healthChanged(driver string) {
 	m.mu.Lock()
 	var pods []types.UID

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/node/execute"
 )
 
-// Config has the dependencies and settings of a Manager.
+// Config holds the dependencies and settings of a Manager.
 type Config struct {
 	Node   string // name of this node
 	State  string // file that prepared claims are kept in
@@ -23,7 +23,7 @@ type Config struct {
 	Retry func(types.UID)
 	// HealthChanged is called with pods when the health of their devices may have changed.
 	HealthChanged func(types.UID)
-	// SliceRetention is how long the ResourceSlices of a driver that is gone stay; default 30 seconds.
+	// SliceRetention is how long the ResourceSlices of a driver that is gone are kept. The default is 30 seconds.
 	SliceRetention time.Duration
 	Log            *slog.Logger // default slog.Default
 }
@@ -40,7 +40,7 @@ type Manager struct {
 	claims  map[string]*claim      // by namespace/name
 	drivers map[string][]*driver   // by name, the newest instance last
 	waiting map[string][]types.UID // pods that wait for a driver to register
-	lost    map[string]time.Time   // drivers without a connection: when their ResourceSlices are deleted; zero: they are
+	lost    map[string]time.Time   // drivers without a connection: when their ResourceSlices are deleted; zero once deleted
 }
 
 var _ execute.Claims = (*Manager)(nil)
@@ -63,9 +63,8 @@ func New(cfg Config) (*Manager, error) {
 	return m, m.load()
 }
 
-// Run deletes the ResourceSlices of drivers that have been gone for Config.SliceRetention, also of
-// those that went while the agent was down, and forgets outdated reports about devices, until ctx
-// ends.
+// Run deletes the ResourceSlices of drivers that have been gone for Config.SliceRetention, including drivers that
+// disappeared while the agent was down, and drops expired health reports, until ctx is canceled.
 func (m *Manager) Run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -87,7 +86,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 }
 
-// wakeUp makes Run look at what it waits for.
+// wakeUp makes Run re-evaluate its pending work.
 func (m *Manager) wakeUp() {
 	select {
 	case m.wake <- struct{}{}:

@@ -13,8 +13,8 @@ import (
 	pb "k8s.io/kubelet/pkg/apis/dra/v1"
 )
 
-// Prepare has the drivers prepare all claims of the pod, also those that no container uses. It asks
-// neither the API server nor a driver if they have done so since the machine was booted.
+// Prepare asks the drivers to prepare all claims of the pod, including those that no container uses. It calls neither
+// the API server nor a driver if the claims were already prepared since the host booted.
 func (m *Manager) Prepare(ctx context.Context, pod *v1.Pod) error {
 	refs, err := claimsOf(pod)
 	if err != nil || m.isPrepared(pod, refs) {
@@ -32,7 +32,7 @@ func (m *Manager) Prepare(ctx context.Context, pod *v1.Pod) error {
 		}
 		claims = append(claims, c)
 	}
-	// A pod whose driver is missing can be deleted without it, since nothing is recorded before.
+	// Resolve the drivers before recording anything, so that a pod whose driver is missing can still be deleted.
 	drivers := map[string]*driver{}
 	for _, c := range claims {
 		for name := range c.Drivers {
@@ -146,7 +146,7 @@ func (m *Manager) eachDevice(pod *v1.Pod, c *v1.Container, yield func(u use, dri
 	return nil
 }
 
-// Unprepare has the drivers release the claims that no other pod uses.
+// Unprepare asks the drivers to release the claims that no other pod uses.
 func (m *Manager) Unprepare(ctx context.Context, pod types.UID) error {
 	released, found := m.beginRelease(pod)
 	if !found {

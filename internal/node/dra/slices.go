@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 )
 
-// Times about the ResourceSlices of drivers that are gone.
+// Timing of the cleanup of ResourceSlices whose driver is gone.
 const (
 	// sliceRetention is long enough for a driver to be replaced and, as upstream, short enough that
 	// few pods are scheduled to devices that nothing can prepare.
@@ -17,8 +17,7 @@ const (
 	retryInterval  = 5 * time.Second
 )
 
-// findSlices notes the drivers that have ResourceSlices from an earlier run of the agent. They may
-// register again.
+// findSlices records the drivers that have ResourceSlices from an earlier run of the agent. They may register again.
 func (m *Manager) findSlices(ctx context.Context) (done bool) {
 	found, err := m.cfg.Client.ResourceV1().ResourceSlices().List(ctx, m.slicesOf(""))
 	if err != nil {

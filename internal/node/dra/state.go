@@ -11,10 +11,9 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// state is the content of the file.
+// state is the content of the state file.
 type state struct {
-	// Boot is the boot of the machine that the claims were prepared in. What drivers have set up does
-	// not outlive it.
+	// Boot identifies the host boot in which the claims were prepared. What drivers set up does not survive a reboot.
 	Boot   string   `json:"boot"`
 	Claims []*claim `json:"claims"`
 }
@@ -24,7 +23,7 @@ func readBootID() string {
 	return strings.TrimSpace(string(id))
 }
 
-// load reads the file.
+// load reads the state file.
 func (m *Manager) load() error {
 	var s state
 	if err := atomicfile.ReadJSON(m.cfg.State, &s); err != nil {
@@ -37,7 +36,7 @@ func (m *Manager) load() error {
 	return nil
 }
 
-// save writes the file. The caller holds m.mu.
+// save writes the state file. The caller holds m.mu.
 func (m *Manager) save() error {
 	s := state{Boot: m.boot, Claims: []*claim{}}
 	for _, key := range slices.Sorted(maps.Keys(m.claims)) {

@@ -25,7 +25,8 @@ type Recorder struct {
 	recorder record.EventRecorder
 }
 
-// New returns a recorder that sends events to the API server until ctx ends. create may be nil; see eventsink.New.
+// New returns a recorder that sends events to the API server until ctx is canceled. create may be nil; see
+// eventsink.New.
 func New(ctx context.Context, client kubernetes.Interface, create eventsink.Create, nodeName string) *Recorder {
 	events := eventsink.New(ctx, client.CoreV1(), create)
 	return &Recorder{events.NewRecorder(scheme.Scheme, v1.EventSource{Component: component, Host: nodeName})}
@@ -48,8 +49,8 @@ func Reference(pod *v1.Pod, container string) *v1.ObjectReference {
 	}
 }
 
-// NodeReference returns the involved object of an event about the node of a name. The UID, by which clients match events to objects, is
-// missing while the node is not registered; node is nil then.
+// NodeReference returns the involved object of an event about the named node. The UID, by which clients match events to
+// objects, is missing while the node is not registered; node is nil then.
 func NodeReference(name string, node *v1.Node) *v1.ObjectReference {
 	ref := &v1.ObjectReference{Kind: "Node", APIVersion: "v1", Name: name}
 	if node != nil {

@@ -12,11 +12,11 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// Reason of evicted and refused pods.
+// Reason is the status reason of evicted and rejected pods.
 const Reason = "Evicted"
 
-// Refuse returns why a node under pressure does not admit a pod, or "" if it does. While only
-// memory is short, it admits pods that have requests, and those that tolerate the taint.
+// Refuse returns why a node under pressure does not admit a pod, or "" if it does. Under memory pressure alone, it
+// admits pods that have requests, and those that tolerate the taint.
 func Refuse(pressure map[v1.NodeConditionType]bool, pod *v1.Pod) string {
 	var conditions []v1.NodeConditionType
 	for c, on := range pressure {

@@ -19,38 +19,38 @@ import (
 // hardEvictionGrace is the grace period of a pod that is evicted at a hard threshold.
 const hardEvictionGrace = time.Second
 
-// Input of Decide.
+// Input is the input of Decide.
 type Input struct {
 	Now        time.Time
 	Memory     Memory
 	Thresholds []Threshold
 	Signals    map[Signal]Observation
-	// Pods are the running ones. Measured says that their usage is known: without that, none is evicted.
+	// Pods are the running pods. Measured is true if their usage is known; otherwise no pod is evicted.
 	Pods     []Pod
 	Measured bool
 	// Transition is how long a condition stays true after its signal was last below its threshold.
 	Transition time.Duration
 	// MaxSoftGrace limits the grace period of a pod that is evicted at a soft threshold.
 	MaxSoftGrace time.Duration
-	// Reclaimed says that unused images and dead containers have just been removed.
+	// Reclaimed is true if unused images and dead containers have just been removed.
 	Reclaimed bool
 }
 
-// Output of Decide.
+// Output is the result of Decide.
 type Output struct {
 	Memory     Memory
 	Conditions map[v1.NodeConditionType]bool
-	// Measure asks for the pods' usage, Reclaim for the removal of unused images and dead containers. Then Decide is to be called
-	// again.
+	// Measure asks for the pods' usage, Reclaim for the removal of unused images and dead containers. The caller must
+	// then call Decide again.
 	Measure, Reclaim bool
 	Evict            []Eviction
-	// Resource is what the node is short of; empty if nothing.
+	// Resource is the starved resource, or empty if there is none.
 	Resource v1.ResourceName
 }
 
-// Eviction ends a pod. Its status gets phase Failed, reason "Evicted" and the message.
+// Eviction describes the eviction of a pod. Its status gets phase Failed, reason "Evicted" and the message.
 type Eviction struct {
-	// Signal is what the node is short of; empty if the pod used more disk than it may.
+	// Signal is the signal that triggered the eviction, or empty if the pod exceeded its own storage limits.
 	Signal  Signal
 	UID     types.UID
 	Grace   time.Duration
@@ -59,12 +59,13 @@ type Eviction struct {
 	Annotations map[string]string
 }
 
-// signalOrder says which signal is dealt with first: without memory processes are killed at once, disks fill slowly.
+// signalOrder ranks the signals by urgency: memory exhaustion kills processes immediately, while disks fill slowly.
 var signalOrder = map[Signal]int{
 	MemoryAvailable: 0, AllocatableMemoryAvailable: 0, PIDAvailable: 1, NodeFSAvailable: 2, NodeFSInodesFree: 3, ImageFSAvailable: 4, ImageFSInodesFree: 5,
 }
 
-// Decide says what is to be done about the signals. It evicts one pod at most for a threshold, and every pod that is over its own limits.
+// Decide returns the actions to take for the signals. It evicts at most one pod for a threshold, and every pod that
+// exceeds its own limits.
 func Decide(in Input) Output {
 	due, conditions, memory := applyThresholds(&in)
 	out := Output{Memory: memory, Conditions: conditions}
@@ -124,7 +125,7 @@ func evictFor(in *Input, t *Threshold) []Eviction {
 	return nil
 }
 
-// explain returns the message and the annotations of an eviction in upstream's words, which users search for.
+// explain returns the message and the annotations of an eviction in upstream's wording, which users search for.
 func explain(p *Pod, t *Threshold, o Observation) (string, map[string]string) {
 	name := signalResource[t.Signal]
 	annotations := map[string]string{"starved_resource": string(name)}

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// overLimit returns a message that says which of its own local-storage limits the pod exceeds, or "".
+// overLimit returns a message naming the local-storage limit that the pod exceeds, or "".
 func overLimit(p *Pod) string {
 	for i := range p.Spec.Volumes {
 		vol := &p.Spec.Volumes[i]

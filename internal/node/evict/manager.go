@@ -17,23 +17,23 @@ import (
 const (
 	// interval is how often the signals are read, and the usage of pods that have local-storage limits.
 	interval = 10 * time.Second
-	// stopSlack is how long after its grace period an evicted pod may delay the next eviction.
+	// stopSlack is how long past its grace period an evicted pod may delay the next eviction.
 	stopSlack = 30 * time.Second
 	// defaultTransition is upstream's default of evictionPressureTransitionPeriod.
 	defaultTransition = 5 * time.Minute
 )
 
-// Config of a Manager.
+// Config configures a Manager.
 type Config struct {
 	// Node returns the node's own stats, which is cheap. Summary also measures the pods.
 	Node    func(context.Context) (*statsapi.NodeStats, error)
 	Summary func(context.Context) (*statsapi.Summary, error)
-	// PodsMemory returns the memory limit of all pods together and what is left of it. It returns
-	// false if there is no limit. It may be nil.
+	// PodsMemory returns the combined memory limit of all pods and how much of it is available. It returns false if
+	// there is no limit. It may be nil.
 	PodsMemory func() (Observation, bool)
-	// Pods are the pods of the node.
+	// Pods returns the pods of the node.
 	Pods func() []*v1.Pod
-	// Evict ends a pod, which then has failed.
+	// Evict terminates a pod and marks it as failed.
 	Evict func(*v1.Pod, Eviction)
 	// Reclaim removes unused images and dead containers. May be nil.
 	Reclaim func(context.Context) error
@@ -42,7 +42,7 @@ type Config struct {
 	// Event records an event on the node ("EvictionThresholdMet"). May be nil.
 	Event func(reason, message string)
 
-	// Thresholds: nil stands for the default ones.
+	// Thresholds are the eviction thresholds. If nil, the defaults apply.
 	Thresholds   []Threshold
 	Transition   time.Duration
 	MaxSoftGrace time.Duration
@@ -57,7 +57,7 @@ type Manager struct {
 	evicted  map[types.UID]time.Time // evicted pods that are still stopping, and until when they delay further evictions
 }
 
-// New makes a Manager.
+// New returns a Manager.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Node == nil || cfg.Summary == nil || cfg.Pods == nil || cfg.Evict == nil || cfg.Pressure == nil {
 		return nil, errors.New("eviction: Node, Summary, Pods, Evict and Pressure are needed")
@@ -75,7 +75,7 @@ func New(cfg Config) (*Manager, error) {
 	return &Manager{cfg: cfg, evicted: map[types.UID]time.Time{}}, nil
 }
 
-// Run watches until ctx ends.
+// Run monitors the node until ctx is canceled.
 func (m *Manager) Run(ctx context.Context) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -151,8 +151,8 @@ func (m *Manager) candidates() []*v1.Pod {
 	return slices.DeleteFunc(slices.Clone(m.cfg.Pods()), func(p *v1.Pod) bool { return terminal(p) || !m.evicted[p.UID].IsZero() })
 }
 
-// awaitsEvicted reports whether an evicted pod is still stopping. The signals do not show yet what
-// it frees, so another eviction could be needless.
+// awaitsEvicted reports whether an evicted pod is still stopping. The signals do not yet reflect what it frees, so
+// another eviction could be unnecessary.
 func (m *Manager) awaitsEvicted(now time.Time) (waiting bool) {
 	all := m.cfg.Pods()
 	for uid, until := range m.evicted {

@@ -13,18 +13,18 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// Options are the thresholds as a KubeletConfiguration has them: {"memory.available":
-// "100Mi"}, {"nodefs.available": "10%"}, grace periods as durations.
+// Options are the thresholds in KubeletConfiguration format: {"memory.available": "100Mi"}, {"nodefs.available":
+// "10%"}, grace periods as durations.
 type Options struct {
 	Hard, Soft, SoftGrace, MinReclaim map[string]string
 	// KeepDefaults keeps the default hard thresholds of signals that Hard leaves out.
 	// Otherwise a Hard that is not empty replaces them all.
 	KeepDefaults bool
-	// SeparateImageFS says that images are on a file system of their own.
+	// SeparateImageFS is true if images are on a dedicated file system.
 	SeparateImageFS bool
 }
 
-// Parse returns the thresholds, or every mistake.
+// Parse returns the thresholds, or all validation errors.
 func Parse(w Options) ([]Threshold, field.ErrorList) {
 	var errs field.ErrorList
 	var out []Threshold
@@ -68,7 +68,7 @@ func orEmptyMap(m map[string]string) map[string]string {
 	return m
 }
 
-// parseThreshold returns nil without an error for a threshold of 0% or 100%, which is switched off.
+// parseThreshold returns nil without an error for a threshold of 0% or 100%, which is disabled.
 func parseThreshold(at *field.Path, name, text string) (*Threshold, field.ErrorList) {
 	if _, known := signalResource[Signal(name)]; !known {
 		return nil, field.ErrorList{field.NotSupported(at, name, slices.Sorted(maps.Keys(signalResource)))}

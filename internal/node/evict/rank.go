@@ -20,7 +20,7 @@ type Pod struct {
 type Usage struct {
 	Memory, Disk, Inodes, Processes int64
 	Containers                      map[string]ContainerUsage
-	// Volumes are bytes by the names of volumes.
+	// Volumes maps volume names to their usage in bytes.
 	Volumes map[string]int64
 }
 

@@ -23,12 +23,12 @@ const (
 	// AllocatableMemoryAvailable is what is left below the limit of all pods together. It is not
 	// configured: it has the hard threshold of MemoryAvailable.
 	AllocatableMemoryAvailable Signal = "allocatableMemory.available"
-	// Of the file system that images lie on.
+	// Signals of the image file system.
 	ImageFSAvailable  Signal = "imagefs.available"
 	ImageFSInodesFree Signal = "imagefs.inodesFree"
 )
 
-// Observation is how much of a resource there is and is left, in bytes or a number.
+// Observation is the capacity and the available amount of a resource, in bytes or as a count.
 type Observation struct {
 	Capacity, Available int64
 }
@@ -47,14 +47,14 @@ func (a *Amount) Of(capacity int64) int64 {
 	return saturate.Value(a.Quantity)
 }
 
-// Threshold says when too little of a resource is left.
+// Threshold defines when a resource is too low.
 type Threshold struct {
 	Signal Signal
-	// Amount is the least that must be left.
+	// Amount is the minimum that must remain available.
 	Amount
 	// Grace is how long the signal must stay below the threshold before pods are evicted; 0 for a hard threshold.
 	Grace time.Duration
-	// MinReclaim is what must be left beyond the threshold before it counts as no longer met.
+	// MinReclaim is how much must be available above the threshold before it counts as no longer met.
 	MinReclaim Amount
 }
 
@@ -84,7 +84,8 @@ func withAllocatable(thresholds []Threshold) []Threshold {
 	return all
 }
 
-// isMet reports whether too little is left. A threshold that was met before stays met until MinReclaim is left beyond it.
+// isMet reports whether the resource is below the threshold. A threshold that was met before stays met until MinReclaim
+// is available above it.
 func (t *Threshold) isMet(o Observation, before bool) bool {
 	limit := t.Of(o.Capacity)
 	if before {
@@ -115,9 +116,9 @@ var signalCondition = map[Signal]v1.NodeConditionType{
 	PIDAvailable:               v1.NodePIDPressure,
 }
 
-// Memory is what Decide must know of earlier calls. It begins as the zero value.
+// Memory is the state that Decide carries between calls. The zero value is the initial state.
 type Memory struct {
-	// MetSince is since when a threshold (by its index in the list) is met without a break.
+	// MetSince maps the index of a threshold to the time since which it has been met continuously.
 	MetSince map[int]time.Time
 	// LastSeen is when a signal of the condition was last below its threshold.
 	LastSeen map[v1.NodeConditionType]time.Time

@@ -58,8 +58,8 @@ type credential struct {
 	auth     *runtimeapi.AuthConfig
 }
 
-// keys identify what a pod has by its pull secrets: the password, and the Secret, whose password may change. What all pods of
-// the node have has none.
+// keys identifies a credential from a pull secret in two ways: by its password, and by its Secret, whose password may
+// change. Node-wide credentials have no keys.
 func (c credential) keys() []string {
 	if c.secret == "" {
 		return nil

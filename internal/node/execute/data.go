@@ -7,8 +7,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// removeData removes the pod's data folder and logs. It fails if something is still mounted there:
-// removing would delete the mounted data.
+// removeData removes the pod's data directory and logs. It fails if something is still mounted there: removing would
+// delete the mounted data.
 func (e *Executor) removeData(r Request) error {
 	if err := tree.Remove(e.podDir(r.Pod)); err != nil {
 		return fmt.Errorf("remove pod directory: %w", err)

@@ -1,6 +1,5 @@
-// Package execute carries out the actions that package podlife requests. It makes no
-// decisions: a failure is returned as an Outcome with the reason that the container's
-// status shows.
+// Package execute performs the actions that package podlife requests. It makes no decisions: a failure is returned as
+// an Outcome with the reason that the container's status shows.
 //
 //	execute.go   dispatch of actions
 //	resize.go    ResizePod, EnsureCgroup

@@ -36,25 +36,25 @@ type Cgroups interface {
 type Objects interface {
 	ConfigMap(ctx context.Context, namespace, name string) (*v1.ConfigMap, error)
 	Secret(ctx context.Context, namespace, name string) (*v1.Secret, error)
-	// Services returns those of all namespaces, and an error while they are not known yet.
+	// Services returns the Services of all namespaces, and an error while they are not known yet.
 	Services(ctx context.Context) ([]*v1.Service, error)
 	// RuntimeHandler returns the handler of a RuntimeClass; "" is the default one.
 	RuntimeHandler(ctx context.Context, class string) (string, error)
 }
 
-// CredentialProviders returns passwords for the registry of an image; *credentialprovider.Providers implements it.
+// CredentialProviders returns credentials for the registry of an image; *credentialprovider.Providers implements it.
 type CredentialProviders interface {
 	Credentials(ctx context.Context, image string) []credentialprovider.Credential
 }
 
-// ImageAccess remembers whose credentials have pulled the images; *imageaccess.Records implements it.
+// ImageAccess records which credentials pulled each image; *imageaccess.Records implements it.
 type ImageAccess interface {
 	Begin(image string) (end func(), err error)
 	Allow(image, id string, keys []string) error
 	May(image, id string, keys func() []string) bool
 }
 
-// Config has the dependencies of an Executor.
+// Config holds the dependencies of an Executor.
 type Config struct {
 	Runtime cri.Runtime
 	Images  cri.Images
@@ -63,19 +63,19 @@ type Config struct {
 	Objects Objects
 	// Node returns the current facts about the node.
 	Node func() container.Node
-	// Userns allocates ID ranges to pods with hostUsers: false; nil rejects such pods.
+	// Userns allocates ID ranges to pods with hostUsers: false. If nil, such pods are rejected.
 	Userns *Userns
 	// DevicePlugins adds devices to containers; may be nil.
 	DevicePlugins DevicePlugins
-	// Claims prepares the devices of ResourceClaims; nil: pods with claims don't start.
+	// Claims prepares the devices of ResourceClaims. If nil, pods with claims don't start.
 	Claims Claims
-	// CredentialProviders have passwords of registries besides those of pull secrets; may be nil.
+	// CredentialProviders supply registry credentials in addition to pull secrets; may be nil.
 	CredentialProviders CredentialProviders
-	// ImageAccess says which pods may use images that are present; nil: all.
+	// ImageAccess decides which pods may use images that are already present. If nil, all pods may.
 	ImageAccess ImageAccess
-	// LogLinks is the directory for links to the containers' logs; "": none are made.
+	// LogLinks is the directory for links to the containers' logs. If empty, no links are created.
 	LogLinks string
-	// PodsDir has one data folder for each pod, named by its UID.
+	// PodsDir has one data directory for each pod, named by its UID.
 	PodsDir string
 	// Event records events that only an action can know, such as the start of a pull.
 	Event func(*v1.Pod, podlife.Event)
@@ -95,13 +95,13 @@ type Request struct {
 	Observed podlife.Observed
 }
 
-// Executor carries out actions. It is safe for concurrent use.
+// Executor executes actions. It is safe for concurrent use.
 type Executor struct{ Config }
 
 // New returns an Executor.
 func New(c Config) *Executor { return &Executor{c} }
 
-// Do carries out one action and returns when it has ended or was cancelled by ctx.
+// Do executes one action and returns when it has finished or ctx has canceled it.
 func (e *Executor) Do(ctx context.Context, r Request) podlife.Outcome {
 	began := e.Clock.Now()
 	out := e.do(ctx, r)

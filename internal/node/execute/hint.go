@@ -8,7 +8,7 @@ import (
 	"github.com/distribution/reference"
 )
 
-// pullAttempt has what a failed pull used, to explain the failure.
+// pullAttempt holds the inputs of a failed pull, to explain the failure.
 type pullAttempt struct {
 	image      string
 	secrets    []credential // credentials in the pod's pull secrets, for any registry
@@ -16,7 +16,7 @@ type pullAttempt struct {
 	unreadable []string     // pull secrets that could not be read
 }
 
-// pullHints has explanations by the text of an error. The first match counts.
+// pullHints maps error texts to explanations. The first match wins.
 var pullHints = []struct {
 	says []string
 	hint func(t pullAttempt, host string) string
@@ -52,7 +52,7 @@ func (t pullAttempt) hint(err error) string {
 	return ""
 }
 
-// authHint explains a refused authentication by the credentials in the pod's pull secrets.
+// authHint explains an authentication failure in terms of the credentials in the pod's pull secrets.
 func authHint(t pullAttempt, host string) string {
 	switch {
 	case len(t.unreadable) > 0:

@@ -26,7 +26,7 @@ const (
 	maxHookError   = 16 << 10
 )
 
-// runHook runs a lifecycle hook until it has ended.
+// runHook runs a lifecycle hook to completion.
 func (e *Executor) runHook(ctx context.Context, r Request) error {
 	err := e.runHandler(ctx, r)
 	if err != nil && len(err.Error()) > maxHookError {
@@ -75,7 +75,7 @@ func (e *Executor) execHook(ctx context.Context, r Request, c *v1.Container, a *
 		return fmt.Errorf("Exec lifecycle hook ([%s]) for Container %q in Pod %q failed - error: %v, message: %q",
 			command, c.Name, podName(r.Pod), err, output)
 	}
-	// One byte more than is kept shows that the output was longer.
+	// Request one byte more than is kept, to detect truncation.
 	resp, err := e.Runtime.ExecSync(execoutput.WithLimit(ctx, maxHookOutput+1), &runtimeapi.ExecSyncRequest{
 		ContainerId: r.Action.ContainerID, Cmd: a.Command, Timeout: int64(math.Ceil(r.Action.Grace.Seconds())),
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// pullImage makes sure that an image is present, by its pull policy.
+// pullImage makes sure that an image is present, according to its pull policy.
 func (e *Executor) pullImage(ctx context.Context, r Request) podlife.Outcome {
 	name, err := withTag(r.Action.Image)
 	if err != nil {
@@ -45,8 +45,8 @@ func (e *Executor) pullImage(ctx context.Context, r Request) podlife.Outcome {
 	return e.pull(ctx, r, image)
 }
 
-// mayUse reports whether a pod may use an image that is present without asking its registry. A pod that may not is told the
-// same as if there were no such image.
+// mayUse reports whether a pod may use an image that is present without contacting its registry. A pod that may not
+// gets the same result as if the image were absent.
 func (e *Executor) mayUse(ctx context.Context, pod *v1.Pod, name string, image *runtimeapi.Image) bool {
 	return e.ImageAccess == nil || image.Pinned || e.ImageAccess.May(name, image.Id, func() (keys []string) {
 		for _, c := range e.credentials(ctx, pod, name).matching {
@@ -91,8 +91,8 @@ func (e *Executor) pull(ctx context.Context, r Request, image *runtimeapi.ImageS
 	return out
 }
 
-// pullWithAny tries the credentials in turn, and at last none, and returns those that were accepted. If all fail it returns the
-// first error, but prefers that of credentials which the registry has accepted: that the image does not exist.
+// pullWithAny tries each credential in turn, then an anonymous pull, and returns the credential that succeeded. If all
+// fail, it returns the first error, but prefers an error for credentials that the registry accepted (image not found).
 func (e *Executor) pullWithAny(ctx context.Context, request *runtimeapi.PullImageRequest, credentials []credential) (*runtimeapi.PullImageResponse, credential, error) {
 	var failure error
 	for _, c := range append(credentials, credential{}) {
@@ -116,8 +116,8 @@ func (e *Executor) reportUnreadableSecrets(pod *v1.Pod, secrets []string) {
 	}
 }
 
-// pullFailure returns the outcome of a failed pull. The CRI defines two reasons, with which the
-// error's text then starts.
+// pullFailure returns the outcome of a failed pull. The CRI defines two reasons, which appear as a prefix of the error
+// text.
 func pullFailure(image string, err error) podlife.Outcome {
 	text := message(err)
 	for reason, what := range map[string]string{

@@ -30,8 +30,8 @@ type Volumes interface {
 	// Path returns the host directory of one volume, for env.valueFrom.fileKeyRef.
 	Path(pod *v1.Pod, volume string) (string, error)
 
-	// TearDown unmounts and deletes everything that Setup and Mounts created. It is called after
-	// the pod's last container has ended. Only the UID is known for certain then.
+	// TearDown unmounts and deletes everything that Setup and Mounts created. It is called after the pod's last
+	// container has exited. Only the UID is known for certain then.
 	TearDown(ctx context.Context, uid types.UID) error
 
 	// Present returns the UIDs of all pods that have something to tear down, found on disk and in
@@ -51,25 +51,25 @@ type DevicePlugins interface {
 	AddDevices(ctx context.Context, pod types.UID, config *runtimeapi.ContainerConfig) error
 }
 
-// Claims has drivers prepare the devices of ResourceClaims; *dra.Manager implements it. All methods
-// are idempotent and safe for concurrent use.
+// Claims asks drivers to prepare the devices of ResourceClaims; *dra.Manager implements it. All methods are idempotent
+// and safe for concurrent use.
 type Claims interface {
-	// Prepare has the devices of all the pod's claims prepared. The error is shown in the message of
-	// a FailedPrepareDynamicResources event.
+	// Prepare prepares the devices of all the pod's claims. The error is shown in the message of a
+	// FailedPrepareDynamicResources event.
 	Prepare(ctx context.Context, pod *v1.Pod) error
 	// AddDevices adds to the container's config the devices of the claims that it uses. The pod must
 	// be prepared.
 	AddDevices(pod *v1.Pod, c *v1.Container, config *runtimeapi.ContainerConfig) error
-	// Unprepare releases the pod's devices, except those that other pods use too. It is called when
-	// no container can use them any more. Only the UID is known for certain then.
+	// Unprepare releases the pod's devices, except those that other pods use too. It is called when no container can
+	// use them anymore. Only the UID is known for certain then.
 	Unprepare(ctx context.Context, uid types.UID) error
 	// Present returns the UIDs of all pods that have something to release.
 	Present() []types.UID
 }
 
-// VolumeChanges is an optional interface of Volumes. It reports that the reason for a failed Setup
-// may be gone (a ConfigMap was created), so that the agent retries at once.
+// VolumeChanges is an optional interface of Volumes. It reports that the reason for a failed Setup may be gone (a
+// ConfigMap was created), so that the agent retries immediately.
 type VolumeChanges interface {
-	// Run calls changed with the pod's UID until ctx ends.
+	// Run calls changed with the pod's UID until ctx is canceled.
 	Run(ctx context.Context, changed func(types.UID)) error
 }

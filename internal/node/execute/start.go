@@ -14,12 +14,12 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// runContainerError is the reason of a failed start. It stays when the action is cancelled afterwards, which happens when the
-// pod's end is noticed before the answer of the runtime has come.
+// runContainerError is the reason of a failed start. It is kept if the action is canceled afterwards, which happens
+// when the pod's termination is observed before the runtime responds.
 const runContainerError = "RunContainerError"
 
-// startContainer creates and starts an instance, or starts one that was created before a crash. It
-// can be cancelled between the two steps, but not within one.
+// startContainer creates and starts an instance, or starts one that was created before a crash. It can be canceled
+// between the two steps, but not within one.
 func (e *Executor) startContainer(ctx context.Context, r Request) podlife.Outcome {
 	uncancelled := context.WithoutCancel(ctx)
 	if r.Action.CgroupAllocation != nil { // the pod's cgroup may be too small for this container

@@ -16,15 +16,15 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// stopContainer returns when the container has ended. The CRI's timeout is in seconds, so the grace
-// period is rounded up.
+// stopContainer blocks until the container has exited. The CRI's timeout is in seconds, so the grace period is rounded
+// up.
 func (e *Executor) stopContainer(ctx context.Context, r Request) error {
 	seconds := int64((r.Action.Grace + time.Second - 1) / time.Second)
 	_, err := e.Runtime.StopContainer(ctx, &runtimeapi.StopContainerRequest{ContainerId: r.Action.ContainerID, Timeout: seconds})
 	return ignoreNotFound(err)
 }
 
-// removeContainer removes an ended instance and, unless KeepLogs is set, its log.
+// removeContainer removes an exited instance and, unless KeepLogs is set, its log.
 func (e *Executor) removeContainer(ctx context.Context, r Request) error {
 	_, err := e.Runtime.RemoveContainer(ctx, &runtimeapi.RemoveContainerRequest{ContainerId: r.Action.ContainerID})
 	if err := ignoreNotFound(err); err != nil || r.Action.KeepLogs {

@@ -16,10 +16,11 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// IDBlock is the unit in which IDs are given to pods with user namespaces of their own. The first block belongs to the host.
+// IDBlock is the unit in which IDs are allocated to pods with their own user namespace. The first block belongs to the
+// host.
 const IDBlock = 65536
 
-// lastBlock is the last usable one: the next has an ID that the kernel takes for none (4294967295).
+// lastBlock is the last usable block: the next one contains 4294967295, which the kernel treats as an invalid ID.
 const lastBlock = 1<<32/IDBlock - 2
 
 // idRange is a number of consecutive blocks.
@@ -29,7 +30,7 @@ func (r idRange) overlaps(other idRange) bool {
 	return r.first < other.first+other.blocks && other.first < r.first+r.blocks
 }
 
-// Userns allocates ranges of IDs to pods. The allocation is persisted in the pods' data folders.
+// Userns allocates ranges of IDs to pods. The allocation is persisted in the pods' data directories.
 type Userns struct {
 	dir    string
 	blocks uint32 // for each new pod
@@ -40,7 +41,7 @@ type Userns struct {
 	ranges map[types.UID]idRange
 }
 
-// OpenUserns reads the existing allocations. New pods get idsPerPod IDs, a multiple of IDBlock; 0 stands for one block.
+// OpenUserns reads the existing allocations. New pods get idsPerPod IDs, a multiple of IDBlock; 0 means one block.
 func OpenUserns(podsDir string, idsPerPod int64) (*Userns, error) {
 	u := &Userns{dir: podsDir, blocks: uint32(max(idsPerPod/IDBlock, 1)), ranges: map[types.UID]idRange{}}
 	u.subordinate = []string{"/etc/subuid", "/etc/subgid"}

@@ -1,5 +1,5 @@
-// Package expansion enlarges on the node the volumes that have grown, which is the second half of the expansion of a
-// claim. The first half is a controller's, or done by hand: the PersistentVolume has the new size.
+// Package expansion performs node-side volume expansion, the second step of expanding a PersistentVolumeClaim. The
+// first step, by a controller or by hand, sets the new size on the PersistentVolume.
 package expansion
 
 import (
@@ -23,18 +23,18 @@ import (
 
 // Claims reads claims and writes their status.
 type Claims struct {
-	Node   string // this one's name
+	Node   string // name of this node
 	Client kubernetes.Interface
 	Events record.EventRecorder
 }
 
-// resizeConditions are the conditions of a claim that its expansion has, and that end with it.
+// resizeConditions are the claim conditions that are set during an expansion and removed when it completes.
 var resizeConditions = []v1.PersistentVolumeClaimConditionType{
 	v1.PersistentVolumeClaimResizing, v1.PersistentVolumeClaimFileSystemResizePending, v1.PersistentVolumeClaimControllerResizeError, v1.PersistentVolumeClaimNodeResizeError,
 }
 
-// Expand calls enlarge if the PersistentVolume that the pod uses has become larger than its claim says. What came of it is then said in
-// the claim's status and in events.
+// Expand calls enlarge if the PersistentVolume that the pod uses has become larger than its claim reports. It records
+// the result in the claim's status and in events.
 func (c *Claims) Expand(ctx context.Context, pod *v1.Pod, volumeName string, enlarge func(volume *v1.PersistentVolume, size resource.Quantity) error) error {
 	volume, err := c.Client.CoreV1().PersistentVolumes().Get(ctx, volumeName, metav1.GetOptions{})
 	if err != nil || volume.Spec.ClaimRef == nil {
@@ -58,8 +58,8 @@ func (c *Claims) Expand(ctx context.Context, pod *v1.Pod, volumeName string, enl
 	return c.patchStatus(ctx, claim, expanded(claim, size))
 }
 
-// isForNode reports whether it is the node's turn: the controller has enlarged the volume, and no node has given up. Old
-// controllers say nothing about that.
+// isForNode reports whether node expansion is pending: the controller has expanded the volume, and no node has given
+// up. Old controllers do not report this state.
 func isForNode(claim *v1.PersistentVolumeClaim) bool {
 	switch claim.Status.AllocatedResourceStatuses[v1.ResourceStorage] {
 	case "", v1.PersistentVolumeClaimNodeResizePending, v1.PersistentVolumeClaimNodeResizeInProgress:
@@ -84,7 +84,7 @@ func (c *Claims) patchStatus(ctx context.Context, claim *v1.PersistentVolumeClai
 	return err
 }
 
-// expanded returns the change of a claim's status that ends its expansion.
+// expanded returns the claim status patch that completes its expansion.
 func expanded(claim *v1.PersistentVolumeClaim, size resource.Quantity) map[string]any {
 	return map[string]any{
 		"capacity":                  map[v1.ResourceName]any{v1.ResourceStorage: size},
@@ -93,18 +93,19 @@ func expanded(claim *v1.PersistentVolumeClaim, size resource.Quantity) map[strin
 	}
 }
 
-// Codes of errors after which the driver may still be at work, and of those that it will always give for this size.
+// gRPC codes after which the driver's operation may still be in progress, and codes that are permanent for this size.
 var (
 	unfinished = []codes.Code{codes.Canceled, codes.DeadlineExceeded, codes.Unavailable, codes.ResourceExhausted, codes.Aborted}
 	infeasible = []codes.Code{codes.InvalidArgument, codes.OutOfRange, codes.NotFound}
 )
 
-// MayBeAtWork reports whether a CSI driver may still do what it was asked for after this error. After others it has not done it.
+// MayBeAtWork reports whether a CSI operation may still be in progress after this error. Any other error means that the
+// operation did not take effect.
 func MayBeAtWork(err error) bool { return slices.Contains(unfinished, status.Code(err)) }
 
-// failed returns the change of a claim's status that says why the driver has not enlarged its volume. If the driver never will, or
-// if it has failed before and the user wants another size by now, the node gives up, and the controller takes the size that the user
-// wants.
+// failed returns the claim status patch that reports why the driver did not expand the volume. If the error is
+// permanent, or if the expansion failed before and the user has since requested another size, the node gives up and the
+// controller takes over with the requested size.
 func failed(claim *v1.PersistentVolumeClaim, size resource.Quantity, cause error) map[string]any {
 	code := status.Code(cause)
 	if MayBeAtWork(cause) {

@@ -1,4 +1,4 @@
-// Package grpcsocket serves the node's gRPC APIs, each at a Unix socket of its own.
+// Package grpcsocket serves the node's gRPC APIs, each on a dedicated Unix socket.
 package grpcsocket
 
 import (
@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Serve serves at the path until ctx ends, and takes the place of a socket that is left there. If the socket can't be
-// created, it logs that and waits for ctx: the node works without.
+// Serve serves on the socket at path until ctx is canceled, replacing a stale socket. If the socket can't be created,
+// it logs the error and waits for ctx, because the node works without it.
 func Serve(ctx context.Context, path string, server *grpc.Server, log *slog.Logger) error {
 	listener, err := listen(path)
 	if err != nil {
@@ -36,7 +36,7 @@ func listen(path string) (net.Listener, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(dir, 0o750); err != nil { // it may have been made to be mounted, with other rights
+	if err := os.Chmod(dir, 0o750); err != nil { // it may have been created for a mount, with other permissions
 		return nil, err
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -21,7 +21,7 @@ import (
 
 const suffix = ".history"
 
-// maxLines is the length of a file at which it is rewritten with only what the history still has.
+// maxLines is the line count at which a file is compacted to the entries that the history retains.
 const maxLines = 4000
 
 // maxLineSize is the longest line that is read, in bytes. Earlier versions wrote lines of any length.
@@ -32,7 +32,7 @@ type Stored struct {
 	UID             types.UID
 	Namespace, Name string
 	History         History
-	GoneAt          time.Time // zero: the pod existed when the agent ended
+	GoneAt          time.Time // zero: the pod existed when the agent exited
 }
 
 // line is a line of a file; exactly one field is set.
@@ -48,9 +48,9 @@ type podLine struct {
 	Name      string `json:"name"`
 }
 
-// Files persists histories, one file for each pod and one line for each entry. Files are only
-// appended to and not synced: incomplete lines after a crash are skipped. It is safe for concurrent
-// use, except for two calls for the same pod.
+// Files persists histories, one file for each pod and one line for each entry. Files are only appended to and not
+// synced: incomplete lines after a crash are skipped. It is safe for concurrent use, except for concurrent calls for
+// the same pod.
 type Files struct {
 	dir string
 

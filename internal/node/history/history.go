@@ -1,6 +1,5 @@
-// Package history keeps the decisions of a pod and the periods of time that it spent in
-// each state, for `proa why`. The size is limited: of a long life the beginning and the
-// end are kept.
+// Package history keeps the decisions of a pod and the periods of time that it spent in each state, for `proa why`. The
+// size is limited: a long history keeps only its beginning and its end.
 //
 //	history.go  PURE  what is kept, and how states become spans
 //	files.go    on disk, so that it survives a restart of the agent
@@ -18,7 +17,7 @@ import (
 const (
 	maxEntries = 300
 	maxSpans   = 500
-	// keptFromStart is how many of them are the pod's first ones.
+	// keptFromStart is how many of the pod's earliest entries are kept.
 	keptFromStart = 60
 	// maxText limits each text, in bytes. Texts quote hooks, probes, registries and the pod's spec.
 	maxText = 2 << 10
@@ -28,11 +27,11 @@ const (
 type Span struct {
 	Lane string    `json:"lane,omitempty"` // container; "": the pod
 	Kind Kind      `json:"kind"`
-	ID   string    `json:"id"` // identifies the state while it lasts
+	ID   string    `json:"id"` // identifies the state while the span is open
 	From time.Time `json:"from"`
-	To   time.Time `json:"to,omitzero"` // zero while it lasts
+	To   time.Time `json:"to,omitzero"` // zero while the span is open
 	Note string    `json:"note,omitempty"`
-	// Failed: the state ended with a failure.
+	// Failed is true if the state ended with a failure.
 	Failed bool `json:"failed,omitempty"`
 }
 
@@ -61,7 +60,7 @@ const (
 type History struct {
 	Log   []podlife.LogEntry
 	Spans []Span // spans that have ended, in the order of their ends
-	Open  []Span // spans that last
+	Open  []Span // spans that have not ended
 }
 
 // Add appends entries to the decision log.
@@ -82,8 +81,8 @@ func (s Span) bounded() Span {
 	return s
 }
 
-// Observe takes the states that the pod is in now: it opens a span for each new one and ends the
-// spans of the others. It returns the opened and ended spans.
+// Observe records the pod's current states: it opens a span for each new one and ends the spans of the others. It
+// returns the opened and ended spans.
 func (h *History) Observe(now time.Time, states []Span) []Span {
 	var open, changed []Span
 	for _, old := range h.Open {
@@ -136,7 +135,7 @@ func (h *History) addEnded(ended []Span) {
 	h.Spans = limitLength(append(h.Spans, ended...), maxSpans)
 }
 
-// All returns all spans, including those that last.
+// All returns all spans, including open ones.
 func (h *History) All() []Span { return append(slices.Clone(h.Spans), h.Open...) }
 
 // limitLength drops elements from the middle of a list that is too long.

@@ -1,5 +1,5 @@
-// Package hostdirs provides directories of the data directory at the fixed paths where other
-// programs, such as those in stock manifests, expect them:
+// Package hostdirs provides directories of the data directory at the fixed paths where other software, such as upstream
+// manifests, expects them:
 //
 //	/var/lib/kubelet/pods              the pods' data; CSI drivers mount volumes there
 //	/var/lib/kubelet/plugins           the sockets of CSI drivers, and their staged volumes

@@ -22,8 +22,8 @@ func (m bindMount) mounted() bool {
 	return err == nil && mountErr == nil && isMount && os.SameFile(at, source)
 }
 
-// taken reports whether the target belongs to another program: it is not empty, or something is
-// mounted there. It unmounts what a removed cluster has left: the mount of a deleted directory.
+// taken reports whether the target belongs to other software: it is not empty, or something is mounted there. It
+// unmounts what a removed cluster has left behind: the mount of a deleted directory.
 func (m bindMount) taken() (bool, error) {
 	if m.mounted() {
 		return false, nil
@@ -47,10 +47,10 @@ func (m bindMount) taken() (bool, error) {
 	return len(entries) > 0, err
 }
 
-// mount mounts the source at the target. The mount is shared, so that what a CSI driver mounts there
-// in its container appears on the node and in other containers. What is mounted in the source already
-// is mounted at the target, too, if unmounting it in one place unmounts it in the other: a mount that
-// stays at the target would keep its directory in the source from being removed.
+// mount mounts the source at the target. The mount is shared, so that what a CSI driver mounts there in its container
+// appears on the node and in other containers. Existing submounts of the source are replicated at the target only if
+// unmounts propagate between the two: a mount left at the target would keep its directory in the source from being
+// removed.
 func (m bindMount) mount() error {
 	if m.mounted() {
 		return nil
@@ -81,10 +81,10 @@ func setShared(dir string) error {
 	return nil
 }
 
-// makeShared makes sure that the directory is on a shared mount, so that the bind mount in
-// /var/lib/kubelet joins its peer group: what is mounted in one of them appears in the other. If the
-// file system is not shared, the directory becomes a mount of its own. While volumes are mounted in
-// it that is impossible; it is done after the next reboot then.
+// makeShared makes sure that the directory is on a shared mount, so that the bind mount in /var/lib/kubelet joins its
+// peer group: what is mounted in one of them appears in the other. If the file system is not shared, the directory
+// becomes a separate mount. That is impossible while volumes are mounted in it, and is then deferred until after the
+// next reboot.
 func makeShared(dir string, mode fs.FileMode) error {
 	if err := os.MkdirAll(dir, mode); err != nil {
 		return err

@@ -31,10 +31,10 @@ type Attributes struct {
 // Authenticate returns the user who sends a request, or nil if the request has no valid credentials.
 type Authenticate func(*http.Request) (*User, error)
 
-// Authorize decides whether the user may do this; reason says why not.
+// Authorize decides whether the user may make the request; reason explains a denial.
 type Authorize func(context.Context, User, Attributes) (allowed bool, reason string, err error)
 
-// authorizeRequest reports whether the request is allowed. It answers those that are not.
+// authorizeRequest reports whether the request is allowed. If not, it writes the error response.
 func (s *Server) authorizeRequest(w http.ResponseWriter, r *http.Request) bool {
 	user, err := s.user(r)
 	if err != nil || user == nil {
@@ -74,8 +74,8 @@ func (s *Server) user(r *http.Request) (*User, error) {
 	return s.cfg.Authenticate(r)
 }
 
-// attributes returns the verb of a request and the subresources of the node of which the user must have access to one: a specific
-// one where there is one, or "proxy", which covers everything.
+// attributes returns the verb of a request and the node subresources that authorize it. Access to any one of them
+// suffices: the specific subresource, if there is one, or "proxy", which covers everything.
 func attributes(r *http.Request) (verb string, subresources []string) {
 	verb = map[string]string{"POST": "create", "GET": "get", "HEAD": "get", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}[r.Method]
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
@@ -96,7 +96,7 @@ func attributes(r *http.Request) (verb string, subresources []string) {
 	return verb, []string{"proxy"}
 }
 
-// How long the API server's answers are used, as in upstream's kubelet.
+// Cache TTLs of the API server's review responses, as in the upstream kubelet.
 const (
 	allowedFor       = 5 * time.Minute
 	deniedFor        = 30 * time.Second
@@ -104,7 +104,7 @@ const (
 	maxReviews       = 1000
 )
 
-// TokenReviews returns an Authenticate that has the API server review bearer tokens.
+// TokenReviews returns an Authenticate that validates bearer tokens with TokenReviews.
 func TokenReviews(client kubernetes.Interface) Authenticate {
 	known := newReviewCache[*User]()
 	return func(r *http.Request) (*User, error) {
@@ -133,7 +133,7 @@ func TokenReviews(client kubernetes.Interface) Authenticate {
 	}
 }
 
-// SubjectAccessReviews returns an Authorize that has the API server decide.
+// SubjectAccessReviews returns an Authorize that delegates to the API server with SubjectAccessReviews.
 func SubjectAccessReviews(client kubernetes.Interface) Authorize {
 	type answer struct {
 		allowed bool
@@ -165,8 +165,8 @@ func SubjectAccessReviews(client kubernetes.Interface) Authorize {
 	}
 }
 
-// reviewCache holds answers of the API server until they expire. When it is full it is emptied. It keeps
-// hashes of the keys: anyone can send a token of a megabyte, and valid ones should not stay in memory.
+// reviewCache caches API server responses until they expire. When it is full it is emptied. It keeps hashes of the
+// keys: anyone can send a token of a megabyte, and valid ones should not stay in memory.
 type reviewCache[V any] struct {
 	mu    sync.Mutex
 	items map[[sha256.Size]byte]timed[V]

@@ -91,7 +91,8 @@ func (s *Server) writeJSON(w http.ResponseWriter, value any) {
 	_, _ = w.Write(data)
 }
 
-// Health serves /healthz and /healthz/<check>, with ?verbose and ?exclude= as upstream. Its answers hold no secrets, so it may also be served without TLS on loopback.
+// Health serves /healthz and /healthz/<check>, with ?verbose and ?exclude= as upstream. Its responses contain no
+// secrets, so it may also be served without TLS on loopback.
 func (s *Server) Health() http.Handler {
 	checks := []healthz.HealthChecker{healthz.PingHealthz}
 	for _, name := range slices.Sorted(maps.Keys(s.cfg.Checks)) {

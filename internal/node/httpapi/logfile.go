@@ -31,8 +31,8 @@ func (s *Server) logFile(ctx context.Context, pod *v1.Pod, name, id string, prev
 	return "", fmt.Errorf("failed to get container status %q: %w", id, err)
 }
 
-// lostLogFile finds the log of a container that has exited among those in its folder, which are named by the restart count: the
-// last one, or the last one before the running or terminated container's own with previous.
+// lostLogFile finds the log of an exited container in its log directory, where files are named by restart count. It
+// returns the last file or, with previous, the last one before that of the running or terminated container.
 func lostLogFile(dir string, c *v1.ContainerStatus, previous bool) string {
 	newest := int(c.RestartCount)
 	if previous && (c.State.Running != nil || c.State.Terminated != nil) {

@@ -5,16 +5,15 @@ import (
 	"time"
 )
 
-// kubectl 1.37 prints the output of `kubectl run --attach` in up to three steps: it reads the log,
-// attaches, and if the container has ended by then, reads the log again from the time of the first
-// read. It sends that time in whole seconds, so that a short command's output would be printed
-// twice. logReads knows the exact time of the first read.
+// kubectl 1.37 prints the output of `kubectl run --attach` in up to three steps: it reads the log, attaches, and if the
+// container has exited by then, reads the log again from the time of the first read. It sends that time in whole
+// seconds, so that a short command's output would be printed twice. logReads knows the exact time of the first read.
 
 const (
 	// resumeWindow is how long after a log was read an attach and a second read belong to it.
 	resumeWindow = 10 * time.Second
-	// writeDelay is the most time between the timestamp of a log entry and its writing. Entries
-	// within it are sent again, since the first read may have missed them.
+	// writeDelay is the maximum delay between a log entry's timestamp and its write. Entries within it are sent again,
+	// since the first read may have missed them.
 	writeDelay = 2 * time.Millisecond
 )
 
@@ -28,7 +27,7 @@ type containerKey struct{ podUID, container string }
 
 type logRead struct {
 	at            time.Time
-	attachRefused bool // since then, because the container had ended
+	attachRefused bool // an attach after the read failed because the container had exited
 }
 
 // started records that a client reads the whole log.
@@ -46,7 +45,7 @@ func (l *logReads) started(key containerKey, now time.Time) {
 	l.reads[key] = logRead{at: now}
 }
 
-// attachRefused records that the container had ended when a client tried to attach to it.
+// attachRefused records that the container had exited when a client tried to attach to it.
 func (l *logReads) attachRefused(key containerKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,8 +55,8 @@ func (l *logReads) attachRefused(key containerKey) {
 	}
 }
 
-// resume returns the exact time for a read since a time in whole seconds, if the read continues an
-// earlier one; else since.
+// resume returns the exact time of the earlier read if this read, whose since has whole seconds, continues one.
+// Otherwise it returns since.
 func (l *logReads) resume(key containerKey, since, now time.Time) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/node/httpapi/podlog"
 )
 
-// endPoll is how often the runtime is asked whether a container still runs, while its log is followed.
+// endPoll is how often the runtime is polled for the container's state, while its log is followed.
 const endPoll = 200 * time.Millisecond
 
 // badRequest responds without http.Error's trailing newline, which clients would show as part of the message.
@@ -158,7 +158,7 @@ func logOptions(q url.Values, now time.Time) (opts podlog.Options, previous bool
 	return opts, previous, err
 }
 
-// loggedContainer finds the ID of the instance whose log is meant: the running one, else the last that ran.
+// loggedContainer finds the ID of the instance whose log is requested: the running one, else the last that ran.
 func loggedContainer(pod *v1.Pod, name string, previous bool) (string, error) {
 	status := containerStatus(pod, name)
 	if status == nil {
@@ -177,7 +177,7 @@ func loggedContainer(pod *v1.Pod, name string, previous bool) (string, error) {
 	case state.Terminated != nil && state.Terminated.ContainerID != "":
 		id = state.Terminated.ContainerID
 	case last != nil && last.ContainerID != "":
-		// The next instance didn't start, or waits for its back-off.
+		// The next instance didn't start, or waits for its backoff.
 		id = last.ContainerID
 	case state.Terminated != nil || last != nil:
 		return "", fmt.Errorf("container %q in pod %q is terminated", name, pod.Name)

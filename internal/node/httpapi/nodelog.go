@@ -189,14 +189,14 @@ func (q *logQuery) copyJournal(r *http.Request, w io.Writer, service string) err
 	cmd := exec.CommandContext(r.Context(), "journalctl", args...)
 	cmd.Stdout, cmd.Stderr = w, w
 	var exit *exec.ExitError
-	if err := cmd.Run(); err != nil && !errors.As(err, &exit) { // it has explained an exit code itself
+	if err := cmd.Run(); err != nil && !errors.As(err, &exit) { // on a nonzero exit, journalctl has printed its own error
 		return err
 	}
 	return nil
 }
 
-// copyOwnLog writes the log of the process that the node agent is part of, in the format of
-// `journalctl --output=short-precise`.
+// copyOwnLog writes the log of the process that hosts the node agent, in the format of `journalctl
+// --output=short-precise`.
 func (q *logQuery) copyOwnLog(w io.Writer, file, node string) error {
 	if q.boot != 0 {
 		return errors.New("only the log of the current boot can be selected")
@@ -231,7 +231,7 @@ func (q *logQuery) copyOwnLog(w io.Writer, file, node string) error {
 	return nil
 }
 
-// format returns a line of the own log in the journal's format; false if the query excludes it.
+// format returns a line of this process's log in the journal's format; false if the query excludes it.
 func (q *logQuery) format(line, node string) (string, bool) {
 	stamp, message, _ := strings.Cut(strings.TrimPrefix(line, "time="), " ")
 	at, err := time.Parse(time.RFC3339Nano, stamp)

@@ -23,7 +23,7 @@ import (
 type Pods interface {
 	// Pod returns a pod of this node with its newest status. Static pods have their own UID, not that of the mirror pod.
 	Pod(ctx context.Context, namespace, name string) (*v1.Pod, bool)
-	// Pods returns all of them.
+	// Pods returns all pods of this node.
 	Pods() []*v1.Pod
 }
 
@@ -38,25 +38,26 @@ type Runtime interface {
 	PortForward(context.Context, *runtimeapi.PortForwardRequest) (*runtimeapi.PortForwardResponse, error)
 }
 
-// Stats returns the answer to /stats/summary; with onlyCPUAndMemory, only that part.
+// Stats returns the response to /stats/summary; with onlyCPUAndMemory, only that part.
 type Stats func(ctx context.Context, onlyCPUAndMemory bool) (*statsapi.Summary, error)
 
 // component names the server at /flagz and /statusz, as it does in upstream's kubelet.
 const component = "kubelet"
 
-// Config of a Server.
+// Config configures a Server.
 type Config struct {
 	NodeName string
 	// ServingCert returns the server's certificate; ClientCA signs those of clients.
 	ServingCert func() (*tls.Certificate, error)
 	ClientCA    *x509.CertPool
-	// Authenticate finds the user of a request without a client certificate; nil allows no such requests.
+	// Authenticate finds the user of a request without a client certificate. If nil, such requests are rejected.
 	Authenticate Authenticate
 	Authorize    Authorize
 
 	Pods    Pods
 	Runtime Runtime
-	// Streams serves the addresses that Runtime gives for streams, if the runtime is in this process; with nil they are connected to.
+	// Streams serves the streaming URLs that Runtime returns, if the runtime is in this process. If nil, requests are
+	// proxied to those URLs.
 	Streams http.Handler
 	// Stats may be nil; then /stats/summary is not found.
 	Stats Stats
@@ -66,15 +67,15 @@ type Config struct {
 	Checks map[string]func(context.Context) error
 	// Configz is shown at /configz, as JSON.
 	Configz any
-	// Flags are shown at /flagz; nil is none.
+	// Flags are shown at /flagz; may be nil.
 	Flags flagz.Reader
 	// AddRoutes adds paths that a kubelet does not have. Their users need access to nodes/proxy. May be nil.
 	AddRoutes func(*http.ServeMux)
-	// PodLogs is the folder with the logs of pods, for containers that the runtime has lost; empty is none.
+	// PodLogs is the directory with the logs of pods, for containers that the runtime has lost; may be empty.
 	PodLogs string
-	// NodeLogs is the directory served at /logs/; empty is none.
+	// NodeLogs is the directory served at /logs/; may be empty.
 	NodeLogs string
-	// LogQueries also serves the logs of the machine's services at /logs/, to requests with a query.
+	// LogQueries also serves the logs of the host's services at /logs/, to requests with a query.
 	LogQueries bool
 	Log        *slog.Logger
 }
@@ -86,7 +87,7 @@ type Server struct {
 	reads logReads
 }
 
-// New makes a Server.
+// New returns a Server.
 func New(cfg Config) (*Server, error) {
 	if cfg.Authorize == nil || cfg.Pods == nil || cfg.Runtime == nil {
 		return nil, errors.New("node HTTP server: Authorize, Pods and Runtime are needed")
@@ -99,7 +100,7 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// routes lists all that is served.
+// routes registers all handlers.
 func (s *Server) routes() {
 	s.mux.HandleFunc("GET /containerLogs/{namespace}/{pod}/{container}", s.containerLogs)
 	for _, method := range []string{"GET", "POST"} {
@@ -142,7 +143,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Trusted serves requests of an API server in this process, which has authorized them itself.
 func (s *Server) Trusted() http.Handler { return s.mux }
 
-// Serve serves HTTPS on the listener until ctx ends.
+// Serve serves HTTPS on the listener until ctx is canceled.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	if s.cfg.ServingCert == nil {
 		return errors.New("node HTTP server: no serving certificate")

@@ -21,7 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
 
-// Labels that node agents put on sandboxes and containers; all that speak CRI agree on them.
+// Labels that node agents put on sandboxes and containers; all CRI implementations use the same ones.
 const (
 	labelPodUID        = "io.kubernetes.pod.uid"
 	labelContainerName = "io.kubernetes.container.name"
@@ -65,7 +65,7 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request) {
 		writeStreamError(w, fmt.Errorf("container %s not found in pod %s_%s", name, pod.Name, pod.Namespace))
 		return
 	}
-	// Whether there is a terminal was settled when the container was made.
+	// Whether there is a TTY was decided when the container was created.
 	tty := false
 	if spec := containerSpec(pod, name); spec != nil {
 		tty = spec.TTY
@@ -76,8 +76,8 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request) {
 	s.proxyStream(w, r, opts, answer.GetUrl(), err)
 }
 
-// proxyStream passes an exec or attach request on to the address at which the runtime serves it. Version 5 of the WebSocket protocol,
-// which not every runtime supports, is translated to SPDY for one outside this process.
+// proxyStream passes an exec or attach request on to the address at which the runtime serves it. Version 5 of the
+// WebSocket protocol, which not every runtime supports, is translated to SPDY for an out-of-process runtime.
 func (s *Server) proxyStream(w http.ResponseWriter, r *http.Request, opts *remotecommand.Options, location string, err error) {
 	target, ok := s.streamURL(w, location, err)
 	if !ok {
@@ -144,7 +144,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// podOfRequest finds the pod that the request's path names, or answers that there is none.
+// podOfRequest finds the pod that the request's path names, or responds with 404.
 func (s *Server) podOfRequest(w http.ResponseWriter, r *http.Request) (*v1.Pod, bool) {
 	pod, ok := s.cfg.Pods.Pod(r.Context(), r.PathValue("namespace"), r.PathValue("pod"))
 	if !ok {
@@ -158,7 +158,7 @@ func (s *Server) podOfRequest(w http.ResponseWriter, r *http.Request) (*v1.Pod, 
 	return pod, true
 }
 
-// runningContainer returns the ID of a running container. It asks the runtime, since the pod's status may be behind.
+// runningContainer returns the ID of a running container. It queries the runtime, since the pod's status may be stale.
 func (s *Server) runningContainer(ctx context.Context, pod *v1.Pod, name string) (string, error) {
 	answer, err := s.cfg.Runtime.ListContainers(ctx, &runtimeapi.ListContainersRequest{Filter: &runtimeapi.ContainerFilter{
 		State:         &runtimeapi.ContainerStateValue{State: runtimeapi.ContainerState_CONTAINER_RUNNING},
@@ -213,7 +213,7 @@ func (s *Server) streamURL(w http.ResponseWriter, location string, err error) (*
 	return target, true
 }
 
-// passTo returns a handler that has the runtime serve a connection.
+// passTo returns a handler that hands the connection to the runtime.
 func (s *Server) passTo(target *url.URL) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.cfg.Streams == nil {
@@ -226,7 +226,8 @@ func (s *Server) passTo(target *url.URL) http.Handler {
 	})
 }
 
-// writeStreamError answers with the HTTP status that clients expect for a runtime's error. A client that is gone gets none.
+// writeStreamError responds with the HTTP status that clients expect for a runtime's error. Nothing is written if the
+// client has disconnected.
 func writeStreamError(w http.ResponseWriter, err error) { _ = streaming.WriteError(err, w) }
 
 type proxyErrors struct{ s *Server }

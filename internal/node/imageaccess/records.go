@@ -18,18 +18,18 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// maxKeys is how many keys of a repository are remembered. Pods with older ones ask the registry again.
+// maxKeys is the number of keys kept per repository. Pods with older keys must contact the registry again.
 const maxKeys = 200
 
-// Records has a file for each image that pods have pulled, and one for each pull that has not ended. It is safe for
+// Records keeps a file for each image that pods have pulled, and one for each pull in progress. It is safe for
 // concurrent use.
 type Records struct {
-	pulled, pulling string // folders
+	pulled, pulling string // directories
 
 	mu sync.Mutex
 }
 
-// record says who may use an image, by the repository that it was pulled from.
+// record specifies who may use an image, by the repository that it was pulled from.
 type record map[string]users
 
 type users struct {
@@ -37,8 +37,9 @@ type users struct {
 	Keys []string `json:"keys,omitempty"` // of the credentials that the registry has accepted
 }
 
-// Open reads the records in a folder, which is made if needed. images lists those that are present. Records of others are
-// removed, and images whose pull the last process did not see the end of are for nobody until they are pulled again.
+// Open reads the records in a directory, creating it if needed. images lists the images that are present; records of
+// other images are removed. An image whose pull was interrupted by the previous process's exit is denied to all pods
+// until it is pulled again.
 func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, error) {
 	r := &Records{pulled: filepath.Join(dir, "pulled"), pulling: filepath.Join(dir, "pulling")}
 	if err := errors.Join(os.MkdirAll(r.pulled, 0o700), os.MkdirAll(r.pulling, 0o700)); err != nil {
@@ -77,8 +78,8 @@ func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, err
 	return r, errors.Join(errs...)
 }
 
-// Begin notes that an image is being pulled, so that it is not for all if this process ends before Allow. The caller calls
-// end after the pull and Allow.
+// Begin records that an image is being pulled, so that it does not become available to all pods if this process exits
+// before Allow. The caller must call end after the pull and Allow.
 func (r *Records) Begin(image string) (end func(), err error) {
 	name, _, err := parse(image)
 	if err != nil {
@@ -91,8 +92,8 @@ func (r *Records) Begin(image string) (end func(), err error) {
 	return func() { _ = os.Remove(file) }, nil
 }
 
-// Allow records that the registry gives an image to those who have one of the keys; without keys, to all. id is the image's
-// ID in the container runtime.
+// Allow records that the registry grants an image to holders of one of the keys or, without keys, to everyone. id is
+// the image's ID in the container runtime.
 func (r *Records) Allow(image, id string, keys []string) error {
 	_, repository, err := parse(image)
 	if err != nil {
@@ -107,7 +108,7 @@ func (r *Records) add(id, repository string, keys []string) error {
 	defer r.mu.Unlock()
 	all, err := r.read(id)
 	if err != nil || all == nil {
-		all = record{} // a damaged one is replaced: its users ask the registry again
+		all = record{} // a corrupt record is replaced; its users must contact the registry again
 	}
 	if repository != "" {
 		u := all[repository]

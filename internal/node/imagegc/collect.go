@@ -27,7 +27,7 @@ type Runtime interface {
 	ListContainers(context.Context, *runtimeapi.ListContainersRequest) (*runtimeapi.ListContainersResponse, error)
 }
 
-// Config of a Collector.
+// Config configures a Collector.
 type Config struct {
 	Images  Images
 	Runtime Runtime
@@ -36,7 +36,7 @@ type Config struct {
 	Policy Policy
 	// Report records an event on the node when too little could be freed ("FreeDiskSpaceFailed"). May be nil.
 	Report func(reason, message string)
-	// Disk returns how full the disk is; nil stands for the file system of Dir.
+	// Disk returns the disk usage. If nil, the file system of Dir is measured.
 	Disk func() (Disk, error)
 	Now  func() time.Time
 	Log  *slog.Logger
@@ -52,7 +52,7 @@ type Collector struct {
 
 type usage struct{ detected, last time.Time }
 
-// New makes a Collector.
+// New returns a Collector.
 func New(cfg Config) (*Collector, error) {
 	if cfg.Images == nil || cfg.Runtime == nil || (cfg.Dir == "" && cfg.Disk == nil) {
 		return nil, errors.New("image collection: Images, Runtime and Dir are needed")
@@ -83,7 +83,7 @@ func statfs(dir string) (Disk, error) {
 	return Disk{Capacity: int64(s.Blocks) * s.Frsize, Available: int64(s.Bavail) * s.Frsize}, nil
 }
 
-// Run collects until ctx ends.
+// Run collects until ctx is canceled.
 func (c *Collector) Run(ctx context.Context) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -113,7 +113,7 @@ func (c *Collector) Collect(ctx context.Context, need int64) (int64, error) {
 	return freed, errors.Join(err, errors.New(message))
 }
 
-// shortage says how full the disk is although freed bytes of images were removed. The words are upstream's.
+// shortage returns upstream's message for a disk that is still too full after freed bytes of images were removed.
 func (c *Collector) shortage(freed int64) string {
 	disk, _ := c.cfg.Disk()
 	return fmt.Sprintf("Insufficient free disk space on the node's image filesystem (%d%% of %s used). "+
@@ -121,7 +121,7 @@ func (c *Collector) shortage(freed int64) string {
 		"Investigate disk usage, as it could be used by active images, logs, volumes, or other data.", disk.usedPercent(), size(disk.Capacity), freed)
 }
 
-// size returns a number of bytes in words, as in upstream's events.
+// size formats a byte count, as in upstream's events.
 func size(bytes int64) string {
 	if bytes < 1<<10 {
 		return fmt.Sprintf("%d B", bytes)
@@ -133,7 +133,7 @@ func size(bytes int64) string {
 	return fmt.Sprintf("%.1f %s", amount, units[0])
 }
 
-// RemoveUnused removes all unused images, for a node that is short of disk.
+// RemoveUnused removes all unused images, for a node under disk pressure.
 func (c *Collector) RemoveUnused(ctx context.Context) (int64, error) {
 	freed, _, err := c.collect(ctx, math.MaxInt64)
 	return freed, err

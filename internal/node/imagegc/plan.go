@@ -16,13 +16,13 @@ type Image struct {
 	Detected, LastUsed time.Time
 }
 
-// Policy says when and what to remove. A MaxAge of zero is no limit.
+// Policy specifies when and which images are removed. A MaxAge of zero means no limit.
 type Policy struct {
-	// HighPercent of the disk in use starts a collection, which goes on to LowPercent.
+	// A collection starts at HighPercent disk usage and continues down to LowPercent.
 	HighPercent, LowPercent int
 	// MinAge protects images that were pulled for a pod that is about to start.
 	MinAge time.Duration
-	// MaxAge removes images unused for longer, however much room there is.
+	// MaxAge removes images unused for longer, regardless of free space.
 	MaxAge time.Duration
 }
 
@@ -41,15 +41,15 @@ func (d Disk) usedPercent() int64 {
 	return 100 - d.Available*100/d.Capacity
 }
 
-// Plan lists what to remove, the longest unused first. Images may share layers, whose bytes are counted for each of them, so less may
-// be freed than the plan says.
+// Plan lists what to remove, least recently used first. Images may share layers, whose bytes are counted for each of
+// them, so less may be freed than the plan estimates.
 type Plan struct {
 	Remove []Image
-	// Need is how many bytes are to be freed, Missing how many of them these removals do not free.
+	// Need is the number of bytes to free. Missing is the part of it that these removals do not free.
 	Need, Missing int64
 }
 
-// Decide makes the plan. need is how many bytes are to be freed at least, however full the disk is.
+// Decide returns the plan. need is the minimum number of bytes to free, regardless of disk usage.
 func Decide(images []Image, disk Disk, p Policy, need int64, now time.Time) Plan {
 	plan := Plan{Need: max(need, diskNeed(disk, p))}
 	var candidates []Image

@@ -1,8 +1,8 @@
-// Package journal persists the memory of each pod: one small file for each, replaced
-// as a whole, so that it survives a kill of the agent at any moment.
+// Package journal persists each pod's podlife.Memory in one small file, replaced as a whole, so that it survives the
+// agent being killed at any moment.
 //
-// Writes are not synced: after a power failure the containers that the memory is about
-// no longer exist either. A file that is empty or incomplete then counts as absent.
+// Writes are not synced: after a power failure the containers that it describes no longer exist either. A file that is
+// empty or incomplete then counts as absent.
 package journal
 
 import (
@@ -34,8 +34,8 @@ type Entry struct {
 	Memory    podlife.Memory `json:"memory"`
 	// Source is the origin of a static pod, "file" or "http". It is empty for a pod from the API.
 	Source string `json:"source,omitempty"`
-	// Pod has the part of the spec that is needed to end the pod (grace period,
-	// containers, hooks) if it is deleted from the API while the agent is down.
+	// Pod has the part of the spec that is needed to stop the pod (grace period, containers, hooks) if it is deleted
+	// from the API while the agent is down.
 	Pod *v1.PodSpec `json:"spec,omitempty"`
 }
 
@@ -51,8 +51,8 @@ func (e Entry) Skeleton() *v1.Pod {
 	return pod
 }
 
-// Journal is a directory of entries. It is safe for concurrent use, except for two calls of Save
-// for the same pod.
+// Journal is a directory of entries. It is safe for concurrent use, except for concurrent calls of Save for the same
+// pod.
 type Journal struct {
 	dir string
 
@@ -133,7 +133,7 @@ func (j *Journal) Save(e Entry) (changed bool, err error) {
 	return true, nil
 }
 
-// Remove deletes the pod's entry; a missing one is no error.
+// Remove deletes the pod's entry; a missing one is not an error.
 func (j *Journal) Remove(uid types.UID) error {
 	j.mu.Lock()
 	delete(j.saved, uid)
@@ -146,8 +146,7 @@ func (j *Journal) Remove(uid types.UID) error {
 
 func (j *Journal) path(name string) string { return filepath.Join(j.dir, name) }
 
-// validFileName rejects UIDs that would lead out of the directory: they come from the API or from
-// labels in the runtime.
+// validFileName rejects UIDs that would escape the directory: they come from the API or from labels in the runtime.
 func validFileName(s string) bool {
 	return s != "" && s != "." && s != ".." && !strings.ContainsAny(s, "/\x00")
 }

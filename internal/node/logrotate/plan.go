@@ -8,13 +8,13 @@ import (
 // stampLayout is the time in the name of a rotated log. It is in UTC, so that names sort by time even when the clocks go back.
 const stampLayout = "20060102-150405"
 
-// plan says what is to be done with the old logs before the next one is renamed.
+// plan lists the old logs to remove and compress before the next one is renamed.
 type plan struct {
 	remove, compress []string
 }
 
-// planFor makes the plan from the names in the log's folder. What a crash left incomplete is removed, and of the rotated logs all but the
-// newest keep; those that stay are compressed.
+// planFor builds the plan from the file names in the log directory. It removes files that a crash left incomplete and
+// all but the newest keep rotated logs, and compresses the rest.
 func planFor(log string, names []string, keep int) plan {
 	var p plan
 	var old []string

@@ -24,7 +24,7 @@ type Runtime interface {
 	ReopenContainerLog(context.Context, *runtimeapi.ReopenContainerLogRequest) (*runtimeapi.ReopenContainerLogResponse, error)
 }
 
-// Config of a Rotator. Zero values stand for upstream's defaults.
+// Config configures a Rotator. Zero values select upstream's defaults.
 type Config struct {
 	Runtime Runtime
 	// MaxSize is the size in bytes above which a log is rotated; by default 10 MiB.
@@ -44,7 +44,7 @@ type Rotator struct {
 	paths map[string]string
 }
 
-// New makes a Rotator.
+// New returns a Rotator.
 func New(cfg Config) (*Rotator, error) {
 	if cfg.Runtime == nil {
 		return nil, errors.New("log rotation: Runtime is needed")
@@ -70,7 +70,7 @@ func New(cfg Config) (*Rotator, error) {
 	return &Rotator{cfg: cfg, paths: map[string]string{}}, nil
 }
 
-// Run rotates logs until ctx ends.
+// Run rotates logs until ctx is canceled.
 func (r *Rotator) Run(ctx context.Context) error {
 	tick := time.NewTicker(r.cfg.Interval)
 	defer tick.Stop()
@@ -130,7 +130,7 @@ func (r *Rotator) rotate(ctx context.Context, id, path string) error {
 		return err
 	}
 	if _, err := r.cfg.Runtime.ReopenContainerLog(ctx, &runtimeapi.ReopenContainerLogRequest{ContainerId: id}); err != nil {
-		// The runtime goes on writing to the renamed file, where nobody would look for it.
+		// The runtime keeps writing to the renamed file, where no reader would find the output, so undo the rename.
 		return errors.Join(fmt.Errorf("reopen: %w", err), os.Rename(moved, path))
 	}
 	return nil
@@ -158,7 +158,7 @@ func (r *Rotator) removeOldLogs(path string) error {
 	return errors.Join(errs...)
 }
 
-// compress replaces name by name.gz. A crash may leave name.tmp, or both files: planFor deals with that.
+// compress replaces name by name.gz. A crash may leave name.tmp, or both files: planFor cleans that up.
 func compress(name string) (err error) {
 	// Log collectors mount the directory, so neither name is trusted.
 	in, err := safeopen.Regular(filepath.Dir(name), filepath.Base(name))

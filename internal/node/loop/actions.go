@@ -49,9 +49,8 @@ func (w *worker) startActions(ctx context.Context, out podlife.Output) {
 	}
 }
 
-// startAction runs an action in its own goroutine. The outcome is queued together with an
-// observation made after it: Decide must never learn that an action has ended before it sees the
-// effect, or it would request the action again.
+// startAction runs an action in its own goroutine. The outcome is queued together with an observation made after it:
+// Decide must never learn that an action has finished before it sees the effect, or it would request the action again.
 func (w *worker) startAction(ctx context.Context, r execute.Request) {
 	ctx, cancel := context.WithCancel(ctx)
 	w.running[r.Action.ID] = &runningAction{action: r.Action, since: w.loop.cfg.Clock.Now(), cancel: cancel}
@@ -79,7 +78,7 @@ func (w *worker) do(ctx context.Context, r execute.Request) (o podlife.Outcome) 
 	return o
 }
 
-// observeAfterAction queries the runtime until it answers; nil if the agent stops.
+// observeAfterAction queries the runtime until it responds. It returns nil if the agent stops.
 func (w *worker) observeAfterAction(pod *v1.Pod) *observe.Snapshot {
 	for w.loop.ctx.Err() == nil {
 		s, err := w.queryRuntime(w.loop.ctx)
@@ -105,8 +104,8 @@ func changesRuntime(k podlife.Kind) bool {
 	return false
 }
 
-// actionFinished takes the outcome of an action into the worker's state. No query shows cgroups,
-// volumes and devices, so a successful action sets their state.
+// actionFinished applies the outcome of an action to the worker's state. Runtime queries do not cover cgroups, volumes
+// and devices, so a successful action sets their state.
 func (w *worker) actionFinished(e finishedAction) {
 	a := e.outcome.Action
 	if f := w.running[a.ID]; f != nil {

@@ -84,7 +84,7 @@ func (l *Loop) reserveResources(node *v1.Node, pod *v1.Pod) podlife.Admission {
 	return a
 }
 
-// releaseResources frees the pod's requests for good, even if its containers still run.
+// releaseResources frees the pod's requests permanently, even if its containers still run.
 func (l *Loop) releaseResources(pod *v1.Pod) {
 	l.mu.Lock()
 	if w := l.workers[pod.UID]; w != nil {
@@ -94,8 +94,7 @@ func (l *Loop) releaseResources(pod *v1.Pod) {
 	l.updateReservation(pod, podlife.Memory{})
 }
 
-// updateReservation makes the reservation match the pod's memory: a pod that has ended reserves
-// nothing.
+// updateReservation makes the reservation match the pod's memory: a pod that has terminated reserves nothing.
 func (l *Loop) updateReservation(pod *v1.Pod, m podlife.Memory) {
 	var had, has bool
 	l.locked(func() {

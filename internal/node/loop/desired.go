@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// desiredState derives the desired state from the API object and a pending eviction. A pod without
-// an object is ended within its own grace period.
+// desiredState derives the desired state from the API object and a pending eviction. A pod without an object is stopped
+// within its own grace period.
 func desiredState(pod *v1.Pod, gone bool, evict *podlife.Desired) podlife.Desired {
 	switch {
 	case gone:

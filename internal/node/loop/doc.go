@@ -1,18 +1,16 @@
-// Package loop runs the pods of the node: one goroutine a pod, which calls
-// podlife.Decide whenever something about the pod has changed.
+// Package loop runs the pods of the node: one goroutine per pod, which calls podlife.Decide whenever something about
+// the pod has changed.
 //
 //	informer, static pods ─┐
 //	runtime events ────────┤                 ┌─▶ journal (before any action starts)
 //	probe results ─────────┼─▶ queue ─▶ Decide ─┼─▶ actions, each in its own goroutine,
-//	finished actions ──────┤                 │   whose end is queued in turn
+//	finished actions ──────┤                 │   whose outcome is queued in turn
 //	timer ─────────────────┘                 ├─▶ status (sent in the background, latest wins)
 //	                                         └─▶ events, decision log, probe workers
 //
-// A pod's goroutine owns the state of the pod; no other goroutine writes it. It ends
-// when nothing of the pod is left. Queuing an update never blocks: updates are merged
-// until the goroutine takes them, so that a burst of them costs one call of Decide.
-// A panic in the goroutine, an action or a query affects only that pod, and is retried
-// with backoff.
+// A pod's goroutine owns the state of the pod; no other goroutine writes it. It exits when nothing of the pod is left.
+// Queuing an update never blocks: updates are merged until the goroutine takes them, so that a burst of them costs one
+// call of Decide. A panic in the goroutine, an action or a query affects only that pod, and is retried with backoff.
 //
 //	loop.go           the pods of the node, and which pod gets which update
 //	admit.go          admission, and the resources that admitted pods reserve
@@ -29,6 +27,6 @@
 //	patch.go          PURE  two statuses → strategic merge patch
 //	static.go         static pods: one version of a manifest at a time
 //	mirror.go         mirror pods of static pods
-//	watch.go          tells others in this process about changes of pods
-//	ports.go          interfaces of what the loop needs
+//	watch.go          notifies in-process watchers of pod changes
+//	ports.go          interfaces of the loop's dependencies
 package loop

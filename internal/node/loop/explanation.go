@@ -58,15 +58,14 @@ type Wait struct {
 	Since time.Time `json:"since"`
 }
 
-// Probe is the verdict of a probe about a running container.
+// Probe is the result of a probe of a running container.
 type Probe struct {
 	Container string            `json:"container"`
 	Kind      podlife.ProbeKind `json:"kind"`
 	podlife.ProbeState
 }
 
-// explanations has the explanations of all pods. The pods' workers write them, any goroutine may
-// read.
+// explanations holds the explanations of all pods. The pods' workers write them, any goroutine may read.
 type explanations struct {
 	clock clock.PassiveClock
 	files Histories // nil: nothing is persisted
@@ -78,7 +77,8 @@ type explanations struct {
 
 type podRecord struct {
 	Explanation
-	// history is empty while the pod is gone and its file has it, since up to maxDeletedPods are kept.
+	// history is empty once the pod is deleted and its history is on disk. This saves memory, since up to
+	// maxDeletedPods are kept.
 	history history.History
 	onDisk  bool
 	unsaved []history.Span // ended since the last update
@@ -109,8 +109,7 @@ func newExplanations(c clock.PassiveClock, files Histories, stored []history.Sto
 	return r
 }
 
-// update takes in a pod's current state, new entries of its decision log and the spans that it is
-// in.
+// update records a pod's current state, new entries of its decision log and the spans that it is in.
 func (r *explanations) update(e Explanation, entries []podlife.LogEntry, states []history.Span) error {
 	r.mu.Lock()
 	rec := r.pods[e.UID]
@@ -152,7 +151,7 @@ func (r *explanations) append(rec *podRecord, entries []podlife.LogEntry, spans 
 	return r.files.Append(rec.UID, rec.Namespace, rec.Name, entries, spans, &rec.history)
 }
 
-// waitingSince returns since when the pod waits for w.
+// waitingSince returns when the pod began to wait for w.
 func waitingSince(before []Wait, w Wait, now time.Time) time.Time {
 	for _, b := range before {
 		if b.Subject == w.Subject && b.For == w.For {
@@ -184,8 +183,7 @@ func (r *explanations) podDeleted(uid types.UID) error {
 	return err
 }
 
-// closeUnknown marks the pods as deleted that are not known any more: they ended while the agent
-// was down.
+// closeUnknown marks pods that are no longer known as deleted: they terminated while the agent was down.
 func (r *explanations) closeUnknown(known func(types.UID) bool) error {
 	r.mu.Lock()
 	var left []types.UID

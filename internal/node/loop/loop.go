@@ -24,7 +24,7 @@ import (
 // component is the name under which panics of the loop are counted.
 const component = "node"
 
-// Executor carries out an action; *execute.Executor implements it.
+// Executor executes an action; *execute.Executor implements it.
 type Executor interface {
 	Do(ctx context.Context, r execute.Request) podlife.Outcome
 }
@@ -49,13 +49,13 @@ type Events interface {
 // StatusReporter sends pod statuses to the API server in the background; *StatusManager implements
 // it.
 type StatusReporter interface {
-	// Set passes the newest status of the pod and the API object that it belongs to. A transient
-	// status is expected to be followed by another one within milliseconds.
+	// Set sets the newest status of the pod and the API object that it belongs to. A transient status is expected to be
+	// followed by another one within milliseconds.
 	Set(object *v1.Pod, status v1.PodStatus, passes bool)
 	Forget(uid types.UID)
 }
 
-// Config has the dependencies and settings of a Loop.
+// Config holds the dependencies and settings of a Loop.
 type Config struct {
 	Observer   Observer
 	Executor   Executor
@@ -64,31 +64,30 @@ type Config struct {
 	Status     StatusReporter
 	Probes     Probes
 	MirrorPods MirrorPods // nil: no static pods
-	// Histories persists the pods' histories (nil: they end with the process);
-	// StoredHistories are those of earlier runs.
+	// Histories persists the pods' histories (if nil, they are kept in memory only); StoredHistories are those of
+	// earlier runs.
 	Histories       Histories
 	StoredHistories []history.Stored
-	// HasDevices has the pods whose claims an earlier run of the agent has prepared.
+	// HasDevices is the set of pods whose claims an earlier run of the agent has prepared.
 	HasDevices map[types.UID]bool
-	// DeviceHealth knows the health of the devices of ResourceClaims; nil: no pod has any.
+	// DeviceHealth reports the health of the devices of ResourceClaims. If nil, no pod has such devices.
 	DeviceHealth DeviceHealth
 	// Node returns the node object from the cache. Pods are not admitted while it is nil.
 	Node func() *v1.Node
-	// LocalNode returns the node as the agent would register it, so that static pods are
-	// admitted without an API server. nil: they wait for Node.
+	// LocalNode returns the node as the agent would register it, so that static pods are admitted without an API
+	// server. If nil, they wait for Node.
 	LocalNode func() *v1.Node
 	// LatestNode reads the node object from the API server, for admission decisions that must not
 	// rest on a stale cache. It returns nil if that fails. If LatestNode is nil, the cache decides.
 	LatestNode func() *v1.Node
 	HostIPs    func() []string
-	// ExtraAdmission may reject a pod that fits (node pressure, shutdown, sysctls). nil:
-	// there are no such reasons.
+	// ExtraAdmission may reject a pod that fits (node pressure, shutdown, sysctls). It may be nil.
 	ExtraAdmission func(*v1.Pod) *podlife.Admission
 	// AdmittedChanged is called when the set of admitted pods has changed.
 	AdmittedChanged func(admitted []*v1.Pod)
 	// Started is called when a pod runs, with the time since it was first seen; may be nil.
 	Started func(took time.Duration)
-	// Terminated is called when a container has ended, with the kind that a kubelet's metrics name; may be nil.
+	// Terminated is called when a container has exited, with the container type used in kubelet metrics; may be nil.
 	Terminated        func(kind string, exitCode int32, reason string)
 	RuntimeName       string
 	RecursiveReadOnly bool
@@ -116,7 +115,7 @@ type Loop struct {
 	cfg          Config
 	explanations *explanations
 	began        time.Time
-	ctx          context.Context // of all pods' goroutines, ended by Stop
+	ctx          context.Context // of all pods' goroutines, canceled by Stop
 	stop         context.CancelFunc
 	wg           sync.WaitGroup
 	watchers     watchers
@@ -150,7 +149,7 @@ func New(cfg Config, memories map[types.UID]podlife.Memory) (*Loop, error) {
 	return l, nil
 }
 
-// Stop ends all goroutines and returns when they have ended. The containers go on.
+// Stop stops all goroutines and waits for them to exit. The containers keep running.
 func (l *Loop) Stop() {
 	l.mu.Lock()
 	l.stop()
@@ -167,9 +166,8 @@ func (l *Loop) SetPod(object *v1.Pod) {
 	}
 }
 
-// PodDeleted says that the object no longer exists; last is its last version. After a forced
-// deletion the containers may still run, but the scheduler considers their resources free, so they
-// are free here too.
+// PodDeleted reports that the object no longer exists; last is its last version. After a forced deletion the containers
+// may still run, but the scheduler considers their resources free, so they are free here too.
 func (l *Loop) PodDeleted(last *v1.Pod) {
 	if l.enqueue(last.UID, func(u *updates) { u.pod, u.orphaned = last, true }) {
 		l.releaseResources(last)
@@ -187,18 +185,17 @@ func (l *Loop) TerminateOrphan(skeleton *v1.Pod) {
 	l.releaseResources(skeleton)
 }
 
-// RuntimeChanged says that something about the pod changed in the runtime. It reports whether the
-// pod is known.
+// RuntimeChanged reports that something about the pod changed in the runtime. It reports whether the pod is known.
 func (l *Loop) RuntimeChanged(uid types.UID) bool {
 	return l.enqueue(uid, func(u *updates) { u.observe = true })
 }
 
-// RetryNow makes the pod repeat its failed actions at once: what they failed for may have changed.
+// RetryNow makes the pod retry its failed actions immediately, because the cause of the failure may be gone.
 func (l *Loop) RetryNow(uid types.UID) {
 	l.enqueue(uid, func(u *updates) { u.retryNow = true })
 }
 
-// DevicesChanged says that the health of the pod's devices may have changed.
+// DevicesChanged reports that the health of the pod's devices may have changed.
 func (l *Loop) DevicesChanged(uid types.UID) {
 	l.enqueue(uid, func(u *updates) { u.devices = true })
 }
@@ -208,7 +205,7 @@ func (l *Loop) AddProbeResult(r podlife.ProbeResult) {
 	l.enqueue(r.UID, func(u *updates) { u.probes = append(u.probes, r) })
 }
 
-// Evict stops a pod for good, with the reason and message of d.
+// Evict stops a pod permanently, with the reason and message of d.
 func (l *Loop) Evict(uid types.UID, d podlife.Desired) {
 	d.Stop = podlife.StopEvicted
 	l.enqueue(uid, func(u *updates) { u.eviction = &d })
@@ -255,8 +252,8 @@ func (l *Loop) ensureWorker(pod *v1.Pod, static bool) *worker {
 	return w
 }
 
-// removeWorker removes the worker of a pod of which nothing is left, and starts the pod that has
-// waited for it: the next version of a static pod, or an API object that has reappeared.
+// removeWorker removes the worker of a fully cleaned-up pod, and starts the pod that has waited for it: the next
+// version of a static pod, or an API object that has reappeared.
 func (l *Loop) removeWorker(w *worker) {
 	l.watchers.mu.Lock()
 	defer l.watchers.mu.Unlock()
@@ -288,7 +285,7 @@ func (l *Loop) Known(uid types.UID) bool {
 	return l.workers[uid] != nil
 }
 
-// Active reports whether the pod is known and has not ended.
+// Active reports whether the pod is known and has not terminated.
 func (l *Loop) Active(uid types.UID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -300,7 +297,7 @@ func (l *Loop) Active(uid types.UID) bool {
 	return pod == nil || pod.Status.Phase != v1.PodSucceeded && pod.Status.Phase != v1.PodFailed
 }
 
-// Pods returns all pods with their newest status. The caller must not change them.
+// Pods returns all pods with their newest status. The caller must not modify them.
 func (l *Loop) Pods() []*v1.Pod {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -313,8 +310,8 @@ func (l *Loop) Pods() []*v1.Pod {
 	return out
 }
 
-// Pod returns the pod of that name with its newest status, or nil. If one that is ending is being replaced, that is the new
-// one. The caller must not change it.
+// Pod returns the pod of that name with its newest status, or nil. If a terminating pod is being replaced, it returns
+// the new one. The caller must not modify it.
 func (l *Loop) Pod(namespace, name string) *v1.Pod {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -328,8 +325,8 @@ func (l *Loop) Pod(namespace, name string) *v1.Pod {
 	return found
 }
 
-// CloseHistories marks pods as deleted that ended while the agent was down. It must only be called
-// after every source of pods has delivered its pods.
+// CloseHistories marks pods that terminated while the agent was down as deleted. It must only be called after every
+// source of pods has delivered its pods.
 func (l *Loop) CloseHistories() {
 	if err := l.explanations.closeUnknown(l.Known); err != nil {
 		l.cfg.Log.Warn("Failed to save pod history", "err", err)

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// mirrorRecreateDelay is the time between the deletion of a mirror pod and its recreation, and
-	// the first backoff. `kubectl delete` would take an immediate successor for the old pod and wait forever.
+	// mirrorRecreateDelay is the time between the deletion of a mirror pod and its recreation, and the first backoff.
+	// `kubectl delete` would mistake an immediate successor for the old pod and wait forever.
 	mirrorRecreateDelay = time.Second
 	mirrorRetryMax      = 10 * time.Second
 )

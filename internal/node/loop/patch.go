@@ -135,7 +135,7 @@ func (f statusField) diffList(changes map[string]any, was, now reflect.Value) {
 	if len(elements) > 0 {
 		changes[f.name] = elements
 	} else if f.name == "conditions" {
-		return // the order of conditions has no meaning; of addresses the first is the primary
+		return // order is irrelevant for conditions; for addresses, the first is the primary
 	}
 	changes["$setElementOrder/"+f.name] = order
 }

@@ -11,11 +11,11 @@ import (
 
 // Probes runs the probe workers of the pods on this node.
 type Probes interface {
-	// Run runs the workers until ctx ends and passes results to sink, which never blocks.
+	// Run runs the workers until ctx is canceled and passes results to sink, which never blocks.
 	Run(ctx context.Context, sink func(podlife.ProbeResult)) error
-	// Sync makes the pod's workers match the given running containers: it starts missing workers
-	// and ends those of containers that are not listed. An empty list ends them all. It is cheap if
-	// nothing has changed, and safe for concurrent use.
+	// Sync makes the pod's workers match the given running containers: it starts missing workers and stops those of
+	// containers that are not listed. An empty list stops them all. It is cheap if nothing has changed, and safe for
+	// concurrent use.
 	Sync(pod *v1.Pod, containers []ProbedContainer)
 }
 
@@ -24,26 +24,26 @@ type ProbedContainer struct {
 	Name, ID  string
 	PodIP     string // target of httpGet, tcpSocket and grpc probes without a host
 	StartedAt time.Time
-	// Started: the startup probe has succeeded, or there is none. Before that only the startup
-	// probe runs, after it only the others.
+	// Started is true if the startup probe has succeeded, or there is none. Before that only the startup probe runs,
+	// after it only the others.
 	Started bool
-	// Stopping: the pod is being ended. As upstream, only the readiness probe continues, so that
-	// endpoints stay correct while connections drain.
+	// Stopping is true if the pod is terminating. As upstream, only the readiness probe continues, so that endpoints
+	// stay correct while connections drain.
 	Stopping bool
 }
 
 // StaticPodSource delivers static pods.
 type StaticPodSource interface {
-	// Run calls set with all pods of the source each time they have changed, until ctx ends. The
-	// pods are complete: defaults applied, named NAME-NODE, with UID, spec.nodeName and the
-	// annotations kubernetes.io/config.{source,hash,seen}.
+	// Run calls set with all pods of the source each time they have changed, until ctx is canceled. The pods are
+	// complete: defaults applied, named NAME-NODE, with UID, spec.nodeName and the annotations
+	// kubernetes.io/config.{source,hash,seen}.
 	Run(ctx context.Context, set func([]*v1.Pod)) error
 }
 
 // MirrorPods manages the mirror pods of static pods in the API server.
 type MirrorPods interface {
-	// Ensure makes a mirror pod exist that satisfies podlife.Mirrors, and returns it. It returns nil
-	// without an error if the call must be repeated later, such as while there is no API server.
+	// Ensure ensures that a mirror pod satisfying podlife.Mirrors exists, and returns it. It returns nil without an
+	// error if the call must be retried later, such as while there is no API server.
 	Ensure(ctx context.Context, static *v1.Pod, terminal bool) (*v1.Pod, error)
 	// Remove deletes this node's mirror pod with the given name, if there is one.
 	Remove(ctx context.Context, namespace, name string) error

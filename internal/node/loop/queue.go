@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// updates has everything that happened to a pod since its worker last took it. The zero value means
-// that nothing happened.
+// updates holds everything that happened to a pod since its worker last took it. The zero value means that nothing
+// happened.
 type updates struct {
 	pod           *v1.Pod // newest version of the object
 	orphaned      bool    // the object no longer exists

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// resizeRequest is a pod whose spec asks for other resources than are allocated to it.
+// resizeRequest is a pod whose spec requests resources that differ from its allocation.
 type resizeRequest struct {
 	worker  *worker
 	pod     *v1.Pod // with the requested resources
@@ -98,8 +98,8 @@ func grows(from, to *v1.Pod) bool {
 	return b.Cpu().Cmp(*a.Cpu()) > 0 || b.Memory().Cmp(*a.Memory()) > 0
 }
 
-// reservedPod returns the pod with the resources that are reserved for it, also if its worker has
-// not taken in the grant yet. It drops a completed request. The caller holds l.mu.
+// reservedPod returns the pod with the resources that are reserved for it, even if its worker has not applied the grant
+// yet. It drops a completed request. The caller holds l.mu.
 func (l *Loop) reservedPod(pod *v1.Pod, m podlife.Memory) *v1.Pod {
 	r := l.resizes[pod.UID]
 	switch {

@@ -42,7 +42,7 @@ func (w *worker) currentSpans() []history.Span {
 	return append(out, w.containerStates()...)
 }
 
-// containerStates returns spans for containers that are ready or in a back-off.
+// containerStates returns spans for containers that are ready or in a backoff.
 func (w *worker) containerStates() []history.Span {
 	var out []history.Span
 	for _, list := range [][]v1.ContainerStatus{w.status.InitContainerStatuses, w.status.ContainerStatuses} {
@@ -61,7 +61,7 @@ func (w *worker) containerStates() []history.Span {
 	return out
 }
 
-// recordExits records the end of instances that have exited since the last observation.
+// recordExits records the exit of instances that have exited since the last observation.
 func (w *worker) recordExits(before, now []podlife.Instance) {
 	for i := range now {
 		inst := &now[i]
@@ -72,7 +72,7 @@ func (w *worker) recordExits(before, now []podlife.Instance) {
 		if !known {
 			k := w.memory.Containers[inst.Name].Kill
 			w.loop.explanations.addSpan(w.uid, exitSpan(inst, k != nil && k.ID == inst.ID))
-			// What ended before this run of the agent was counted then, or is of no interest.
+			// Exits from before this run of the agent were already counted, or are irrelevant.
 			if count := w.loop.cfg.Terminated; count != nil && inst.FinishedAt.After(w.loop.began) {
 				count(containerTypes[pods.ContainerField(&w.pod.Spec, inst.Name)], inst.ExitCode, inst.Reason)
 			}
@@ -80,11 +80,10 @@ func (w *worker) recordExits(before, now []podlife.Instance) {
 	}
 }
 
-// containerTypes has what a kubelet's metrics call the containers of each field of a pod's spec.
+// containerTypes maps each container field of a pod spec to its container type in kubelet metrics.
 var containerTypes = map[string]string{"containers": "container", "initContainers": "init_container", "ephemeralContainers": "ephemeral_container"}
 
-// exitSpan returns the span of an instance that has ended. An exit that the agent caused is no
-// failure.
+// exitSpan returns the span of an instance that has exited. An exit that the agent caused is not a failure.
 func exitSpan(inst *podlife.Instance, killed bool) history.Span {
 	note := fmt.Sprintf("#%d exit %d", inst.Attempt, inst.ExitCode)
 	if inst.Reason != "Completed" && inst.Reason != "Error" {

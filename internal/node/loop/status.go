@@ -19,7 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// Back-off between attempts to send a status.
+// Backoff between attempts to send a status.
 const (
 	retryInitial = 200 * time.Millisecond
 	retryMax     = 10 * time.Second
@@ -54,7 +54,8 @@ type StatusManager struct {
 	senders int // goroutines that are sending
 }
 
-// UpdateStatus gives a pod a new status at less cost than a patch, and returns the result. It fails if the pod has changed.
+// UpdateStatus is a fast path that writes a pod's status more cheaply than a patch, and returns the result. It fails if
+// the pod has changed.
 type UpdateStatus func(context.Context, *v1.Pod, *v1.PodStatus) (*v1.Pod, error)
 
 // pendingStatus is the state of sending one pod's status. StatusManager.mu guards it.
@@ -67,22 +68,22 @@ type pendingStatus struct {
 	lastSent    time.Time     // time of the last successful patch
 	sent        v1.PodStatus  // the last status that was sent
 	sentVersion string        // the resource version that it resulted in
-	final       bool          // the object is about to be deleted: send urgent changes at once and drop the others
+	final       bool          // the object is about to be deleted: send urgent changes immediately and drop the others
 	sending     bool          // a goroutine is sending
 	changed     chan struct{} // holds a token after a change of status or unsent
 	idle        chan struct{} // closed when sending ends
 }
 
-// NewStatusManager returns a manager that sends until ctx ends.
+// NewStatusManager returns a manager that sends until ctx is canceled.
 func NewStatusManager(ctx context.Context, client kubernetes.Interface, clk clock.Clock, log *slog.Logger) *StatusManager {
 	return &StatusManager{client: client, clock: clk, log: log, ctx: ctx, pods: map[types.UID]*pendingStatus{}}
 }
 
-// Wait returns when no goroutine is sending any more. Call it after ctx has ended.
+// Wait blocks until no goroutine is sending anymore. Call it after ctx is canceled.
 func (s *StatusManager) Wait() { s.wg.Wait() }
 
-// Set passes the newest status of a pod. A transient one (a container was ended to be replaced, for
-// example) may wait for the next.
+// Set sets the newest status of a pod. A transient one (a container was stopped to be replaced, for example) may wait
+// for the next.
 func (s *StatusManager) Set(object *v1.Pod, status v1.PodStatus, transient bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,7 +121,7 @@ func (p *pendingStatus) alreadySent() bool {
 	return p.sentVersion != "" && p.sentVersion == p.object.ResourceVersion && sameStatus(&p.sent, &p.status)
 }
 
-// delay returns how long the status may wait for a newer one, while so many other pods have one to send.
+// delay returns how long the status may wait for a newer one, given the number of other pods with a pending status.
 func (p *pendingStatus) delay(now time.Time, others int) time.Duration {
 	if !p.transient && isUrgent(&p.object.Status, &p.status) {
 		return 0
@@ -143,8 +144,8 @@ func (s *StatusManager) Forget(uid types.UID) {
 	}
 }
 
-// Flush returns when the urgent changes of the pod's newest status were sent, or ctx has ended. It
-// is called before the object is deleted, so other changes are dropped.
+// Flush blocks until the urgent changes of the pod's newest status were sent, or ctx is canceled. It is called before
+// the object is deleted, so other changes are dropped.
 func (s *StatusManager) Flush(ctx context.Context, uid types.UID) error {
 	s.mu.Lock()
 	p := s.pods[uid]
@@ -237,7 +238,7 @@ func isPermanent(err error) bool { return apierrors.IsNotFound(err) || apierrors
 // there is none.
 func (s *StatusManager) write(object *v1.Pod, status v1.PodStatus) (*v1.Pod, error) {
 	if s.Update != nil && !sameStatus(&object.Status, &status) {
-		// A patch keeps what others have changed meanwhile, and tells of any other error again.
+		// On error, fall back to a patch, which preserves concurrent changes and reports any other error again.
 		if answer, err := s.Update(s.ctx, object, &status); err == nil {
 			return answer, nil
 		}

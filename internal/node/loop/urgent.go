@@ -8,15 +8,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// isUrgent reports whether users or controllers may wait for this change of the status: another
-// phase, a condition that is or was True, a container that runs, has ended or can't start. The
-// other changes are intermediate states of a pod's start (ContainerCreating, the pod's address),
-// which most pods leave within milliseconds, so they can be merged with the next change.
+// isUrgent reports whether users or controllers may wait for this change of the status: another phase, a condition that
+// is or was True, a container that runs, has exited or can't start. The other changes are intermediate states of a
+// pod's start (ContainerCreating, the pod's address), which most pods leave within milliseconds, so they can be merged
+// with the next change.
 func isUrgent(before, after *v1.PodStatus) bool {
 	return !sameStatus(urgentPart(before), urgentPart(after))
 }
 
-// sameStatus reports whether two statuses would be stored alike. Encoding them takes less time than a comparison by reflection.
+// sameStatus reports whether two statuses would be stored identically. Encoding them takes less time than a comparison
+// by reflection.
 func sameStatus(a, b *v1.PodStatus) bool {
 	x, errA := a.Marshal()
 	y, errB := b.Marshal()

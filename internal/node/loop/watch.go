@@ -9,11 +9,11 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// watchQueue is how many events a watcher may be behind. One that is further behind is dropped.
+// watchQueue is how many events a watcher may lag behind. A slower watcher is dropped.
 const watchQueue = 100
 
-// watchers has those who watch the pods. Its lock makes the versions of a pod and the events about them one sequence; it is
-// taken before Loop.mu.
+// watchers holds the pod watchers. Its lock serializes pod versions and their events, and must be acquired before
+// Loop.mu.
 type watchers struct {
 	mu      sync.Mutex
 	current map[*watcher]bool
@@ -23,7 +23,7 @@ type watchers struct {
 // watcher implements watch.Interface.
 type watcher struct {
 	all    *watchers
-	number int // in the order in which watchers came
+	number int // in registration order
 	events chan watch.Event
 }
 
@@ -46,7 +46,7 @@ func (ws *watchers) drop(w *watcher) {
 	}
 }
 
-// send sends the event to the watchers that came after the given number of others.
+// send sends the event to the watchers that were registered after the first `after` ones.
 func (ws *watchers) send(after int, e watch.Event) {
 	for w := range ws.current {
 		if w.number <= after {
@@ -60,9 +60,9 @@ func (ws *watchers) send(after int, e watch.Event) {
 	}
 }
 
-// Watch returns all pods and a watch of what happens to them from then on. An event Deleted comes as soon as the node has
-// released everything that the pod held, even if its object stays, like that of a finished Job's pod; it has only the
-// pod's name, namespace and UID, and is the last one about that pod. The caller must not change the pods.
+// Watch returns all pods and a watch of subsequent changes. A Deleted event is sent as soon as the node has released
+// everything that the pod held, even if its object stays, like that of a finished Job's pod; it has only the pod's
+// name, namespace and UID, and is the last one about that pod. The caller must not modify the pods.
 func (l *Loop) Watch() ([]*v1.Pod, watch.Interface) {
 	l.watchers.mu.Lock()
 	defer l.watchers.mu.Unlock()
@@ -72,7 +72,7 @@ func (l *Loop) Watch() ([]*v1.Pod, watch.Interface) {
 	return l.Pods(), w
 }
 
-// SourcesRead says that every source of pods has delivered its pods.
+// SourcesRead reports that every source of pods has delivered its pods.
 func (l *Loop) SourcesRead() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -92,7 +92,7 @@ func (l *Loop) PodsKnown() bool {
 	return true
 }
 
-// setLatest stores the newest version of the worker's pod and tells the watchers.
+// setLatest stores the newest version of the worker's pod and notifies the watchers.
 func (l *Loop) setLatest(w *worker, pod *v1.Pod) {
 	l.watchers.mu.Lock()
 	defer l.watchers.mu.Unlock()
@@ -106,15 +106,15 @@ func (l *Loop) setLatest(w *worker, pod *v1.Pod) {
 	}
 }
 
-// podEnded tells the watchers that the node has released everything that the worker's pod held.
+// podEnded notifies the watchers that the node has released everything that the worker's pod held.
 func (l *Loop) podEnded(w *worker) {
 	l.watchers.mu.Lock()
 	defer l.watchers.mu.Unlock()
 	l.sendEnded(w)
 }
 
-// sendEnded tells the watchers that do not know it yet that the worker's pod has ended. The caller holds the lock of the
-// watchers.
+// sendEnded notifies the watchers that have not yet seen it that the worker's pod has terminated. The caller holds the
+// watchers' lock.
 func (l *Loop) sendEnded(w *worker) {
 	pod := w.latest.Load()
 	if pod == nil {
@@ -126,8 +126,8 @@ func (l *Loop) sendEnded(w *worker) {
 	w.endedFor = l.watchers.started
 }
 
-// sameContent reports whether two versions of a pod differ at most in what the API server notes about each write. The
-// answer to a status that this node has sent is such a version.
+// sameContent reports whether two versions of a pod differ at most in the metadata that the API server updates on each
+// write. The response to this node's own status update is such a version.
 func sameContent(a, b *v1.Pod) bool {
 	x, y := *a, *b
 	for _, p := range []*v1.Pod{&x, &y} {

@@ -17,8 +17,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// worker is the goroutine of a pod with the pod's state. Only that goroutine accesses the fields,
-// except queue and latest, which are safe for concurrent use, and those that say what guards them.
+// worker is the goroutine of a pod with the pod's state. Only that goroutine accesses the fields, except queue and
+// latest, which are safe for concurrent use, and those with a documented lock.
 type worker struct {
 	loop   *Loop
 	uid    types.UID
@@ -35,9 +35,9 @@ type worker struct {
 	seen      string  // the value of podlife.AnnotationSeen
 	orphaned  bool
 	successor *v1.Pod // the API object if it has reappeared: it runs once this pod is gone
-	// released: the pod reserves no resources any more. Guarded by Loop.mu.
+	// released is true once the pod reserves no resources anymore. Guarded by Loop.mu.
 	released bool
-	endedFor int // watchers up to this number know that the pod has ended. Guarded by watchers.mu.
+	endedFor int // watchers up to this number know that the pod has terminated. Guarded by watchers.mu.
 	mirror   *v1.Pod
 	eviction *podlife.Desired
 	victims  []*v1.Pod // preempted for this pod
@@ -49,12 +49,12 @@ type worker struct {
 	observeAgain     bool   // another query is needed after it
 	running          map[string]*runningAction
 	outcomes         []podlife.Outcome     // not yet passed to Decide
-	probes           []podlife.ProbeResult // likewise
+	probes           []podlife.ProbeResult // not yet passed to Decide
 	firstSeen        time.Time             // while the pod has not run yet; zero if it was admitted before this process started
 	deviceReports    int                   // number of calls of Loop.DevicesChanged
 	status           v1.PodStatus
 	reported         bool
-	ended            bool         // the watchers were told that the pod has ended
+	ended            bool         // the watchers were notified that the pod has terminated
 	reportedInputs   statusInputs // what status was last computed from
 	probedContainers []ProbedContainer
 	volumePod        *v1.Pod // the version that downward API volumes were written from
@@ -94,7 +94,7 @@ func (w *worker) run(ctx context.Context) {
 		case <-w.timer.C():
 		}
 		if ctx.Err() != nil {
-			return // actions end early then: their outcomes must not be acted upon
+			return // actions are canceled on shutdown, so their outcomes must not be acted upon
 		}
 		if contain.Do(component, w.name.String(), func() { gone = w.sync(ctx) }) {
 			updated, backoff = w.queue.ready, policy.RetryInitial
@@ -108,8 +108,8 @@ func (w *worker) run(ctx context.Context) {
 // admitRetryInterval is the time between two attempts to admit a pod while there is no decision.
 const admitRetryInterval = 100 * time.Millisecond
 
-// sync applies the updates, decides, persists the memory and starts actions. It reports whether
-// nothing is left of the pod.
+// sync applies the updates, decides, persists the memory and starts actions. It reports whether the pod is fully
+// cleaned up.
 func (w *worker) sync(ctx context.Context) bool {
 	u := w.queue.take()
 	w.applyUpdates(ctx, u)
@@ -146,14 +146,14 @@ func (w *worker) sync(ctx context.Context) bool {
 	w.startActions(ctx, out)
 	w.refreshVolumes(ctx)
 	w.publish(out)
-	if undecided { // nothing tells the worker when the cache has the node, or its victims are gone
+	if undecided { // nothing notifies the worker when the cache has the node, or its victims are gone
 		out.WakeAt = w.loop.cfg.Clock.Now().Add(admitRetryInterval)
 	}
 	w.setTimer(out.WakeAt)
 	return false
 }
 
-// setObject takes a new version of the pod, or its deletion, into the worker's state.
+// setObject applies a new version of the pod, or its deletion, to the worker's state.
 func (w *worker) setObject(u updates) {
 	switch {
 	case u.orphaned:
@@ -171,7 +171,7 @@ func (w *worker) setObject(u updates) {
 	}
 }
 
-// applyUpdates takes the updates into the worker's state.
+// applyUpdates applies the updates to the worker's state.
 func (w *worker) applyUpdates(ctx context.Context, u updates) {
 	w.outcomes, w.probes = append(w.outcomes, outcomes(u)...), append(w.probes, u.probes...)
 	w.setObject(u)
@@ -200,7 +200,7 @@ func (w *worker) applyUpdates(ctx context.Context, u updates) {
 	}
 }
 
-// applySnapshot takes an observation into the worker's state, unless a newer one was taken before.
+// applySnapshot applies an observation to the worker's state, unless a newer one was already applied.
 func (w *worker) applySnapshot(s *observe.Snapshot) {
 	if s == nil || s.Seq <= w.seq {
 		return
@@ -241,7 +241,7 @@ func (w *worker) queryRuntime(ctx context.Context) (s observe.Snapshot, err erro
 	return s, err
 }
 
-// observeLater repeats a failed query after a second.
+// observeLater retries a failed query after a second.
 func (w *worker) observeLater(ctx context.Context) {
 	w.loop.wg.Go(func() {
 		select {
@@ -274,13 +274,13 @@ func (w *worker) saveMemory() bool {
 	}
 	changed, err := w.loop.cfg.Journal.Save(entry)
 	if err != nil {
-		// The pod goes on: the memory is only needed after a restart of the agent.
+		// The pod keeps running: the memory is only needed after a restart of the agent.
 		w.loop.cfg.Log.Error("Pod memory not saved", pods.LogAttr(w.pod), "err", err)
 	}
 	return changed
 }
 
-// terminationSpec returns the part of the spec that is needed to end the pod's containers.
+// terminationSpec returns the part of the spec that is needed to stop the pod's containers.
 func terminationSpec(s *v1.PodSpec) *v1.PodSpec {
 	out := &v1.PodSpec{RestartPolicy: s.RestartPolicy, TerminationGracePeriodSeconds: s.TerminationGracePeriodSeconds, HostNetwork: s.HostNetwork}
 	brief := func(list []v1.Container) (short []v1.Container) {
@@ -362,7 +362,7 @@ func (w *worker) setTimer(until time.Time) {
 	w.timer.Reset(d)
 }
 
-// finish removes what is kept about a pod of which nothing is left.
+// finish removes the state of a pod that is fully cleaned up.
 func (w *worker) finish() {
 	if err := w.loop.cfg.Journal.Remove(w.uid); err != nil {
 		w.loop.cfg.Log.Error("Pod memory not removed", pods.LogAttr(w.pod), "err", err)

@@ -1,5 +1,5 @@
-// Package metrics has the figures that the node agent collects about its own work. They have the names, labels and
-// buckets of a kubelet, so that its rules and dashboards work.
+// Package metrics defines the node agent's own metrics. They have the names, labels and buckets of the kubelet's, so
+// that existing rules and dashboards work.
 package metrics
 
 import (
@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// Metrics has the figures of one node agent. It is safe for concurrent use.
+// Metrics holds the metrics of one node agent. It is safe for concurrent use.
 type Metrics struct {
-	// Agent has what is served at /metrics, Probes what is served at /metrics/probes.
+	// Agent is served at /metrics, and Probes at /metrics/probes.
 	Agent, Probes *prometheus.Registry
 
 	podStart, podWorker                              prometheus.ObserverVec
@@ -25,10 +25,10 @@ type Metrics struct {
 	probes                                           *prometheus.CounterVec
 	probeDuration                                    prometheus.ObserverVec
 
-	lastRelist time.Time // of Relisted alone
+	lastRelist time.Time // only accessed by Relisted
 }
 
-// New returns the figures of an agent that has just started. The other collectors are served beside them.
+// New returns a new set of metrics. The other collectors are served alongside them.
 func New(others ...prometheus.Collector) *Metrics {
 	m := &Metrics{Agent: prometheus.NewRegistry(), Probes: prometheus.NewRegistry()}
 	m.Agent.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -80,8 +80,8 @@ func (m *Metrics) RuntimeCalled(operation string, took time.Duration, err error)
 	}
 }
 
-// PodStarted counts a pod that runs for the first time, so long after the agent first saw it. The agent's loop never
-// waits for the runtime: what a kubelet's worker does when it creates a pod is the whole start here.
+// PodStarted records a pod's first start; took is the time since the agent first saw it. The agent's loop never blocks
+// on the runtime, so the whole start stands in for the kubelet's pod worker duration.
 func (m *Metrics) PodStarted(took time.Duration) {
 	m.podStart.WithLabelValues().Observe(took.Seconds())
 	m.podWorker.WithLabelValues("create").Observe(took.Seconds())
@@ -111,10 +111,11 @@ func (m *Metrics) VolumesChanged(operation string, took time.Duration, failed bo
 	m.storageDuration.WithLabelValues(operation, status).Observe(took.Seconds())
 }
 
-// PodEvicted counts an eviction for want of a resource, by its signal, such as "memory.available".
+// PodEvicted counts an eviction by its signal, such as "memory.available".
 func (m *Metrics) PodEvicted(signal string) { m.evictions.WithLabelValues(signal).Inc() }
 
-// ContainerTerminated counts a container that has ended. kind is "container", "init_container" or "ephemeral_container".
+// ContainerTerminated counts a container that has exited. kind is "container", "init_container" or
+// "ephemeral_container".
 func (m *Metrics) ContainerTerminated(kind string, exitCode int32, reason string) {
 	m.terminated.WithLabelValues(kind, strconv.Itoa(int(exitCode)), reason).Inc()
 }
@@ -126,10 +127,10 @@ func (m *Metrics) PodsRequested(method, code string) {
 	}
 }
 
-// PodsWatchDropped counts a watch of the pods API that was ended because its client was too slow.
+// PodsWatchDropped counts a watch of the pods API that was closed because its client was too slow.
 func (m *Metrics) PodsWatchDropped() { m.podsWatchesDropped.Inc() }
 
-// Probe says which probe of which container is meant.
+// Probe identifies a probe of a container.
 type Probe struct{ Type, Container, Pod, Namespace, PodUID string }
 
 // Probed counts one attempt of a probe; result is "successful", "failed" or "unknown".
@@ -138,7 +139,7 @@ func (m *Metrics) Probed(p Probe, result string, took time.Duration) {
 	m.probeDuration.WithLabelValues(p.Type, p.Container, p.Pod, p.Namespace).Observe(took.Seconds())
 }
 
-// PodGone forgets the probes of a pod.
+// PodGone deletes the probe metrics of a pod.
 func (m *Metrics) PodGone(uid, namespace, name string) {
 	m.probes.DeletePartialMatch(prometheus.Labels{"pod_uid": uid})
 	if v, ok := m.probeDuration.(*prometheus.HistogramVec); ok {

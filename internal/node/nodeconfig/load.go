@@ -35,7 +35,7 @@ func CredentialProviders(c config.Node, l layout.Layout, log *slog.Logger) (exec
 	}
 	p, err := credentialprovider.Load(path, cmp.Or(c.CredentialProviderDir, l.CredentialProviderPrograms()), log)
 	if err != nil {
-		return nil, err // p would be an interface that is not nil
+		return nil, err // returning p would produce a non-nil interface
 	}
 	return p, nil
 }
@@ -58,7 +58,7 @@ func Load(c config.Node, l layout.Layout, log *slog.Logger) (*settings.Settings,
 		if config, ignored, err = settings.Parse(data); err != nil {
 			return nil, fmt.Errorf("node configuration %s: %w", path, err)
 		}
-		if config.StaticPodPath != "" && !filepath.IsAbs(config.StaticPodPath) { // like a upstream kubelet
+		if config.StaticPodPath != "" && !filepath.IsAbs(config.StaticPodPath) { // like the upstream kubelet
 			config.StaticPodPath = filepath.Join(filepath.Dir(path), config.StaticPodPath)
 		}
 		if len(ignored) > 0 {
@@ -74,7 +74,7 @@ func Load(c config.Node, l layout.Layout, log *slog.Logger) (*settings.Settings,
 	return s, err
 }
 
-// applyFlags overrides the configuration file by the flags that were given.
+// applyFlags overrides the configuration file with the flags that were set.
 func applyFlags(to *kubelet.KubeletConfiguration, c config.Node) error {
 	var errs []error
 	if c.ManifestPath != "" {

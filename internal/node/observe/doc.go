@@ -1,10 +1,9 @@
 // Package observe queries the container runtime for the state of pods.
 //
-// In: CRI lists, statuses and events. Out: a Snapshot for each pod, numbered by the
-// start of the query so that an older one never replaces a newer one; and calls that
-// say which pods have changed. If the runtime does not answer there is no snapshot:
-// an unknown pod is never reported as absent.
+// In: CRI lists, statuses and events. Out: a Snapshot for each pod, numbered by the start of the query so that an older
+// one never replaces a newer one; and callbacks that report which pods have changed. If the runtime does not respond
+// there is no snapshot: an unknown pod is never reported as absent.
 //
-// CRI events only say that a pod should be queried. They may be late, repeated or lost:
-// a relist every few seconds finds what they missed.
+// CRI events only indicate that a pod should be queried. They may be late, repeated or lost: a relist every few seconds
+// finds what they missed.
 package observe

@@ -24,8 +24,8 @@ const (
 	maxMessageLines = 80
 )
 
-// terminationMessage returns the runtime's message followed by the container's own: the end of its
-// message file or, if it failed and terminationMessagePolicy says so, the end of its log.
+// terminationMessage returns the runtime's message followed by the container's own: the end of its message file or, if
+// it failed and terminationMessagePolicy requests it, the end of its log.
 func terminationMessage(s *runtimeapi.ContainerStatus, inst podlife.Instance) string {
 	text := readMessage(s)
 	policy := s.GetAnnotations()[container.AnnotationMessagePolicy]
@@ -90,7 +90,7 @@ func logTail(path string) string {
 // readTail reads at most the last n bytes of a regular file. The container controls the path, so it
 // may be something else, such as a FIFO.
 func readTail(path string, n int64) ([]byte, error) {
-	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // not even a link to a neighbouring file
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // not even a link to a neighboring file
 		return nil, errors.New("is not a regular file")
 	}
 	f, err := safeopen.Regular(filepath.Dir(path), filepath.Base(path))

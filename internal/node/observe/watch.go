@@ -15,14 +15,14 @@ import (
 	"github.com/proa-project/proa/internal/node/cri"
 )
 
-// Intervals of listing all containers. With events the list only finds what they missed.
+// Relist intervals. With CRI events, the relist only catches what they missed.
 const (
 	relistWithEvents    = 10 * time.Second
 	relistWithoutEvents = time.Second
 	resubscribeDelay    = time.Second
 )
 
-// Watch calls changed with the UID of every pod that has changed in the runtime, until ctx ends.
+// Watch calls changed with the UID of every pod that has changed in the runtime, until ctx is canceled.
 func (o *Observer) Watch(ctx context.Context, clk clock.WithTicker, log *slog.Logger, changed func(types.UID)) {
 	period := relistWithoutEvents
 	done := make(chan struct{})
@@ -149,8 +149,8 @@ func (o *Observer) fingerprints(ctx context.Context) (map[types.UID]uint64, erro
 	return out, nil
 }
 
-// hash writes the state first: FNV mixes the last byte least, and the sum of two containers that
-// change at once might stay the same.
+// hash writes the state first: FNV mixes the last byte least, and the sum of two containers that change simultaneously
+// might stay the same.
 func hash(id string, state int32) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte{byte(state)})

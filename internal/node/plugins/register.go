@@ -14,30 +14,30 @@ import (
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
-// Times of the handshake.
+// Timing of the registration handshake.
 const (
 	handshake  = 10 * time.Second
 	firstRetry = 500 * time.Millisecond
 	maxRetry   = 2 * time.Minute
 )
 
-// Plugin is what a plugin says of itself.
+// Plugin is the information that a plugin reports about itself.
 type Plugin struct {
 	Name     string
 	Endpoint string   // socket of its services
-	Versions []string // that it supports, of its API or of single services
+	Versions []string // supported versions of its API or of individual services
 	Started  time.Time
 }
 
 // Handler uses the plugins of one type.
 type Handler interface {
-	// Register starts to use a plugin. An error is reported to the plugin, which is registered again later. Release
-	// ends the use; it is called once, when the plugin is gone or the agent stops, whose context has
-	// ended then.
+	// Register starts to use a plugin. An error is reported to the plugin, which is registered again later. The release
+	// function is called once, when the plugin is gone or the agent stops; in the latter case its context is already
+	// canceled.
 	Register(ctx context.Context, p Plugin) (release func(context.Context), err error)
 }
 
-// Registry registers the plugins that make sockets in a directory.
+// Registry registers the plugins that create sockets in a directory.
 type Registry struct {
 	Dir      string
 	Handlers map[string]Handler // by the type of plugin; others are ignored
@@ -51,7 +51,7 @@ type socket struct {
 	done   chan struct{}
 }
 
-// Run registers plugins, as their sockets come and go, until ctx ends.
+// Run registers plugins, as their sockets come and go, until ctx is canceled.
 func (r *Registry) Run(ctx context.Context) error {
 	known := map[string]*socket{}
 	defer func() {
@@ -63,8 +63,7 @@ func (r *Registry) Run(ctx context.Context) error {
 	return watchSockets(ctx, r.Dir, func(now map[string]time.Time) { r.updateSockets(ctx, known, now) })
 }
 
-// updateSockets starts a task for each new socket and ends the tasks of sockets that are gone or
-// were replaced.
+// updateSockets starts a task for each new socket and cancels the tasks of sockets that are gone or were replaced.
 func (r *Registry) updateSockets(ctx context.Context, known map[string]*socket, now map[string]time.Time) {
 	for path, s := range known {
 		if !now[path].Equal(s.made) {
@@ -87,8 +86,8 @@ func (r *Registry) updateSockets(ctx context.Context, known map[string]*socket, 
 	}
 }
 
-// handleSocket registers the plugin behind a socket, and releases it when the socket is gone (task
-// ends) or the agent stops (ctx ends).
+// handleSocket registers the plugin behind a socket, and releases it when the socket is gone (task is canceled) or the
+// agent stops (ctx is canceled).
 func (r *Registry) handleSocket(task, ctx context.Context, path string, made time.Time) {
 	for wait := firstRetry; ; wait = min(2*wait, maxRetry) {
 		release, err := r.register(task, ctx, path, made)
@@ -111,7 +110,7 @@ func (r *Registry) handleSocket(task, ctx context.Context, path string, made tim
 	}
 }
 
-// errOtherPlugin says that there is no handler for the type of the plugin.
+// errOtherPlugin indicates that there is no handler for the type of the plugin.
 var errOtherPlugin = errors.New("unknown type of plugin")
 
 // register does the handshake of the plugin registration API with the plugin.
@@ -156,7 +155,7 @@ func (r *Registry) register(task, ctx context.Context, path string, made time.Ti
 	return release, nil
 }
 
-// Dial returns a connection to the plugin that listens on a socket. It is made with the first call.
+// Dial returns a connection to the plugin that listens on a socket. It connects on the first call.
 func Dial(socket string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+socket,
 		grpc.WithAuthority("localhost"),

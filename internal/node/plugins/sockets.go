@@ -11,15 +11,15 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// settleTime is how long after the last change the folder is read: a socket file is made before
-// its program listens.
+// settleTime is how long after the last change the directory is read: a socket file is created before its plugin
+// listens.
 const settleTime = 20 * time.Millisecond
 
-// pollInterval is how often the folder is read where it can't be watched.
+// pollInterval is how often the directory is read where it can't be watched.
 const pollInterval = 2 * time.Second
 
-// sockets returns the sockets below dir with their modification times, by which a new socket of a
-// restarted plugin differs from the old one at the same path.
+// sockets returns the sockets below dir with their modification times, which distinguish a restarted plugin's socket
+// from the old one at the same path.
 func sockets(dir string) (map[string]time.Time, error) {
 	found := map[string]time.Time{}
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
@@ -33,7 +33,7 @@ func sockets(dir string) (map[string]time.Time, error) {
 		}
 		info, err := entry.Info()
 		if err != nil {
-			return nil // gone meanwhile
+			return nil // removed concurrently
 		}
 		found[path] = info.ModTime()
 		return nil
@@ -41,8 +41,8 @@ func sockets(dir string) (map[string]time.Time, error) {
 	return found, err
 }
 
-// watchSockets calls seen with the sockets below dir, first at once and then after each change, until
-// ctx ends. Where other programs have used up the machine's inotify instances or watches, the folder is polled.
+// watchSockets calls seen with the sockets below dir, once immediately and then after each change, until ctx is
+// canceled. If other processes have exhausted the host's inotify instances or watches, the directory is polled.
 func watchSockets(ctx context.Context, dir string, seen func(map[string]time.Time)) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
@@ -55,7 +55,7 @@ func watchSockets(ctx context.Context, dir string, seen func(map[string]time.Tim
 	return followSockets(ctx, dir, watcher, seen)
 }
 
-// followSockets polls the folder while the watcher, which may be its zero value, can't watch it.
+// followSockets polls the directory while the watcher, which may be its zero value, can't watch it.
 func followSockets(ctx context.Context, dir string, watcher *fsnotify.Watcher, seen func(map[string]time.Time)) error {
 	for {
 		var poll <-chan time.Time
@@ -75,7 +75,7 @@ func followSockets(ctx context.Context, dir string, watcher *fsnotify.Watcher, s
 			if !open {
 				return errors.New("the watch of " + dir + " ended")
 			}
-		case <-watcher.Errors: // events were lost: read the folder again
+		case <-watcher.Errors: // events were lost: reread the directory
 		}
 		drain(ctx, watcher)
 	}

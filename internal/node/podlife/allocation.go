@@ -31,7 +31,7 @@ func AllocationOf(pod *v1.Pod) *Allocation {
 	return a
 }
 
-// NeedsResize reports whether the pod's spec asks for other cpu or memory than is allocated to it.
+// NeedsResize reports whether the pod's spec requests cpu or memory that differs from its allocation.
 func NeedsResize(pod *v1.Pod, m Memory) bool {
 	return m.Allocated != nil && m.Stop == nil && !m.Allocated.matches(pod)
 }
@@ -135,8 +135,7 @@ func (d *decision) decideResize() {
 
 // deferResize records a resize that the node has no room for at the moment.
 func (d *decision) deferResize(verdict *Admission, generation int64) {
-	// The loop wakes the pod when other pods free resources; a node whose capacity
-	// grows is only noticed by trying again.
+	// The loop wakes the pod when other pods free resources; a node whose capacity grows is only noticed by retrying.
 	d.waitFor("", "node capacity to resize: "+verdict.Message, d.in.Now.Add(d.in.Policy.RetryMax))
 	old := d.mem.ResizePending
 	now := &ResizeCondition{Reason: v1.PodReasonDeferred, Message: verdict.Message, Generation: generation, Since: d.in.Now}

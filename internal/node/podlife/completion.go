@@ -6,8 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// detectCompletion begins to stop the pod when it has nothing left to do: an init container failed
-// and is not restarted, or every main container ended and none is restarted.
+// detectCompletion begins to stop the pod when it has nothing left to do: an init container failed and is not
+// restarted, or every main container exited and none is restarted.
 func (d *decision) detectCompletion() {
 	if d.mem.Stop != nil || !d.mem.Admitted || d.mem.RestartAll != nil {
 		return
@@ -52,10 +52,10 @@ func (d *decision) mainHasRun() bool {
 	return false
 }
 
-// terminalStatus returns the terminal phase of a pod whose processes have all ended: Succeeded if
-// every main container exited with code 0, else Failed. A container that never ran counts as
-// failed, so that a controller that counts pods (Job) never meets a pod that is neither. As under the
-// kubelet, this also holds for an evicted pod, unless it is a static one.
+// terminalStatus returns the terminal phase of a pod whose processes have all exited: Succeeded if every main container
+// exited with code 0, else Failed. A container that never ran counts as failed, so that a controller that counts pods
+// (Job) never sees a pod that is neither. As under the kubelet, this also holds for an evicted pod, unless it is a
+// static one.
 func (d *decision) terminalStatus() *TerminalStatus {
 	s := d.mem.Stop
 	failed := &TerminalStatus{Phase: v1.PodFailed, Reason: s.Reason, Message: s.Message}

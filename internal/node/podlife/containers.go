@@ -41,8 +41,8 @@ func (d *decision) reconcileContainer(v *containerState) {
 	d.startOrRestart(v)
 }
 
-// superviseRunning handles a running container: it runs its postStart hook and ends it if a probe
-// or the hook failed or its spec changed.
+// superviseRunning handles a running container: it runs its postStart hook and kills it if a probe or the hook failed
+// or its spec changed.
 func (d *decision) superviseRunning(v *containerState) {
 	if d.inProgress(StartContainer, v.spec.Name) {
 		return // the start action has not finished yet
@@ -85,8 +85,8 @@ func containerNoun(v *containerState) string {
 	return "Container"
 }
 
-// restartSuffix ends the message about a main container that will be restarted. The kubelet's
-// messages about sidecars, which are always restarted, do not say it.
+// restartSuffix ends the message about a main container that will be restarted. The kubelet's messages about sidecars,
+// which are always restarted, omit it.
 func restartSuffix(v *containerState, again bool) string {
 	if again && v.role == Main {
 		return ", will be restarted"
@@ -94,9 +94,8 @@ func restartSuffix(v *containerState, again bool) string {
 	return ""
 }
 
-// killUnhealthy ends a container whose liveness or startup probe failed. Only its restart policy
-// decides whether it is restarted: restartPolicyRules match exit codes, and this end has none of
-// the container's own.
+// killUnhealthy kills a container whose liveness or startup probe failed. Only its restart policy decides whether it is
+// restarted: restartPolicyRules match exit codes, and a killed container has no exit code of its own.
 func (d *decision) killUnhealthy(v *containerState, kind ProbeKind, p ProbeState) {
 	grace := d.gracePeriod()
 	probe := v.spec.LivenessProbe

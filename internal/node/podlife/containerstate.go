@@ -28,7 +28,7 @@ type containerState struct {
 	role Role
 	// inst is the newest instance, observed or remembered; nil if there never was one.
 	inst *Instance
-	// inRuntime: the runtime has a record of inst.
+	// inRuntime is true if the runtime has a record of inst.
 	inRuntime bool
 	mem       *ContainerMemory
 }
@@ -91,15 +91,15 @@ func (d *decision) addContainer(c *v1.Container, role Role) {
 	d.containers = append(d.containers, v)
 }
 
-// lostBeforeStart reports whether an instance that the runtime no longer has never ran: a runtime that is killed while it
-// prepares a container drops it. That is no run and no restart. If the sandbox is lost too, as in a reboot, the
-// instance may have been started after it was last observed.
+// lostBeforeStart reports whether an instance that the runtime no longer has never ran: a runtime that is killed while
+// it prepares a container drops it. That counts as neither a run nor a restart. If the sandbox is lost too, as in a
+// reboot, the instance may have been started after it was last observed.
 func (d *decision) lostBeforeStart(last *Instance) bool {
 	sb := d.sandbox()
 	return last.State == InstanceCreated && sb != nil && sb.ID == last.SandboxID
 }
 
-// reasonLost is the reason of an instance that ended while nothing observed it, as in a reboot of the node.
+// reasonLost is the reason of an instance that exited unobserved, as in a reboot of the node.
 const reasonLost = "ContainerStatusUnknown"
 
 // lostInstance returns the record of an instance that the runtime no longer has: its exit if that
@@ -180,10 +180,10 @@ func (v *containerState) alive() bool { return v.inRuntime && v.inst.Alive() }
 // running reports whether the container is known to run.
 func (v *containerState) running() bool { return v.inRuntime && v.inst.State == InstanceRunning }
 
-// replaced reports whether the agent ended the newest instance to start another in its place.
+// replaced reports whether the agent stopped the newest instance to start another in its place.
 func (v *containerState) replaced() bool { return v.inst != nil && v.inst.ID == v.mem.Replaced.ID }
 
-// exited reports whether the newest instance has ended.
+// exited reports whether the newest instance has exited.
 func (v *containerState) exited() bool { return v.inst != nil && v.inst.State == InstanceExited }
 
 // started reports whether the container has started in the sense of the API: it runs, its postStart
@@ -244,7 +244,7 @@ func (d *decision) untrackedInstances() []Instance {
 	return out
 }
 
-// exitDescription describes how an instance ended.
+// exitDescription describes how an instance exited.
 func exitDescription(i *Instance) string {
 	if i.Reason != "" && i.Reason != "Error" && i.Reason != "Completed" {
 		return fmt.Sprintf("%s, exit code %d", i.Reason, i.ExitCode)

@@ -88,7 +88,7 @@ func (d *decision) phase() Phase {
 	return Running
 }
 
-// request adds an action to the output unless it is in progress already or waits for its next try.
+// request adds an action to the output unless it is in progress already or is in backoff.
 func (d *decision) request(a Action) {
 	if _, busy := d.in.InFlight[a.ID]; busy {
 		return
@@ -130,7 +130,7 @@ func (d *decision) inProgress(kind Kind, container string) bool {
 	return false
 }
 
-// cancel gives up all actions of these kinds that are in flight.
+// cancel cancels all actions of these kinds that are in flight.
 func (d *decision) cancel(kinds ...Kind) {
 	for _, kind := range kinds {
 		for id, a := range d.in.InFlight {
@@ -158,7 +158,7 @@ func (d *decision) waitFor(subject, what string, until time.Time) {
 	d.wakeAt(until)
 }
 
-// hint adds to the last wait what would end it.
+// hint attaches to the last wait a hint on how to resolve it.
 func (d *decision) hint(text string) { d.out.Waits[len(d.out.Waits)-1].Hint = text }
 
 // wakeAt makes sure that Decide is called again at the given time or earlier.

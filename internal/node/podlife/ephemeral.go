@@ -1,7 +1,6 @@
 package podlife
 
-// startEphemeralContainers starts each ephemeral container once, whatever the state of the other
-// containers.
+// startEphemeralContainers starts each ephemeral container once, regardless of the state of the other containers.
 func (d *decision) startEphemeralContainers() {
 	for _, v := range d.withRole(Ephemeral) {
 		switch {

@@ -7,12 +7,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// shortRun is the longest run of a main process that is taken for one that moved itself or its work
-// to the background.
+// shortRun is the longest run after which an exited main process is assumed to have daemonized.
 const shortRun = 10 * time.Second
 
-// signals has the names of the signals that usually end programs, by the exit code (128 + number)
-// they cause.
+// signals maps exit codes (128 + signal number) to the names of the signals that commonly terminate processes.
 var signals = map[int32]string{
 	129: "HUP", 130: "INT", 131: "QUIT", 132: "ILL", 133: "TRAP", 134: "ABRT", 135: "BUS", 136: "FPE",
 	137: "KILL", 139: "SEGV", 141: "PIPE", 143: "TERM",

@@ -35,9 +35,8 @@ func (r Reservation) amount(name v1.ResourceName) int64 {
 	return amount(name, r.requests[name])
 }
 
-// Fits decides whether the node admits a pod that is bound to it. The scheduler may have used an
-// older state of the node, so the node checks again. existing are the admitted pods that have not
-// ended.
+// Fits decides whether the node admits a pod that is bound to it. The scheduler may have used an older state of the
+// node, so the node checks again. existing are the admitted pods that have not terminated.
 func Fits(node *v1.Node, existing []Reservation, pod *v1.Pod) Admission {
 	for _, check := range []func(*v1.Node, []Reservation, *v1.Pod) *Admission{fitsOS, fitsResources, fitsAffinity, fitsPorts, fitsTaints} {
 		if rejection := check(node, existing, pod); rejection != nil {

@@ -7,8 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// ensureImage makes sure that the image of the container's next instance is present, by the pull
-// policy. It reports whether the image can be used.
+// ensureImage makes sure that the image of the container's next instance is present, according to the pull policy. It
+// reports whether the image can be used.
 func (d *decision) ensureImage(v *containerState, attempt int) bool {
 	m := &v.mem.Image
 	if m.Image != v.spec.Image {
@@ -25,7 +25,7 @@ func (d *decision) ensureImage(v *containerState, attempt int) bool {
 	return false
 }
 
-// requestPull requests a pull unless the back-off after a failure is not over.
+// requestPull requests a pull unless the image is in backoff after a failure.
 func (d *decision) requestPull(m *ImageMemory, a Action) {
 	if m.Error == nil || !d.in.Now.Before(m.RetryAt) {
 		if m.Error != nil {
@@ -48,8 +48,8 @@ func (d *decision) requestPull(m *ImageMemory, a Action) {
 	d.event(true, a.Container, "Failed", "Error: ImagePullBackOff")
 }
 
-// hasPullBackOff reports whether a failure with this reason turns into ImagePullBackOff. The others
-// are no failed pulls and keep their reason.
+// hasPullBackOff reports whether a failure with this reason turns into ImagePullBackOff. The others are not pull
+// failures and keep their reason.
 func hasPullBackOff(reason string) bool {
 	switch reason {
 	case "ErrImageNeverPull", "InvalidImageName", "ImageInspectError":

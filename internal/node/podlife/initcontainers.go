@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// runInitContainers runs the init containers in order: each must succeed, a sidecar must have
-// started, before the next one starts. It reports whether the main containers may start. Sidecars
-// that have started are supervised from then on.
+// runInitContainers runs the init containers in order: each must succeed (a sidecar must have started) before the next
+// one starts. It reports whether the main containers may start. Sidecars that have started are supervised from then on.
 func (d *decision) runInitContainers() bool {
 	sb := d.sandbox()
 	done := sb != nil && (d.mem.InitializedSandbox == sb.ID || d.mainInSandbox())

@@ -11,7 +11,7 @@ type Input struct {
 	Pod      *v1.Pod // read-only; of its status only the phase and the claim for extended resources are used
 	Desired  Desired
 	Observed Observed
-	// InFlight has the actions that were started and have no outcome yet, by ID.
+	// InFlight holds the actions that were started and have no outcome yet, by ID.
 	InFlight map[string]Action
 	// Outcomes and Probes are the results since the last call, oldest first.
 	Outcomes []Outcome
@@ -24,7 +24,7 @@ type Input struct {
 // Desired is the desired state of the pod. The zero value means that it should run.
 type Desired struct {
 	Stop StopKind // "": run
-	// Reason and Message of the pod's status for kinds that end it as Failed.
+	// Reason and Message are set in the pod's status by the stop kinds that fail the pod.
 	Reason, Message string
 	Grace           time.Duration
 	// OverLimit marks an eviction for exceeding the pod's own limits, which is not a disruption.
@@ -35,7 +35,7 @@ type Desired struct {
 	Resize *Admission
 }
 
-// Admission says whether the node admits a pod, or a resize of it.
+// Admission is the node's decision on a pod or on a resize.
 type Admission struct {
 	Admitted        bool
 	Reason, Message string // of a rejection, such as OutOfcpu
@@ -50,12 +50,12 @@ const (
 	StopEvicted    StopKind = "Evicted"   // by the node: pressure, shutdown, preemption
 	StopRejected   StopKind = "Rejected"  // not admitted by the node
 	StopDeadline   StopKind = "Deadline"  // activeDeadlineSeconds
-	StopCompleted  StopKind = "Completed" // all containers have ended and none is restarted
+	StopCompleted  StopKind = "Completed" // all containers have exited and none is restarted
 	StopInitFailed StopKind = "InitFailed"
 	StopTerminal   StopKind = "Terminal" // the API object has phase Succeeded or Failed already
 )
 
-// Presence says whether something exists that can't always be checked.
+// Presence is the three-valued state of something whose existence can't always be checked.
 type Presence int
 
 // PresenceUnknown is the zero value; it must not be treated as Absent.
@@ -119,22 +119,20 @@ type Instance struct {
 // Alive reports whether the instance may have a process.
 func (i Instance) Alive() bool { return i.State == InstanceRunning || i.State == InstanceUnknown }
 
-// Policy has the node's settings for restarts, retries and grace periods.
+// Policy holds the node's settings for restarts, retries and grace periods.
 type Policy struct {
-	// Restart back-off: the first restart is immediate, the next waits RestartInitial,
-	// doubled with each restart up to RestartMax. It starts over after an instance has
-	// run for longer than RestartReset.
+	// Restart backoff: the first restart is immediate, the next waits RestartInitial, doubled with each restart up to
+	// RestartMax. It resets after an instance has run for longer than RestartReset.
 	RestartInitial, RestartMax, RestartReset time.Duration
-	// ImageInitial and ImageMax are the same for image pulls.
+	// ImageInitial and ImageMax are the backoff bounds for image pulls.
 	ImageInitial, ImageMax time.Duration
-	// ErrorShown is how long ErrImagePull is shown before ImagePullBackOff.
+	// ImageErrorShown is how long ErrImagePull is shown before ImagePullBackOff.
 	ImageErrorShown time.Duration
-	// RetryInitial and RetryMax are the same for all other actions that fail.
+	// RetryInitial and RetryMax are the backoff bounds for all other actions that fail.
 	RetryInitial, RetryMax time.Duration
-	// MinimumGrace is the least time between TERM and KILL, however little is left of the grace
-	// period.
+	// MinimumGrace is the minimum time between TERM and KILL, however little is left of the grace period.
 	MinimumGrace time.Duration
-	// MaxDeadContainers is the number of ended instances kept of each container.
+	// MaxDeadContainers is the number of exited instances kept per container.
 	MaxDeadContainers int
 }
 

@@ -5,18 +5,16 @@ import (
 	"time"
 )
 
-// killRequest says how and why an instance is to be ended.
+// killRequest specifies how and why to stop an instance.
 type killRequest struct {
 	message  string // of the Killing event
 	why      string // for the decision log
 	deadline time.Time
-	// replace: another instance takes its place, whatever the restart policy says about how this
-	// one ends.
+	// replace is true if another instance takes its place, regardless of the restart policy.
 	replace bool
 }
 
-// requestKill records that the instance is to end by the deadline. Later requests can only shorten
-// the deadline.
+// requestKill records that the instance must exit by the deadline. Later requests can only shorten the deadline.
 func (d *decision) requestKill(v *containerState, e killRequest) {
 	k := v.mem.Kill
 	if k == nil {

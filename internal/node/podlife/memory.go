@@ -19,18 +19,17 @@ type Memory struct {
 
 	// InitializedSandbox is the sandbox in which all init containers have completed.
 	InitializedSandbox string `json:"initialized,omitempty"`
-	// StoppedSandboxes were stopped successfully: they hold no network any more.
+	// StoppedSandboxes were stopped successfully: they hold no network anymore.
 	StoppedSandboxes []string `json:"stoppedSandboxes,omitempty"`
 	// LostSandbox is the last sandbox for which a SandboxChanged event was recorded.
 	LostSandbox string `json:"lostSandbox,omitempty"`
 
-	// Allocated has the resources that the node allocated to the pod (nil before its
-	// admission), CgroupAllocation those that its cgroup was last set to (nil before it
-	// was created).
+	// Allocated holds the resources that the node allocated to the pod (nil before its admission), CgroupAllocation
+	// those that its cgroup was last set to (nil before it was created).
 	Allocated        *Allocation `json:"allocated,omitempty"`
 	CgroupAllocation *Allocation `json:"sized,omitempty"`
-	// ResizePending and ResizeInProgress are the pod conditions of the same names: the
-	// resources in the spec are not allocated yet; they are allocated and not applied yet.
+	// ResizePending and ResizeInProgress are the pod conditions of the same names. Pending means that the resources in
+	// the spec are not allocated yet; in progress, that they are allocated but not applied yet.
 	ResizePending    *ResizeCondition `json:"resizePending,omitempty"`
 	ResizeInProgress *ResizeCondition `json:"resizing,omitempty"`
 
@@ -50,9 +49,8 @@ type ResizeCondition struct {
 	Since      time.Time `json:"since"`
 }
 
-// ResetAfterEviction returns the memory with which a static pod continues after a restart of the
-// agent. A static pod that was evicted, or ended by the node's shutdown, runs again, since no
-// controller would create a replacement.
+// ResetAfterEviction returns the memory with which a static pod continues after a restart of the agent. A static pod
+// that was evicted, or stopped by the node's shutdown, runs again, since no controller would create a replacement.
 func (m Memory) ResetAfterEviction() Memory {
 	if m.Stop == nil || m.Stop.Kind != StopEvicted {
 		return m
@@ -74,7 +72,7 @@ func (m Memory) RestartCounts() Memory {
 	return fresh
 }
 
-// Stop is an accepted request to stop the pod. It is never taken back.
+// Stop is an accepted request to stop the pod. It is never revoked.
 type Stop struct {
 	Kind            StopKind  `json:"kind"`
 	DeleteObject    bool      `json:"delete,omitempty"`    // the API object is to be deleted as well
@@ -116,23 +114,22 @@ type ContainerMemory struct {
 	Probe        Probe    `json:"probe,omitzero"`
 	// Waiting is the waiting state in the container's status while it does not run.
 	Waiting *Waiting `json:"waiting,omitempty"`
-	// Resources were last passed to the runtime.
+	// Resources are the resources that were last passed to the runtime.
 	Resources *v1.ResourceRequirements `json:"resources,omitempty"`
 	Replaced  ReplacedInstance         `json:"again,omitzero"`
 	// Reset is the last instance before all containers were restarted in place.
 	Reset *Instance `json:"reset,omitempty"`
 }
 
-// ReplacedInstance is an instance that the agent ended in order to start another in its place,
-// whatever the restart policy says, and the reason.
+// ReplacedInstance records an instance that the agent stopped in order to replace it, regardless of the restart policy,
+// and the reason.
 type ReplacedInstance struct {
 	ID  string `json:"id,omitempty"`
 	Why string `json:"why,omitempty"`
 }
 
-// Replacing reports whether a container is between two instances: the next one was created but does
-// not run yet, or the agent ended the last one to replace it. The status of such a pod changes
-// again within milliseconds.
+// Replacing reports whether a container is between two instances: the next one was created but does not run yet, or the
+// agent stopped the last one to replace it. The status of such a pod changes again within milliseconds.
 func (m Memory) Replacing() bool {
 	if m.Stop != nil {
 		return false
@@ -150,23 +147,23 @@ func (m Memory) Replacing() bool {
 	return false
 }
 
-// Waiting has the reason and message of a container's waiting state.
+// Waiting holds the reason and message of a container's waiting state.
 type Waiting struct {
 	Reason  string `json:"reason"`
 	Message string `json:"message,omitempty"`
-	Hint    string `json:"hint,omitempty"` // for whoever asks why
+	Hint    string `json:"hint,omitempty"` // shown by `proa why`
 }
 
-// BackOff is the restart back-off of a container.
+// BackOff is the restart backoff of a container.
 type BackOff struct {
-	Instance string        `json:"for,omitempty"`   // the ended instance that Due is about
-	Wait     time.Duration `json:"wait,omitempty"`  // time from the instance's end to Due
+	Instance string        `json:"for,omitempty"`   // the exited instance that Due applies to
+	Wait     time.Duration `json:"wait,omitempty"`  // time from the instance's exit to Due
 	Due      time.Time     `json:"due,omitzero"`    // when the container may be restarted
 	Delay    time.Duration `json:"delay,omitempty"` // the next Wait
 	Hash     string        `json:"hash,omitempty"`  // see backOffHash
 }
 
-// endedAt returns when the instance of the back-off ended.
+// endedAt returns the exit time of the instance that caused the backoff.
 func (b BackOff) endedAt() time.Time { return b.Due.Add(-b.Wait) }
 
 // ImageMemory is the state of the image that a container or image volume needs.
@@ -188,7 +185,7 @@ type Hook struct {
 	Failed  bool `json:"failed,omitempty"`
 }
 
-// Kill is the state of ending one instance.
+// Kill is the state of stopping one instance.
 type Kill struct {
 	ID       string    `json:"id"`
 	Why      string    `json:"why"`
@@ -201,7 +198,7 @@ type Kill struct {
 	Attempts int `json:"tries,omitempty"`
 }
 
-// Probe has the probe results of one instance.
+// Probe holds the probe results of one instance.
 type Probe struct {
 	ID        string     `json:"id,omitempty"`
 	Startup   ProbeState `json:"startup,omitzero"`

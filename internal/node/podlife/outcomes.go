@@ -23,7 +23,7 @@ func (d *decision) applyOutcome(o Outcome) {
 		return
 	}
 	if o.Failed && o.Reason == Cancelled {
-		return // an earlier decision cancelled it
+		return // an earlier decision canceled it
 	}
 	a := o.Action
 	switch a.Kind {
@@ -60,7 +60,7 @@ func (d *decision) applyOutcome(o Outcome) {
 	}
 }
 
-// applyFailure schedules another try of an action that failed.
+// applyFailure schedules a retry of an action that failed.
 func (d *decision) applyFailure(o Outcome) {
 	r := d.mem.Retries[o.Action.ID]
 	r.Failures++
@@ -90,7 +90,7 @@ func (d *decision) applyFailure(o Outcome) {
 	}
 }
 
-// retryNow ends the back-off of all failed actions: what they failed for may have changed.
+// retryNow clears the backoff of all failed actions, because the cause of the failure may be gone.
 func (d *decision) retryNow() {
 	ids := make([]string, 0, len(d.mem.Retries))
 	for id := range d.mem.Retries {
@@ -116,7 +116,7 @@ func (d *decision) applyPull(o Outcome) {
 	}
 	v := d.container(o.Action.Container)
 	if v == nil || v.spec.Image != o.Action.Image {
-		return // the spec has another image by now
+		return // the image in the spec has changed
 	}
 	d.applyImage(&v.mem.Image, o, v.spec.Name)
 }

@@ -38,7 +38,7 @@ type Wait struct {
 	Subject string    `json:"subject,omitempty"`
 	For     string    `json:"for"`
 	Until   time.Time `json:"until,omitzero"`
-	// Hint says what the user can do about it, where that is not obvious.
+	// Hint suggests what the user can do about it, where that is not obvious.
 	Hint string `json:"hint,omitempty"`
 }
 
@@ -92,7 +92,7 @@ type Action struct {
 	Container   string        // name in the spec
 	ContainerID string        // of an instance that exists
 	SandboxID   string        // to start in, stop, or remove
-	Attempt     uint32        // of the sandbox or the instance to make
+	Attempt     uint32        // of the sandbox or the instance to create
 	Image       string        // to pull, as in the spec
 	ImageRef    string        // to start, as returned by the pull
 	Volume      string        // image volume that the image is pulled for
@@ -111,11 +111,11 @@ type ContainerResize struct {
 	From                   v1.ResourceRequirements
 }
 
-// Cancelled is the Reason in the outcome of an action that was cancelled.
+// Cancelled is the Reason in the outcome of an action that was canceled.
 const Cancelled = "Cancelled"
 
-// Outcome reports how an action ended. It has what can't be observed afterwards: errors, durations,
-// and the success of actions whose effect nothing reports (see the package comment).
+// Outcome reports how an action ended. It holds what can't be observed afterwards: errors, durations, and the success
+// of actions whose effect nothing reports (see the package comment).
 type Outcome struct {
 	Action Action
 	At     time.Time
@@ -123,7 +123,7 @@ type Outcome struct {
 	// the waiting state.
 	Failed          bool
 	Reason, Message string
-	// Hint says what may help, for `proa why`.
+	// Hint suggests a remedy, for `proa why`.
 	Hint string
 	// Messages has one entry for each failed volume; each becomes an event.
 	Messages []string
@@ -136,7 +136,7 @@ type Outcome struct {
 	// Results of StartContainer.
 	Created, Started bool
 	ContainerID      string
-	// RetryNow marks a message that belongs to no action: failed actions are to be retried at once,
-	// because what they failed for may have changed.
+	// RetryNow marks a message that belongs to no action: failed actions are to be retried immediately, because the
+	// cause of the failure may be gone.
 	RetryNow bool
 }

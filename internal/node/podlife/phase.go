@@ -1,7 +1,7 @@
 package podlife
 
-// Phase is how far a pod has come in its life on the node. It only goes forward,
-// but for a lost sandbox, which sends a pod from Running back to Preparing.
+// Phase is the stage of a pod's lifecycle on the node. It only moves forward, except when the sandbox is lost (back to
+// Preparing) or all containers restart (back to Initializing).
 //
 //	Admitting ─▶ Preparing ─▶ Initializing ─▶ Running
 //	    │            │ ▲            │ ▲         │ │

@@ -74,8 +74,8 @@ func (s shortage) without(gone ...Reservation) shortage {
 	return rest
 }
 
-// choose greedily picks few candidates that make up for the shortage. Among equally useful ones it
-// prefers the smallest.
+// choose greedily picks a small set of candidates that covers the shortage. Among equally useful ones it prefers the
+// smallest.
 func (s shortage) choose(candidates []Reservation) (chosen []Reservation) {
 	for len(s) > 0 && len(candidates) > 0 {
 		best := slices.MinFunc(candidates, func(a, b Reservation) int {
@@ -95,7 +95,7 @@ func (s shortage) choose(candidates []Reservation) (chosen []Reservation) {
 // fractionLeft measures how much of the shortage remains without r, as a sum of squared fractions.
 func (s shortage) fractionLeft(r Reservation) (sum float64) {
 	rest := s.without(r)
-	for _, name := range slices.Sorted(maps.Keys(rest)) { // a fixed order, since the sum is rounded
+	for _, name := range slices.Sorted(maps.Keys(rest)) { // a fixed order, since floating-point sums depend on it
 		fraction := float64(rest[name]) / float64(s[name])
 		sum += fraction * fraction
 	}

@@ -5,9 +5,8 @@ import (
 	"time"
 )
 
-// prepare creates what all containers need: cgroup, volumes, devices and sandbox. It does so in
-// parallel, except that the sandbox is created in the cgroup, and that drivers may have prepared
-// devices for its network: it waits for both.
+// prepare creates what all containers need: cgroup, volumes, devices and sandbox. These run in parallel, except that
+// the sandbox waits for the cgroup, in which it is created, and for the devices, which its network may need.
 func (d *decision) prepare() {
 	o := d.in.Observed
 	if o.Cgroup != Present {
@@ -41,8 +40,8 @@ func (d *decision) nextSandboxAttempt() uint32 {
 	return next
 }
 
-// clearOldSandboxes ends the containers of all sandboxes other than the current one and stops those
-// sandboxes. It reports whether all are stopped.
+// clearOldSandboxes kills the containers of all sandboxes other than the current one and stops those sandboxes. It
+// reports whether all are stopped.
 func (d *decision) clearOldSandboxes() bool {
 	current := d.sandbox()
 	allStopped := true
@@ -54,7 +53,7 @@ func (d *decision) clearOldSandboxes() bool {
 			allStopped = false
 			d.reportLostSandbox(s)
 			if d.killInSandbox(s.ID) {
-				continue // the sandbox keeps its network until its last process has ended
+				continue // the sandbox keeps its network until its last process has exited
 			}
 			d.request(Action{ID: "stop-sandbox:" + s.ID, Kind: StopSandbox, SandboxID: s.ID, Why: "the sandbox is no longer ready"})
 		}
@@ -75,8 +74,7 @@ func (d *decision) reportLostSandbox(s Sandbox) {
 	d.log("", "Sandbox lost", "the sandbox is not ready: its pause process exited")
 }
 
-// killInSandbox ends all containers in a sandbox. It reports whether any is still alive or being
-// started.
+// killInSandbox kills all containers in a sandbox. It reports whether any is still alive or being started.
 func (d *decision) killInSandbox(sandbox string) bool {
 	busy := d.inProgress(StartContainer, "")
 	for _, v := range d.containers {

@@ -6,7 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// ProbeKind names which of a container's probes is meant.
+// ProbeKind is the type of a container's probe.
 type ProbeKind string
 
 // The three probes of a container.

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// release frees what the pod holds on the node: network, volumes, devices and cgroup, in parallel where
-// possible. Exit records and logs of a pod that has ended stay until the pod is deleted.
+// release frees what the pod holds on the node: network, volumes, devices and cgroup, in parallel where possible. Exit
+// records and logs of a pod that has terminated stay until the pod is deleted.
 func (d *decision) release() {
 	gone := d.mem.Stop.DeleteObject || d.mem.Stop.Orphaned
 	d.stopSandboxes()
@@ -97,8 +97,7 @@ func (d *decision) deleteObject() {
 	d.request(Action{ID: "delete-object", Kind: DeleteAPIObject, Why: "no process is left, network and volumes are released"})
 }
 
-// forget removes the pod's data folder and ends the pod's life on the node once the API object is
-// gone.
+// forget removes the pod's data directory and drops the pod from the node once the API object is gone.
 func (d *decision) forget() {
 	if !d.mem.Stop.DeleteObject && !d.mem.Stop.Orphaned {
 		return

@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// shouldRestart reports whether the ended container is restarted: because the agent ended it to
-// replace it, or by its restartPolicyRules and restart policy.
+// shouldRestart reports whether the exited container is restarted: because the agent stopped it to replace it, or by
+// its restartPolicyRules and restart policy.
 func (d *decision) shouldRestart(v *containerState) bool {
 	return v.replaced() || pods.ShouldRestart(v.spec, d.in.Pod.Spec.RestartPolicy, v.inst.ExitCode)
 }
@@ -23,7 +23,7 @@ func (d *decision) mayRestart(v *containerState) bool {
 	return pods.RestartPolicy(v.spec, d.in.Pod.Spec.RestartPolicy) != v1.RestartPolicyNever
 }
 
-// restartReason names what decides about the restart of an ended container, for the decision log.
+// restartReason names what determines the restart of an exited container, for the decision log.
 func (d *decision) restartReason(v *containerState) string {
 	c := v.spec
 	if v.replaced() {
@@ -38,8 +38,8 @@ func (d *decision) restartReason(v *containerState) string {
 	return "restartPolicy " + string(d.in.Pod.Spec.RestartPolicy)
 }
 
-// restartDue reports whether the back-off of an ended container is over, and why it is restarted.
-// While the back-off lasts, the pod wakes at its end.
+// restartDue reports whether the backoff of an exited container is over, and why it is restarted. During the backoff,
+// it schedules a wakeup for its end.
 func (d *decision) restartDue(v *containerState) (why string, ok bool) {
 	b := d.scheduleRestart(v)
 	why = fmt.Sprintf("%s; %s", exitDescription(v.inst), d.restartReason(v))
@@ -54,9 +54,8 @@ func (d *decision) restartDue(v *containerState) (why string, ok bool) {
 	return why, true
 }
 
-// scheduleRestart computes, once for each ended instance, when the next may start. The first
-// restart is immediate; then the back-off doubles until an instance runs for longer than
-// Policy.RestartReset.
+// scheduleRestart computes, once for each exited instance, when the next may start. The first restart is immediate;
+// then the backoff doubles until an instance runs for longer than Policy.RestartReset.
 func (d *decision) scheduleRestart(v *containerState) BackOff {
 	b := v.mem.BackOff
 	if b.Instance == v.inst.ID {
@@ -78,8 +77,8 @@ func (d *decision) scheduleRestart(v *containerState) BackOff {
 	return b
 }
 
-// warnAboutBackgroundProcess records an event for a container that restarts again and again
-// although its process succeeds: its program probably runs as a daemon in the background.
+// warnAboutBackgroundProcess records an event for a container that restarts repeatedly although its process succeeds:
+// it probably daemonizes.
 func (d *decision) warnAboutBackgroundProcess(v *containerState) {
 	if v.role == Main && !v.replaced() && endedInBackground(v.inst) {
 		d.event(false, v.spec.Name, "MainProcessEnded",
@@ -87,19 +86,19 @@ func (d *decision) warnAboutBackgroundProcess(v *containerState) {
 	}
 }
 
-// nextBackOff returns the wait after this end of the container and the one after its next end.
+// nextBackOff returns the backoff after this exit of the container and the backoff after its next exit.
 func (d *decision) nextBackOff(v *containerState, end time.Time) (wait, next time.Duration) {
 	b, p := v.mem.BackOff, d.in.Policy
 	byAgent := v.replaced()
 	switch {
 	case v.inst.Reason == reasonLost:
-		return 0, b.Delay // no failure of the container
+		return 0, b.Delay // the container did not fail
 	case byAgent && b.Instance == "":
-		return 0, 0 // the first end, and the agent caused it
+		return 0, 0 // the first exit, and the agent caused it
 	case b.Delay == 0 || b.Hash != backOffHash(v.spec) || ranLongerThan(v.inst, p.RestartReset):
 		return 0, min(p.RestartInitial, p.RestartMax)
 	case byAgent && end.Sub(b.endedAt()) >= b.Delay:
-		wait = 0 // the back-off counts from the previous end, as for a container that ended by itself
+		wait = 0 // the backoff counts from the previous exit, as for a container that exited by itself
 	default:
 		wait = b.Delay
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// restartAll carries out the rule action RestartAllContainers: it kills and removes every
-// container, then all start again in the same sandbox, init containers first.
+// restartAll executes the rule action RestartAllContainers: it kills and removes every container, then all start again
+// in the same sandbox, init containers first.
 func (d *decision) restartAll() {
 	if d.mem.Stop != nil || !d.mem.Admitted {
 		return
@@ -49,8 +49,7 @@ func (d *decision) restartAll() {
 	d.log("", "All containers restart", "all were removed")
 }
 
-// restartAllRequested reports whether a container has ended in a way that restarts all containers,
-// and records it.
+// restartAllRequested reports whether a container has exited in a way that restarts all containers, and records it.
 func (d *decision) restartAllRequested() bool {
 	for _, v := range d.withRole(Init, Sidecar, Main) {
 		if !v.exited() {
@@ -70,7 +69,7 @@ func (d *decision) restartAllRequested() bool {
 	return false
 }
 
-// removeAllInstances removes the ended instances of all containers. It reports whether any is left.
+// removeAllInstances removes the exited instances of all containers. It reports whether any is left.
 func (d *decision) removeAllInstances() bool {
 	left := false
 	for _, inst := range d.in.Observed.Instances {

@@ -16,7 +16,7 @@ func (d *decision) startContainer(v *containerState, why string) {
 		return
 	}
 	if v.inRuntime && v.inst.State == InstanceCreated && v.mem.StartFailure == nil && d.inCurrentSandbox(v) {
-		// The agent ended between create and start: use the created instance.
+		// The agent exited between create and start: use the created instance.
 		if d.podReady(v.spec.Name) {
 			d.requestStart(v, v.inst.Attempt, v.inst.ID, "it was created but not started")
 		}
@@ -57,8 +57,8 @@ func (d *decision) requestStart(v *containerState, attempt int, id, why string) 
 	}
 }
 
-// startOrRestart handles a container that should run but does not: it was never started, its start
-// failed, or it has ended.
+// startOrRestart handles a container that should run but does not: it was never started, its start failed, or it has
+// exited.
 func (d *decision) startOrRestart(v *containerState) {
 	switch {
 	case v.alive():
@@ -77,8 +77,8 @@ func (d *decision) startOrRestart(v *containerState) {
 	}
 }
 
-// startInNewSandbox handles a container whose last instance ended in an earlier sandbox. Only main
-// containers that are finished by their restart policy stay ended; init containers run again.
+// startInNewSandbox handles a container whose last instance exited in an earlier sandbox. Only main containers that are
+// finished by their restart policy stay terminated; init containers run again.
 func (d *decision) startInNewSandbox(v *containerState) {
 	if v.role == Main && !d.shouldRestart(v) {
 		return

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// stopContainers ends every container of the pod by one deadline: first the main containers in
-// parallel, then the sidecars in reverse order. Nothing is started any more.
+// stopContainers stops every container of the pod by one deadline: first the main containers in parallel, then the
+// sidecars in reverse order. Nothing is started anymore.
 func (d *decision) stopContainers() {
 	s := d.mem.Stop
 	d.cancel(PullImage, MountVolumes, PrepareClaims, CreateSandbox, StartContainer, ResizePod)
@@ -57,8 +57,8 @@ func (d *decision) cancelPostStart() {
 	}
 }
 
-// stopUntrackedInstances ends live instances that are not the newest instance of any container in
-// the spec: duplicates, or those of a pod whose spec is lost.
+// stopUntrackedInstances stops live instances that are not the newest instance of any container in the spec:
+// duplicates, or those of a pod whose spec is lost.
 func (d *decision) stopUntrackedInstances(deadline time.Time, why string) {
 	for _, inst := range d.untrackedInstances() {
 		if inst.Alive() {

@@ -12,8 +12,8 @@ import (
 // start even if the grace period is 0.
 const minPodGrace = time.Second
 
-// applyStopRequest records a request to stop the pod. A stop is never taken back: later requests
-// can only shorten the deadline and add the deletion of the API object.
+// applyStopRequest records a request to stop the pod. A stop is never revoked: later requests can only shorten the
+// deadline and add the deletion of the API object.
 func (d *decision) applyStopRequest() {
 	w := d.in.Desired
 	if w.Stop == "" {

@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/node/grpcsocket"
 )
 
-// Devices knows the devices of the node's device plugins; *deviceplugin.Manager implements it.
+// Devices reports the devices of the node's device plugins; *deviceplugin.Manager implements it.
 type Devices interface {
 	// Allocated returns the IDs of the container's devices by resource.
 	Allocated(pod types.UID, container string) map[string][]string
@@ -28,13 +28,13 @@ type Devices interface {
 	Allocatable() map[string][]string
 }
 
-// Claims knows the devices that DRA drivers have prepared; *dra.Manager implements it.
+// Claims reports the devices that DRA drivers have prepared; *dra.Manager implements it.
 type Claims interface {
 	// DynamicResources returns the devices that the container has, by claim.
 	DynamicResources(pod *v1.Pod, c *v1.Container) []*pb.DynamicResource
 }
 
-// Config has the dependencies and settings of a Server. All fields but Log are required.
+// Config holds the dependencies and settings of a Server. All fields but Log are required.
 type Config struct {
 	Socket  string // path at which the API is served
 	Pods    func() []*v1.Pod
@@ -49,7 +49,7 @@ type Server struct {
 	cfg Config
 }
 
-// New returns a Server. It serves nothing before Run.
+// New returns a Server. It serves nothing until Run is called.
 func New(cfg Config) (*Server, error) {
 	if cfg.Socket == "" || cfg.Pods == nil || cfg.Devices == nil || cfg.Claims == nil {
 		return nil, errors.New("pod resources: Socket, Pods, Devices and Claims are required")
@@ -60,7 +60,7 @@ func New(cfg Config) (*Server, error) {
 	return &Server{cfg: cfg}, nil
 }
 
-// Run serves the API until ctx ends.
+// Run serves the API until ctx is canceled.
 func (s *Server) Run(ctx context.Context) error {
 	server := grpc.NewServer(grpc.UnaryInterceptor(containPanics))
 	pb.RegisterPodResourcesListerServer(server, s)
@@ -76,7 +76,7 @@ func containPanics(ctx context.Context, request any, info *grpc.UnaryServerInfo,
 	return response, err
 }
 
-// List returns the devices of all pods that have not ended.
+// List returns the devices of all pods that have not terminated.
 func (s *Server) List(context.Context, *pb.ListPodResourcesRequest) (*pb.ListPodResourcesResponse, error) {
 	answer := &pb.ListPodResourcesResponse{}
 	for _, pod := range s.cfg.Pods() {
@@ -138,7 +138,7 @@ type alphaServer struct {
 	server *Server
 }
 
-// List returns the devices of all pods that have not ended.
+// List returns the devices of all pods that have not terminated.
 func (a alphaServer) List(ctx context.Context, _ *v1alpha1.ListPodResourcesRequest) (*v1alpha1.ListPodResourcesResponse, error) {
 	current, err := a.server.List(ctx, &pb.ListPodResourcesRequest{})
 	if err != nil {

@@ -19,18 +19,18 @@ import (
 	"github.com/proa-project/proa/internal/node/grpcsocket"
 )
 
-// Limits of upstream for ListPods and GetPod together: requests a second, and how many may come at once.
+// Upstream's rate limit, shared by ListPods and GetPod: requests per second and burst.
 const (
 	requestRate  = 100
 	requestBurst = 10
 )
 
-// Pods knows the node's pods; *node.Agent implements it. Nobody may change the pods that it returns.
+// Pods provides the node's pods; *node.Agent implements it. Callers must not modify the pods that it returns.
 type Pods interface {
 	// PodsKnown is false while a node that has just started does not know all of its pods.
 	PodsKnown() bool
 	Pods() []*v1.Pod
-	// WatchPods returns the pods and what changes from then on. The watch ends by itself if its events are not taken
+	// WatchPods returns the pods and a watch of subsequent changes. The watch is closed if its events are not consumed
 	// in time.
 	WatchPods() ([]*v1.Pod, watch.Interface)
 }
@@ -41,7 +41,7 @@ type Metrics interface {
 	PodsWatchDropped()
 }
 
-// Config has the dependencies and settings of a Server. All fields but Log are required.
+// Config holds the dependencies and settings of a Server. All fields but Log are required.
 type Config struct {
 	Socket  string // path at which the API is served
 	Pods    Pods
@@ -55,7 +55,7 @@ type Server struct {
 	cfg Config
 }
 
-// New returns a Server. It serves nothing before Run.
+// New returns a Server. It serves nothing until Run is called.
 func New(cfg Config) (*Server, error) {
 	if cfg.Socket == "" || cfg.Pods == nil || cfg.Metrics == nil {
 		return nil, errors.New("pods API: Socket, Pods and Metrics are required")
@@ -66,7 +66,7 @@ func New(cfg Config) (*Server, error) {
 	return &Server{cfg: cfg}, nil
 }
 
-// Run serves the API until ctx ends.
+// Run serves the API until ctx is canceled.
 func (s *Server) Run(ctx context.Context) error {
 	limiter := flowcontrol.NewTokenBucketRateLimiter(requestRate, requestBurst)
 	server := grpc.NewServer(
@@ -122,7 +122,7 @@ func (s *Server) GetPod(_ context.Context, r *pb.GetPodRequest) (*pb.GetPodRespo
 	return nil, status.Errorf(codes.NotFound, "pod with UID %s not found", r.GetPodUID())
 }
 
-// WatchPods sends all pods, the event INITIAL_SYNC_COMPLETE, and then what changes.
+// WatchPods sends all pods, the event INITIAL_SYNC_COMPLETE, and then subsequent changes.
 func (s *Server) WatchPods(_ *pb.WatchPodsRequest, stream grpc.ServerStreamingServer[pb.WatchPodsEvent]) error {
 	if err := s.checkReady(); err != nil {
 		return err

@@ -86,9 +86,8 @@ func status(in Input, c *v1.Container, previous []v1.ContainerStatus) v1.Contain
 	return s
 }
 
-// setContainerState sets the state by the newest instance. As upstream, a container is waiting
-// until its postStart hook is done. A container that waits for its restart has its exit in the last
-// termination state.
+// setContainerState sets the state from the newest instance. As upstream, a container is waiting until its postStart
+// hook is done. A container that waits for its restart has its exit in the last termination state.
 func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, inst *podlife.Instance, s *v1.ContainerStatus) {
 	switch inst.State {
 	case podlife.InstanceRunning, podlife.InstanceUnknown:
@@ -108,7 +107,7 @@ func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, i
 	}
 }
 
-// instances returns the newest instance of a container and the one before it if that has ended.
+// instances returns the newest instance of a container and the one before it if that has exited.
 func instances(in Input, name string) (newest, before *podlife.Instance) {
 	for i := range in.Observed.Instances {
 		inst := &in.Observed.Instances[i]
@@ -211,11 +210,11 @@ func terminated(in Input, i *podlife.Instance) *v1.ContainerStateTerminated {
 	}
 }
 
-// maxMessageBytes is the total size of the termination messages of all containers of a pod; each
-// container gets an equal part (API documentation of terminationMessagePath).
+// maxMessageBytes is the total size of the termination messages of all containers of a pod; each container gets an
+// equal share (API documentation of terminationMessagePath).
 const maxMessageBytes = 12 << 10
 
-// truncateMessage cuts a termination message to the container's part of maxMessageBytes.
+// truncateMessage cuts a termination message to the container's share of maxMessageBytes.
 func truncateMessage(pod *v1.Pod, message string) string {
 	part := maxMessageBytes / max(1, len(pod.Spec.InitContainers)+len(pod.Spec.Containers)+len(pod.Spec.EphemeralContainers))
 	if len(message) <= part {
@@ -275,8 +274,8 @@ func firstOf(a, b string) string {
 	return b
 }
 
-// startTime returns the start time of an ended container. One that never ran has the Unix epoch, as
-// upstream: the CRI's 0 ns converted.
+// startTime returns the start time of an exited container. One that never ran has the Unix epoch, as upstream: the
+// CRI's 0 ns converted.
 func startTime(i *podlife.Instance) time.Time {
 	if i.StartedAt.IsZero() {
 		return time.Unix(0, 0)

@@ -19,13 +19,13 @@ type Input struct {
 	Previous v1.PodStatus
 	Observed podlife.Observed
 	Memory   podlife.Memory
-	// Devices has the health of the devices of the pod's claims, by container.
+	// Devices holds the health of the devices of the pod's claims, by container.
 	Devices map[string][]v1.ResourceStatus
 	// HostIPs are the node's addresses, at most one for each IP family, the primary first.
 	HostIPs []string
 	// Runtime is the runtime's name, the scheme of container IDs (proa://…).
 	Runtime string
-	// RecursiveReadOnly: the runtime supports recursive read-only mounts.
+	// RecursiveReadOnly is true if the runtime supports recursive read-only mounts.
 	RecursiveReadOnly bool
 	Now               time.Time
 }

@@ -8,9 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// terminateAll gives every container of a pod that has ended a terminated state, as the API
-// requires, also those without an exit record. Containers that could not have started yet stay
-// waiting.
+// terminateAll sets a terminated state on every container of a terminal pod, as the API requires, including those
+// without an exit record. Containers that could not have started yet stay waiting.
 func terminateAll(in Input, s *v1.PodStatus) {
 	if in.Memory.Terminal == nil {
 		return
@@ -21,8 +20,8 @@ func terminateAll(in Input, s *v1.PodStatus) {
 	terminateList(s.InitContainerStatuses[:startedInitContainers(s.InitContainerStatuses)], in.Pod.Status.InitContainerStatuses)
 }
 
-// terminateList marks the containers without an exit record as terminated: as the API knows it
-// from the time when the node still had the record, or else with ContainerStatusUnknown.
+// terminateList marks the containers without an exit record as terminated: with the state that was reported to the API
+// while the node still had the record, or else with ContainerStatusUnknown.
 func terminateList(list, reported []v1.ContainerStatus) {
 	for i := range list {
 		if list[i].State.Terminated != nil {

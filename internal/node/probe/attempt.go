@@ -19,7 +19,7 @@ import (
 const (
 	// maxOutput limits how much of a command's output or a response is kept, in bytes.
 	maxOutput = 10 << 10
-	// maxAttempts is how often a probe is tried if the prober itself fails.
+	// maxAttempts is how many times a probe is tried if the prober itself fails.
 	maxAttempts = 3
 	// userAgent identifies gRPC probes.
 	userAgent = "kube-probe/" + httpget.Version
@@ -35,8 +35,7 @@ type attemptResult struct {
 func success(output string) attemptResult { return attemptResult{verdict: Success, output: output} }
 func failure(output string) attemptResult { return attemptResult{verdict: Failure, output: output} }
 
-// probe makes one attempt and repeats it if the prober itself fails, which says nothing about the
-// container.
+// probe makes one attempt and retries it if the prober itself fails, which says nothing about the container.
 func (r *Runner) probe(ctx context.Context, e *probeState, podIP string) attemptResult {
 	var err error
 	for range maxAttempts {

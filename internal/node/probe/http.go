@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/node/httpget"
 )
 
-// httpProber has the transports of all HTTP probes. Each probe opens a new connection, since a
-// server that accepts no connections is not healthy even if old ones work.
+// httpProber holds the transports of all HTTP probes. Each probe opens a new connection, since a server that accepts no
+// connections is not healthy even if old ones work.
 type httpProber struct {
 	transport *http.Transport
 	// h2c is for probes with protocol HTTP2, which use HTTP/2 without TLS.

@@ -23,13 +23,13 @@ type Executor interface {
 	ExecSync(context.Context, *runtimeapi.ExecSyncRequest) (*runtimeapi.ExecSyncResponse, error)
 }
 
-// Config has the settings of a Runner.
+// Config holds the settings of a Runner.
 type Config struct {
 	Executor Executor
 	Options  Options
-	// MaxInFlight limits concurrent attempts; 0: 4096.
+	// MaxInFlight limits concurrent attempts. Zero means 4096.
 	MaxInFlight int
-	// Attempted is called after every attempt, by several goroutines at a time; may be nil.
+	// Attempted is called after every attempt, possibly concurrently; may be nil.
 	Attempted func(Attempt)
 	Log       *slog.Logger
 }
@@ -67,8 +67,8 @@ func New(cfg Config) (*Runner, error) {
 	return &Runner{cfg: cfg, wake: make(chan struct{}, 1), http: newHTTPProber(), schedule: newSchedule(cfg.Options)}, nil
 }
 
-// Sync makes the pod's probes match the given running containers: missing ones start, those of
-// containers that are not listed end. An empty list ends them all.
+// Sync makes the pod's probes match the given running containers: missing ones start, those of containers that are not
+// listed stop. An empty list stops them all.
 func (r *Runner) Sync(pod *v1.Pod, containers []Container) {
 	r.mu.Lock()
 	sooner := r.schedule.sync(pod, containers, time.Now())
@@ -85,8 +85,7 @@ func (r *Runner) wakeUp() {
 	}
 }
 
-// Run probes until ctx ends and all attempts have returned. It passes results to sink, one at a
-// time.
+// Run probes until ctx is canceled and all attempts have returned. It passes results to sink, one at a time.
 func (r *Runner) Run(ctx context.Context, sink func(Result)) error {
 	var attempts sync.WaitGroup
 	defer attempts.Wait()

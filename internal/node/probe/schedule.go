@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Kind names which of a container's probes is meant.
+// Kind is the type of a container's probe.
 type Kind string
 
 // The three probes of a container.
@@ -34,10 +34,10 @@ type Container struct {
 	Name, ID  string
 	PodIP     string
 	StartedAt time.Time
-	// Started: the startup probe has succeeded, or there is none. Before that only the startup
-	// probe runs, after it only the others.
+	// Started is true if the startup probe has succeeded, or there is none. Before that only the startup probe runs,
+	// after it only the others.
 	Started bool
-	// Stopping: the pod is being ended; only the readiness probe continues.
+	// Stopping is true if the pod is terminating; only the readiness probe continues.
 	Stopping bool
 }
 
@@ -49,7 +49,7 @@ type Result struct {
 	Kind        Kind
 	// Verdict is the probe's result after the thresholds, Attempt that of this attempt.
 	Verdict, Attempt Verdict
-	// Warning: a success that is reported as a ProbeWarning event.
+	// Warning marks a success that is reported as a ProbeWarning event.
 	Warning bool
 	// Output explains the result.
 	Output string
@@ -58,9 +58,9 @@ type Result struct {
 	At             time.Time
 }
 
-// Options has settings of the schedule.
+// Options configures the schedule.
 type Options struct {
-	// Eager repeats failed attempts of a starting container sooner than after periodSeconds.
+	// Eager retries failed attempts of a starting container sooner than after periodSeconds.
 	Eager bool
 }
 
@@ -86,7 +86,8 @@ type probeState struct {
 
 	// due is the time of the next attempt, nextRegular that of the next regular one.
 	due, nextRegular time.Time
-	// eagerDelay is the delay before the next eager attempt, which counts only if it succeeds; 0: no more of them.
+	// eagerDelay is the delay before the next eager attempt, which counts only if it succeeds. Zero means no more eager
+	// attempts.
 	eagerDelay time.Duration
 	inFlight   bool
 	paused     bool
@@ -98,7 +99,7 @@ type probeState struct {
 	run         int
 }
 
-// schedule has all probes of a node. It has no clock: the caller passes the time.
+// schedule holds all probes of a node. It has no clock: the caller passes the time.
 type schedule struct {
 	opts    Options
 	entries map[key]*probeState
@@ -203,9 +204,9 @@ func (s *schedule) startDue(now time.Time) *probeState {
 	return e
 }
 
-// finish takes the result of an attempt and returns what to report; false if there is nothing.
-// Attempts are identified by their probeState, so that the result of a removed probe is dropped
-// even if the container was added again.
+// finish records the result of an attempt and returns what to report; false if there is nothing. Attempts are
+// identified by their probeState, so that the result of a removed probe is dropped even if the container was added
+// again.
 func (s *schedule) finish(e *probeState, a attemptResult, now time.Time) (Result, bool) {
 	attempt := a.verdict
 	if e.removed || !e.inFlight {
@@ -214,7 +215,7 @@ func (s *schedule) finish(e *probeState, a attemptResult, now time.Time) (Result
 	e.inFlight = false
 	counts := !e.due.Before(e.nextRegular) || attempt == Success
 	if counts {
-		// Like a ticker: after a late attempt the next one is on time, after a very late one it follows at once.
+		// Like a ticker: after a late attempt the next one is on time, after a very late one it follows immediately.
 		e.nextRegular = later(e.due.Add(period(e.probe)), now)
 	}
 	result, report := Result{}, false

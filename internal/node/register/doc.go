@@ -1,11 +1,11 @@
-// Package register maintains the Node object of this machine: capacity, addresses, conditions, images. It also renews the node's
-// lease.
+// Package register maintains the Node object of this host: capacity, addresses, conditions, images. It also renews the
+// node's lease.
 //
-// In: facts of the machine (/proc, /sys, statfs), what the container runtime says of itself, and what others report through
+// In: facts of the host (/proc, /sys, statfs), the container runtime's status, and what others report through
 // SetProblem, SetPressure and SetAddresses. Out: one Node and one Lease in the API.
 //
-//	machine.go      the machine as a value, read from its file systems
-//	runtime.go      PURE: the runtime's answers → health, version, handlers, images
+//	machine.go      the host's properties, read from its file systems
+//	runtime.go      PURE: the runtime's responses → health, version, handlers, images
 //	node.go         PURE: Desired(config, machine, state) and Merge(existing, desired, now)
 //	registrar.go    the loop that updates the API: after a change, after a check every 10 s, and every 5 min in any case
 //	node_object.go  creates and patches the Node object

@@ -12,12 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Machine is what the node reports of the computer it runs on.
+// Machine holds the host properties that the node reports.
 type Machine struct {
 	CPUs        int
 	MemoryBytes int64
 	SwapBytes   int64
-	// HugePages is the size in bytes to the number of pages.
+	// HugePages maps a page size in bytes to the number of pages.
 	HugePages map[int64]int64
 	// DiskBytes is the size of the file system that pods' files live on.
 	DiskBytes int64
@@ -25,12 +25,12 @@ type Machine struct {
 	MachineID, SystemUUID, BootID string
 	Kernel, OSImage               string
 	OS, Arch                      string
-	// Nested says that the agent runs in a user namespace other than the initial one.
+	// Nested is true if the agent runs in a user namespace other than the initial one.
 	Nested bool
 }
 
-// ReadMachine reads the facts below root (the file system of the machine) and of the file system that holds dataDir. Identity
-// files that are missing are left empty: containers and small systems lack some.
+// ReadMachine reads the facts below root (the file system of the host) and of the file system that holds dataDir.
+// Identity files that are missing are left empty: containers and small systems lack some.
 func ReadMachine(root fs.FS, dataDir string) (Machine, error) {
 	m := Machine{
 		CPUs:       runtime.NumCPU(),
@@ -60,8 +60,8 @@ func ReadMachine(root fs.FS, dataDir string) (Machine, error) {
 	return m, nil
 }
 
-// nested tells by the first line of uid_map (user_namespaces(7)) whether this is a user namespace below the
-// initial one, which maps all IDs onto themselves.
+// nested determines from the first line of uid_map (user_namespaces(7)) whether this is a child user namespace. The
+// initial namespace has an identity mapping of all IDs.
 func nested(uidMap string) bool {
 	return uidMap != "" && strings.Join(strings.Fields(uidMap), " ") != "0 0 4294967295"
 }

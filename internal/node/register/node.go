@@ -15,14 +15,14 @@ import (
 	"github.com/proa-project/proa/internal/node/evict"
 )
 
-// Pressure says which resources the node is short of.
+// Pressure specifies which resources are under pressure.
 type Pressure struct {
 	Memory, Disk, PID bool
 }
 
-// Pods says how many pods the node takes, and which addresses they have.
+// Pods specifies the node's pod capacity and pod address ranges.
 type Pods struct {
-	Max   int // 0 is 110
+	Max   int // 0 means 110
 	CIDRs []string
 }
 
@@ -30,13 +30,13 @@ type Pods struct {
 type State struct {
 	Addresses []v1.NodeAddress
 	Pods      Pods
-	// Annotations come on top of those of the Config.
+	// Annotations are added to those of the Config.
 	Annotations map[string]string
-	// Problems keep the node from being Ready, by who reports them.
+	// Problems keep the node from being Ready, keyed by reporter.
 	Problems map[string]error
 	Pressure Pressure
 
-	// Capacity and Allocatable have the extended resources of device plugins.
+	// Capacity and Allocatable hold the extended resources of device plugins.
 	Capacity, Allocatable v1.ResourceList
 
 	RuntimeName, RuntimeVersion string
@@ -45,15 +45,16 @@ type State struct {
 	Images                      []v1.ContainerImage
 }
 
-// Reserve is the part of the machine that pods may not use.
+// Reserve is the part of the host that pods may not use.
 type Reserve struct {
 	// Resources are for the system and this agent.
 	Resources v1.ResourceList
-	// EvictionMemory and EvictionDisk are left free: below them pods are evicted.
+	// EvictionMemory and EvictionDisk are the eviction thresholds, which must remain free.
 	EvictionMemory, EvictionDisk evict.Amount
 }
 
-// Desired returns the Node object for this machine, without what others write to it. Its conditions have no times.
+// Desired returns the Node object for this host, without the fields of other writers. Its conditions have no
+// timestamps.
 func Desired(cfg Config, m Machine, s State) *v1.Node {
 	node := &v1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: cfg.Name, Labels: desiredLabels(cfg, m), Annotations: merged(cfg.Annotations, s.Annotations)},
@@ -93,8 +94,8 @@ func Desired(cfg Config, m Machine, s State) *v1.Node {
 	return node
 }
 
-// declaredFeatures are what newer nodes can do and older ones can't, by upstream's names and in order. Schedulers place pods that need
-// one of them only on nodes that declare it.
+// declaredFeatures lists the features that newer nodes have and older ones lack, sorted and with upstream's names.
+// Schedulers place pods that need one of them only on nodes that declare it.
 var declaredFeatures = []string{
 	"ExtendWebSocketsToKubelet", "InPlacePodLevelResourcesVerticalScaling", "InPlacePodVerticalScalingInitContainers", "RestartAllContainersOnContainerExits",
 }
@@ -125,8 +126,8 @@ func capacityOf(s State, m Machine) v1.ResourceList {
 	return capacity
 }
 
-// allocatableOf subtracts what is reserved from the capacity, down to zero at most. Huge pages are subtracted from the memory too, since
-// they can be used for nothing else.
+// allocatableOf subtracts what is reserved from the capacity, clamping at zero. Huge pages are subtracted from the
+// memory too, since they can be used for nothing else.
 func allocatableOf(capacity v1.ResourceList, reserve Reserve) v1.ResourceList {
 	out := capacity.DeepCopy()
 	take := func(name v1.ResourceName, amount resource.Quantity) {
@@ -168,7 +169,7 @@ func addressesOf(cfg Config, s State) []v1.NodeAddress {
 	return append(slices.Clone(s.Addresses), v1.NodeAddress{Type: v1.NodeHostName, Address: cfg.Hostname})
 }
 
-// conditionsOf returns the conditions in the words of upstream's kubelet, which programs look for.
+// conditionsOf returns the conditions with the upstream kubelet's wording, which tools depend on.
 func conditionsOf(s State) []v1.NodeCondition {
 	pick := func(kind v1.NodeConditionType, bad bool, badReason, badMessage, goodReason, goodMessage string) v1.NodeCondition {
 		if bad {
@@ -200,14 +201,15 @@ func readyCondition(s State) v1.NodeCondition {
 	return v1.NodeCondition{Type: v1.NodeReady, Status: v1.ConditionTrue, Reason: "KubeletReady", Message: "kubelet is posting ready status"}
 }
 
-// Merge returns the existing object with the desired one's fields. It keeps what others have written: other labels, annotations,
-// taints and conditions. Heartbeats get the time now, transitions too where a status changed.
+// Merge returns the existing object with the desired one's fields. It keeps what others have written: other labels,
+// annotations, taints and conditions. It sets heartbeat times to now, and also the transition time of each condition
+// whose status changed.
 func Merge(existing, desired *v1.Node, now time.Time) *v1.Node {
 	out := existing.DeepCopy()
 	out.Labels = merged(out.Labels, desired.Labels)
 	out.Annotations = merged(out.Annotations, desired.Annotations)
 	if out.Spec.PodCIDR == "" && len(out.Spec.PodCIDRs) == 0 {
-		// Immutable once set: another owner may have been first.
+		// The pod CIDR is immutable once set, and another writer may have set it first.
 		out.Spec.PodCIDR, out.Spec.PodCIDRs = desired.Spec.PodCIDR, desired.Spec.PodCIDRs
 	}
 	if out.Spec.ProviderID == "" {
@@ -238,8 +240,8 @@ func merged(base, top map[string]string) map[string]string {
 	return out
 }
 
-// withExtended returns the desired resources and the extended ones of the capacity that are not among them. Clients
-// add these to the node's capacity, and pods may use them whole.
+// withExtended returns the desired resources and the extended ones of the capacity that are not among them. Clients add
+// these to the node's capacity, and they are fully allocatable.
 func withExtended(desired, capacity v1.ResourceList) v1.ResourceList {
 	out := desired.DeepCopy()
 	for name, amount := range capacity {
@@ -275,7 +277,7 @@ func setCondition(conditions []v1.NodeCondition, c v1.NodeCondition, now metav1.
 	return append(conditions, c)
 }
 
-// sameStatus compares all but the times of heartbeats.
+// sameStatus compares two statuses, ignoring heartbeat times.
 func sameStatus(a, b *v1.NodeStatus) bool {
 	a, b = a.DeepCopy(), b.DeepCopy()
 	for _, status := range []*v1.NodeStatus{a, b} {
@@ -308,14 +310,14 @@ var conditionEvents = []struct {
 	{v1.NodeReady, "NodeNotReady", "NodeReady"},
 }
 
-// transitions lists the reasons of events on conditions that have turned; before a
-// node was seen, all have.
+// transitions returns the event reasons for conditions whose status changed. If before is nil, all count as changed,
+// except a Ready condition that is not true.
 func transitions(before, now *v1.Node) (reasons []string) {
 	for _, t := range conditionEvents {
 		on := isTrue(now, t.kind)
 		switch {
 		case before != nil && isTrue(before, t.kind) == on:
-		case before == nil && t.kind == v1.NodeReady && !on: // it never was
+		case before == nil && t.kind == v1.NodeReady && !on: // the node was never Ready
 		case on:
 			reasons = append(reasons, t.on)
 		default:
@@ -325,7 +327,7 @@ func transitions(before, now *v1.Node) (reasons []string) {
 	return reasons
 }
 
-// swapOf the machine; nil when it has none.
+// swapOf returns the host's swap status, or nil if it has no swap.
 func swapOf(m Machine) *v1.NodeSwapStatus {
 	if m.SwapBytes == 0 {
 		return nil

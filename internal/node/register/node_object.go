@@ -33,7 +33,8 @@ func (r *Registrar) sync(ctx context.Context) error {
 	return nil
 }
 
-// getOrCreate returns the object of the API. At first it creates without asking: on a new cluster that is one request.
+// getOrCreate returns the Node object from the API. The first time, it tries Create without a Get, which takes one
+// request on a new cluster.
 func (r *Registrar) getOrCreate(ctx context.Context, desired *v1.Node, now time.Time) (*v1.Node, error) {
 	nodes := r.cfg.Client.CoreV1().Nodes()
 	if r.Node() != nil {
@@ -43,7 +44,7 @@ func (r *Registrar) getOrCreate(ctx context.Context, desired *v1.Node, now time.
 		}
 	}
 	blank := desired.DeepCopy()
-	blank.Status.Conditions = nil // so that all of them begin now
+	blank.Status.Conditions = nil // so that all transition times are now
 	created, err := nodes.Create(ctx, Merge(blank, desired, now), metav1.CreateOptions{})
 	switch {
 	case err == nil:
@@ -56,7 +57,7 @@ func (r *Registrar) getOrCreate(ctx context.Context, desired *v1.Node, now time.
 	return nil, fmt.Errorf("create node %s: %w", r.cfg.Name, err)
 }
 
-// patch sends what differs: metadata and spec first, then status; a status that is the same is sent every five minutes.
+// patch sends what differs: metadata and spec first, then status; an unchanged status is sent every five minutes.
 func (r *Registrar) patch(ctx context.Context, existing, merged *v1.Node, now time.Time) (*v1.Node, error) {
 	current := existing
 	if !equality.Semantic.DeepEqual(existing.ObjectMeta, merged.ObjectMeta) || !equality.Semantic.DeepEqual(existing.Spec, merged.Spec) {
@@ -122,7 +123,7 @@ func replaceAddresses(patch []byte, addresses []v1.NodeAddress) ([]byte, error) 
 	return json.Marshal(whole)
 }
 
-// setNode keeps the object and reports changed conditions as events.
+// setNode caches the object and reports changed conditions as events.
 func (r *Registrar) setNode(node *v1.Node) {
 	r.mu.Lock()
 	before := r.node

@@ -31,13 +31,13 @@ const (
 	slowestRetry = 2 * time.Second
 )
 
-// Runtime is what the registrar asks of the container runtime.
+// Runtime is the part of the container runtime that the registrar uses.
 type Runtime interface {
 	Version(context.Context, *runtimeapi.VersionRequest) (*runtimeapi.VersionResponse, error)
 	Status(context.Context, *runtimeapi.StatusRequest) (*runtimeapi.StatusResponse, error)
 }
 
-// Images is what the registrar asks of the image service.
+// Images is the part of the image service that the registrar uses.
 type Images interface {
 	ListImages(context.Context, *runtimeapi.ListImagesRequest) (*runtimeapi.ListImagesResponse, error)
 }
@@ -45,7 +45,7 @@ type Images interface {
 // Events records what happened to the node: reason ("NodeReady") and message.
 type Events func(node *v1.Node, reason, message string)
 
-// Config of a Registrar.
+// Config configures a Registrar.
 type Config struct {
 	Name     string
 	Hostname string
@@ -68,15 +68,16 @@ type Config struct {
 	// Images and Events may be nil.
 	Images Images
 	Events Events
-	// RuntimeTimeout is how long the runtime may take to answer before it counts as down; 0 is 30 s, as in upstream.
+	// RuntimeTimeout is how long the runtime may take to respond before it counts as down. Zero means 30 s, as in
+	// upstream.
 	RuntimeTimeout time.Duration
-	// Root is the machine's file system; nil is "/".
+	// Root is the host's root file system; nil means "/".
 	Root fs.FS
 	Now  func() time.Time
 	Log  *slog.Logger
 }
 
-// Registrar owns the Node object and the lease of this machine.
+// Registrar owns the Node object and the lease of this host.
 type Registrar struct {
 	cfg   Config
 	nudge chan struct{}
@@ -89,7 +90,7 @@ type Registrar struct {
 	machine Machine
 	refusal refusal
 
-	// Only Run's goroutine touches these.
+	// Only Run's goroutine accesses these fields.
 	reported, imagesAt  time.Time
 	machineAt           time.Time
 	lastReady, leasing  bool
@@ -97,7 +98,7 @@ type Registrar struct {
 	runtimeVersionKnown bool
 }
 
-// New makes a Registrar. It reads the machine, so that the capacity is known before Run.
+// New returns a Registrar. It reads the host's properties, so that the capacity is known before Run.
 func New(cfg Config) (*Registrar, error) {
 	if cfg.Name == "" || cfg.Client == nil || cfg.Runtime == nil || cfg.DataDir == "" {
 		return nil, errors.New("node registration: Name, Client, Runtime and DataDir are needed")
@@ -134,20 +135,20 @@ func New(cfg Config) (*Registrar, error) {
 // Ready is closed once the node has first been reported Ready to the API server.
 func (r *Registrar) Ready() <-chan struct{} { return r.ready }
 
-// Node is the object as last seen in the API, nil before; it is not to be changed.
+// Node returns the object as last seen in the API, or nil if none was seen yet. The caller must not modify it.
 func (r *Registrar) Node() *v1.Node {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.node
 }
 
-// LocalNode is the Node object as this machine would register it. It needs no API server.
+// LocalNode returns the Node object as this host would register it. It needs no API server.
 func (r *Registrar) LocalNode() *v1.Node {
 	machine, state := r.snapshot()
 	return Desired(r.cfg, machine, state)
 }
 
-// Allocatable is what the node offers to pods.
+// Allocatable returns the resources that the node offers to pods.
 func (r *Registrar) Allocatable() v1.ResourceList {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -167,7 +168,7 @@ func (r *Registrar) PodsLimit() (milliCPU, memory int64) {
 	return limit.Cpu().MilliValue(), memory
 }
 
-// Nudge makes Run check the runtime and update the API at once.
+// Nudge makes Run check the runtime and update the API immediately.
 func (r *Registrar) Nudge() {
 	select {
 	case r.nudge <- struct{}{}:
@@ -175,7 +176,7 @@ func (r *Registrar) Nudge() {
 	}
 }
 
-// SetProblem reports why the node is not Ready; nil withdraws that. Each reporter has one problem at most.
+// SetProblem reports why the node is not Ready; nil clears the problem. Each reporter has one problem at most.
 func (r *Registrar) SetProblem(reporter string, err error) {
 	r.updateState(func(s *State) {
 		if err == nil {
@@ -186,7 +187,7 @@ func (r *Registrar) SetProblem(reporter string, err error) {
 	})
 }
 
-// SetPressure reports what the node is short of.
+// SetPressure reports which resources are under pressure.
 func (r *Registrar) SetPressure(p Pressure) { r.updateState(func(s *State) { s.Pressure = p }) }
 
 // SetExtendedResources replaces the resources of device plugins. The node keeps those that were
@@ -200,7 +201,7 @@ func (r *Registrar) SetAddresses(addresses []v1.NodeAddress) {
 	r.updateState(func(s *State) { s.Addresses = addresses })
 }
 
-// SetPods replaces the number of pods that the node takes, and their addresses. A Node that has pod CIDRs keeps them.
+// SetPods replaces the node's pod capacity and pod address ranges. A Node that has pod CIDRs keeps them.
 func (r *Registrar) SetPods(p Pods) { r.updateState(func(s *State) { s.Pods = p }) }
 
 // Annotate sets an annotation of the node.
@@ -221,7 +222,7 @@ func (r *Registrar) updateState(f func(*State)) {
 	r.Nudge()
 }
 
-// Run registers the node and keeps its object up to date until ctx ends.
+// Run registers the node and keeps its object up to date until ctx is canceled.
 func (r *Registrar) Run(ctx context.Context) error {
 	defer r.leaseTasks.Wait()
 	retry := firstRetry
@@ -252,7 +253,7 @@ func (r *Registrar) Run(ctx context.Context) error {
 	}
 }
 
-// checkRuntime updates the state from what the runtime says of itself.
+// checkRuntime updates the state from the runtime's status.
 func (r *Registrar) checkRuntime(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.RuntimeTimeout)
 	defer cancel()
@@ -265,7 +266,7 @@ func (r *Registrar) checkRuntime(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		// Another runtime may answer next time.
+		// A different runtime may respond next time.
 		r.runtimeVersionKnown = false
 	}
 	images := r.listImages(ctx)
@@ -310,7 +311,7 @@ func (r *Registrar) snapshot() (Machine, State) {
 	return r.machine, s
 }
 
-// refreshMachine reads the machine again from time to time: memory and disks can be added and removed.
+// refreshMachine periodically rereads the host's properties: memory and disks can be added and removed.
 func (r *Registrar) refreshMachine(now time.Time) {
 	if now.Sub(r.machineAt) < reportEvery {
 		return
@@ -326,7 +327,8 @@ func (r *Registrar) refreshMachine(now time.Time) {
 	r.machine = machine
 }
 
-// startLease begins to renew the lease once the node exists, whose UID makes the lease go with it.
+// startLease starts renewing the lease once the Node exists. The lease needs the Node's UID as its owner, so that it is
+// garbage collected with the Node.
 func (r *Registrar) startLease(ctx context.Context) {
 	if r.leasing {
 		return

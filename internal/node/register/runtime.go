@@ -10,13 +10,13 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Limits of what a node reports of its images, so that the object stays small.
+// Limits on the images that a node reports, so that the object stays small.
 const (
 	maxImages     = 50
 	maxImageNames = 5
 )
 
-// runtimeHealth returns why the runtime can't run pods, in upstream's words, or nil.
+// runtimeHealth returns why the runtime can't run pods, in upstream's wording, or nil.
 func runtimeHealth(status *runtimeapi.RuntimeStatus, err error) error {
 	if err != nil || status == nil {
 		return errors.New("container runtime is down")

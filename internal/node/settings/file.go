@@ -61,7 +61,7 @@ func Parse(data []byte) (c *kubelet.KubeletConfiguration, ignored []string, err 
 	return c, ignored, nil
 }
 
-// isEmpty reports whether a value is the same as an unset field. Programs write out all fields.
+// isEmpty reports whether a value is the same as an unset field. Generated configuration files list all fields.
 func isEmpty(value any) bool {
 	if value == nil || value == "0s" {
 		return true

@@ -29,11 +29,10 @@ import (
 	"github.com/proa-project/proa/internal/node/sysctl"
 )
 
-// DefaultManifests is the folder of static pods unless another is named.
+// DefaultManifests is the default directory of static pod manifests.
 const DefaultManifests = "/etc/kubernetes/manifests"
 
-// Settings are the configurations of the node's parts, with those fields set that come from
-// users.
+// Settings holds the configurations of the node's components. Only the user-configurable fields are set.
 type Settings struct {
 	Static   static.Config
 	Eviction evict.Config
@@ -57,12 +56,12 @@ type Settings struct {
 	ShareImages   bool   // let pods use private images that others have pulled
 	// EnforceAllocatable limits all pods together to what is not reserved for the system.
 	EnforceAllocatable bool
-	// Configuration is what the settings were made from.
+	// Configuration is the source of these settings.
 	Configuration *kubelet.KubeletConfiguration
 }
 
-// New makes settings from a configuration. Fields that are not set have their defaults.
-// separateImageFS says that images are on a file system of their own.
+// New builds settings from a configuration. Fields that are not set have their defaults. separateImageFS specifies that
+// images are on a dedicated file system.
 func New(c kubelet.KubeletConfiguration, separateImageFS bool) (*Settings, error) {
 	c.APIVersion, c.Kind = apiVersion, kind // for /configz, also without a file
 	s := &Settings{Configuration: &c, Policy: podlife.DefaultPolicy()}
@@ -195,7 +194,7 @@ func (s *Settings) logs(c *kubelet.KubeletConfiguration) (errs field.ErrorList) 
 	return errs
 }
 
-// restarts reads the back-off of containers. The initial delay is never longer than the maximum.
+// restarts reads the backoff of containers. The initial delay is never longer than the maximum.
 func (s *Settings) restarts(c *kubelet.KubeletConfiguration) (errs field.ErrorList) {
 	d := c.CrashLoopBackOff.MaxContainerRestartPeriod
 	if d == nil {

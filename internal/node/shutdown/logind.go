@@ -22,20 +22,19 @@ const (
 // reconnectInterval is the time between attempts to connect to the message bus.
 const reconnectInterval = 5 * time.Second
 
-// Logind delays the machine's shutdown until the pods have ended, where
-// systemd-logind is.
+// Logind delays the host's shutdown until the pods have terminated, on hosts that run systemd-logind.
 type Logind struct {
-	// Dial connects to the system's message bus; nil stands for the usual address.
+	// Dial connects to the system's message bus; nil means the default address.
 	Dial func(context.Context) (*dbus.Conn, error)
 	// MaxDuration is how long a shutdown may take.
 	MaxDuration time.Duration
-	// Shutdown ends the pods. Resume is called when the shutdown was cancelled.
+	// Shutdown terminates the pods. Resume is called when the shutdown was canceled.
 	Shutdown func(context.Context) error
 	Resume   func()
 	Log      *slog.Logger
 }
 
-// Run waits for shutdowns until ctx ends. Without a message bus it only logs that.
+// Run waits for shutdowns until ctx is canceled. Without a message bus it only logs that.
 func (l Logind) Run(ctx context.Context) error {
 	if l.Dial == nil {
 		l.Dial = func(ctx context.Context) (*dbus.Conn, error) { return dbus.ConnectSystemBus(dbus.WithContext(ctx)) }
@@ -69,7 +68,7 @@ func (l Logind) watch(ctx context.Context) error {
 	if err := conn.AddMatchSignalContext(ctx, dbus.WithMatchInterface(login1Manager), dbus.WithMatchMember("PrepareForShutdown"), dbus.WithMatchObjectPath(login1Path)); err != nil {
 		return fmt.Errorf("subscribe to PrepareForShutdown: %w", err)
 	}
-	signals := make(chan *dbus.Signal, 4) // the library drops what nobody takes
+	signals := make(chan *dbus.Signal, 4) // the library drops signals that are not received
 	conn.Signal(signals)
 	l.checkDelay(manager)
 	lock, err := inhibit(ctx, manager)
@@ -92,7 +91,7 @@ func (l Logind) watch(ctx context.Context) error {
 				if err := l.Shutdown(ctx); err != nil && ctx.Err() == nil {
 					l.Log.Warn("Failed to terminate pods gracefully", "err", err)
 				}
-				lock.Close() // lets the machine shut down
+				lock.Close() // lets the host shut down
 			default:
 				l.Resume()
 				lock.Close()
@@ -104,7 +103,7 @@ func (l Logind) watch(ctx context.Context) error {
 	}
 }
 
-// shutdownBegins reads the signal PrepareForShutdown: true before a shutdown, false when it was cancelled.
+// shutdownBegins reads the signal PrepareForShutdown: true before a shutdown, false when it was canceled.
 func shutdownBegins(s *dbus.Signal) (begins, ok bool) {
 	if s.Name != login1Manager+".PrepareForShutdown" || len(s.Body) != 1 {
 		return false, false
@@ -113,7 +112,7 @@ func shutdownBegins(s *dbus.Signal) (begins, ok bool) {
 	return begins, ok
 }
 
-// inhibit takes a lock that delays shutdowns. It is held as long as the file is open.
+// inhibit takes an inhibitor lock that delays shutdowns. It is held as long as the file is open.
 func inhibit(ctx context.Context, manager dbus.BusObject) (*os.File, error) {
 	var fd dbus.UnixFD
 	call := manager.CallWithContext(ctx, login1Manager+".Inhibit", 0, "shutdown", "proa", "graceful pod termination", "delay")

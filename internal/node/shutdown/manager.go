@@ -17,10 +17,10 @@ import (
 
 // Upstream's reasons and messages, which users and controllers look for.
 const (
-	// Reason and Message of a pod that was ended.
+	// Reason and Message are set on a pod that the shutdown terminated.
 	Reason  = "Terminated"
 	Message = "Pod was terminated in response to imminent node shutdown."
-	// RefusedReason and RefusedMessage of a pod that is not admitted during the shutdown.
+	// RefusedReason and RefusedMessage are set on a pod that is rejected during the shutdown.
 	RefusedReason  = "NodeShutdown"
 	RefusedMessage = "Pod was rejected as the node is shutting down."
 )
@@ -28,17 +28,17 @@ const (
 // errShuttingDown is why the node is not Ready.
 var errShuttingDown = errors.New("node is shutting down")
 
-// pollInterval is how often it is checked whether pods have ended.
+// pollInterval is the interval between checks whether pods have terminated.
 const pollInterval = 100 * time.Millisecond
 
-// Config of a Manager.
+// Config configures a Manager.
 type Config struct {
 	Steps []Step
 	// Pods returns the node's pods with their newest status.
 	Pods func() []*v1.Pod
-	// Evict ends a pod, which then has failed.
+	// Evict terminates a pod and marks it as failed.
 	Evict func(pod *v1.Pod, grace time.Duration)
-	// SetProblem reports why the node is not Ready; nil withdraws that.
+	// SetProblem reports why the node is not Ready; nil clears the problem.
 	SetProblem func(error)
 	// AwaitStatus waits until the API server has the final status of a pod. May be nil.
 	AwaitStatus func(context.Context, types.UID)
@@ -46,7 +46,7 @@ type Config struct {
 	Log         *slog.Logger
 }
 
-// Manager ends the pods for a shutdown of the node.
+// Manager terminates the pods for a shutdown of the node.
 type Manager struct {
 	cfg Config
 
@@ -54,7 +54,7 @@ type Manager struct {
 	active bool
 }
 
-// New makes a Manager.
+// New returns a Manager.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Pods == nil || cfg.Evict == nil || cfg.SetProblem == nil {
 		return nil, errors.New("node shutdown: Pods, End and Problem are needed")
@@ -75,8 +75,8 @@ func (m *Manager) Active() bool {
 	return m.active
 }
 
-// Shutdown ends all pods and returns when they have ended or their time is up. steps
-// replace the configured ones. No pods are admitted until Resume is called.
+// Shutdown terminates all pods and returns when they have stopped or their grace period has expired. steps replace the
+// configured ones. No pods are admitted until Resume is called.
 func (m *Manager) Shutdown(ctx context.Context, steps ...Step) error {
 	if len(steps) == 0 {
 		steps = m.cfg.Steps
@@ -102,7 +102,7 @@ func (m *Manager) Shutdown(ctx context.Context, steps ...Step) error {
 	return ctx.Err()
 }
 
-// Resume admits pods again, after a shutdown that was cancelled.
+// Resume admits pods again, after a shutdown that was canceled.
 func (m *Manager) Resume() { m.setActive(false) }
 
 func (m *Manager) setActive(active bool) {
@@ -118,7 +118,7 @@ func (m *Manager) setActive(active bool) {
 	}
 }
 
-// awaitEnd returns when the group's pods have ended or their grace period is over.
+// awaitEnd returns when the group's pods have terminated or their grace period is over.
 func (m *Manager) awaitEnd(ctx context.Context, group Group) error {
 	deadline := m.cfg.Clock.Now().Add(group.Grace)
 	for m.running(group.Pods) && m.cfg.Clock.Now().Before(deadline) {

@@ -14,7 +14,7 @@ import (
 // critical is the lowest priority of the system's priority classes.
 const critical int32 = 2_000_000_000
 
-// Step is the grace period of the pods from a priority on, up to that of the next step.
+// Step is the grace period for pods with at least a given priority, up to the priority of the next step.
 type Step struct {
 	Priority int32
 	Grace    time.Duration
@@ -49,14 +49,14 @@ func Total(steps []Step) time.Duration {
 	return sum
 }
 
-// Group is the pods that are ended at the same time.
+// Group is the pods that are terminated concurrently.
 type Group struct {
 	Step
 	Pods []*v1.Pod
 }
 
-// Plan returns one group for each step, by rising priority, with the pods that have not
-// ended. Pods below the first step's priority belong to the first group.
+// Plan returns one group for each step, in ascending priority, with the pods that have not terminated. Pods below the
+// first step's priority belong to the first group.
 func Plan(pods []*v1.Pod, steps []Step) []Group {
 	groups := make([]Group, len(steps))
 	for i, s := range slices.SortedFunc(slices.Values(steps), func(a, b Step) int { return cmp.Compare(a.Priority, b.Priority) }) {

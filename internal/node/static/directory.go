@@ -34,13 +34,12 @@ type directory struct {
 	log        *slog.Logger
 	event      func(reason, message string)
 	every      time.Duration
-	// lastValid has the pods of each file's last valid content, reported the last error of each file.
+	// lastValid holds the pods from each file's last valid content; reported holds each file's last error.
 	lastValid map[string][]*v1.Pod
 	reported  map[string]string
 }
 
-// run calls set with all pods, first at once and then whenever the directory has changed, until ctx
-// ends.
+// run calls set with all pods, once immediately and then whenever the directory has changed, until ctx is canceled.
 func (f *directory) run(ctx context.Context, set func([]*v1.Pod)) {
 	watcher, err := fsnotify.NewWatcher()
 	if err != nil {
@@ -82,8 +81,8 @@ func (f *directory) watch(watcher *fsnotify.Watcher) {
 	}
 }
 
-// settle handles events until there was none for settleTime. It returns false if ctx is cancelled.
-// As under the kubelet, removing a manifest stops its pods even if the file comes back immediately.
+// settle handles events until there was none for settleTime. It returns false if ctx is canceled. As under the kubelet,
+// removing a manifest stops its pods even if the file comes back immediately.
 func (f *directory) settle(ctx context.Context, watcher *fsnotify.Watcher, event fsnotify.Event, set func([]*v1.Pod)) bool {
 	for {
 		// A single manifest that is watched directly also gets a Remove event when it is replaced atomically.

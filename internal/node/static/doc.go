@@ -2,12 +2,11 @@
 // shows them in the API as mirror pods.
 //
 //	manifest.go    PURE  bytes → complete pods: UID, annotations, defaults, validation
-//	directory.go   a directory, followed with inotify and read every 20 s
+//	directory.go   a directory, watched with inotify and read every 20 s
 //	url.go         a URL, requested every 20 s
 //	source.go      both sources as one list
 //	mirror.go      mirror pods
 //
-// A manifest with an error is reported in the log and as an event. It affects no other
-// pod, and the pod of the file's last valid content goes on. Removing the file ends its
-// pod.
+// A manifest with an error is reported in the log and as an event. It affects no other pod, and the pod of the file's
+// last valid content keeps running. Removing the file stops its pod.
 package static

@@ -16,8 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// MirrorPods creates and deletes the mirror pods of static pods in the API server. It has no state
-// of its own.
+// MirrorPods creates and deletes the mirror pods of static pods in the API server. It is stateless.
 type MirrorPods struct {
 	Client kubernetes.Interface
 	// Node returns the node object, or nil while it does not exist. It owns the mirror pods, which are deleted with it.
@@ -63,8 +62,8 @@ func (m *MirrorPods) ensure(ctx context.Context, static *v1.Pod, terminal bool, 
 	return pods.Create(ctx, newMirror(static, node), metav1.CreateOptions{})
 }
 
-// isAbsent reports whether there is no pod of that name on this node. For a pod of another node, an
-// API server with the node authorizer answers Forbidden.
+// isAbsent reports whether there is no pod of that name on this node. For a pod of another node, an API server with the
+// node authorizer responds with Forbidden.
 func isAbsent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) }
 
 // isMirrorOn reports whether the pod is a mirror pod of the node. The node deletes no other pod.
@@ -111,7 +110,7 @@ func (m *MirrorPods) delete(ctx context.Context, pod *v1.Pod) error {
 	return err
 }
 
-// isUnavailable reports whether the API server could not be reached or could not answer.
+// isUnavailable reports whether the API server could not be reached or could not respond.
 func isUnavailable(err error) bool {
 	var netErr net.Error
 	var urlErr *url.Error

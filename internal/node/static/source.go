@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Config says where manifests are read from. Path and URL may be empty.
+// Config specifies where manifests are read from. Path and URL may be empty.
 type Config struct {
 	NodeName string
 	// Path is a directory of manifests or a single file.
@@ -24,9 +24,10 @@ type Config struct {
 	URL    string
 	Header http.Header
 	Rules  Rules
-	// Cache is the file for the URL's last valid response; empty: none.
+	// Cache is the file for the URL's last valid response. If empty, there is no cache.
 	Cache string
-	// FileInterval is how often the directory is read in addition to file system events, URLInterval how often the URL is requested; 0: 20 s.
+	// FileInterval is how often the directory is read in addition to file system events, URLInterval how often the URL
+	// is requested. Zero means 20 s.
 	FileInterval, URLInterval time.Duration
 	// Event records an event about a manifest that can't be used (InvalidManifest); may be nil.
 	Event func(reason, message string)
@@ -53,8 +54,8 @@ func NewSource(cfg Config) *Source {
 	return &Source{cfg}
 }
 
-// Run calls set with all pods, first at once and then each time they have changed, until ctx ends.
-// Calls do not overlap.
+// Run calls set with all pods, once immediately and then each time they have changed, until ctx is canceled. Calls do
+// not overlap.
 func (s *Source) Run(ctx context.Context, set func([]*v1.Pod)) error {
 	all := &mergedSources{set: set, parts: map[string][]*v1.Pod{}}
 	for _, place := range []string{s.cfg.Path, s.cfg.URL} {
@@ -79,8 +80,8 @@ func (s *Source) Run(ctx context.Context, set func([]*v1.Pod)) error {
 	return ctx.Err()
 }
 
-// mergedSources merges the pods of both sources. It waits for the first list of each: an incomplete
-// list would end the other source's pods.
+// mergedSources merges the pods of both sources. It waits for the first list of each: an incomplete list would stop the
+// other source's pods.
 type mergedSources struct {
 	set      func([]*v1.Pod)
 	expected int

@@ -22,8 +22,8 @@ type urlSource struct {
 	event     func(reason, message string)
 	client    *http.Client
 	every     time.Duration
-	// cache is a file with the last valid response, so that a restart of the agent while the URL does not respond does not end
-	// the pods. Empty: no cache.
+	// cache is a file with the last valid response, so that a restart of the agent while the URL does not respond does
+	// not stop the pods. If empty, there is no cache.
 	cache string
 
 	lastBody []byte

@@ -11,13 +11,13 @@ import (
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 )
 
-// ContainerMetrics is what a runtime offers that reports containers under cAdvisor's names.
+// ContainerMetrics is implemented by runtimes that report container metrics under cAdvisor's names.
 type ContainerMetrics interface {
 	ListMetricDescriptors(context.Context, *runtimeapi.ListMetricDescriptorsRequest) (*runtimeapi.ListMetricDescriptorsResponse, error)
 	ListPodSandboxMetrics(context.Context, *runtimeapi.ListPodSandboxMetricsRequest) (*runtimeapi.ListPodSandboxMetricsResponse, error)
 }
 
-// cpuUsage is taken from the summary throughout: the CRI's metrics have whole seconds only.
+// cpuUsage is always taken from the summary: the CRI's metrics have whole seconds only.
 const cpuUsage = "container_cpu_usage_seconds_total"
 
 // runtimeMetrics are the metrics of a runtime, with their descriptors by name.
@@ -26,7 +26,7 @@ type runtimeMetrics struct {
 	pods        []*runtimeapi.PodSandboxMetrics
 }
 
-// containerMetrics asks the runtime; nil if it reports none.
+// containerMetrics queries the runtime. It returns nil if it reports none.
 func (p *Provider) containerMetrics(ctx context.Context) *runtimeMetrics {
 	runtime, ok := p.cfg.Runtime.(ContainerMetrics)
 	if !ok {
@@ -48,7 +48,7 @@ func (p *Provider) containerMetrics(ctx context.Context) *runtimeMetrics {
 	return out
 }
 
-// cadvisorMetrics adds what the runtime reports of containers, or, if that is nothing, what the summary has.
+// cadvisorMetrics adds the runtime's container metrics or, if there are none, those of the summary.
 func cadvisorMetrics(s *samples, summary *statsapi.Summary, runtime *runtimeMetrics) {
 	usageSamples(s, labels{"id": "/", "container": "", "pod": "", "namespace": ""}, summary.Node.CPU, summary.Node.Memory)
 	cpus := map[string]*statsapi.CPUStats{}
@@ -106,7 +106,7 @@ func (r *runtimeMetrics) add(s *samples, metrics []*runtimeapi.Metric, cpus map[
 	}
 }
 
-// usageSamples adds the CPU time and the memory of a container, a pod or the machine.
+// usageSamples adds the CPU time and the memory of a container, a pod or the host.
 func usageSamples(s *samples, l labels, cpu *statsapi.CPUStats, m *statsapi.MemoryStats) {
 	withCPU := maps.Clone(l)
 	withCPU["cpu"] = "total"

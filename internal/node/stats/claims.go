@@ -18,8 +18,8 @@ import (
 // claimTimeout is how long a summary waits for the statistics of a claim's volume.
 const claimTimeout = 100 * time.Millisecond
 
-// claimSampler samples the file systems and block devices of claims. One whose server is silent blocks whoever asks the kernel about it:
-// so at most one goroutine asks at a time, and callers get the last known figures.
+// claimSampler samples the file systems and block devices of claims. A volume whose server is unresponsive blocks
+// system calls on it, so at most one goroutine queries at a time, and callers get the last known statistics.
 type claimSampler struct {
 	mu      sync.Mutex
 	volumes map[string]*claimVolume // by path
@@ -31,7 +31,7 @@ type claimVolume struct {
 	running    chan struct{} // closed when the sample is taken; nil: none is being taken
 }
 
-// sample returns the newest known figures of the file system at path.
+// sample returns the newest known statistics of the file system at path.
 func (c *claimSampler) sample(path string) (FileSystem, bool) {
 	c.mu.Lock()
 	if c.volumes == nil {
@@ -66,7 +66,7 @@ func (c *claimSampler) read(path string, v *claimVolume) {
 	v.running = nil
 }
 
-// readVolume samples the file system at path. Of a block device only the capacity is known.
+// readVolume samples the file system at path. For a block device, only the capacity is known.
 func readVolume(path string) (FileSystem, error) {
 	var file unix.Stat_t
 	if err := unix.Stat(path, &file); err != nil {
@@ -83,7 +83,7 @@ func readVolume(path string) (FileSystem, error) {
 	return FileSystem{Capacity: sectors * sectorSize}, err
 }
 
-// sectorSize is the unit of sizes in sysfs, whatever the device's own.
+// sectorSize is the unit of sizes in sysfs, regardless of the device's sector size.
 const sectorSize = 512
 
 // keepOnly forgets the volumes at other paths.

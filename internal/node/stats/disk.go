@@ -41,7 +41,7 @@ func measureEach(dir string, into map[string]Usage) {
 	}
 }
 
-// measure returns what could be measured. Dropping that after an error would lift the pod's limits.
+// measure returns the usage, which may be partial. Discarding it after an error would let the pod exceed its limits.
 func measure(path string) Usage {
 	used, _ := tree.Measure(context.Background(), path)
 	return used

@@ -12,32 +12,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// userHZ is the unit of CPU times in /proc/stat; it is 100 for all that Linux tells programs.
+// userHZ is the unit of CPU times in /proc/stat; it is 100 in all values that Linux exposes to user space.
 const userHZ = 100
 
-// Host is a sample of the machine.
+// Host is a sample of the host.
 type Host struct {
 	At   time.Time
 	Boot time.Time
 	// CPU is the time that all CPUs together were busy since boot.
 	CPU time.Duration
-	// Bytes of memory. Working set is what can't be freed without loss: all but free memory and old file cache.
+	// Memory sizes in bytes. The working set is what can't be reclaimed without loss: everything except free memory and
+	// inactive file cache.
 	Total, Used, WorkingSet, RSS uint64
 	Swap, SwapFree               uint64
 	PageFaults, MajorFaults      uint64
-	// Interfaces but loopback.
+	// Interfaces lists the network interfaces except loopback.
 	Interfaces []Interface
 	MaxPID     int64
 	Processes  int64
 }
 
-// Interface counts what went through a network link.
+// Interface holds the traffic counters of a network interface.
 type Interface struct {
 	Name                                 string
 	RxBytes, RxErrors, TxBytes, TxErrors uint64
 }
 
-// Available is what pods may still take.
+// Available returns the memory that pods can still use.
 func (h *Host) Available() uint64 {
 	if h.WorkingSet > h.Total {
 		return 0
@@ -45,7 +46,7 @@ func (h *Host) Available() uint64 {
 	return h.Total - h.WorkingSet
 }
 
-// ReadHost samples the machine whose /proc is below root.
+// ReadHost samples the host whose /proc is below root.
 func ReadHost(root fs.FS, now time.Time) (Host, error) {
 	h := Host{At: now}
 	memory, err := table(root, "proc/meminfo", ":")
@@ -155,7 +156,7 @@ func number(root fs.FS, name string) int64 {
 	return n
 }
 
-// processes is the number of threads, which is what takes PIDs: the second number of loadavg's "1/234".
+// processes returns the number of threads, each of which uses a PID: the second number of loadavg's "1/234".
 func processes(root fs.FS) int64 {
 	data, err := fs.ReadFile(root, "proc/loadavg")
 	words := strings.Fields(string(data))
@@ -189,7 +190,7 @@ func ReadFileSystem(path string) (FileSystem, error) {
 	}, nil
 }
 
-// DifferentFileSystems reports whether two folders are on different file systems.
+// DifferentFileSystems reports whether two directories are on different file systems.
 func DifferentFileSystems(a, b string) bool {
 	var first, second unix.Stat_t
 	return unix.Stat(a, &first) == nil && unix.Stat(b, &second) == nil && first.Dev != second.Dev

@@ -19,7 +19,7 @@ const (
 
 type labels = prometheus.Labels
 
-// samples collects the samples of one answer. Unlike metrics that are kept, they have times and differing labels.
+// samples collects the samples of one response. Unlike registered metrics, they have timestamps and varying labels.
 type samples struct {
 	all  []prometheus.Metric
 	help map[string]string // by name; the first one counts, since a name can have only one
@@ -35,7 +35,7 @@ func (s *samples) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// add adds one sample; a time of zero is none.
+// add adds one sample; a zero time means no timestamp.
 func (s *samples) add(name string, kind prometheus.ValueType, help string, l labels, value float64, at metav1.Time) {
 	if s.help == nil {
 		s.help = map[string]string{}
@@ -60,14 +60,14 @@ func (s *samples) cpuSeconds(name, help string, l labels, cpu *statsapi.CPUStats
 	}
 }
 
-// gauge adds a number that may fall, if it is known.
+// gauge adds a gauge, if its value is known.
 func (s *samples) gauge(name, help string, l labels, value *uint64, at metav1.Time) {
 	if value != nil {
 		s.add(name, gauge, help, l, float64(*value), at)
 	}
 }
 
-// page serves the samples that write adds, and what the gatherers have.
+// page serves the samples that write adds, and the metrics of the gatherers.
 func page(log *slog.Logger, write func(context.Context, *samples), also ...prometheus.Gatherer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s, registry := &samples{}, prometheus.NewRegistry()
@@ -79,7 +79,7 @@ func page(log *slog.Logger, write func(context.Context, *samples), also ...prome
 	})
 }
 
-// Agent serves /metrics: the agent's own figures, and those of its pods and their claims.
+// Agent serves /metrics: the agent's own metrics, and those of its pods and their claims.
 func (p *Provider) Agent() http.Handler {
 	var also []prometheus.Gatherer
 	if p.cfg.AgentMetrics != nil {
@@ -129,7 +129,7 @@ func agentMetrics(s *samples, summary *statsapi.Summary) {
 	claimMetrics(s, summary.Pods)
 }
 
-// claimMetrics adds one set of figures for each claim, however many pods use it.
+// claimMetrics adds one set of metrics for each claim, however many pods use it.
 func claimMetrics(s *samples, pods []statsapi.PodStats) {
 	seen := map[statsapi.PVCReference]bool{}
 	for i := range pods {
@@ -180,7 +180,7 @@ func (p *Provider) volumeMetrics(s *samples) {
 	}
 }
 
-// resourceMetrics adds the names of /metrics/resource; nil is a summary that failed.
+// resourceMetrics adds the metrics of /metrics/resource. A nil summary means that collection failed.
 func resourceMetrics(s *samples, summary *statsapi.Summary) {
 	failed := 0.0
 	if summary == nil {

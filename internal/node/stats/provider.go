@@ -17,42 +17,44 @@ import (
 )
 
 const (
-	// minRateInterval is the least time between the samples of a rate.
+	// minRateInterval is the minimum time between the samples of a rate.
 	minRateInterval = 5 * time.Second
-	// A measurement of a pod's folders is good for so many times as long as it took to walk them, within bounds.
+	// A pod's disk usage is cached for diskShare times as long as the walk took, within bounds.
 	diskShare           = 20
 	diskLeast, diskMost = 5 * time.Second, time.Minute
 )
 
-// Runtime is what the provider asks of the container runtime.
+// Runtime is the part of the container runtime that the provider uses.
 type Runtime interface {
 	ListPodSandboxStats(context.Context, *runtimeapi.ListPodSandboxStatsRequest) (*runtimeapi.ListPodSandboxStatsResponse, error)
 }
 
-// Images is what it asks of the image service.
+// Images is the part of the image service that the provider uses.
 type Images interface {
 	ImageFsInfo(context.Context, *runtimeapi.ImageFsInfoRequest) (*runtimeapi.ImageFsInfoResponse, error)
 }
 
-// Config of a Provider.
+// Config configures a Provider.
 type Config struct {
 	NodeName string
 	Runtime  Runtime
 	// Images may be nil.
 	Images Images
 	Pods   func() []*v1.Pod
-	// VolumePath returns where a volume of a pod is on this machine. Nil: claims are not measured.
+	// VolumePath returns the host path of a pod's volume. If nil, claims are not measured.
 	VolumePath func(pod *v1.Pod, volume string) (string, error)
-	// VolumePlugin names the type of a pod's volume, and reports whether it is mounted. Nil: volumes are not counted.
+	// VolumePlugin names the type of a pod's volume, and reports whether it is mounted. If nil, volumes are not
+	// counted.
 	VolumePlugin func(pod *v1.Pod, volume string) (name string, mounted bool)
-	// AgentMetrics are served at /metrics besides what is sampled here. May be nil.
+	// AgentMetrics are served at /metrics in addition to the sampled metrics. May be nil.
 	AgentMetrics prometheus.Gatherer
-	// ImagesDir holds images and containers' layers, perhaps on a file system of its own; empty is in DataDir.
+	// ImagesDir holds images and containers' layers, possibly on a dedicated file system. If empty, they are in
+	// DataDir.
 	ImagesDir string
-	// DataDir is on the node's file system; PodsDir holds the pods' folders by UID, LogsDir their logs as
+	// DataDir is on the node's file system; PodsDir holds the pods' directories by UID, LogsDir their logs as
 	// <namespace>_<name>_<uid>/<container>.
 	DataDir, PodsDir, LogsDir string
-	// Root is the machine's file system; nil is "/".
+	// Root is the host's root file system; nil means "/".
 	Root fs.FS
 	Log  *slog.Logger
 }
@@ -64,19 +66,19 @@ type Provider struct {
 	mu           sync.Mutex
 	older, newer Host
 
-	measuring sync.Mutex // held while folders are walked
+	measuring sync.Mutex // held while directories are walked
 	disks     map[string]measuredPod
 
 	claims claimSampler
 }
 
-// measuredPod is the disk usage of a pod, and until when it is not measured again.
+// measuredPod is the cached disk usage of a pod with its expiry time.
 type measuredPod struct {
 	disk       PodDisk
 	validUntil time.Time
 }
 
-// New makes a Provider.
+// New returns a Provider.
 func New(cfg Config) (*Provider, error) {
 	if cfg.Runtime == nil || cfg.Pods == nil || cfg.DataDir == "" {
 		return nil, errors.New("node stats: Runtime, Pods and DataDir are needed")
@@ -109,7 +111,7 @@ func (p *Provider) Summary(ctx context.Context, onlyCPUAndMemory bool) (*statsap
 	return Summarize(in), nil
 }
 
-// Node samples the machine and its file system alone, without a look at any pod: the cheap part, for those who look often.
+// Node samples only the host and its file system, not the pods. It is cheap enough for frequent calls.
 func (p *Provider) Node(context.Context) (*statsapi.NodeStats, error) {
 	host, before, err := p.sample()
 	if err != nil {
@@ -140,7 +142,7 @@ func (p *Provider) addFileSystems(in *Input) error {
 	return nil
 }
 
-// sample reads the machine and returns an earlier sample that is old enough for a rate.
+// sample samples the host and also returns an earlier sample that is old enough for a rate.
 func (p *Provider) sample() (now, before Host, err error) {
 	now, err = ReadHost(p.cfg.Root, time.Now())
 	if err != nil {
@@ -173,7 +175,8 @@ func (p *Provider) addDisk(ctx context.Context, in *Input) error {
 	return nil
 }
 
-// podDisks returns the disk usage of the pods. It measures a pod's folder the less often the longer that takes.
+// podDisks returns the disk usage of the pods. The longer a pod's directory takes to measure, the less often it is
+// measured.
 func (p *Provider) podDisks(pods []*v1.Pod) map[string]PodDisk {
 	p.measuring.Lock()
 	defer p.measuring.Unlock()
@@ -191,5 +194,5 @@ func (p *Provider) podDisks(pods []*v1.Pod) map[string]PodDisk {
 	return out
 }
 
-// validFor returns how long a measurement is used that took this long.
+// validFor returns how long to cache a measurement, given how long it took.
 func validFor(took time.Duration) time.Duration { return min(max(took*diskShare, diskLeast), diskMost) }

@@ -16,26 +16,26 @@ const (
 	labelContainerName = "io.kubernetes.container.name"
 )
 
-// Input is all that a summary is made of. Disk parts are nil where only CPU and memory were asked for.
+// Input holds the inputs of a summary. The disk fields are nil if only CPU and memory were requested.
 type Input struct {
 	Node string
 	Host Host
-	// Before is an earlier sample for rates; zero is none.
+	// Before is an earlier sample for rates; the zero value means that there is none.
 	Before Host
 	// Sandboxes and Pods are matched by UID.
 	Sandboxes []*runtimeapi.PodSandboxStats
 	Pods      []*v1.Pod
-	// Disk is the node's file system; ImageDisk that of the images, nil where it is
-	// the same; Images what the image store holds.
+	// Disk is the node's file system. ImageDisk is the image file system, or nil if it is the same. Images is the usage
+	// of the image store.
 	Disk, ImageDisk *FileSystem
 	Images          *Usage
-	// PodDisks are what pods use, by UID.
+	// PodDisks holds the disk usage of pods, by UID.
 	PodDisks map[string]PodDisk
 	// Claims are the file systems and block devices of claims, by pod UID and volume.
 	Claims map[string]map[string]FileSystem
 }
 
-// PodDisk is what a pod uses of the disk.
+// PodDisk is the disk usage of a pod.
 type PodDisk struct {
 	Volumes map[string]Usage
 	// Logs are by container.
@@ -44,7 +44,7 @@ type PodDisk struct {
 	Files Usage
 }
 
-// Summarize makes the summary.
+// Summarize builds the summary.
 func Summarize(in Input) *statsapi.Summary {
 	out := &statsapi.Summary{Node: nodeStats(in)}
 	pods := map[string]*v1.Pod{}
@@ -92,7 +92,7 @@ func nodeStats(in Input) statsapi.NodeStats {
 	return node
 }
 
-// rate is the CPUs in use between two samples, in billionths; nil when there is no earlier one.
+// rate returns the CPU usage between two samples in nanocores, or nil if there is no earlier sample.
 func rate(before, now Host) *uint64 {
 	elapsed := now.At.Sub(before.At)
 	if before.At.IsZero() || elapsed <= 0 || now.CPU < before.CPU {
@@ -107,7 +107,7 @@ func fileSystem(at metav1.Time, s *FileSystem) *statsapi.FsStats {
 		InodesFree: &s.InodesFree, Inodes: &s.Inodes, InodesUsed: &s.InodesUsed}
 }
 
-// usage shows a part of the node's file system.
+// usage returns the stats for a part of the node's file system.
 func usage(at metav1.Time, s *FileSystem, used Usage) *statsapi.FsStats {
 	out := fileSystem(at, s)
 	out.UsedBytes, out.InodesUsed = &used.Bytes, &used.Inodes
@@ -165,7 +165,8 @@ func volumes(pod *v1.Pod) []v1.Volume {
 	return pod.Spec.Volumes
 }
 
-// OnNodeDisk tells volumes that count as the pod's local ephemeral storage: what is in memory is counted as memory.
+// OnNodeDisk reports whether a volume counts as the pod's local ephemeral storage. Memory-backed volumes count as
+// memory.
 func OnNodeDisk(vol v1.Volume) bool {
 	return (vol.EmptyDir != nil && vol.EmptyDir.Medium == v1.StorageMediumDefault) || vol.ConfigMap != nil
 }

@@ -1,5 +1,5 @@
-// Package sysctl decides which sysctls a pod may set: those that are namespaced and safe, and
-// those that the node's settings allow (allowedUnsafeSysctls). PURE.
+// Package sysctl decides which sysctls a pod may set: those that are namespaced and safe, and those that the node's
+// settings allow (allowedUnsafeSysctls). It is pure.
 package sysctl
 
 import (
@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// Reason of a pod that is not admitted, as in upstream.
+// Reason is the status reason of a rejected pod, as in upstream.
 const Reason = "SysctlForbidden"
 
 // safeSysctls are allowed on every node: upstream's list, for kernels from 5.10 on.
@@ -87,8 +87,8 @@ func (a Allowed) allows(name string) bool {
 	return false
 }
 
-// Normalize returns the name with dots as separators. In the form with slashes,
-// "net/ipv4/conf/eth0.100/x", dots are part of a link's name.
+// Normalize returns the name with dots as separators. In the form with slashes, "net/ipv4/conf/eth0.100/x", dots are
+// part of an interface name.
 func Normalize(name string) string {
 	first := strings.IndexAny(name, "./")
 	if first < 0 || name[first] == '.' {

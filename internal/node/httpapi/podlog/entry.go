@@ -10,13 +10,13 @@ type Entry struct {
 	// Time as the runtime wrote it (RFC 3339 with nanoseconds).
 	Time   time.Time
 	Stderr bool
-	// Partial entries go on in the next one of the same stream.
+	// Partial is true if the line continues in the next entry of the same stream.
 	Partial bool
 	Text    []byte
 }
 
-// parseEntry reads "2026-11-22T22:52:43.123456789Z stdout F text" without its newline; false is a line that is none. Text
-// points into line.
+// parseEntry reads "2026-11-22T22:52:43.123456789Z stdout F text" without its newline. It returns false for a malformed
+// line. Text points into line.
 func parseEntry(line []byte) (Entry, bool) {
 	stamp, rest, ok := bytes.Cut(line, []byte{' '})
 	if !ok {

@@ -46,7 +46,7 @@ func rotated(path string) ([]string, error) {
 	return out, nil
 }
 
-// stampOf returns the part of a rotated file's name that says when it was rotated, like 20261122-225243.
+// stampOf returns the timestamp in a rotated file's name, like 20261122-225243.
 func stampOf(path, name string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(name, path+"."), ".gz")
 }
@@ -55,7 +55,7 @@ func globQuote(path string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(path)
 }
 
-// readers has the buffers of files that are not being read. A file that is followed has no buffer while it waits for more.
+// readers pools read buffers. A file that is followed has no buffer while it waits for more data.
 var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, 64<<10) }}
 
 // logFile is one file of a log, compressed or not.
@@ -98,7 +98,7 @@ func openLog(name string) (*logFile, error) {
 	return l, nil
 }
 
-// pause gives the buffer back after next has returned io.EOF, when it is empty.
+// pause returns the buffer to the pool after next has returned io.EOF, when it is empty.
 func (l *logFile) pause() {
 	if l.in != nil {
 		l.in.Reset(nil)

@@ -10,15 +10,15 @@ import (
 
 // Options select a part of a log. The zero value selects all of both streams.
 type Options struct {
-	// Tail is the number of lines from the end; nil is all.
+	// Tail is the number of lines from the end; nil means all.
 	Tail *int64
-	// Limit is the number of bytes at most; nil is no limit.
+	// Limit is the maximum number of bytes; nil means no limit.
 	Limit *int64
-	// Since drops what is older.
+	// Since drops older entries.
 	Since time.Time
 	// Timestamps puts the time before each line.
 	Timestamps bool
-	// Follow goes on until the container has ended.
+	// Follow keeps streaming until the container has exited.
 	Follow bool
 	// NoStdout and NoStderr leave a stream out.
 	NoStdout, NoStderr bool
@@ -33,19 +33,20 @@ func (o *Options) wants(e *Entry) bool {
 	return !o.NoStdout
 }
 
-// stampLayout has nanoseconds of fixed width, as stock clients show them.
+// stampLayout has nanoseconds of fixed width, as upstream clients show them.
 const stampLayout = "2006-01-02T15:04:05.000000000Z07:00"
 
-// errLimit ends the reading when Options.Limit bytes have been written.
+// errLimit stops reading when Options.Limit bytes have been written.
 var errLimit = errors.New("byte limit reached")
 
-// writers are the buffers of formatters that have nothing to write.
+// writers pools the buffers of idle formatters.
 var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 32<<10) }}
 
-// formatter turns entries into output. A time stamp stands at the beginning of a line only, not of its later parts.
+// formatter turns entries into output. A timestamp is written only at the start of a line, not before its
+// continuations.
 type formatter struct {
 	to   io.Writer
-	out  *bufio.Writer // nil while nothing waits in it
+	out  *bufio.Writer // nil while nothing is buffered
 	opts *Options
 	// left is how many bytes may still be written, or below zero for no limit.
 	left int64

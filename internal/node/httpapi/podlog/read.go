@@ -11,12 +11,12 @@ import (
 	"slices"
 )
 
-// Flusher is the optional ability of a writer to send on at once what it holds; a follower flushes whenever it waits.
+// Flusher is implemented by writers that can flush buffered data. A follower flushes whenever it waits.
 type Flusher interface{ Flush() }
 
-// Read writes the log at path (the file that the runtime writes now; rotated ones lie beside it) to out. With Follow it goes on
-// until ended is closed, after which everything that was written has been read, or until ctx ends. A log that doesn't exist
-// (yet) is empty.
+// Read writes the log at path (the file that the runtime writes now; rotated ones are in the same directory) to out.
+// With Follow it continues until ended is closed, after which everything that was written has been read, or until ctx
+// is canceled. A log that doesn't exist (yet) is empty.
 func Read(ctx context.Context, path string, opts Options, out io.Writer, ended <-chan struct{}) error {
 	r := &reader{path: path, opts: &opts, format: newFormatter(out, &opts), out: out}
 	defer r.close()
@@ -57,7 +57,7 @@ func (r *reader) flush() error {
 	return err
 }
 
-// history reads what is there, and leaves the current file open at its end.
+// history reads the existing entries, and leaves the current file open at its end.
 func (r *reader) history(ctx context.Context) error {
 	if r.opts.Limit != nil && *r.opts.Limit <= 0 {
 		return errLimit
@@ -98,7 +98,7 @@ func (r *reader) readFrom(ctx context.Context, p *fileList, start startPoint) er
 	return r.drain(ctx, log, start.skip)
 }
 
-// drain reads to the present end of a file; lines that are no log entries are left out.
+// drain reads to the current end of a file; malformed lines are skipped.
 func (r *reader) drain(ctx context.Context, log *logFile, skip int64) error {
 	for n := 0; ; n++ {
 		if n%1000 == 0 && ctx.Err() != nil {
@@ -123,13 +123,13 @@ func (r *reader) drain(ctx context.Context, log *logFile, skip int64) error {
 	}
 }
 
-// follow waits for changes of the folder and reads on.
+// follow waits for changes in the directory and reads new entries.
 func (r *reader) follow(ctx context.Context, ended <-chan struct{}) error {
 	changes, stop := watchFolder(filepath.Dir(r.path))
 	defer stop()
 	last := false
 	for {
-		// Reading after the watch has started, and once more after the container has ended, misses nothing.
+		// Reading after the watch has started, and once more after the container has exited, misses nothing.
 		if err := r.catchUp(ctx); err != nil {
 			return err
 		}
@@ -152,8 +152,8 @@ func (r *reader) follow(ctx context.Context, ended <-chan struct{}) error {
 	}
 }
 
-// catchUp reads to the end of what the runtime writes, over rotations: when path is another file than before, the old one is read
-// to its end first, then those that were moved away after it, of which there are some if the client was slow.
+// catchUp reads to the end of the log, across rotations. If path now names a different file, it first finishes the old
+// file, then any files rotated after it, which exist if the client was slow.
 func (r *reader) catchUp(ctx context.Context) error {
 	for {
 		now, err := os.Stat(r.path)
@@ -188,7 +188,7 @@ func (r *reader) next() (*logFile, error) {
 	}
 	names := slices.DeleteFunc(p.rotated, func(name string) bool { return r.rotatedDone[stampOf(r.path, name)] })
 	if len(names) > 0 && r.started {
-		// The first one is what was read, under its new name.
+		// The first file is the one just read, under its rotated name.
 		r.rotatedDone[stampOf(r.path, names[0])] = true
 		names = names[1:]
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// maxTail is more lines than any log has, and small enough to calculate with.
+// maxTail is more lines than any log has, and small enough to avoid overflow.
 const maxTail = 1 << 40
 
 // lineStart is where a line of output begins.

@@ -11,8 +11,8 @@ import (
 // pollInterval is how often a follower looks for changes where no inotify watch is possible.
 const pollInterval = 250 * time.Millisecond
 
-// watchFolder signals changes in a folder. Where there can be no watch (the folder is not there yet, the user's watches are
-// used up) it ticks instead.
+// watchFolder signals changes in a directory. If it cannot be watched (it does not exist yet, or the inotify limit is
+// reached), it falls back to polling.
 func watchFolder(dir string) (changes <-chan struct{}, stop func()) {
 	out := make(chan struct{}, 1)
 	signal := func() {
@@ -37,7 +37,7 @@ func watchFolder(dir string) (changes <-chan struct{}, stop func()) {
 		return out, func() { ticker.Stop(); close(done) }
 	}
 	go func() {
-		// Which events come does not matter, only that some do. The buffer has room for the longest one.
+		// Only the arrival of events matters, not their content. The buffer fits the longest event.
 		buffer := make([]byte, unix.SizeofInotifyEvent+unix.NAME_MAX+1)
 		for {
 			if _, err := events.Read(buffer); err != nil {
@@ -49,7 +49,7 @@ func watchFolder(dir string) (changes <-chan struct{}, stop func()) {
 	return out, func() { events.Close() }
 }
 
-// watchEvents returns a file with inotify events of the folder. Close interrupts a Read.
+// watchEvents returns a file with inotify events of the directory. Close interrupts a Read.
 func watchEvents(dir string) (*os.File, error) {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
