@@ -24,7 +24,7 @@ type Config struct {
 	Listener                net.Listener
 	ServingCert, ServingKey []byte
 	ClientCA                []byte // issuer of accepted client certificates
-	RootCA                  []byte // by which clients verify this server; Secrets with tokens hold it
+	RootCA                  []byte // CA that clients use to verify this server; included in token Secrets
 
 	// ServiceAccountKeys sign tokens (the first) and verify them (all).
 	ServiceAccountKeys   []crypto.Signer
@@ -36,7 +36,7 @@ type Config struct {
 	// AdvertiseAddress, and a channel that is closed when they change. Nil: there is only
 	// this one.
 	ServerAddresses func() ([]netip.Addr, <-chan struct{})
-	ServiceCIDRs    []netip.Prefix // one, or one for each IP family; default 10.43.0.0/16
+	ServiceCIDRs    []netip.Prefix // one, or one per IP family; default 10.43.0.0/16
 	NodePorts       PortRange      // default 30000-32767
 
 	// PodCIDRs are the ranges from which the cluster allocates pod CIDRs to nodes; nil if nodes bring their own. No node may
@@ -49,8 +49,8 @@ type Config struct {
 
 	// Kubelet configures connections to node agents (log, exec, proxy …). Nil disables them.
 	Kubelet *tls.Config
-	// InProcessNode returns the HTTP API of a node's agent that runs in this process, for streams
-	// without a connection of their own; nil for others. It may be nil itself.
+	// InProcessNode returns the HTTP handler of a node agent running in this process, so that streams need no separate
+	// connection. It returns nil for other nodes. The field may be nil.
 	InProcessNode func(node string) http.Handler
 
 	Replica        Replica

@@ -18,9 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// configureEncryption has values encrypted in etcd as the EncryptionConfiguration file
-// says. It returns a health check for each key management service (KMS) that the file
-// names; the connections to them last until ctx ends.
+// configureEncryption enables encryption at rest as specified by the EncryptionConfiguration file. It returns a health
+// check for each key management service (KMS) in the file; their connections last until ctx is canceled.
 func (s *Server) configureEncryption(ctx context.Context) ([]healthz.HealthChecker, error) {
 	if s.config.EncryptionFile == "" {
 		return nil, nil
@@ -47,9 +46,8 @@ func loadEncryption(ctx context.Context, file string, served []resource.Resource
 	return c, nil
 }
 
-// checkEncryptedResource refuses a name that no resource can have: what it was
-// meant for would be stored as plain text. Groups with a dot that are not built in
-// may belong to custom resources that do not exist yet.
+// checkEncryptedResource rejects a name that cannot match any resource, because the intended resource would be stored
+// in plaintext. Dotted groups that are not built in are allowed: they may belong to future custom resources.
 func checkEncryptedResource(served []resource.Resource, gr schema.GroupResource) error {
 	const wildcard = "*"
 	if gr.Group == wildcard || gr == apiextensionsv1.Resource("customresourcedefinitions") {
@@ -79,7 +77,7 @@ func checkEncryptedResource(served []resource.Resource, gr schema.GroupResource)
 	}
 }
 
-// explainUnreadable says what to do when stored values can't be decrypted.
+// explainUnreadable adds the remedy to errors about stored values that cannot be decrypted.
 func (s *Server) explainUnreadable(err error) error {
 	var unreadable *registry.UnreadableError
 	if !errors.As(err, &unreadable) {

@@ -12,11 +12,11 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
-// shortageRetrySeconds is when clients that were refused for lack of memory may try again.
+// shortageRetrySeconds is the Retry-After for requests rejected under memory pressure.
 const shortageRetrySeconds = 10
 
-// refuseInShortage refuses new watches and sessions while short returns true: each one takes memory
-// until it ends, and the kernel would end the whole server. The cluster's own components are served.
+// refuseInShortage rejects new long-running requests (watches and sessions) while short returns true. Each holds memory
+// until it ends, and the OOM killer would kill the whole server. Cluster components are exempt.
 func refuseInShortage(next http.Handler, short func() bool, longRunning request.LongRunningRequestCheck, codecs runtime.NegotiatedSerializer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		info, ok := request.RequestInfoFrom(r.Context())

@@ -87,7 +87,7 @@ resources:
   - identity: {}
 `
 
-// TestEncryptionAtRest turns it on where there is something already.
+// TestEncryptionAtRest enables encryption on a cluster with existing data.
 func TestEncryptionAtRest(t *testing.T) {
 	var store *clientv3.Client
 	file := ""
@@ -128,8 +128,8 @@ func TestEncryptionAtRest(t *testing.T) {
 	}
 }
 
-// TestLostEncryptionKeys starts a server without the keys that a Secret was encrypted
-// with: it ends at once and says what to do.
+// TestLostEncryptionKeys starts a server without the keys that a Secret was encrypted with. It must exit immediately
+// and explain the remedy.
 func TestLostEncryptionKeys(t *testing.T) {
 	keys := write(t, encryptionRules)
 	s := apitest.Start(t, func(c *apiserver.Config) { c.EncryptionFile = keys })
@@ -150,7 +150,7 @@ func TestLostEncryptionKeys(t *testing.T) {
 	}
 }
 
-// TestEncryptedResourceNames refuses names that would leave what they mean as plain text.
+// TestEncryptedResourceNames checks that names are rejected if they would leave the intended resource in plaintext.
 func TestEncryptedResourceNames(t *testing.T) {
 	for name, want := range map[string]string{
 		"secret": `write "secrets"`, "cm": `write "configmaps"`, "deployments": `write "deployments.apps"`, "secrets.v1": `write "secrets"`,

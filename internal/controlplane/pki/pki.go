@@ -1,9 +1,9 @@
 // Package pki holds a cluster's certificate authorities and issues its certificates.
 //
-// One folder (mode 0700, files 0600) has the names that kubeadm uses: ca.crt and ca.key,
-// front-proxy-ca.crt and front-proxy-ca.key, and sa.key, which signs service account
-// tokens. Clusters with several servers have etcd-ca.crt and etcd-ca.key, too. Serving and client certificates are issued in memory at every start, and renewed
-// while the server runs; only the administrator's kubeconfig has one on disk.
+// One directory (mode 0700, files 0600) holds the files under kubeadm's names: ca.crt and ca.key, front-proxy-ca.crt
+// and front-proxy-ca.key, and sa.key, which signs service account tokens. High-availability clusters also have
+// etcd-ca.crt and etcd-ca.key. Serving and client certificates are issued in memory at every start and renewed while
+// the server runs; only the administrator's kubeconfig has one on disk.
 package pki
 
 import (
@@ -32,14 +32,13 @@ const (
 	caValidity = 10 * 365 * 24 * time.Hour
 	// CertValidity is how long issued certificates are valid.
 	CertValidity = 365 * 24 * time.Hour
-	// ClockSkew is how far a certificate's validity begins in the past. It is accepted by
-	// machines whose clocks are behind, and by this one when its clock is put back, as it
-	// often is after a boot. With CertValidity it stays below the 825 days that some
-	// clients allow.
+	// ClockSkew is how far certificates are backdated, so that they are accepted by hosts with slow clocks, and by this
+	// host after its clock is set back, as often happens after boot. Together with CertValidity it stays below the 825
+	// days that some clients allow.
 	ClockSkew = 400 * 24 * time.Hour
 )
 
-// released is before any use of this program: a clock that shows an earlier time was not set.
+// released predates any use of this binary, so a clock that shows an earlier time has not been set.
 var released = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // Authority is a certificate authority (CA) with its private key.
@@ -63,7 +62,7 @@ func Open(dir string) (*Authority, error) {
 	return a, nil
 }
 
-// ErrLost says that a key of an existing cluster is missing or can't be read.
+// ErrLost indicates that a key of an existing cluster is missing or unreadable.
 var ErrLost = errors.New("a cluster key is missing")
 
 // OpenExisting is Open for a cluster that has run before: it creates no new keys, because
@@ -81,9 +80,9 @@ func OpenExisting(dir string) (*Authority, error) {
 	return a, nil
 }
 
-// OpenFrontProxy loads the front proxy's CA from dir, or creates it. Its clients may send
-// requests in the name of other users, so it is separate from the CA of all other clients.
-// A damaged one is replaced: every start publishes its certificate.
+// OpenFrontProxy loads the front proxy CA from dir, or creates it. Its clients may send requests on behalf of other
+// users, so it is separate from the client CA. A corrupt one is replaced, which is safe because its certificate is
+// published at every start.
 func OpenFrontProxy(dir string) (*Authority, error) {
 	const file, commonName = "front-proxy-ca", "proa-front-proxy-ca"
 	a, err := open(dir, file, commonName)
@@ -122,10 +121,10 @@ func (a *Authority) Certificate() *x509.Certificate { return a.cert }
 // Key returns the CA's private key, which signs certificate requests.
 func (a *Authority) Key() crypto.Signer { return a.key }
 
-// Pool returns a pool with this CA alone.
+// Pool returns a pool that contains only this CA.
 func (a *Authority) Pool() *x509.CertPool { return Pool(a.cert) }
 
-// Pool returns a pool with one CA alone.
+// Pool returns a pool that contains only the given CA.
 func Pool(authority *x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(authority)
@@ -232,7 +231,7 @@ func createCA(path, commonName string, key *ecdsa.PrivateKey) (*x509.Certificate
 	template := &x509.Certificate{
 		SerialNumber:          number,
 		Subject:               pkix.Name{CommonName: commonName},
-		NotBefore:             time.Unix(0, 0), // whatever a clock shows that has lost its time
+		NotBefore:             time.Unix(0, 0), // valid even if the clock has been reset
 		NotAfter:              now.Add(caValidity),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature,
 		BasicConstraintsValid: true,

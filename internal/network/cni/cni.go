@@ -17,13 +17,13 @@ import (
 // podLink is the name of the link in the pod.
 const podLink = "eth0"
 
-// Config of a Network. All other fields but Log are required.
+// Config configures a Network. All fields except Log are required unless noted.
 type Config struct {
-	ConfDir    string   // network configurations; without it the network only detaches
+	ConfDir    string   // network configuration files; if empty, the Network can only detach
 	PluginDirs []string // where the plugins are searched for, in this order
-	StateDir   string   // must outlive a reboot
-	// PodCIDRs are the node's ranges of pod addresses, one for each IP family, the primary one first.
-	// Plugins get them if their configuration has the capability ipRanges.
+	StateDir   string   // must survive a reboot
+	// PodCIDRs are the node's ranges of pod addresses, one per IP family, the primary one first. Plugins get them if
+	// their configuration has the capability ipRanges.
 	PodCIDRs []netip.Prefix
 	Log      *slog.Logger // nil = discard
 }
@@ -32,11 +32,11 @@ type Config struct {
 type Network struct {
 	config  Config
 	records records
-	left    []record // by an earlier run
+	left    []record // records left by a previous run
 	checked checkedList
 }
 
-// Pod is what plugins learn of a pod.
+// Pod is the pod information passed to plugins.
 type Pod struct {
 	SandboxID, NetNS     string
 	Namespace, Name, UID string
@@ -44,8 +44,7 @@ type Pod struct {
 	Annotations          map[string]string
 }
 
-// Port sends traffic for a port of the node to one of the pod. Its JSON form is that of the
-// capability portMappings.
+// Port maps a host port to a container port. Its JSON encoding matches the CNI "portMappings" capability.
 type Port struct {
 	HostPort      int32  `json:"hostPort"`
 	ContainerPort int32  `json:"containerPort"`
@@ -69,8 +68,8 @@ func New(c Config) (*Network, error) {
 	return n, nil
 }
 
-// Recover detaches the sandboxes of an earlier run that have ended with a reboot, and logs what the
-// plugins find wrong with the others.
+// Recover detaches sandboxes from a previous run that did not survive a reboot. It runs CNI CHECK on the others and
+// logs any failure.
 func (n *Network) Recover(ctx context.Context) {
 	for _, r := range n.left {
 		id := r.Runtime.ContainerID
@@ -79,7 +78,7 @@ func (n *Network) Recover(ctx context.Context) {
 				n.config.Log.Warn("A CNI plugin did not release the network of a terminated pod", "sandbox", id, "err", err)
 			}
 		} else if err := n.records.check(ctx, r); err != nil && n.attached(id) {
-			// No warning, because portmap 1.1 misses rules of the IP family that a pod does not have.
+			// Not a warning: portmap 1.1 reports missing rules for an IP family that the pod does not have.
 			n.config.Log.Info("A CNI plugin reports an error in a pod's network; if the pod is unreachable, delete it so that it is recreated", "sandbox", id, "err", err)
 		}
 		if ctx.Err() != nil {
@@ -93,9 +92,8 @@ func (n *Network) attached(sandboxID string) bool {
 	return err == nil
 }
 
-// Attach has the plugins add the pod to the network and returns its addresses, the primary one
-// first. A sandbox that is attached keeps its addresses if the plugins find its network intact;
-// else it is attached again.
+// Attach runs CNI ADD for the pod and returns its addresses, primary first. An already attached sandbox keeps its
+// addresses if CNI CHECK passes; otherwise it is detached and attached again.
 func (n *Network) Attach(ctx context.Context, p Pod) ([]netip.Addr, error) {
 	if old, err := n.records.read(p.SandboxID); err == nil && len(old.Addrs) > 0 && n.records.check(ctx, old) == nil {
 		return old.Addrs, nil
@@ -121,8 +119,8 @@ func (n *Network) Attach(ctx context.Context, p Pod) ([]netip.Addr, error) {
 	return r.Addrs, n.records.write(r)
 }
 
-// Detach has the plugins remove the sandbox from the network, also after an Attach that failed or
-// was interrupted. A sandbox that is not attached is no error.
+// Detach runs CNI DEL for the sandbox, even after a failed or interrupted Attach. It returns nil if the sandbox is not
+// attached.
 func (n *Network) Detach(ctx context.Context, sandboxID string) error {
 	r, err := n.records.read(sandboxID)
 	if errors.Is(err, os.ErrNotExist) {
@@ -134,7 +132,7 @@ func (n *Network) Detach(ctx context.Context, sandboxID string) error {
 	return n.records.detach(ctx, r)
 }
 
-// runtimeConf returns the parameters that other container runtimes give to plugins, too.
+// runtimeConf returns the same plugin arguments that other container runtimes pass.
 func (n *Network) runtimeConf(p Pod) libcni.RuntimeConf {
 	capabilities := map[string]any{"ipRanges": ipRanges(n.config.PodCIDRs)}
 	if len(p.Ports) > 0 {
@@ -169,7 +167,7 @@ func (n *Network) addrs(result types.Result) (addrs []netip.Addr, err error) {
 	}
 	for _, ip := range r.IPs {
 		if i := ip.Interface; i != nil && *i >= 0 && *i < len(r.Interfaces) && (r.Interfaces[*i].Sandbox == "" || r.Interfaces[*i].Name != podLink) {
-			continue // of another link
+			continue // belongs to another interface
 		}
 		if a, ok := netip.AddrFromSlice(ip.Address.IP); ok {
 			addrs = append(addrs, a.Unmap())

@@ -13,7 +13,7 @@ import (
 	"github.com/containernetworking/cni/libcni"
 )
 
-// checkedList is the network whose plugins were found last.
+// checkedList caches the last network configuration whose plugins were validated.
 type checkedList struct {
 	mu    sync.Mutex
 	bytes []byte
@@ -31,7 +31,7 @@ func (n *Network) Status(ctx context.Context) error {
 	return nil
 }
 
-// configured returns the first network of the folder. Its plugins are there.
+// configured returns the first network in the configuration directory, after validating that its plugins exist.
 func (n *Network) configured(ctx context.Context) (*libcni.NetworkConfigList, error) {
 	list, path, err := firstNetwork(n.config.ConfDir)
 	if err != nil {

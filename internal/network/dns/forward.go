@@ -17,7 +17,7 @@ const (
 	// together. A stub resolver waits 5 s for us (resolv.conf(5)).
 	attemptTimeout  = 2 * time.Second
 	upstreamTimeout = 4500 * time.Millisecond
-	// maxInFlight queries wait for upstream at a time; further ones fail at once.
+	// maxInFlight limits concurrent upstream queries; additional ones fail immediately.
 	maxInFlight = 1000
 	// udpSize is the EDNS buffer size that avoids fragmentation (DNS flag day 2020).
 	udpSize = 1232
@@ -63,9 +63,8 @@ func (f *forwarder) resolve(ctx context.Context, q dns.Question, dnssec, noCheck
 	return answer.(*dns.Msg).Copy(), nil
 }
 
-// isSingleLabel reports whether a query is for the address of a name of one label. Search
-// lists make pods ask for many of them. They are never forwarded, since they would tell
-// upstream the names of the cluster's services.
+// isSingleLabel reports whether q is an address query for a single-label name. Search lists make pods send many of
+// these. They are never forwarded, because they would leak Service names upstream.
 func isSingleLabel(q dns.Question) bool {
 	return (q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA) && dns.CountLabel(q.Name) == 1
 }
@@ -77,7 +76,7 @@ func (f *forwarder) exchange(ctx context.Context, k cacheKey) (*dns.Msg, error) 
 	default:
 		return nil, errTooMany
 	}
-	// Others may wait for the same answer when the first client goes away.
+	// Other clients may still be waiting for this response after the first one is canceled.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), upstreamTimeout)
 	defer cancel()
 	servers := f.servers.get(f.now())
@@ -97,8 +96,8 @@ func (f *forwarder) exchange(ctx context.Context, k cacheKey) (*dns.Msg, error) 
 	return nil, errors.Join(failures...)
 }
 
-// lacksEDNS reports whether an answer is that of a server that doesn't know EDNS, like some home routers, and wants to be asked without it
-// (RFC 6891, section 7).
+// lacksEDNS reports whether a response comes from a server without EDNS support, such as some home routers. The query
+// must then be retried without EDNS (RFC 6891, section 7).
 func lacksEDNS(answer *dns.Msg) bool {
 	return (answer.Rcode == dns.RcodeFormatError || answer.Rcode == dns.RcodeNotImplemented) && answer.IsEdns0() == nil
 }

@@ -22,25 +22,24 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Port that resolvers listen on.
+// Port is the standard DNS port.
 const Port = 53
 
-// ttl is that of cluster names, in seconds. It also bounds how long clients remember that a
-// name does not exist yet.
+// ttl is the TTL of cluster names, in seconds. It also bounds negative caching by clients.
 const ttl = 5
 
 // Limits that keep clients from using up the memory and file descriptors of the process.
 const (
-	maxQueries     = 4 * maxInFlight // being answered; further ones are dropped
-	maxLookups     = 16              // in the zone at a time, each with memory in proportion to a service's endpoints
-	maxConnections = 2000            // TCP, for each address; further ones wait
+	maxQueries     = 4 * maxInFlight // queries in progress; additional ones are dropped
+	maxLookups     = 16              // concurrent zone lookups; each uses memory proportional to a Service's endpoints
+	maxConnections = 2000            // TCP connections per address; additional ones wait
 )
 
-// Config of a Server. All fields are required, but for those that say so.
+// Config configures a Server. All fields are required unless noted.
 type Config struct {
-	Addrs         []netip.Addr // of this node, one for each IP family; the server listens here alone
+	Addrs         []netip.Addr // the only addresses to listen on: this node's, one per IP family
 	ServiceIPs    []netip.Addr // cluster IPs by which pods reach it
-	Domain        string       // of the cluster
+	Domain        string       // cluster domain
 	ClusterRanges []netip.Prefix
 	// ForeignPods is true if CNI plugins or an external runtime assign the pods' addresses, possibly outside ClusterRanges.
 	ForeignPods bool
@@ -49,7 +48,7 @@ type Config struct {
 	Log         *slog.Logger
 }
 
-// Validate names the field that is wrong.
+// Validate returns an error that names the invalid field.
 func (c Config) Validate() error {
 	_, domain := dns.IsDomainName(c.Domain)
 	switch {
@@ -72,11 +71,11 @@ type Server struct {
 	queries, lookups *semaphore.Weighted
 	synced           []cache.DoneChecker
 	forward          *forwarder
-	sockets          []sockets // one for each address
+	sockets          []sockets // one per address
 	log              *slog.Logger
 }
 
-// sockets have the same address and port.
+// sockets is a UDP socket and a TCP listener on the same address and port.
 type sockets struct {
 	udp net.PacketConn
 	tcp net.Listener
@@ -121,8 +120,8 @@ func (s *Server) close() {
 	}
 }
 
-// listen opens port 53, or any other port if another program has that one on all addresses:
-// pods use the service's port, which is translated.
+// listen binds port 53, or an ephemeral port if another process holds 53 on the wildcard address. Any port works,
+// because pods reach the server through the Service's DNAT.
 func listen(addr netip.Addr) (sockets, error) {
 	l, err := listenOn(netip.AddrPortFrom(addr, Port))
 	for range 10 { // a free UDP port need not be a free TCP port
@@ -147,7 +146,7 @@ func listenOn(addr netip.AddrPort) (sockets, error) {
 	return sockets{udp, tcp}, nil
 }
 
-// Addrs returns the addresses and ports that the server listens on, one for each IP family.
+// Addrs returns the addresses and ports that the server listens on, one per IP family.
 func (s *Server) Addrs() (addrs []netip.AddrPort) {
 	for _, l := range s.sockets {
 		addrs = append(addrs, l.udp.LocalAddr().(*net.UDPAddr).AddrPort())
@@ -155,8 +154,7 @@ func (s *Server) Addrs() (addrs []netip.AddrPort) {
 	return addrs
 }
 
-// Run answers queries until ctx ends. Those that come before the informers have synced wait
-// in the socket.
+// Run serves queries until ctx is canceled. Queries that arrive before the informers have synced queue in the socket.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.close()
 	if !cache.WaitFor(ctx, "", s.synced...) {
@@ -177,7 +175,7 @@ func (s *Server) Run(ctx context.Context) error {
 			<-started
 			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 			defer cancel()
-			_ = server.ShutdownContext(bounded) // what is still being answered ends when its socket closes
+			_ = server.ShutdownContext(bounded) // closing the sockets aborts any queries still in progress
 			return nil
 		})
 	}
@@ -239,7 +237,7 @@ func (s *Server) answer(ctx context.Context, q *dns.Msg) *dns.Msg {
 	if found.ExternalAlias != "" {
 		reply.Authoritative = false
 		s.addUpstreamAnswer(reply, s.upstream(ctx, q, dns.Question{Name: found.ExternalAlias, Qtype: question.Qtype, Qclass: question.Qclass}))
-		reply.Rcode, reply.AuthenticatedData = dns.RcodeSuccess, false // as with CoreDNS, the alias exists whatever becomes of its target
+		reply.Rcode, reply.AuthenticatedData = dns.RcodeSuccess, false // as in CoreDNS, the alias exists even if its target does not resolve
 		return reply
 	}
 	if len(reply.Answer) == 0 || reply.Rcode != dns.RcodeSuccess {

@@ -6,8 +6,8 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// Check returns an error if a rule or an element refers to something that the table does
-// not hold: the kernel would refuse it.
+// Check returns an error if a rule or element refers to an object missing from the table, which the kernel would
+// reject.
 func (t *Table) Check() error {
 	for name, c := range t.Chains {
 		for _, r := range c.Rules {

@@ -16,19 +16,17 @@ import (
 )
 
 const (
-	// settleDelay is how long changes by others are collected before they are looked
-	// at: a firewall that starts makes dozens of transactions.
+	// settleDelay debounces external changes, because a starting firewall commits dozens of transactions.
 	settleDelay = 100 * time.Millisecond
-	// retryDelay is the first pause before a repair that the kernel refused is tried again.
+	// retryDelay is the initial backoff after the kernel rejects a repair.
 	retryDelay = time.Second
-	// checkPeriod is how often everything is checked without a report: the kernel does not
-	// report changes of ip_tables.
+	// checkPeriod is the interval of a full resync, needed because the kernel sends no notifications for ip_tables.
 	checkPeriod = 30 * time.Second
 )
 
-// Config of a Filter.
+// Config configures a Filter.
 type Config struct {
-	ClusterID string // 8 hex digits; the end of every table's name
+	ClusterID string // 8 hex digits; the suffix of every table name
 	NetNS     int    // descriptor of the network namespace; 0 = the process's own
 	Log       *slog.Logger
 }
@@ -38,17 +36,17 @@ type Filter struct {
 	config Config
 	socket socketOptions
 
-	mu     sync.Mutex // guards tables, and lets one transaction at a time through
+	mu     sync.Mutex // guards tables and serializes transactions
 	tables map[nft.TableID]*table
 
-	peersChanged chan struct{} // other firewalls may need the hosts of new nodes
+	peersChanged chan struct{} // signals that other firewalls may need to admit new nodes
 	problem      atomic.Pointer[error]
 }
 
-// table is what is wanted of a table.
+// table is the desired state of an nftables table.
 type table struct {
 	*nft.Table
-	// installed is false until the kernel holds exactly what is wanted.
+	// installed is false until the kernel's table matches the desired state.
 	installed bool
 }
 
@@ -60,8 +58,8 @@ func New(c Config) (*Filter, error) {
 	return &Filter{config: c, peersChanged: make(chan struct{}, 1), tables: map[nft.TableID]*table{}, socket: socketOptions{ports: map[uint32]bool{}}}, nil
 }
 
-// Apply makes the changes in the kernel, in one transaction. After an error the
-// changes are still wanted: the next call and Run try again.
+// Apply commits the changes to the kernel in one transaction. On error they remain part of the desired state, and the
+// next call or Run retries them.
 func (f *Filter) Apply(changes ...*nft.Change) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -99,7 +97,7 @@ func (f *Filter) Apply(changes ...*nft.Change) error {
 		}
 		return nil
 	}
-	// Somebody else has changed the tables: replace them by what is wanted.
+	// Another process has modified the tables; reinstall them from the desired state.
 	return f.reinstall(changed)
 }
 
@@ -127,7 +125,7 @@ func (f *Filter) reinstall(tables []*table) error {
 	return nil
 }
 
-// repair puts back what others changed in our tables, and what is not installed yet.
+// repair reinstalls tables that were modified externally or are not installed yet.
 func (f *Filter) repair(changed map[nft.TableID]bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -143,8 +141,8 @@ func (f *Filter) repair(changed map[nft.TableID]bool) error {
 	return f.reinstall(broken)
 }
 
-// Run repairs the tables whenever another program has changed them, and keeps other
-// firewalls open for pods and services, until ctx ends. The rules stay.
+// Run repairs the tables whenever another process modifies them, and keeps other firewalls open for pods and Services,
+// until ctx is canceled. The rules remain in place after it returns.
 func (f *Filter) Run(ctx context.Context) error {
 	changes, err := f.monitor(ctx)
 	if err != nil {
@@ -197,10 +195,10 @@ func (f *Filter) Problem() error {
 	return nil
 }
 
-// Sync does once what Run does whenever something changes.
+// Sync performs one iteration of Run's reconciliation.
 func (f *Filter) Sync() error { return errors.Join(f.repair(f.missing()), f.openFirewalls()) }
 
-// collect takes in what else is reported within a time.
+// collect merges further notifications into changed for the given duration.
 func collect(changes <-chan tableSet, changed map[nft.TableID]bool, within time.Duration) {
 	for end := time.After(within); ; {
 		select {
@@ -215,7 +213,7 @@ func collect(changes <-chan tableSet, changed map[nft.TableID]bool, within time.
 	}
 }
 
-// Remove takes a cluster's tables, and its rules in other firewalls, off the machine.
+// Remove deletes a cluster's tables, and its rules in other firewalls, from the host.
 func Remove(clusterID string) error {
 	conn, err := nftables.New()
 	if err != nil {
@@ -236,5 +234,5 @@ func Remove(clusterID string) error {
 	return closeFirewalls(conn, clusterID)
 }
 
-// isOurs reports whether a table is of any proa cluster of the machine.
+// isOurs reports whether a table belongs to any proa cluster on the host.
 func isOurs(table string) bool { return strings.HasPrefix(table, "proa-") }

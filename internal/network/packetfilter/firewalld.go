@@ -62,8 +62,8 @@ func clusterLinks(clusterID string) []string {
 	return []string{nft.PodLinkPrefix(clusterID) + "+", nft.VXLANLink(clusterID), nft.WireGuardLink(clusterID)}
 }
 
-// open has firewalld accept the packets of pods, and the tunnels of these peers. A link that the administrator has put
-// into another zone stays there.
+// open configures firewalld to accept pod traffic and tunnel traffic from these peers. A link that the administrator
+// has assigned to another zone stays there.
 func (d firewalld) open(peers []netip.Addr) error {
 	return errors.Join(d.moveLinks("", "zone.addInterface"), d.setPeers(peers))
 }
@@ -133,7 +133,7 @@ func (d firewalld) setPeersIn(zone string, peers []netip.Addr) error {
 	return errors.Join(failed...)
 }
 
-// openOwned opens a table that only the process that created it may change, or says what the user can do.
+// openOwned opens the firewall of a table that only its owning process may modify, or returns an error with the remedy.
 func (f *Filter) openOwned(table nft.TableID) error {
 	if table.Name != firewalldTable {
 		return fmt.Errorf("another process owns the nftables table %s, which may drop pod traffic: configure it to begin its input, forward and output chains with `meta mark & %#x != 0 accept comment %q`",
@@ -159,7 +159,8 @@ func (f *Filter) tunnelPeers() (peers []netip.Addr) {
 	return peers
 }
 
-// closeFirewalld removes the cluster's settings. They do not outlive firewalld, so its absence is no error.
+// closeFirewalld removes the cluster's settings. They are lost when firewalld stops, so it is not an error if it is not
+// running.
 func closeFirewalld(clusterID string) error {
 	if err := withFirewalld(clusterID, firewalld.close); err != nil && !errors.Is(err, errNoFirewalld) {
 		return fmt.Errorf("firewalld: %w", err)

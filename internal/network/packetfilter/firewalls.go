@@ -16,14 +16,14 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// ruleset is what the kernel has of tables that are not ours.
+// ruleset holds the kernel's chains and rules from foreign tables.
 type ruleset struct {
 	conn   *nftables.Conn
 	chains []*nftables.Chain
-	rules  map[*nftables.Chain][]*nftables.Rule // as they are asked for
+	rules  map[*nftables.Chain][]*nftables.Rule // loaded lazily
 }
 
-// readRuleset leaves IPv6 out unless it is asked for: pods may have no such addresses.
+// readRuleset lists the foreign chains. It skips IPv6 tables unless ipv6 is set, since pods may have no IPv6 addresses.
 func readRuleset(conn *nftables.Conn, ipv6 bool) (*ruleset, error) {
 	all, err := conn.ListChains()
 	if err != nil {
@@ -42,7 +42,7 @@ func seesPods(t *nftables.Table, ipv6 bool) bool {
 	return t.Family == nftables.TableFamilyIPv4 || t.Family == nftables.TableFamilyINet || t.Family == nftables.TableFamilyIPv6 && ipv6
 }
 
-// filters are the base chains that a packet of a pod or a service may be dropped in.
+// filters returns the base chains that could drop pod or Service packets.
 func (r *ruleset) filters() []*nftables.Chain {
 	hooks := []nftables.ChainHook{*nftables.ChainHookForward, *nftables.ChainHookInput, *nftables.ChainHookOutput}
 	return slices.DeleteFunc(slices.Clone(r.chains), func(c *nftables.Chain) bool {
@@ -95,7 +95,7 @@ func (r *ruleset) canDrop(c *nftables.Chain, seen map[string]bool) (bool, error)
 	return false, nil
 }
 
-// verdictOf an expression: whether it ends packets, and which chain it leads to.
+// verdictOf reports whether an expression drops or rejects packets, and which chain it jumps to.
 func verdictOf(e expr.Any) (drops bool, next string) {
 	switch v := e.(type) {
 	case *expr.Verdict:
@@ -110,8 +110,8 @@ func verdictOf(e expr.Any) (drops bool, next string) {
 
 func comment(clusterID string) string { return "proa-" + clusterID }
 
-// isMarked reports whether a rule bears a comment, written by us, or by iptables-restore
-// from what iptables-save printed of ours.
+// isMarked reports whether a rule has the given comment, either as we wrote it or as rewritten by an iptables-save and
+// iptables-restore round trip.
 func isMarked(r *nftables.Rule, want string) bool {
 	if text, ok := userdata.GetString(r.UserData, userdata.TypeComment); ok && text == want {
 		return true
@@ -132,8 +132,8 @@ func isMarked(r *nftables.Rule, want string) bool {
 	})
 }
 
-// openFirewalls has every foreign chain that can drop packets accept those of pods and
-// services first. Chains that have the rule are left alone.
+// openFirewalls inserts an accept rule for pod and Service packets at the top of every foreign chain that can drop
+// packets. Chains that already have the rule are skipped.
 func (f *Filter) openFirewalls() error {
 	owned, err := f.insertAcceptRules()
 	for table := range owned {
@@ -142,7 +142,8 @@ func (f *Filter) openFirewalls() error {
 	return err
 }
 
-// insertAcceptRules returns the tables that can drop packets and that only their owner may change.
+// insertAcceptRules inserts the accept rules. It returns the tables that can drop packets but that only their owner may
+// modify.
 func (f *Filter) insertAcceptRules() (owned tableSet, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -217,9 +218,9 @@ func (f *Filter) open(all *ruleset, c *nftables.Chain) (opened bool, err error) 
 	return true, nil
 }
 
-// acceptRule accepts packets with nft.AcceptMark. In a chain of iptables it has the form
-// that `iptables -m mark --mark 0x1000/0x1000 -j ACCEPT` gives it: iptables-nft refuses
-// to list or save a table that holds anything it would not write itself.
+// acceptRule returns a rule that accepts packets with nft.AcceptMark. In an iptables chain it is encoded exactly like
+// `iptables -m mark --mark 0x1000/0x1000 -j ACCEPT`, because iptables-nft cannot list or save a table containing rules
+// that it would not write itself.
 func acceptRule(c *nftables.Chain) []expr.Any {
 	match := nft.Marked(nft.AcceptMark).Exprs
 	if c.Table.Family != nftables.TableFamilyINet && c.Table.Name == "filter" && slices.Contains([]string{"INPUT", "FORWARD", "OUTPUT"}, c.Name) {

@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// legacyFilter is Linux's second packet filter for one IP family, which nftables does not show. Old
-// firewalls use it by the program.
+// legacyFilter is the legacy ip_tables packet filter for one IP family, which is invisible to nftables. Older firewalls
+// manage it with the binary named by program.
 type legacyFilter struct {
 	program string
 	tables  string // the file that lists the tables in use
@@ -101,7 +101,7 @@ func (l legacyFilter) close(mark string) error {
 	}
 	rules, err := l.run("-S")
 	if errors.Is(err, errNoLegacyProgram) {
-		return nil // then none of ours are there
+		return nil // so none of our rules are installed
 	}
 	for _, chain := range legacyChains {
 		if err == nil && hasLegacyRule(rules, chain, mark) {
@@ -121,8 +121,7 @@ func hasLegacyRule(rules, chain, mark string) bool {
 	return false
 }
 
-// LegacyProblem is nil unless the kernel filters packets by ip_tables and proa has no
-// means to let those of pods through.
+// LegacyProblem returns an error if the kernel filters with ip_tables and proa cannot add rules to accept pod traffic.
 func LegacyProblem() error {
 	for _, l := range legacyFilters {
 		inUse, err := l.inUse()

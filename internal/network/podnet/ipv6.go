@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// ipv6Settings has a folder for each link of the machine, besides "all" and "default".
+// ipv6Settings is the sysctl directory with one subdirectory per link, plus "all" and "default".
 const ipv6Settings = "/proc/sys/net/ipv6/conf"
 
 // CheckIPv6 returns an error if the kernel cannot run a cluster with IPv6.
@@ -66,12 +66,11 @@ func setIPv6(link, setting, value string) error {
 	return nil
 }
 
-// enableIPv6 on a link of ours, also where it is off by default.
+// enableIPv6 enables IPv6 on one of our links, even if it is disabled by default.
 func enableIPv6(link string) error { return setIPv6(link, "disable_ipv6", "0") }
 
-// forwardIPv6 makes the machine a router. Linux then ignores the router advertisements that
-// may have given the machine its own address and default route, unless accept_ra is 2: links
-// that listen to them now go on to do so.
+// forwardIPv6 enables IPv6 forwarding. Linux then ignores router advertisements, which may provide the host's address
+// and default route, unless accept_ra is 2. Links that currently accept them are therefore switched to 2.
 func forwardIPv6() error {
 	forwards, err := readIPv6("all", "forwarding")
 	if err != nil || forwards == "1" {
@@ -86,7 +85,7 @@ func forwardIPv6() error {
 			continue
 		}
 		if accepts, err := readIPv6(l.Name(), "accept_ra"); err != nil || accepts != "1" {
-			continue // a link that has gone since has no settings
+			continue // the link may have been deleted in the meantime
 		}
 		if err := setIPv6(l.Name(), "accept_ra", "2"); err != nil {
 			return err
@@ -100,8 +99,8 @@ func readIPv6(link, setting string) (string, error) {
 	return strings.TrimSpace(string(value)), err
 }
 
-// preparePodLink6 makes the node's end of a pod's link ready for one of its addresses. No
-// packet waits until the neighbour is found.
+// preparePodLink6 configures the host end of a pod's veth for an IPv6 address. A permanent neighbor entry avoids the
+// delay of neighbor discovery.
 func preparePodLink6(link netlink.Link, a attachment, addr netip.Addr) error {
 	if err := enableIPv6(a.Link); err != nil {
 		return err

@@ -24,19 +24,18 @@ const nodeLinkPrefix = "proa"
 
 func nodeLinkName(clusterID string) string { return nodeLinkPrefix + clusterID }
 
-// isOwnLink reports whether a link is of a cluster.
+// isOwnLink reports whether a link belongs to the cluster.
 func isOwnLink(clusterID, link string) bool {
 	return link == nodeLinkName(clusterID) || link == tunnelName(clusterID) || link == wireguardName(clusterID) || strings.HasPrefix(link, linkPrefix(clusterID))
 }
 
-// hardwareAddr returns the address of the link end that carries the IP address a.
+// hardwareAddr returns the MAC address for the link end that has the IP address a.
 //
-// Every link is created with it. udev gives links without an explicit address
-// another one shortly after they appear (MACAddressPolicy=persistent in
-// systemd.link(5)), which would make the neighbour entries that name it wrong.
+// Every link is created with an explicit MAC address. Otherwise udev assigns a new one shortly after the link appears
+// (MACAddressPolicy=persistent in systemd.link(5)), which would invalidate our neighbor entries.
 func hardwareAddr(a netip.Addr) net.HardwareAddr {
 	b := a.AsSlice()
-	if a.Is6() { // the last bytes of all nodes' own addresses are the same
+	if a.Is6() { // hash it, because all nodes' IPv6 addresses end in the same bytes
 		h := fnv.New32a()
 		h.Write(b)
 		b = h.Sum(nil)
@@ -44,7 +43,7 @@ func hardwareAddr(a netip.Addr) net.HardwareAddr {
 	return net.HardwareAddr{0x02, 0x70, b[0], b[1], b[2], b[3]} // 0x02: locally administered
 }
 
-// linkPrefix begins the names of a cluster's pod links.
+// linkPrefix returns the name prefix of a cluster's pod links.
 func linkPrefix(clusterID string) string { return nft.PodLinkPrefix(clusterID) }
 
 func linkName(clusterID, sandboxID string) string {
@@ -53,9 +52,8 @@ func linkName(clusterID, sandboxID string) string {
 	return fmt.Sprintf("%s%08x", linkPrefix(clusterID), h.Sum32())
 }
 
-// addNodeLink creates the node link with the node's addresses and the routes to the
-// cluster's ranges. The link has no neighbours: a packet to an address that no pod has
-// ends there.
+// addNodeLink creates the node link with the node's addresses and the routes to the cluster's ranges. The link has no
+// neighbors: a packet to an address that no pod has ends there.
 func addNodeLink(c Config) error {
 	name := nodeLinkName(c.ClusterID)
 	err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name, HardwareAddr: hardwareAddr(c.Subnets[0].node())}})
@@ -87,7 +85,7 @@ func addSubnet(link netlink.Link, s Subnet) error {
 			continue
 		}
 		route := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: ipNet(r), Scope: netlink.SCOPE_LINK, Src: s.node().AsSlice()}
-		// Unlike RouteReplace, this keeps another program's route to the same range, behind ours.
+		// Unlike RouteReplace, this keeps a foreign route to the same range, ordered after ours.
 		if err := netlink.RouteAddEcmp(route); err != nil && !errors.Is(err, syscall.EEXIST) {
 			return fmt.Errorf("route %s to %s: %w", r, name, err)
 		}
@@ -115,9 +113,8 @@ func addNodeAddr(link netlink.Link, a netip.Addr) error {
 	return nil
 }
 
-// prepareNodesLink makes a link to other nodes ready for clients whose source is rewritten.
-// Masquerading takes the address of the link: without the node's own there, answers would come
-// back beside the link, if at all.
+// prepareNodesLink configures an inter-node link for masqueraded clients. Masquerading uses the link's address; without
+// the node's address on it, replies would bypass the link or be lost.
 func prepareNodesLink(link netlink.Link, own []netip.Addr) error {
 	for _, a := range own {
 		if err := addNodeAddr(link, a); err != nil {
@@ -130,8 +127,8 @@ func prepareNodesLink(link netlink.Link, own []netip.Addr) error {
 	return routeLoopbackClients(link.Attrs().Name)
 }
 
-// address returns what gives a link an address that nobody else can have: IPv6 need not look
-// for duplicates, and may use it at once.
+// address returns the netlink address for a. It is known to be unique, so IPv6 duplicate address detection is disabled
+// and it is usable immediately.
 func address(a netip.Addr) *netlink.Addr {
 	addr := &netlink.Addr{IPNet: hostNet(a)}
 	if a.Is6() {
@@ -168,8 +165,8 @@ func addPodLink(a attachment, path string, gateways []netip.Addr, mtu int) error
 	return configureHostEnd(veth, a, gateways) // LinkAdd has set its index
 }
 
-// configurePodEnd sets the addresses and default routes through the node. The node's
-// hardware address is a permanent neighbour entry, so no packet waits for ARP.
+// configurePodEnd sets the addresses and default routes through the node. The node's hardware address is a permanent
+// neighbor entry, so no packet waits for ARP.
 func configurePodEnd(ns netns.NsHandle, a attachment, gateways []netip.Addr) error {
 	h, err := netlink.NewHandleAt(ns, unix.NETLINK_ROUTE)
 	if err != nil {
@@ -248,9 +245,9 @@ func preparePodLink4(_ netlink.Link, a attachment, _ netip.Addr) error {
 	return routeLoopbackClients(a.Link)
 }
 
-// routeLoopbackClients lets clients that use a host port or node port on 127.0.0.1 reach the pods
-// behind a link. Without route_localnet the kernel drops such packets and their answers as martian,
-// although their source is rewritten. The rules drop all other packets to 127.0.0.0/8.
+// routeLoopbackClients lets clients that use a host port or node port on 127.0.0.1 reach the pods behind a link.
+// Without route_localnet, the kernel drops such packets and their replies as martians even though they are masqueraded.
+// Our rules drop all other packets to 127.0.0.0/8.
 func routeLoopbackClients(link string) error {
 	path := "/proc/sys/net/ipv4/conf/" + link + "/route_localnet"
 	if err := os.WriteFile(path, []byte("1"), 0); err != nil {

@@ -92,7 +92,7 @@ func NewPeers(c PeersConfig) (*Peers, error) {
 	registration, err := c.Nodes.Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: notify, DeleteFunc: notify,
 		UpdateFunc: func(old, current any) {
-			// Most updates are heartbeats, of every node.
+			// Most updates are node heartbeats; ignore those.
 			before, now := old.(*v1.Node), current.(*v1.Node)
 			differs := func(annotation string) bool { return before.Annotations[annotation] != now.Annotations[annotation] }
 			if !slices.Equal(before.Spec.PodCIDRs, now.Spec.PodCIDRs) || differs(MachineAnnotation) || differs(KeyAnnotation) || differs(SourcesAnnotation) {
@@ -107,7 +107,7 @@ func NewPeers(c PeersConfig) (*Peers, error) {
 	return p, nil
 }
 
-// Run keeps the tunnel's peers equal to the cluster's other nodes until ctx ends.
+// Run keeps the tunnel's peers equal to the cluster's other nodes until ctx is canceled.
 func (p *Peers) Run(ctx context.Context) error {
 	if !cache.WaitFor(ctx, "", p.synced) {
 		return nil
@@ -155,7 +155,7 @@ func (p *Peers) Run(ctx context.Context) error {
 	}
 }
 
-// followPodCIDRs takes over pod CIDRs that have grown.
+// followPodCIDRs adopts this node's pod CIDRs if they have grown.
 func (p *Peers) followPodCIDRs() {
 	n, err := p.Nodes.Lister().Get(p.Node)
 	if err != nil {
@@ -167,7 +167,7 @@ func (p *Peers) followPodCIDRs() {
 	}
 	for i, old := range p.PodCIDRs {
 		if now[i].Addr() != old.Addr() || now[i].Bits() > old.Bits() {
-			return // of a Node that somebody else has made
+			return // the Node was created by someone else
 		}
 	}
 	if err := p.Grow(now); err != nil {
@@ -178,8 +178,7 @@ func (p *Peers) followPodCIDRs() {
 	p.PodCIDRs = now
 }
 
-// announceKey publishes the public key of the encrypted link, and reports whether some nodes have not
-// answered there yet.
+// announceKey publishes the WireGuard public key and reports whether any peer has yet to complete a handshake.
 func (p *Peers) announceKey() (waiting bool) {
 	e, text := p.Tunnel.Encryption(), ""
 	if e.Key != (wgtypes.Key{}) {
@@ -195,8 +194,8 @@ func (p *Peers) announceKey() (waiting bool) {
 	return e.Waiting
 }
 
-// refresh returns the current addresses, and announces this machine's if it has changed. While the
-// machine is offline it returns the old ones.
+// refresh returns the current addresses, and announces this host's if it has changed. While the machine is offline it
+// returns the old ones.
 func (p *Peers) refresh(ctx context.Context, old MachineAddrs) MachineAddrs {
 	now := p.Addrs(ctx)
 	if !now.Own.IsValid() || p.Remote && !now.Server.IsValid() {

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/network/netdump"
 )
 
-// Ranges of one cluster. SecondCluster and SecondService are of the other IP family than
-// Cluster and Service, and invalid in a cluster with one family.
+// Ranges are a cluster's pod and Service CIDRs. SecondCluster and SecondService belong to the secondary IP family and
+// are invalid in a single-stack cluster.
 type Ranges struct {
 	Cluster       netip.Prefix `json:"cluster"` // pods of all nodes
 	Service       netip.Prefix `json:"service"`
@@ -22,8 +22,7 @@ type Ranges struct {
 	SecondService netip.Prefix `json:"secondService,omitzero"`
 }
 
-// RangesOf returns the ranges that the flags name. Either may name none, one, or one for each
-// IP family, the primary one first.
+// RangesOf builds Ranges from the flag values. Each may be empty, or list one CIDR per IP family, primary first.
 func RangesOf(cluster, service []netip.Prefix) (r Ranges, err error) {
 	for _, f := range []struct {
 		flag          string
@@ -40,7 +39,7 @@ func RangesOf(cluster, service []netip.Prefix) (r Ranges, err error) {
 	return r, r.Validate()
 }
 
-// Join returns the ranges as the flags take them.
+// Join formats the ranges as a comma-separated flag value.
 func Join(ranges []netip.Prefix) string {
 	texts := make([]string, len(ranges))
 	for i, r := range ranges {
@@ -62,7 +61,7 @@ func valid(ranges ...netip.Prefix) []netip.Prefix {
 	return slices.DeleteFunc(ranges, func(p netip.Prefix) bool { return !p.IsValid() })
 }
 
-// InFamily returns the range that is of an address's family; the zero value if there is none.
+// InFamily returns the range in the same IP family as a, or the zero value if there is none.
 func InFamily(ranges []netip.Prefix, a netip.Addr) netip.Prefix {
 	if i := slices.IndexFunc(ranges, func(p netip.Prefix) bool { return p.Addr().Is4() == a.Is4() }); i >= 0 {
 		return ranges[i]
@@ -70,8 +69,8 @@ func InFamily(ranges []netip.Prefix, a netip.Addr) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// NodeBits returns the prefix length of a node's share of the cluster's range, such that the node can
-// run so many pods. The share is not smaller than usual, and not more than half of an IPv4 range.
+// NodeBits returns the prefix length of a node's pod CIDR that fits the given number of pods. The CIDR is at least the
+// default size and at most half of an IPv4 cluster range.
 func NodeBits(cluster netip.Prefix, pods int) int {
 	bits := usualNodeBits(cluster)
 	for bits > cluster.Bits()+1 && PodsIn(netip.PrefixFrom(cluster.Addr(), bits)) < pods {
@@ -87,14 +86,13 @@ func usualNodeBits(cluster netip.Prefix) int {
 	return 64
 }
 
-// PodsIn returns how many pods get an address of a node's share. The first two addresses and the last
-// one are not for pods.
+// PodsIn returns the number of pod addresses in a node's pod CIDR. The first two addresses and the last are reserved.
 func PodsIn(share netip.Prefix) int {
 	return 1<<min(32, share.Addr().BitLen()-share.Bits()) - 3
 }
 
-// sizes that a cluster works with, in bits of the prefix: at most 2^16 nodes, and room for the
-// cluster's own services, of which DNS has the tenth address.
+// sizes returns the supported prefix lengths. They allow at most 2^16 nodes and leave room for the built-in Services,
+// of which DNS uses the tenth address.
 func sizes(r netip.Prefix, service bool) (from, to int) {
 	switch {
 	case r.Addr().Is4() && service:
@@ -107,8 +105,7 @@ func sizes(r netip.Prefix, service bool) (from, to int) {
 	return 48, usualNodeBits(r)
 }
 
-// Validate returns an error that names the flag whose value can't be used. Ranges that
-// are not set are left out.
+// Validate returns an error that names the flag with an unusable value. Unset ranges are skipped.
 func (r Ranges) Validate() error {
 	for _, p := range r.Clusters() {
 		if err := validate("--cluster-cidr", p, false); err != nil {
@@ -139,7 +136,7 @@ func validate(flag string, r netip.Prefix, service bool) error {
 	return nil
 }
 
-// route is a destination that the machine knows a way to.
+// route is an entry in one of the host's routing tables.
 type route struct {
 	to   netip.Prefix
 	link string
@@ -153,7 +150,7 @@ func (u route) isDefault() bool { return u.to.Bits() < 8 || u.to.Addr().Is6() &&
 // it keeps working for all other addresses.
 func (u route) inside(own netip.Prefix) bool { return own.Overlaps(u.to) && u.to.Bits() >= own.Bits() }
 
-// routes of the machine, in all routing tables: VPNs often have one of their own.
+// routes returns the host's routes from all routing tables, since VPNs often use a dedicated one.
 func routes(ipv6 bool) ([]route, error) {
 	var list []netlink.Route
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
@@ -190,9 +187,8 @@ func routes(ipv6 bool) ([]route, error) {
 	return all, nil
 }
 
-// ChooseRanges fills in the ranges that are not wanted otherwise, with some that nothing on
-// this machine has a route to, so that clusters side by side, VPNs and other container
-// systems don't meet. Those of others, clusters that may be stopped, are not taken either.
+// ChooseRanges fills in the unset ranges of want with ranges that the host has no route to, avoiding conflicts with
+// other clusters, VPNs and container runtimes. It also avoids others, the ranges of clusters that may be stopped.
 func ChooseRanges(want Ranges, others ...Ranges) (Ranges, error) {
 	if err := want.Validate(); err != nil {
 		return Ranges{}, err
@@ -213,9 +209,8 @@ func (r Ranges) hasIPv6() bool {
 	return slices.ContainsFunc(r.All(), func(p netip.Prefix) bool { return p.Addr().Is6() })
 }
 
-// blocks of private addresses that ranges are taken from, the usual one first: RFC 1918,
-// then those for carriers (RFC 6598) and for benchmarks (RFC 2544), which company
-// networks seldom use.
+// blocks are the private address blocks to choose from, in order of preference: RFC 1918, then the carrier-grade NAT
+// (RFC 6598) and benchmarking (RFC 2544) blocks, which corporate networks seldom use.
 var blocks = []struct{ first, last netip.Addr }{
 	{netip.MustParseAddr("10.42.0.0"), netip.MustParseAddr("10.253.0.0")},
 	{netip.MustParseAddr("172.18.0.0"), netip.MustParseAddr("172.31.0.0")},
@@ -223,10 +218,10 @@ var blocks = []struct{ first, last netip.Addr }{
 	{netip.MustParseAddr("198.18.0.0"), netip.MustParseAddr("198.19.0.0")},
 }
 
-// choice is a range of pods with one of services, in one family.
+// choice is a cluster CIDR and a Service CIDR in one IP family.
 type choice struct{ cluster, service netip.Prefix }
 
-// choices begins with 10.42.0.0/16 and 10.43.0.0/16, or their likes in IPv6.
+// choices returns the candidates, starting with 10.42.0.0/16 and 10.43.0.0/16 or their IPv6 equivalents.
 func choices(ipv6 bool) (all []choice) {
 	if ipv6 {
 		for n := 42; n < 253; n += 2 {
@@ -242,7 +237,7 @@ func choices(ipv6 bool) (all []choice) {
 	return all
 }
 
-// chooseRanges chooses for each family of the wanted ranges; without any, for IPv4.
+// chooseRanges chooses ranges for each IP family in want, or for IPv4 if want is empty.
 func chooseRanges(want Ranges, used []route, others ...Ranges) (Ranges, error) {
 	families := want.Clusters()
 	if len(families) == 0 {
@@ -281,7 +276,7 @@ func chooseRanges(want Ranges, used []route, others ...Ranges) (Ranges, error) {
 	return r, nil
 }
 
-// choose fills in what is not wanted otherwise.
+// choose fills in the unset ranges of want.
 func choose(want choice, ipv6 bool, taken func(netip.Prefix) bool) (choice, error) {
 	for _, c := range choices(ipv6) {
 		if want.cluster.IsValid() {
@@ -302,7 +297,7 @@ func slash16(block netip.Addr, second byte) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte{block.As4()[0], second, 0, 0}), 16)
 }
 
-// unique returns a range of unique local addresses (RFC 4193) that shows n, like fd00:10:42::/56.
+// unique returns a unique local address range (RFC 4193) containing the number n, such as fd00:10:42::/56.
 func unique(n, bits int) netip.Prefix {
 	return netip.PrefixFrom(netip.MustParseAddr(fmt.Sprintf("fd00:10:%d::", n)), bits)
 }

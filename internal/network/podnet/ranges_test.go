@@ -100,8 +100,8 @@ func TestChooseRangesLeavesThoseOfStoppedClusters(t *testing.T) {
 	}
 }
 
-// Two clusters of a machine that got the same ranges at different times must not run side
-// by side: services of one would be answered by pods of the other.
+// Two clusters on a host that were given the same ranges at different times must not run concurrently: one's Services
+// would be served by the other's pods.
 func TestCheckRefusesRangesOfAnotherCluster(t *testing.T) {
 	r := ranges("10.42.0.0/16", "10.43.0.0/16")
 	own := routesTo("10.42.0.0/16", "proa11111111", "10.42.0.2/32", "p11111_12345678", "10.42.1.0/24", "proax11111111")

@@ -13,20 +13,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// everyLink stands for all links in reports of removals: a setting of the machine has changed, or reports were lost.
+// everyLink is the link index that means all links: a host-wide setting changed, or notifications were lost.
 const everyLink = -1
 
 // The sizes of struct rtmsg and struct netconfmsg, and NETCONFA_IFINDEX.
 const routeHeader, settingHeader, settingLink = 12, 4, 1
 
-// removalGroups are the kernel's reports of addresses, routes, settings and routing rules (rtnetlink(7)).
+// removalGroups are the rtnetlink(7) multicast groups for addresses, routes, settings and routing rules.
 var removalGroups = []uint32{
 	unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE,
 	unix.RTNLGRP_IPV4_NETCONF, unix.RTNLGRP_IPV6_NETCONF, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE,
 }
 
-// watchRemovals reports until ctx ends which links lose addresses or routes, by whomever, as a set of their indexes.
-// What happens between two reads of the channel is in one report.
+// watchRemovals sends the indexes of links that lose addresses or routes, whoever removed them, until ctx is canceled.
+// Events between two reads of the channel are coalesced.
 func watchRemovals(ctx context.Context) (<-chan map[int]bool, error) {
 	conn, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
 	if err != nil {
@@ -49,8 +49,8 @@ func watchRemovals(ctx context.Context) (<-chan map[int]bool, error) {
 	return reports, nil
 }
 
-// subscribe asks for the reports of removalGroups. A socket filter keeps those of new addresses and routes in the kernel, and
-// those of single links' settings: they are a dozen for each pod that starts.
+// subscribe joins removalGroups. A BPF socket filter drops notifications of new addresses, new routes and per-link
+// settings in the kernel, because each pod start causes a dozen of them.
 func subscribe(conn *netlink.Conn) error {
 	// A filter loads numbers in network byte order.
 	swapped := func(kind uint16) uint32 {
@@ -65,7 +65,7 @@ func subscribe(conn *netlink.Conn) error {
 		bpf.JumpIf{Val: swapped(unix.RTM_NEWNETCONF), SkipFalse: 3},
 		bpf.LoadAbsolute{Off: settingLinkAt, Size: 4},
 		bpf.JumpIf{Val: math.MaxUint32, SkipFalse: 1}, // everyLink
-		bpf.RetConstant{Val: math.MaxUint32},          // the whole report
+		bpf.RetConstant{Val: math.MaxUint32},          // accept the whole message
 		bpf.RetConstant{Val: 0},
 	})
 	if err != nil {
@@ -78,7 +78,7 @@ func subscribe(conn *netlink.Conn) error {
 	return err
 }
 
-// removalsEnded returns the reason why a channel of removals is closed: nil if ctx has ended.
+// removalsEnded returns why the removals channel was closed, or nil if ctx was canceled.
 func removalsEnded(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
@@ -94,7 +94,7 @@ func receiveRemovals(ctx context.Context, conn *netlink.Conn, removed chan<- int
 			continue
 		}
 		if err != nil {
-			return // closed because ctx has ended, or broken
+			return // ctx was canceled, or the socket failed
 		}
 		for _, m := range messages {
 			if link, ok := removedFrom(m); ok {
@@ -104,7 +104,7 @@ func receiveRemovals(ctx context.Context, conn *netlink.Conn, removed chan<- int
 	}
 }
 
-// gather sends what it receives as sets, until there is nothing more to receive.
+// gather coalesces link indexes from removed into sets and sends them to reports, until removed is closed.
 func gather(removed <-chan int, reports chan<- map[int]bool) {
 	links := map[int]bool{}
 	for {
@@ -142,7 +142,7 @@ func removedFrom(m netlink.Message) (link int, ok bool) {
 	return 0, false
 }
 
-// attribute returns a number that follows a message's header.
+// attribute returns the value of an integer netlink attribute that follows the message header.
 func attribute(data []byte, header int, kind uint16) (value int, ok bool) {
 	if len(data) < header {
 		return 0, false

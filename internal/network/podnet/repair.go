@@ -14,12 +14,12 @@ import (
 	"github.com/proa-project/proa/internal/network/netdump"
 )
 
-// repairPause is the least time between two repairs. Every pod that ends has its route removed.
+// repairPause is the minimum interval between repairs. Every pod deletion causes a route removal notification.
 const repairPause = time.Second
 
-// Run puts back what other programs remove from the node's links, until ctx ends: addresses, routes and forwarding.
-// systemd-networkd and others remove addresses and routes that they don't know from every link that their settings
-// match, and `sysctl --system` may switch forwarding off.
+// Run restores addresses, routes and IP forwarding that other processes remove, until ctx is canceled. systemd-networkd
+// and similar daemons delete unknown addresses and routes from every link that their configuration matches, and `sysctl
+// --system` may disable forwarding.
 func (n *Network) Run(ctx context.Context, log *slog.Logger) error {
 	removals, err := watchRemovals(ctx)
 	if err != nil {
@@ -52,7 +52,7 @@ func (n *Network) Run(ctx context.Context, log *slog.Logger) error {
 	}
 }
 
-// repair returns how many pods had no route.
+// repair restores the node link and missing pod routes, and returns how many pods' routes it restored.
 func (n *Network) repair() (restored int, err error) {
 	if err := addNodeLink(n.config); err != nil {
 		return 0, err
@@ -74,7 +74,7 @@ func (n *Network) repair() (restored int, err error) {
 	return restored, errors.Join(failed...)
 }
 
-// podsWithoutRoute returns the sandboxes, among them some that are just being attached or detached.
+// podsWithoutRoute returns the sandboxes that lack a route, including any that are being attached or detached.
 func (n *Network) podsWithoutRoute() (ids []string, err error) {
 	routed := map[string]bool{}
 	for _, s := range n.config.Subnets {
@@ -101,7 +101,8 @@ func (n *Network) podsWithoutRoute() (ids []string, err error) {
 	return ids, nil
 }
 
-// restoreRoutes is false for a pod that has gone, or whose link has, and for one that was just being attached.
+// restoreRoutes restores a pod's routes. It returns false if the pod or its link is gone, or if the pod was just being
+// attached.
 func (n *Network) restoreRoutes(sandboxID string) (bool, error) {
 	defer n.lock(sandboxID)()
 	n.mu.Lock()

@@ -16,14 +16,16 @@ import (
 // rulePriority is ahead of the rules that VPNs add for their own routing tables: strongSwan's 220, Tailscale's 5270.
 const rulePriority = 98
 
-// routingRule has a range looked up in the main table, where all our routes are, before any VPN's table.
+// routingRule returns a rule that looks up a range in the main table, which holds all our routes, before any VPN's
+// table.
 func routingRule(to *net.IPNet) *netlink.Rule {
 	rule := netlink.NewRule()
 	rule.Priority, rule.Dst, rule.Table = rulePriority, to, unix.RT_TABLE_MAIN
 	return rule
 }
 
-// ignoreWithoutRules drops the errors of a kernel that has no routing rules, and so no other tables.
+// ignoreWithoutRules ignores the expected error, and the errors of a kernel without policy routing, which has no other
+// tables.
 func ignoreWithoutRules(err, expected error) error {
 	if errors.Is(err, expected) || errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.EAFNOSUPPORT) {
 		return nil
@@ -59,8 +61,7 @@ func removeRoutingRules(nodeLink string) error {
 	return nil
 }
 
-// Problem reports routes of other programs that take packets away from the cluster, with the remedy. The rest of the
-// cluster works in spite of them.
+// Problem reports foreign routes that divert cluster traffic, with the remedy. The rest of the cluster keeps working.
 func (n *Network) Problem() error {
 	used, err := routes(n.config.hasIPv6())
 	if err != nil {
@@ -70,7 +71,7 @@ func (n *Network) Problem() error {
 	for _, s := range n.config.Subnets {
 		ranges := valid(s.Service, s.Cluster)
 		if n.config.ForeignPods {
-			ranges = valid(s.Service) // routes to pods are the plugins'
+			ranges = valid(s.Service) // the plugins own the pod routes
 		}
 		for _, own := range ranges {
 			problems = append(problems, n.overlappedRange(own, used), divertedRange(own))

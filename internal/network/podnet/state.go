@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// load reads the attachments of an earlier run. A file that a crash cut short belongs to a
-// sandbox whose Attach never returned: it is deleted.
+// load reads the attachments of a previous run. A file truncated by a crash belongs to a sandbox whose Attach never
+// returned, and is deleted.
 func load(dir string) (map[string]attachment, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -38,8 +38,8 @@ func load(dir string) (map[string]attachment, error) {
 	return pods, nil
 }
 
-// save is atomic by rename but not synced: the folder is on a tmpfs and does not survive a
-// power failure, like the links it describes.
+// save writes the file atomically by rename but does not fsync: the directory is on a tmpfs and, like the links it
+// describes, does not survive a power failure.
 func save(dir, sandboxID string, a attachment) error {
 	data, err := json.Marshal(a)
 	if err != nil {

@@ -20,20 +20,18 @@ import (
 
 const (
 	tunnelPort = nft.VXLANPort
-	// tunnelOverhead4 and tunnelOverhead6 are what the outer Ethernet, IP, UDP and VXLAN
-	// headers take.
+	// tunnelOverhead4 and tunnelOverhead6 are the sizes of the outer Ethernet, IP, UDP and VXLAN headers.
 	tunnelOverhead4, tunnelOverhead6 = 50, 70
-	// smallestMTU that IPv6 allows; below it something else is wrong.
+	// smallestMTU is the minimum MTU of IPv6. A smaller value indicates some other problem.
 	smallestMTU = 1280
 )
 
-// Peer is another node: its pod ranges, one for each IP family, and the address of its
-// machine, which packets to its pods are sent to.
+// Peer is another node: its pod CIDRs, one per IP family, and the host address that is its tunnel endpoint.
 type Peer struct {
 	Pods       netip.Prefix
-	SecondPods netip.Prefix // invalid in a cluster with one family
+	SecondPods netip.Prefix // invalid in a single-stack cluster
 	Machine    netip.Addr
-	Key        wgtypes.Key // the public key of its encrypted link; zero if it has none
+	Key        wgtypes.Key // WireGuard public key; zero if it has none
 	sources    sources
 }
 
@@ -44,7 +42,7 @@ func (p Peer) ranges() []netip.Prefix {
 	return []netip.Prefix{p.Pods}
 }
 
-// hardwareAddr returns the address of the peer's end of the tunnel.
+// hardwareAddr returns the MAC address of the peer's end of the tunnel.
 func (p Peer) hardwareAddr() net.HardwareAddr { return hardwareAddr(nodeAddr(p.Pods)) }
 
 // Tunnel carries packets to the pods of other nodes by VXLAN. Every entry is written by Sync:
@@ -81,7 +79,7 @@ func NewTunnel(clusterID string, vni uint32, pods []netip.Prefix, filter PacketF
 	return t
 }
 
-// ownIn returns this node's address of a family. It is false if the cluster has none.
+// ownIn returns this node's address in a family, or false if the cluster does not use that family.
 func (t *Tunnel) ownIn(f *nft.Family) (netip.Addr, bool) {
 	i := slices.IndexFunc(t.own, f.Has)
 	if i < 0 {
@@ -101,7 +99,7 @@ func (t *Tunnel) Sync(peers []Peer) error {
 	if t.peers = peers; len(peers) == 0 {
 		return t.close()
 	}
-	// The rules must be in force before the link exists, and follow the peers that encrypt.
+	// The rules must be installed before the link exists, and must track which peers encrypt.
 	if err := t.guard(peers); err != nil {
 		return fmt.Errorf("filter packets of other nodes: %w", err)
 	}
@@ -136,13 +134,12 @@ func (t *Tunnel) syncPlaintext(peers []Peer) error {
 	return err
 }
 
-// forget has the next Sync write everything again if a link to other nodes is one of those that have lost addresses or
-// routes.
+// forget forces a full rewrite on the next Sync if a tunnel link is among those that lost addresses or routes.
 func (t *Tunnel) forget(links map[int]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.peers) == 0 {
-		return // there are no such links, and every pod that ends causes a report
+		return // there are no tunnel links, and every pod deletion causes a notification
 	}
 	for _, name := range []string{t.name, t.wireguard.name} {
 		if link, err := netlink.LinkByName(name); err == nil && (links[link.Attrs().Index] || links[everyLink]) {
@@ -151,7 +148,7 @@ func (t *Tunnel) forget(links map[int]bool) {
 	}
 }
 
-// encrypt routes packets over the encrypted link to all peers that answer there.
+// encrypt routes traffic over WireGuard to all peers that have completed a handshake.
 func (t *Tunnel) encrypt(peers []Peer) error {
 	if err := t.wireguard.sync(peers); err != nil {
 		return fmt.Errorf("encrypt packets to other nodes: %w", err)
@@ -162,11 +159,11 @@ func (t *Tunnel) encrypt(peers []Peer) error {
 	return nil
 }
 
-// Encryption is how far a node encrypts its packets to others.
+// Encryption is the state of a node's WireGuard link.
 type Encryption struct {
-	Key     wgtypes.Key // public; zero without an encrypted link, which needs peers
-	Waiting bool        // for peers that have a key and don't answer
-	Missing error       // what the machine lacks for such a link
+	Key     wgtypes.Key // public key; zero without a WireGuard link, which exists only with peers
+	Waiting bool        // a peer with a key has not completed a handshake
+	Missing error       // why the host cannot use WireGuard
 }
 
 // Encryption returns the state after the last Sync.
@@ -207,7 +204,7 @@ func machinesIn(f *nft.Family, peers []Peer) (addrs []netip.Addr) {
 	return addrs
 }
 
-// ensureLink returns the link, which an earlier run may have created.
+// ensureLink returns the link, which a previous run may have created.
 func (t *Tunnel) ensureLink(peers []Peer) (netlink.Link, error) {
 	mtu := tunnelMTU(peers)
 	link, err := netlink.LinkByName(t.name)
@@ -216,7 +213,7 @@ func (t *Tunnel) ensureLink(peers []Peer) (netlink.Link, error) {
 			LinkAttrs: netlink.LinkAttrs{Name: t.name, MTU: mtu, HardwareAddr: hardwareAddr(t.own[0])},
 			VxlanId:   int(t.vni), Port: tunnelPort, Learning: false,
 		}
-		if len(machinesIn(nft.IPv4, peers)) == 0 { // a link sends by one family alone
+		if len(machinesIn(nft.IPv4, peers)) == 0 { // a VXLAN link has a single underlay IP family
 			wanted.SrcAddr = net.IPv6unspecified
 		}
 		err = netlink.LinkAdd(wanted)
@@ -238,7 +235,7 @@ func (t *Tunnel) ensureLink(peers []Peer) (netlink.Link, error) {
 	return link, prepareNodesLink(link, t.own)
 }
 
-// tunnelMTU returns the largest packet, in bytes, that reaches every peer in one piece.
+// tunnelMTU returns the largest packet size, in bytes, that reaches every peer without fragmentation.
 func tunnelMTU(peers []Peer) int {
 	mtu, overhead := ethernetMTU, tunnelOverhead4
 	for _, p := range peers {
@@ -250,9 +247,9 @@ func tunnelMTU(peers []Peer) int {
 	return max(mtu-overhead, smallestMTU)
 }
 
-// Three entries lead to a peer's pods: the route to them through its node address, the
-// neighbour entry with that address's hardware address, and the forwarding entry with the
-// machine to which packets for that hardware address are sent.
+// routesTo returns the routes to a peer's pods. Reaching them takes three entries: the route via the peer's node
+// address, the neighbor entry that maps that address to a MAC address, and the FDB entry that maps the MAC address to
+// the peer's host.
 
 func (t *Tunnel) routesTo(link netlink.Link, pods netip.Prefix) []*netlink.Route {
 	index, node := link.Attrs().Index, nodeAddr(pods)
@@ -263,7 +260,7 @@ func (t *Tunnel) routesTo(link netlink.Link, pods netip.Prefix) []*netlink.Route
 	if node.Is4() {
 		return []*netlink.Route{r}
 	}
-	// IPv6 refuses a gateway that another route, ours to the whole cluster, leads to.
+	// IPv6 rejects a gateway that is covered by another route, here our route to the whole cluster CIDR.
 	r.Flags = 0
 	return []*netlink.Route{{LinkIndex: index, Dst: hostNet(node), Scope: netlink.SCOPE_LINK}, r}
 }
@@ -332,7 +329,7 @@ func (t *Tunnel) deleteStale(link netlink.Link, peers []Peer) error {
 	return errors.Join(failed...)
 }
 
-// isOfPeer is false for the routes that the kernel itself gives a link with IPv6.
+// isOfPeer reports whether r leads to a peer. It is false for the routes that the kernel adds to an IPv6 link.
 func isOfPeer(r *netlink.Route) bool {
 	if r.Dst == nil {
 		return false

@@ -25,8 +25,7 @@ const (
 	wireguardOverhead = 10
 	// wireguardMetric is better than the 1024 that IPv6 routes have by default.
 	wireguardMetric = 512
-	// keepalive keeps address translators between the machines open, and has the first packet sent
-	// before there is one of a pod.
+	// keepalive keeps NAT mappings between the hosts open, and triggers the handshake before any pod traffic.
 	keepalive = 25 * time.Second
 	// sessionTimeout is more than WireGuard's own 3 minutes.
 	sessionTimeout = 4 * time.Minute
@@ -37,14 +36,14 @@ const (
 
 func wireguardName(clusterID string) string { return nft.WireGuardLink(clusterID) }
 
-// wireguardLink encrypts packets to the pods of other nodes. It carries the packets to a peer while that
-// answers; until then, and for nodes without a key, the VXLAN link does (Tunnel).
+// wireguardLink encrypts traffic to the pods of other nodes. It carries a peer's traffic while that peer has a session;
+// before that, and for nodes without a key, the VXLAN link does (see Tunnel).
 type wireguardLink struct {
 	name       string
 	own        []netip.Addr
 	key        wgtypes.Key        // public
-	missing    error              // why there is no such link; it is not tried again
-	configured []Peer             // of the last sync
+	missing    error              // why WireGuard is unavailable; never retried
+	configured []Peer             // as of the last sync
 	answering  []Peer             // those with routes over this link
 	since      map[Peer]time.Time // when each of them got its routes
 	now        func() time.Time
@@ -56,8 +55,8 @@ func (l *wireguardLink) settled(p Peer) bool {
 	return ok && l.now().Sub(since) >= settleTime
 }
 
-// sync configures the link for the peers if they have changed, and routes packets over it to those that
-// answer. If the kernel has no WireGuard, it sets missing and returns nil.
+// sync reconfigures the link if the peers have changed, and adds routes to those with a session. If the kernel lacks
+// WireGuard, it sets missing and returns nil.
 func (l *wireguardLink) sync(peers []Peer) error {
 	if l.missing != nil {
 		return nil
@@ -111,7 +110,7 @@ func answeringOf(peers []Peer, sessions []wgtypes.Peer, now time.Time) (answerin
 	return answering
 }
 
-// waiting reports whether a peer with a key does not answer yet.
+// waiting reports whether any peer with a key has no session yet.
 func (l *wireguardLink) waiting(peers []Peer) bool {
 	return l.missing == nil && slices.ContainsFunc(peers, func(p Peer) bool { return p.Key != wgtypes.Key{} && !slices.Contains(l.answering, p) })
 }
@@ -122,7 +121,7 @@ func (l *wireguardLink) remove() error {
 	return removeLink(l.name)
 }
 
-// ensureLink creates the link with a new private key, unless an earlier run has created it, and sets its MTU.
+// ensureLink creates the link with a new private key, unless a previous run has created it, and sets its MTU.
 func (l *wireguardLink) ensureLink(client *wgctrl.Client, mtu int) error {
 	link, err := netlink.LinkByName(l.name)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
@@ -158,8 +157,8 @@ func (l *wireguardLink) ensureLink(client *wgctrl.Client, mtu int) error {
 	return prepareNodesLink(link, l.own)
 }
 
-// peerChanges returns the changes from the peers that the link has to the wanted ones. They interrupt no
-// session with a peer that stays.
+// peerChanges returns the changes that turn the link's current peers into the desired ones, without interrupting the
+// sessions of peers that remain.
 func peerChanges(have []wgtypes.Peer, want []Peer) (changes []wgtypes.PeerConfig) {
 	for _, h := range have {
 		if !slices.ContainsFunc(want, func(p Peer) bool { return p.Key == h.PublicKey }) {

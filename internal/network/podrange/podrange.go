@@ -89,7 +89,7 @@ func (n Node) Limit(nodes corelisters.NodeLister) error {
 	return nil
 }
 
-// moreAddresses returns what the user can do to replace the node's range by a larger one.
+// moreAddresses returns advice on how to get a larger pod CIDR for the node.
 func (n Node) moreAddresses(own, wanted netip.Prefix, nodes []*v1.Node) string {
 	if n.Cluster.Server != "" || n.Cluster.Joined != "" {
 		return "To get a larger one, remove this host from the cluster (`proa down --purge`) and join it again"

@@ -16,8 +16,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Addresses at which kube-proxy answers by default. Load balancers check the first one, monitoring and
-// tests read the second.
+// kube-proxy's default listen addresses. Load balancers probe the first; monitoring and tests read the second.
 const (
 	healthAddress  = ":10256"
 	metricsAddress = "localhost:10249"
@@ -32,7 +31,7 @@ const (
 
 // applied records whether the rules are up to date.
 type applied struct {
-	failing atomic.Pointer[time.Time] // when changes were first not applied; nil if all are
+	failing atomic.Pointer[time.Time] // when applying changes started to fail; nil if up to date
 }
 
 func (a *applied) set(err error) {
@@ -44,8 +43,8 @@ func (a *applied) set(err error) {
 	a.failing.CompareAndSwap(nil, &now)
 }
 
-// ServeStatus answers at kube-proxy's ports until ctx ends. A port that another program uses is left
-// to it.
+// ServeStatus serves kube-proxy's health and metrics ports until ctx is canceled. It skips a port that another process
+// uses.
 func (p *Proxy) ServeStatus(ctx context.Context) error {
 	health, metrics := http.NewServeMux(), http.NewServeMux()
 	health.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { p.writeHealth(w, p.eligible()) })
@@ -74,7 +73,7 @@ func (p *Proxy) eligible() bool {
 	return err != nil || node.DeletionTimestamp == nil && !slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == removalTaint })
 }
 
-// writeHealth answers in kube-proxy's form.
+// writeHealth responds in kube-proxy's format.
 func (p *Proxy) writeHealth(w http.ResponseWriter, eligible bool) {
 	now := time.Now()
 	updated := now

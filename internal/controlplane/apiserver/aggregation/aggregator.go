@@ -41,8 +41,8 @@ type Cluster interface {
 // Discovery publishes the resources of aggregated APIs.
 type Discovery interface {
 	Publish(gv schema.GroupVersion, groupPriority, versionPriority int, resources []apidiscoveryv2.APIResourceDiscovery)
-	// Stale lists gv as one whose server does not answer. The resources it was published with stay listed.
-	// Clients must know of it: who deletes a namespace would leave its objects behind.
+	// Stale marks gv as stale because its server does not respond. Its last published resources stay listed. Clients
+	// need to know this: otherwise namespace deletion would leave the group's objects behind.
 	Stale(gv schema.GroupVersion, groupPriority, versionPriority int)
 	Withdraw(gv schema.GroupVersion)
 }
@@ -63,7 +63,7 @@ func New(c Config) *Aggregator {
 	return &Aggregator{config: c, monitors: map[string]*monitor{}, synced: make(chan struct{})}
 }
 
-// Synced is closed when every APIService that existed when Run began has its route.
+// Synced is closed when every APIService that existed when Run started has a route.
 func (a *Aggregator) Synced() <-chan struct{} { return a.synced }
 
 func (a *Aggregator) current() routes {
@@ -73,7 +73,7 @@ func (a *Aggregator) current() routes {
 	return nil
 }
 
-// updateRoutes replaces the routes by what f makes of them.
+// updateRoutes replaces the routes with the result of f.
 func (a *Aggregator) updateRoutes(f func(routes) routes) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -81,7 +81,7 @@ func (a *Aggregator) updateRoutes(f func(routes) routes) {
 	a.routes.Store(&r)
 }
 
-// Run follows the APIServices until ctx ends. It returns when all monitors have ended.
+// Run follows the APIServices until ctx is canceled. It returns when all monitors have ended.
 func (a *Aggregator) Run(ctx context.Context) {
 	defer a.wg.Wait()
 	informer := a.config.APIServices
@@ -133,7 +133,7 @@ func (a *Aggregator) serviceChanged(ctx context.Context, s *registrationv1.APISe
 	}
 	k.update(s)
 	a.monitors[s.Name] = k
-	// Until the keeper has asked the other server, requests for it get a 503, not a 404.
+	// Until the monitor has probed the other server, requests for it get a 503, not a 404.
 	r := a.current().with(k.gv, target{service: *s.Spec.Service})
 	a.routes.Store(&r)
 	a.config.Discovery.Stale(k.gv, int(s.Spec.GroupPriorityMinimum), int(s.Spec.VersionPriority))

@@ -18,7 +18,7 @@ import (
 	registrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 )
 
-// How often another server is probed, and how long and large an answer may be.
+// Probe intervals, and limits on a probe response's duration and size.
 const (
 	retryInterval     = time.Second
 	probeInterval     = 10 * time.Second
@@ -26,8 +26,7 @@ const (
 	maxDiscoveryBytes = 8 << 20
 )
 
-// monitor watches over the server of one APIService. It maintains its route, its status
-// and its place in discovery.
+// monitor probes the server of one APIService and maintains its route, status and discovery entry.
 type monitor struct {
 	aggregator *Aggregator
 	name       string
@@ -38,7 +37,7 @@ type monitor struct {
 	service   *registrationv1.APIService
 	transport http.RoundTripper
 	discovery []byte // the resource list that discovery shows as current
-	stale     bool   // discovery shows that the server does not answer
+	stale     bool   // discovery marks the group version as stale
 }
 
 // update hands the monitor a changed APIService. Only one goroutine may call it.
@@ -117,8 +116,7 @@ func (k *monitor) probe(ctx context.Context) bool {
 	return serves
 }
 
-// checkAvailability requests the server's list of resources. A server that answers is
-// available.
+// checkAvailability requests the server's resource list. A server that responds is available.
 func (k *monitor) checkAvailability(ctx context.Context) ([]byte, registrationv1.APIServiceCondition) {
 	ref, c := k.service.Spec.Service, k.aggregator.config
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)

@@ -20,7 +20,8 @@ import (
 type Transport struct {
 	Handler http.Handler
 	User    user.Info
-	// Shortcut may return another handler for a request whose answer is short. That saves two goroutines. It may be nil.
+	// Shortcut may return a fast path handler for a request with a short response, which saves two goroutines. It may
+	// be nil.
 	Shortcut func(*http.Request, user.Info) http.Handler
 }
 
@@ -48,7 +49,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	select {
 	case <-w.wrote:
 	case <-ctx.Done():
-		// The handler cancels ctx when it returns. If it has answered by then, that is no error.
+		// The handler cancels ctx when it returns. That is not an error if it has already responded.
 		select {
 		case <-w.wrote:
 		default:
@@ -171,8 +172,7 @@ func (w *writer) ReadFrom(r io.Reader) (int64, error) {
 	return bufio.NewReader(r).WriteTo(struct{ io.Writer }{w})
 }
 
-// Flush sends the header. The body needs no flushing, because the client can read it at
-// once.
+// Flush sends the header. The body needs no flushing, because the client can read it immediately.
 func (w *writer) Flush() { w.WriteHeader(http.StatusOK) }
 
 func (w *writer) CloseNotify() <-chan bool {
@@ -216,7 +216,7 @@ type body struct {
 
 func (b *body) Read(p []byte) (int, error) {
 	w := b.w
-	// A cancelled request must wake a reader that waits for more.
+	// A canceled request must wake a reader that waits for more.
 	b.watch.Do(func() { context.AfterFunc(w.ctx, func() { w.mu.Lock(); w.cond.Broadcast(); w.mu.Unlock() }) })
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -240,7 +240,7 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// WriteTo implements io.WriterTo, so that io.Copy needs no buffer while nothing comes.
+// WriteTo implements io.WriterTo, so that io.Copy holds no buffer while the stream is idle.
 func (b *body) WriteTo(w io.Writer) (int64, error) { return idlecopy.Copy(w, b) }
 
 func (b *body) Close() error {
