@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/controlplane/addons"
 	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
@@ -86,7 +87,7 @@ func (s *system) startComponents(ctx context.Context, components *errgroup.Group
 	if err != nil {
 		return err
 	}
-	components.Go(func() error { return dir.Run(ctx) })
+	s.runPausable(ctx, components, safemode.Addons, dir.Run)
 	keep := func(addrs []string) error { return join.KeepServers(s.layout.Node(), addrs) }
 	if err := discovery.Follow(ctx, clients.informers, components, strconv.Itoa(s.cluster.APIPort), keep, s.log); err != nil {
 		return err
