@@ -28,8 +28,9 @@ import (
 // version is set by the linker.
 var version = "dev"
 
-// init runs on the main thread. In a container's init process oci.Init does not return. The keeper's main
-// goroutine stays on the main thread, because threads that enter namespaces end afterwards, and this one can't.
+// init runs on the main thread. In a container's init process oci.Init does not return. The keeper's main goroutine
+// stays on the main thread, because threads that enter namespaces must exit afterwards, which the main thread cannot
+// do.
 func init() {
 	oci.Init()
 	runtime.LockOSThread()
@@ -66,8 +67,8 @@ func run() error {
 	if cfg.Run == "" || cfg.Pause == "" || flag.NArg() > 0 {
 		return errors.New("usage: proa-keeper -run DIR -pause BINARY [-pool N]")
 	}
-	// The kernel's OOM killer ends this process last. Containers get a score of their own, pause processes keep this one.
-	// Without the privilege to set it the default score stays.
+	// Make this process the OOM killer's last choice. Containers get their own score; pause processes inherit this one.
+	// Without the privilege to set it, the default score remains.
 	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("-999"), 0o644)
 	if !*isReset {
 		return restart(cfg, !cfg.UnderReaper && !*noReaper)
@@ -88,7 +89,7 @@ func run() error {
 		}
 		cfg.Handover = h
 	}
-	if err := cgroup.AvoidDelays(); err != nil { // for lack of rights, for example
+	if err := cgroup.AvoidDelays(); err != nil { // for example, permission denied
 		cfg.Log.Info("Pod startup is about 10 ms slower than it could be", "err", err)
 	}
 	backend, err := oci.New(cfg.Run+"/keeper/oci", cfg.Pause, cfg.Log)
@@ -101,7 +102,7 @@ func run() error {
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer cancel()
-	// Not ignored, since containers would then ignore them too.
+	// Catch these signals instead of ignoring them, because containers would inherit SIG_IGN.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGPIPE)
 	s, err := server.New(cfg)
 	if err != nil {
@@ -114,7 +115,7 @@ func run() error {
 	return s.Run(ctx)
 }
 
-// pauseOfUpgrade returns the pause program beside this one. An upgrade passes on the path of the replaced program's.
+// pauseOfUpgrade returns the pause binary next to this executable. An upgrade passes in the previous version's path.
 func pauseOfUpgrade(old string) string {
 	self, err := os.Executable()
 	if err != nil {
@@ -127,12 +128,12 @@ func pauseOfUpgrade(old string) string {
 	return own
 }
 
-// adapter gives the libcontainer back end the server's types.
+// adapter adapts the libcontainer backend to the server's types.
 type adapter struct{ *oci.Runtime }
 
 var _ server.Runtime = adapter{}
 
-// cliAdapter gives the back end for other OCI runtimes the server's types.
+// cliAdapter adapts the backend for external OCI runtimes to the server's types.
 type cliAdapter struct{ ocicli.Runtime }
 
 var _ server.Runtime = cliAdapter{}

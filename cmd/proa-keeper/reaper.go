@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/server"
 )
 
-// underReaperFlag says that the parent of this process is a reaper.
+// underReaperFlag indicates that the parent of this process is a reaper.
 const underReaperFlag = "-under-reaper"
 
 // resetFlag marks a process that restart has executed. An upgrade does not pass it on.
@@ -37,12 +37,12 @@ func restart(cfg server.Config, withReaper bool) error {
 	return fmt.Errorf("execute %s: %w", self, syscall.Exec(self, append([]string{os.Args[0]}, args...), os.Environ()))
 }
 
-// startReaper turns this process into a reaper, which starts the keeper again as its child and records how
-// containers exit that a keeper leaves behind (internal/runtime/pause/reaper.c). This process may have children
-// already, when it was a keeper without a reaper until an upgrade: the reaper is then their parent. It returns
-// only if there can be no reaper.
+// startReaper turns this process into a reaper, which restarts the keeper as its child and records the exit statuses of
+// containers that a keeper orphans (internal/runtime/pause/reaper.c). If this process was a keeper without a reaper
+// before an upgrade, the reaper becomes the parent of its existing children. It returns only if no reaper can be
+// started.
 func startReaper(run, pause, self string, args []string) error {
-	// An older pause program would ignore its arguments and sleep for ever.
+	// An older pause binary would ignore its arguments and sleep forever.
 	program, err := os.ReadFile(pause)
 	if err != nil {
 		return err

@@ -17,8 +17,8 @@ const (
 	maxPollInterval = time.Second
 )
 
-// awaitAttached waits until the volume is attached to this node and returns the attachment's metadata
-// for the driver. It returns at once for drivers that need no attachment.
+// awaitAttached waits until the volume is attached to this node and returns the attachment's metadata for the driver.
+// It returns immediately for drivers that need no attachment.
 func (m *Manager) awaitAttached(ctx context.Context, object *storagev1.CSIDriver, v *Volume) (map[string]string, error) {
 	if !requiresAttachment(object) {
 		return nil, nil

@@ -15,7 +15,7 @@ import (
 // nodeIDs is the Node's annotation with the ID that each driver has for the node.
 const nodeIDs = "csi.volume.kubernetes.io/nodeid"
 
-// driverInfo is what a driver says of this node.
+// driverInfo is what a driver reports about this node.
 type driverInfo struct {
 	driver     string
 	nodeID     string
@@ -23,7 +23,7 @@ type driverInfo struct {
 	topology   map[string]string
 }
 
-// newCSINode returns the object of a node without drivers.
+// newCSINode returns a CSINode without drivers.
 func newCSINode(node *v1.Node) *storagev1.CSINode {
 	return &storagev1.CSINode{
 		ObjectMeta: metav1.ObjectMeta{

@@ -1,15 +1,15 @@
-// Package csi is the node's side of the Container Storage Interface: it registers the CSI drivers of
-// this node and has them stage and publish volumes for pods.
+// Package csi is the node's side of the Container Storage Interface: it registers the CSI drivers of this node and has
+// them stage and publish volumes for pods.
 //
 //	package plugins finds a driver ─▶ NodeGetInfo ─▶ CSINode and Node updated ─▶ driver registered
-//	Mount:    [attached] ─▶ NodeStageVolume (once a node) ─▶ NodePublishVolume (once a pod)
-//	Unmount:  NodeUnpublishVolume ─▶ NodeUnstageVolume, when no pod of the node has the volume any more
+//	Mount:    [attached] ─▶ NodeStageVolume (once per node) ─▶ NodePublishVolume (once per pod)
+//	Unmount:  NodeUnpublishVolume ─▶ NodeUnstageVolume, when no pod of the node has the volume anymore
 //
 //	register.go   registers drivers; drivers.go holds those that are registered
-//	csinode.go    PURE: what CSINode and Node say of drivers
+//	csinode.go    PURE: the drivers' entries in CSINode and Node
 //	request.go    PURE: volumes → CSI requests
 //	record.go     the file that is kept for each volume, in upstream's format: enough to unmount it after a restart
 //	publish.go, stage.go, attach.go, inuse.go   Mount and Unmount
 //
-// The records are the only state: a volume stays staged as long as the folder of a pod has a record of it.
+// The records are the only state: a volume stays staged as long as the directory of a pod has a record of it.
 package csi

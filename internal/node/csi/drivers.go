@@ -22,7 +22,7 @@ type driver struct {
 	capabilities map[pb.NodeServiceCapability_RPC_Type]bool
 }
 
-// connect does not wait for a connection: gRPC makes it with the first call.
+// connect does not block: gRPC connects lazily on the first call.
 func connect(name, endpoint string) (*driver, error) {
 	conn, err := plugins.Dial(endpoint)
 	if err != nil {
@@ -78,8 +78,7 @@ func (s *drivers) get(name string) (*driver, error) {
 	return nil, fmt.Errorf("driver name %s not found in the list of registered CSI drivers", name)
 }
 
-// add registers a driver in place of another of its name: for an upgrade the new one is
-// started beside the old.
+// add registers a driver, replacing any with the same name: during an upgrade, the old and new instances overlap.
 func (s *drivers) add(d *driver) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,8 +91,7 @@ func (s *drivers) add(d *driver) {
 	s.known[d.name] = d
 }
 
-// remove unregisters the driver, unless another endpoint has taken its place. It tells
-// whether it did.
+// remove unregisters the driver, unless another endpoint has taken its place. It reports whether it did.
 func (s *drivers) remove(name, endpoint string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

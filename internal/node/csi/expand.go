@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/node/expansion"
 )
 
-// Expand has the driver enlarge what the pod sees of a volume in dir, if its PersistentVolume has become larger than its claim
-// says, and then says so in the claim.
+// Expand asks the driver to expand the volume published in dir if the PersistentVolume is larger than the claim's
+// recorded capacity, and then updates the claim.
 func (m *Manager) Expand(ctx context.Context, v *Volume, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()

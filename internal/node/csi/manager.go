@@ -15,7 +15,7 @@ import (
 	events "k8s.io/client-go/tools/record"
 )
 
-// Names in paths, as stock node agents have them.
+// Path components that match the kubelet's.
 const (
 	PluginFolder = "kubernetes.io~csi" // below a pod's volumes
 	pluginName   = "kubernetes.io/csi" // below Plugins
@@ -24,11 +24,11 @@ const (
 	deviceFile   = "dev"
 )
 
-// Config of a Manager. Log may be nil.
+// Config configures a Manager. Log may be nil.
 type Config struct {
-	Node    string // this one's name
-	Plugins string // folder in which volumes are staged
-	Pods    string // folder of all pods' folders
+	Node    string // name of this node
+	Plugins string // directory in which volumes are staged
+	Pods    string // parent of the pod directories
 	// Kubelet is a directory in which Plugins and Pods are mounted too, as plugins and pods; may be "".
 	Kubelet string
 	Client  kubernetes.Interface
@@ -43,20 +43,20 @@ type Manager struct {
 	drivers drivers
 
 	reporting sync.Mutex
-	reported  []v1.UniqueVolumeName // volumesInUse as last written to the Node; nil before
+	reported  []v1.UniqueVolumeName // volumesInUse as last written to the Node; nil before the first write
 
 	mu     sync.Mutex
 	locks  map[volumeID]*lock
 	staged map[volumeID]bool // since the start of this process
 }
 
-// lock of a volume: it must not be unstaged for one pod while it is published for another.
+// lock is a per-volume lock. It prevents unstaging a volume for one pod while it is being published for another.
 type lock struct {
 	sync.Mutex
 	users int
 }
 
-// New makes a Manager. It knows no drivers until they register.
+// New creates a Manager. It knows no drivers until they register.
 func New(c Config) (*Manager, error) {
 	if c.Node == "" || c.Plugins == "" || c.Pods == "" || c.Client == nil || c.Events == nil {
 		return nil, errors.New("CSI: Node, Plugins, Pods, Client and Events are required")
@@ -88,7 +88,7 @@ func (m *Manager) lockVolume(v volumeID) (release func()) {
 	}
 }
 
-// publishedDirs lists the folders, one a pod, in which the volume is published.
+// publishedDirs lists the directories, one per pod, in which the volume is published.
 func (m *Manager) publishedDirs(v volumeID) ([]string, error) {
 	all, err := records(filepath.Join(m.cfg.Pods, "*", "volumes", PluginFolder, "*"))
 	var dirs []string

@@ -18,30 +18,29 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// callTime is the time limit for the calls to a driver for one volume. After a timeout the
-// driver may go on: the next call, or Unmount, finds what it has done.
+// callTime is the timeout for the driver calls for one volume. The driver may continue after a timeout; the next call,
+// or Unmount, picks up the result.
 const callTime = 2 * time.Minute
 
-// appearTime is how long a volume may take to appear after its driver has published it. Some drivers return before
-// the program that mounts it in the background has done so, which a container that starts at once would miss.
+// appearTime is how long a volume may take to appear after its driver has published it. Some drivers return before the
+// process that mounts it in the background has done so, which a container that starts immediately would miss.
 const appearTime = time.Second
 
 // Mounted is the result of Mount.
 type Mounted struct {
-	Path string // folder, or device
+	Path string // directory, or device
 	// Fresh is true if this call has published the volume, and false if it was published already.
 	Fresh bool
 	// ApplyFSGroup is true if the caller must change the group of the files to the pod's fsGroup, because the driver doesn't.
 	ApplyFSGroup bool
 	// Republish is true if the driver requires that Mount is called again periodically (requiresRepublish).
 	Republish bool
-	// Expands is true if the driver takes part when the volume is enlarged.
+	// Expands is true if the driver supports node expansion.
 	Expands bool
 }
 
-// Mount stages the volume on this node, if that is needed, and publishes it in dir, its
-// folder in the pod's. A volume that is published already stays as it is, unless
-// republish is set.
+// Mount stages the volume on this node, if that is needed, and publishes it in dir, the volume's directory under the
+// pod directory. A volume that is published already stays as it is, unless republish is set.
 func (m *Manager) Mount(ctx context.Context, v *Volume, dir string, republish bool) (Mounted, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
@@ -201,8 +200,8 @@ func published(path string, block bool) (bool, error) {
 	return stat.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 || block && stat.Mode&unix.S_IFMT == unix.S_IFBLK, nil
 }
 
-// Unmount removes what Mount made in dir, also before a restart. A folder without a record
-// is left alone.
+// Unmount removes what Mount created in dir, even if that was before a restart. A directory without a record is left
+// alone.
 func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	r, err := readRecord(dir)
 	if err != nil || r == nil {
@@ -240,7 +239,7 @@ func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	return m.reportInUse(ctx)
 }
 
-// unpublish calls the driver also for a path that is missing: it may have failed half-way.
+// unpublish calls the driver even if the path is missing, because an earlier call may have failed halfway.
 func (m *Manager) unpublish(ctx context.Context, d *driver, r *record, path string) error {
 	_, missing := os.Lstat(path)
 	if filepath.Base(path) == deviceFile && errors.Is(missing, fs.ErrNotExist) {

@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// recordFile has the same name as upstream's, which backup and audit programs know.
+// recordFile has the same name as upstream's, which backup and audit tools rely on.
 const recordFile = "vol_data.json"
 
 // record is what must be known to unmount a volume after a restart. It is written before the
@@ -57,8 +57,8 @@ func readRecord(dir string) (*record, error) {
 	return &r, nil
 }
 
-// records returns the records in all folders that match the pattern, by folder. A record that
-// can't be read is an error, since it may be that of the volume that the caller looks for.
+// records returns the records in all directories that match the pattern, by directory. A record that can't be read is
+// an error, since it may be that of the volume that the caller looks for.
 func records(pattern string) (map[string]*record, error) {
 	files, err := filepath.Glob(filepath.Join(pattern, recordFile))
 	if err != nil {
@@ -78,7 +78,7 @@ func records(pattern string) (map[string]*record, error) {
 	return found, nil
 }
 
-// removeRecord removes the record and its folder, which must be empty otherwise.
+// removeRecord removes the record and its directory, which must be empty otherwise.
 func removeRecord(dir string) error {
 	if err := os.Remove(filepath.Join(dir, recordFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

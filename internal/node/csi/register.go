@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/node/plugins"
 )
 
-// Times between tries to make the CSINode.
+// Retry intervals for creating the CSINode.
 const (
 	firstRetry = 500 * time.Millisecond
 	maxRetry   = 2 * time.Minute
@@ -24,8 +24,8 @@ const (
 
 var _ plugins.Handler = (*Manager)(nil)
 
-// Register connects to a driver and reports it to the API server. It is unreported when it is gone,
-// but not when the agent stops.
+// Register connects to a driver and reports it to the API server. The entry is removed when the driver goes away, but
+// not when the agent stops.
 func (m *Manager) Register(ctx context.Context, p plugins.Plugin) (release func(context.Context), err error) {
 	if err := supported(p.Versions); err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func supported(versions []string) error {
 	return fmt.Errorf("none of the versions specified %q are supported", versions)
 }
 
-// reportDriver writes what the driver says of this node to Node and CSINode.
+// reportDriver writes the driver's node info to the Node and the CSINode.
 func (m *Manager) reportDriver(ctx context.Context, d *driver) error {
 	answer, err := d.node.NodeGetInfo(ctx, &pb.NodeGetInfoRequest{})
 	if err != nil {
@@ -120,8 +120,8 @@ func (m *Manager) changeCSINode(ctx context.Context, change func(*storagev1.CSIN
 	}
 }
 
-// csiNode returns the node's CSINode. It makes one where there is none or only that of an
-// earlier node of the same name.
+// csiNode returns the node's CSINode. It creates one where there is none or only that of an earlier node of the same
+// name.
 func (m *Manager) csiNode(ctx context.Context) (*storagev1.CSINode, error) {
 	node, err := m.cfg.Client.CoreV1().Nodes().Get(ctx, m.cfg.Node, metav1.GetOptions{})
 	if err != nil {
@@ -142,8 +142,8 @@ func (m *Manager) csiNode(ctx context.Context) (*storagev1.CSINode, error) {
 	return nodes.Create(ctx, newCSINode(node), metav1.CreateOptions{})
 }
 
-// EnsureCSINode makes the CSINode as soon as the agent has registered the Node. Drivers can register
-// from then on. It returns early if ctx ends.
+// EnsureCSINode creates the CSINode as soon as the agent has registered the Node. Drivers can register from then on. It
+// returns early if ctx is done.
 func (m *Manager) EnsureCSINode(ctx context.Context) error {
 	for wait := firstRetry; ; wait = min(2*wait, maxRetry) {
 		_, err := m.csiNode(ctx)

@@ -16,7 +16,7 @@ import (
 // Volume is one volume of one pod: a PersistentVolume, or one that the pod defines inline.
 type Volume struct {
 	Pod        *v1.Pod
-	Name       string // of its folder in the pod's
+	Name       string // name of its directory under the pod directory
 	Persistent *v1.PersistentVolume
 	Inline     *v1.CSIVolumeSource
 	ReadOnly   bool
@@ -49,7 +49,7 @@ func (v *Volume) block() bool {
 	return v.Persistent != nil && v.Persistent.Spec.VolumeMode != nil && *v.Persistent.Spec.VolumeMode == v1.PersistentVolumeBlock
 }
 
-// path returns where the volume is in its folder in the pod's.
+// path returns the volume's path within dir, its directory under the pod directory.
 func (v *Volume) path(dir string) string {
 	if v.block() {
 		return filepath.Join(dir, deviceFile)
@@ -136,7 +136,7 @@ func accessMode(mode v1.PersistentVolumeAccessMode, multiWriter bool) pb.VolumeC
 	return pb.VolumeCapability_AccessMode_UNKNOWN
 }
 
-// podInfo returns what drivers with podInfoOnMount get to know of the pod.
+// podInfo returns the pod information passed to drivers that set podInfoOnMount.
 func (v *Volume) podInfo() map[string]string {
 	return map[string]string{
 		"csi.storage.k8s.io/pod.name":            v.Pod.Name,
@@ -147,8 +147,8 @@ func (v *Volume) podInfo() map[string]string {
 	}
 }
 
-// needsFSGroup reports whether the volume's files are to be given to the pod's group, by the driver's
-// fsGroupPolicy. d is nil for a driver without an object.
+// needsFSGroup reports whether the driver's fsGroupPolicy requires applying the pod's fsGroup to the volume. d is nil
+// if there is no CSIDriver object.
 func (v *Volume) needsFSGroup(d *storagev1.CSIDriver) bool {
 	policy := storagev1.ReadWriteOnceWithFSTypeFSGroupPolicy
 	if d != nil && d.Spec.FSGroupPolicy != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/node/expansion"
 )
 
-// stagingDir is the folder in which a volume is staged.
+// stagingDir is the directory in which a volume is staged.
 func (m *Manager) stagingDir(v volumeID) string {
 	return filepath.Join(m.cfg.Plugins, pluginName, v.driver, fmt.Sprintf("%x", sha256.Sum256([]byte(v.handle))))
 }
@@ -84,7 +84,7 @@ func (m *Manager) unstage(ctx context.Context, d *driver, v volumeID) error {
 	return removeStaging(dir)
 }
 
-// removeStaging removes the folder of a volume that is not staged.
+// removeStaging removes the directory of a volume that is not staged.
 func removeStaging(dir string) error {
 	if err := os.Remove(filepath.Join(dir, globalMount)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

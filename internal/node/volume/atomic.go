@@ -14,23 +14,23 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// Names that the writer uses for itself in a volume. Programs look for "..data".
+// Names that the atomic writer reserves in a volume. Applications watch "..data".
 const (
 	dataLink    = "..data"
 	newDataLink = "..data_tmp"
 	stampLayout = "..2006_01_02_15_04_05."
 )
 
-// writeAtomic makes dir show exactly the payload. Readers see the old files or the new ones, never a mix: files go into a new
-// folder "..<time>", and one rename moves the link "..data" over to it; what users open (dir/key) is a link to ..data/key.
-// own is called for the new folder before anybody can see it. It returns whether anything changed.
+// writeAtomic makes dir show exactly the payload. Readers see the old files or the new ones, never a mix: files go into
+// a new directory "..<time>", and one rename moves the link "..data" over to it; what users open (dir/key) is a link to
+// ..data/key. own is called on the new directory before it becomes visible. It returns whether anything changed.
 //
 //	dir/key      -> ..data/key
 //	dir/sub      -> ..data/sub
 //	dir/..data   -> ..2026_11_22_22_52_43.123456789
 //	dir/..2026_11_22_22_52_43.123456789/{key,sub/file}
 //
-// A crash at any point leaves a folder that the next call completes or cleans.
+// A crash at any point leaves a directory that the next call completes or cleans.
 func writeAtomic(dir string, payload Payload, own func(folder string) error) (changed bool, err error) {
 	if err := payload.validate(); err != nil {
 		return false, err
@@ -61,7 +61,8 @@ func written(dir string) bool {
 	return err == nil
 }
 
-// holds reports whether the folder has the files of the payload. Modes are not compared: fsGroup changes them after the writing.
+// holds reports whether the directory has the files of the payload. Modes are not compared: fsGroup changes them after
+// the writing.
 func holds(folder string, payload Payload) bool {
 	files := 0
 	err := filepath.WalkDir(folder, func(name string, entry fs.DirEntry, err error) error {
@@ -119,7 +120,7 @@ func writeFile(name string, file File) error {
 			return err
 		}
 	}
-	// After the creation, because of the umask.
+	// Set the mode after creating the file, to override the umask.
 	return os.Chmod(name, mode)
 }
 
@@ -134,8 +135,8 @@ func swapLink(dir, folder string) error {
 	return os.Rename(temporary, filepath.Join(dir, dataLink))
 }
 
-// linkNames makes the top-level links that the payload needs and removes those that it no longer needs. Other files and folders are
-// mount points of volumes inside this one, and stay.
+// linkNames creates the top-level links that the payload needs and removes those that it no longer needs. Other files
+// and directories are mount points of volumes inside this one, and stay.
 func linkNames(dir string, payload Payload) error {
 	want := map[string]bool{}
 	for name := range payload {
@@ -161,7 +162,7 @@ func linkNames(dir string, payload Payload) error {
 	return errors.Join(errs...)
 }
 
-// removeOldFolders removes all data folders but one, also those that a crash left incomplete.
+// removeOldFolders removes all data directories but one, also those that a crash left incomplete.
 func removeOldFolders(dir, keep string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// A signer usually answers at once. Its answer is polled for awaitCertificate, every pollCertificate.
+// A signer usually responds immediately. The request is polled every pollCertificate for up to awaitCertificate.
 const (
 	awaitCertificate = 3 * time.Second
 	pollCertificate  = 100 * time.Millisecond
@@ -40,21 +40,21 @@ type credential struct {
 	refused error
 }
 
-// certificate in use; key and chain are PEM.
+// certificate is a certificate in use. key and chain are PEM-encoded.
 type certificate struct {
 	key, chain []byte
 	refreshAt  time.Time
 }
 
-// pendingRequest is the name of a PodCertificateRequest without an answer, and the private key that belongs to it.
+// pendingRequest holds the name and private key of a PodCertificateRequest that the signer has not handled yet.
 type pendingRequest struct {
 	name string
 	key  []byte
 }
 
-// currentCredential returns the credential that a pod should have now. It requests a certificate when one is due and takes the
-// signer's answer to an earlier request. A certificate in use is kept when that fails: only a credential without one returns the
-// error.
+// currentCredential returns the credential that a pod should have now. It requests a certificate when one is due and
+// picks up the signer's response to an earlier request. A certificate in use is kept when that fails: only a credential
+// without one returns the error.
 func (m *Manager) currentCredential(ctx context.Context, pod *v1.Pod, want *v1.PodCertificateProjection, c credential) (credential, error) {
 	switch {
 	case c.refused != nil:
@@ -69,7 +69,7 @@ func (m *Manager) currentCredential(ctx context.Context, pod *v1.Pod, want *v1.P
 	return c, err
 }
 
-// requestCertificate makes a request, unless one is pending, and waits a moment for the answer.
+// requestCertificate creates a request, unless one is pending, and waits a moment for the response.
 func (m *Manager) requestCertificate(ctx context.Context, pod *v1.Pod, want *v1.PodCertificateProjection, c *credential) error {
 	if c.pending == nil {
 		pending, err := m.createRequest(ctx, pod, want)
@@ -99,7 +99,7 @@ func (m *Manager) requestCertificate(ctx context.Context, pod *v1.Pod, want *v1.
 	return errNotIssued
 }
 
-// update takes over the signer's answer, if there is one.
+// update applies the signer's response, if there is one.
 func (c *credential) update(request *certificatesv1.PodCertificateRequest) (answered bool, err error) {
 	for _, condition := range request.Status.Conditions {
 		switch condition.Type {
@@ -121,7 +121,7 @@ func (c *credential) update(request *certificatesv1.PodCertificateRequest) (answ
 	return false, nil
 }
 
-// createRequest makes a key and a PodCertificateRequest for it, which proves that the requester has the key.
+// createRequest creates a key and a PodCertificateRequest for it, which proves that the requester has the key.
 func (m *Manager) createRequest(ctx context.Context, pod *v1.Pod, want *v1.PodCertificateProjection) (*pendingRequest, error) {
 	if m.cfg.Node == nil || m.cfg.Node() == nil {
 		return nil, errors.New("a pod certificate requires a registered node")
@@ -191,7 +191,7 @@ func cleanChain(chain string) []byte {
 	}
 }
 
-// certificatePayload makes the files that a projection asks for.
+// certificatePayload creates the files that a projection asks for.
 func certificatePayload(got *certificate, want *v1.PodCertificateProjection, mode *int32, user *int64, own ownership) Payload {
 	out := Payload{}
 	put := func(path string, data []byte) {

@@ -17,7 +17,7 @@ import (
 // claimProtection is the finalizer that keeps a claim that is being deleted until its pods are gone.
 const claimProtection = "kubernetes.io/pvc-protection"
 
-// ProcessError says why it can't be found out what stands behind a volume; its text is the message of a FailedMount event.
+// ProcessError reports why a volume's source could not be resolved. Its text is the message of a FailedMount event.
 type ProcessError struct {
 	Volume string
 	Err    error
@@ -41,8 +41,8 @@ func (m *Manager) claimedVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume
 	return volume, checkMode(pod, vol.Name, volume)
 }
 
-// boundVolume asks the API server itself: what a claim is bound to never changes, so there is nothing to watch, and a node may
-// not list claims.
+// boundVolume reads directly from the API server: a claim's binding never changes, so there is nothing to watch, and a
+// node may not list claims.
 func (m *Manager) boundVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume, name string) (*v1.PersistentVolume, error) {
 	claim, err := m.cfg.Client.CoreV1().PersistentVolumeClaims(pod.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -73,7 +73,8 @@ func (m *Manager) boundVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume, 
 	return volume, nil
 }
 
-// checkNode refuses a volume that isn't reachable from this node: the scheduler knows, but a pod may come with its node set.
+// checkNode rejects a volume that is not accessible from this node. The scheduler checks this too, but a pod can bypass
+// it by setting nodeName.
 func (m *Manager) checkNode(volume *v1.PersistentVolume) error {
 	if m.cfg.Node == nil || volume.Spec.NodeAffinity == nil {
 		return nil
@@ -88,7 +89,7 @@ func (m *Manager) checkNode(volume *v1.PersistentVolume) error {
 	return nil
 }
 
-// checkMode: a file system is mounted, a block volume is a device.
+// checkMode verifies that the pod mounts a file system volume and uses a block volume as a device.
 func checkMode(pod *v1.Pod, name string, volume *v1.PersistentVolume) error {
 	mode := v1.PersistentVolumeFilesystem
 	if volume.Spec.VolumeMode != nil {
@@ -105,7 +106,7 @@ func checkMode(pod *v1.Pod, name string, volume *v1.PersistentVolume) error {
 	return nil
 }
 
-// reserve makes the folder that shows that the pod has the PersistentVolume.
+// reserve creates the directory that marks the PersistentVolume as used by the pod.
 func (m *Manager) reserve(v *podVolume) error {
 	used, err := m.usedByOthers(v.dir)
 	if err != nil {
@@ -121,12 +122,12 @@ func (m *Manager) reserve(v *podVolume) error {
 // errInUse has upstream's wording.
 var errInUse = errors.New("volume uses the ReadWriteOncePod access mode and is already in use by another pod")
 
-// InUse reports whether a pod of this node has the local PersistentVolume, be it one that the API has forgotten.
+// InUse reports whether a pod on this node uses the local PersistentVolume, even a pod already deleted from the API.
 func (m *Manager) InUse(volume string) (bool, error) {
 	return m.usedByOthers(filepath.Join(m.podDir("none"), volumesFolder, localPlugin, volume))
 }
 
-// usedByOthers reports whether another pod has a folder like dir, which is the folder of a volume in a pod's.
+// usedByOthers reports whether another pod has a directory for the same volume as dir.
 func (m *Manager) usedByOthers(dir string) (bool, error) {
 	rel, err := filepath.Rel(m.cfg.Root, dir)
 	if err != nil {

@@ -16,13 +16,14 @@ import (
 // apiContents are the contents of a volume that come from the API.
 type apiContents interface {
 	plugin() string
-	// objects lists what the contents are made of, besides the pod itself.
+	// objects lists the API objects that the contents depend on, other than the pod.
 	objects(namespace string) []Ref
-	// payload makes the files. allocatable stands in for limits that containers don't set.
+	// payload builds the files. allocatable is the default for limits that containers don't set.
 	payload(pod *v1.Pod, in *inputs, allocatable v1.ResourceList) (Payload, error)
 }
 
-// Where the files of a contentVolume lie. ConfigMaps are no secrets: on disk they cost no memory. All else never touches a disk.
+// Storage media of a contentVolume. ConfigMaps are not secret, so they are stored on disk to save memory. Everything
+// else never touches a disk.
 const (
 	onDisk   = false
 	inMemory = true
@@ -38,8 +39,8 @@ var _ volumeType = contentVolume{}
 
 func (contentVolume) hostPath(v *podVolume) (string, error) { return v.dir, nil }
 
-// setUp makes the folder show the contents as they are now. A running pod whose contents can't be made, because the object is
-// gone or the API server is away, keeps those that it has.
+// setUp writes the current contents to the directory. If they cannot be built because an object was deleted or the API
+// server is unreachable, a running pod keeps its existing files.
 func (c contentVolume) setUp(_ context.Context, m *Manager, v *podVolume, in *inputs) error {
 	payload, err := c.payload(v.pod, in, m.allocatable())
 	if err != nil && written(v.dir) {
@@ -120,7 +121,7 @@ func (d downwardAPIContents) payload(pod *v1.Pod, _ *inputs, allocatable v1.Reso
 	return downwardPayload(pod, d.Items, d.DefaultMode, d.DefaultUser, allocatable)
 }
 
-// projectedContents lays several sources over one another, later ones on top.
+// projectedContents merges several sources; later ones take precedence.
 type projectedContents struct {
 	volume string
 	*v1.ProjectedVolumeSource

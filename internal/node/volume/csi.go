@@ -16,13 +16,13 @@ import (
 // republishEvery is how often a driver that asks for it (CSIDriver requiresRepublish) publishes a volume again, mostly to get new tokens.
 const republishEvery = time.Minute
 
-// CSI has drivers mount volumes.
+// CSI mounts volumes through CSI drivers.
 type CSI interface {
-	// Mount publishes the volume in dir, once, or again if so asked.
+	// Mount publishes the volume in dir. If again is set, it republishes a volume that is already published.
 	Mount(ctx context.Context, v *csi.Volume, dir string, again bool) (csi.Mounted, error)
-	// Unmount removes what Mount made in dir, also before a restart.
+	// Unmount removes what Mount created in dir, even if that was before a restart.
 	Unmount(ctx context.Context, dir string) error
-	// Expand has the driver enlarge the volume in dir, if its PersistentVolume has become larger.
+	// Expand has the driver expand the volume in dir, if its PersistentVolume has become larger.
 	Expand(ctx context.Context, v *csi.Volume, dir string) error
 }
 
@@ -32,7 +32,7 @@ var errNoCSI = errors.New("this node has no CSI drivers")
 
 // csiVolume is a volume that a CSI driver mounts.
 type csiVolume struct {
-	// inline is set for a volume that lives and dies with the pod, nil for a PersistentVolume.
+	// inline is set for a volume with the pod's lifetime, and nil for a PersistentVolume.
 	inline  *v1.CSIVolumeSource
 	mounted csi.Mounted
 }
@@ -49,7 +49,7 @@ func (c *csiVolume) request(v *podVolume) *csi.Volume {
 	return &csi.Volume{Pod: v.pod, Name: v.name, Persistent: v.persistent, Inline: c.inline, ReadOnly: v.readOnly}
 }
 
-// setUp has the driver publish the volume and gives it to the pod's group where that is not the driver's to do.
+// setUp asks the driver to publish the volume, and applies fsGroup unless the driver does.
 func (c *csiVolume) setUp(ctx context.Context, m *Manager, v *podVolume, _ *inputs) (err error) {
 	if m.cfg.CSI == nil {
 		return errNoCSI
@@ -61,12 +61,12 @@ func (c *csiVolume) setUp(ctx context.Context, m *Manager, v *podVolume, _ *inpu
 		return err
 	}
 	if c.mounted.Fresh && c.inline != nil {
-		// An inline volume begins empty with every publishing, also with that after a reboot.
+		// An inline volume starts empty each time it is published, including after a reboot.
 		if err := markFirstMount(v.dir); err != nil {
 			return err
 		}
 	}
-	if c.mounted.Fresh && c.mounted.Expands { // it may have been enlarged while no pod had it
+	if c.mounted.Fresh && c.mounted.Expands { // it may have been expanded while no pod had it
 		if err := m.cfg.CSI.Expand(ctx, c.request(v), v.dir); err != nil {
 			m.cfg.Log.Warn("Failed to expand a volume, will retry", pods.LogAttr(v.pod), "volume", v.name, "err", err)
 		}
@@ -92,13 +92,13 @@ func (c *csiVolume) expander(m *Manager, v *podVolume) func(context.Context) err
 	return func(ctx context.Context) error { return m.cfg.CSI.Expand(ctx, request, dir) }
 }
 
-// republishTask has drivers publish the volumes of one pod again. It runs beside everything else, since a driver may hang.
+// republishTask republishes one pod's volumes. It runs in the background, because a driver may hang.
 type republishTask struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 }
 
-// stop ends the task, if there is one, and waits for its end.
+// stop cancels the task, if there is one, and waits for it to return.
 func (t *republishTask) stop() {
 	if t != nil {
 		t.cancel()
@@ -106,8 +106,8 @@ func (t *republishTask) stop() {
 	}
 }
 
-// republish asks the drivers that want it to publish the pod's volumes once more, unless they still work on the last request. It does
-// not wait for them. The caller holds the state's lock.
+// republish republishes the pod's volumes whose drivers require it, unless the previous republish is still running. It
+// does not wait for them. The caller holds the state's lock.
 func (m *Manager) republish(ctx context.Context, state *podState) {
 	if t := state.republishing; t != nil {
 		select {
@@ -116,7 +116,7 @@ func (m *Manager) republish(ctx context.Context, state *podState) {
 			return
 		}
 	}
-	volumes := map[string]*csi.Volume{} // by folder
+	volumes := map[string]*csi.Volume{} // by directory
 	for _, v := range state.volumes {
 		if c, is := v.kind.(*csiVolume); is && c.mounted.Republish {
 			v.pod = state.pod
@@ -140,7 +140,7 @@ func (m *Manager) republish(ctx context.Context, state *podState) {
 	})
 }
 
-// republishes reports whether a driver wants to publish one of the pod's volumes again from time to time.
+// republishes reports whether one of the pod's volumes requires periodic republishing.
 func (s *podState) republishes() bool {
 	for _, v := range s.volumes {
 		if c, is := v.kind.(*csiVolume); is && c.mounted.Republish {
@@ -150,8 +150,8 @@ func (s *podState) republishes() bool {
 	return false
 }
 
-// unmountCSI has the drivers unpublish what they published in a pod's folder. The bind mounts of subPaths go first: they would keep
-// the drivers' mounts busy.
+// unmountCSI unpublishes the CSI volumes in a pod's directory. It unmounts subPaths first, because they would keep the
+// drivers' mounts busy.
 func (m *Manager) unmountCSI(ctx context.Context, podDir string) error {
 	published, err := filepath.Glob(filepath.Join(podDir, volumesFolder, csi.PluginFolder, "*"))
 	if err != nil || len(published) == 0 {

@@ -1,17 +1,17 @@
 // Package volume sets up the volumes of pods on this node, keeps their contents current, and tears them down.
 //
-// In: pods; ConfigMaps, Secrets, tokens and trust bundles through the client. Out: folders and mounts below
-// <Root>/<uid>/volumes/<plugin>/<volume>, CRI mounts for a container, and a call of Run's function when a pod whose Setup failed
-// may succeed now.
+// In: pods; ConfigMaps, Secrets, tokens and trust bundles through the client. Out: directories and mounts below
+// <Root>/<uid>/volumes/<plugin>/<volume>, CRI mounts for a container, and a call of Run's function when a pod whose
+// Setup failed may succeed now.
 //
-//	manager.go      Manager: Setup, TearDown and the refreshing of contents; one lock a pod
+//	manager.go      Manager: Setup, TearDown and the refreshing of contents; one lock per pod
 //	types.go        volumeType, and the two lists of the types that there are; each type has a file of its own:
 //	                emptydir.go, hostpath.go, image.go, local.go, nfs.go, csi.go, contents.go (contents from the API)
 //	claim.go        from a claim to its PersistentVolume
 //	ownership.go    fsGroup
 //
 //	inputs.go       reads all that a pod's contents are made of
-//	refs.go         PURE: which objects that is
+//	refs.go         PURE: which objects a pod needs
 //	objects.go      one watch for each object in use
 //	token.go        service account tokens and their rotation
 //	certificate.go  pods' own certificates, from the request to the renewal
@@ -21,6 +21,6 @@
 //	mounts.go, devices.go, subpath.go  what a container gets of the volumes
 //	teardown.go     unmounts first, then removes, never across a mount
 //
-// The folders are the memory: after a restart Setup finds what is there and goes on, and TearDown needs nothing but the pod's UID,
-// so that pods deleted while the agent was down are found (Present) and cleaned up.
+// The directories are the only persistent state: after a restart Setup finds what is there and resumes, and TearDown
+// needs nothing but the pod's UID, so that pods deleted while the agent was down are found (Present) and cleaned up.
 package volume

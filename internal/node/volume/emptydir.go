@@ -20,7 +20,7 @@ import (
 // tmpfsMode is the mode that the kernel gives a tmpfs, and so that of upstream's volumes in memory.
 const tmpfsMode = 0o777 | fs.ModeSticky
 
-// emptyDir is an empty folder on the node's disk or in memory, which lives as long as the pod.
+// emptyDir is an empty directory on the node's disk or in memory, which lives as long as the pod.
 type emptyDir struct{ *v1.EmptyDirVolumeSource }
 
 var _ volumeType = emptyDir{}
@@ -36,8 +36,8 @@ func (e emptyDir) setUp(_ context.Context, m *Manager, v *podVolume, _ *inputs) 
 	return setupEmptyDir(v.pod, e.EmptyDirVolumeSource, v.dir, memory.Value())
 }
 
-// setupEmptyDir makes dir an empty folder of the source's medium. A folder that is there keeps its contents and its mode: it lives as
-// long as the pod. memoryBytes is the node's memory, 0 if that is not known.
+// setupEmptyDir makes dir an empty directory of the source's medium. A directory that is there keeps its contents and
+// its mode: it lives as long as the pod. memoryBytes is the node's memory, 0 if that is not known.
 func setupEmptyDir(pod *v1.Pod, source *v1.EmptyDirVolumeSource, dir string, memoryBytes int64) error {
 	mode := fs.FileMode(0o777)
 	if source.Medium == v1.StorageMediumMemory {
@@ -100,8 +100,8 @@ func makeFolder(dir string, mode fs.FileMode) (isNew bool, err error) {
 	return true, os.Chmod(dir, mode)
 }
 
-// memorySize is the size of a volume in memory: the smallest of its own limit, the pod's memory limit and the node's memory. With
-// 0 the kernel's default holds, half of the memory.
+// memorySize is the size of a volume in memory: the smallest of its own limit, the pod's memory limit and the node's
+// memory. With 0 the kernel's default applies, which is half of the memory.
 func memorySize(pod *v1.Pod, limit *resource.Quantity, memoryBytes int64) int64 {
 	size := memoryBytes
 	for _, candidate := range []int64{podMemoryLimit(pod), quantityOrZero(limit)} {

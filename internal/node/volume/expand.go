@@ -9,13 +9,13 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// expandEvery is how often it is looked whether volumes in use have been enlarged.
+// expandEvery is the interval between checks for volumes in use that need expansion.
 const expandEvery = 10 * time.Second
 
-// expandAgain is how soon a volume that could not be enlarged is tried again.
+// expandAgain is the retry delay after a failed expansion.
 const expandAgain = time.Minute
 
-// expandVolumes enlarges the volumes of running pods, until ctx ends.
+// expandVolumes expands the volumes of running pods, until ctx is done.
 func (m *Manager) expandVolumes(ctx context.Context) {
 	ticker := time.NewTicker(expandEvery)
 	defer ticker.Stop()
@@ -40,7 +40,7 @@ func (m *Manager) expandVolumes(ctx context.Context) {
 	}
 }
 
-// expand does not wait until the volumes are enlarged. The caller holds the state's lock.
+// expand does not wait until the volumes are expanded. The caller holds the state's lock.
 func (m *Manager) expand(ctx context.Context, state *podState) {
 	for _, v := range state.volumes {
 		kind, is := v.kind.(expandable)

@@ -30,7 +30,7 @@ import (
 	"github.com/proa-project/proa/internal/node/plugins"
 )
 
-// driverServer is a CSI driver behind a socket. Its volumes are empty folders, unless it mounts them. A driver that
+// driverServer is a CSI driver behind a socket. Its volumes are empty directories, unless it mounts them. A driver that
 // hangs takes the requests for volumes and never answers.
 type driverServer struct {
 	pb.UnimplementedNodeServer

@@ -11,7 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// hostPath is a file or folder of the node.
+// hostPath is a file or directory of the node.
 type hostPath struct{ *v1.HostPathVolumeSource }
 
 var _ volumeType = hostPath{}
@@ -22,8 +22,8 @@ func (h hostPath) setUp(context.Context, *Manager, *podVolume, *inputs) error {
 	return checkHostPath(h.HostPathVolumeSource)
 }
 
-// hostPath makes a missing folder, as the runtimes that upstream is used with do. Where the source has a type, setUp has found
-// something there.
+// hostPath creates a missing directory, as the runtimes used with the kubelet do. If the source has a type, setUp has
+// already verified that the path exists.
 func (h hostPath) hostPath(*podVolume) (string, error) {
 	if _, err := os.Lstat(h.Path); errors.Is(err, fs.ErrNotExist) {
 		return h.Path, os.MkdirAll(h.Path, 0o755)
@@ -31,7 +31,7 @@ func (h hostPath) hostPath(*podVolume) (string, error) {
 	return h.Path, nil
 }
 
-// hostPathKinds says for each type of a hostPath what must be there, in the words of its error message.
+// hostPathKinds maps each hostPath type to the expected kind of file, as worded in error messages.
 var hostPathKinds = map[v1.HostPathType]string{
 	v1.HostPathDirectoryOrCreate: "directory",
 	v1.HostPathDirectory:         "directory",
@@ -42,8 +42,8 @@ var hostPathKinds = map[v1.HostPathType]string{
 	v1.HostPathBlockDev:          "block device",
 }
 
-// checkHostPath checks that there is what the source's type asks for, and makes it if the type ends in OrCreate. An unset type checks
-// nothing.
+// checkHostPath verifies that the path matches the source's type, and creates it if the type ends in OrCreate. An unset
+// type is not checked.
 func checkHostPath(source *v1.HostPathVolumeSource) error {
 	if source.Type == nil || *source.Type == v1.HostPathUnset {
 		return nil
@@ -85,7 +85,7 @@ func kindOf(mode fs.FileMode) string {
 	return "other kind of file"
 }
 
-// createFile makes an empty file. Its folder must be there: FileOrCreate does not make it.
+// createFile creates an empty file. Its directory must be there: FileOrCreate does not make it.
 func createFile(name string) error {
 	file, err := os.OpenFile(filepath.Clean(name), os.O_CREATE|os.O_RDONLY, 0o644)
 	if err != nil {

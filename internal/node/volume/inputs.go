@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// inputs are what the contents of a pod's volumes are made of, or the errors of reading it. They are read once for all volumes of
-// the pod.
+// inputs holds the data for a pod's volume contents, or the errors from reading it. It is read once for all of the
+// pod's volumes.
 type inputs struct {
 	mu           sync.Mutex
 	objects      map[Ref]readObjects
@@ -33,8 +33,8 @@ type issuedCertificate struct {
 	err        error
 }
 
-// readInputs reads all that the pod's volumes need, in parallel. The first time it asks the API server itself: the watches may be
-// behind it. The caller holds the state's lock.
+// readInputs reads all that the pod's volumes need, in parallel. The first time it reads directly from the API server,
+// because the watches may be stale. The caller holds the state's lock.
 func (m *Manager) readInputs(ctx context.Context, state *podState, first bool) *inputs {
 	out := &inputs{objects: map[Ref]readObjects{}, tokens: map[projection]issuedToken{}, certificates: map[projection]issuedCertificate{}}
 	read := m.objects.latest

@@ -19,8 +19,8 @@ import (
 
 const localPlugin = "kubernetes.io~local-volume"
 
-// local is a folder or a block device of this node, as a PersistentVolume. A device is either given to containers as it is, or it
-// holds a file system.
+// local is a directory or a block device of this node, as a PersistentVolume. A device is either given to containers as
+// it is, or it holds a file system.
 type local struct {
 	path string
 	// fsType of a device; "" is ext4.
@@ -41,12 +41,12 @@ func (l local) hostPath(v *podVolume) (string, error) {
 	return l.path, nil
 }
 
-// mountPoint is where the file system of a device is mounted for a pod. It lies below the volume's folder, whose mode onFirstMount
-// needs.
+// mountPoint is where the file system of a device is mounted for a pod. It lies below the volume's directory, whose
+// mode onFirstMount needs.
 func (local) mountPoint(v *podVolume) string { return filepath.Join(v.dir, "mount") }
 
-// setUp checks the folder or device, and mounts a device with a file system. A volume is given to the pod's group when the pod
-// first mounts it, unless other pods have it already.
+// setUp checks the directory or device, and mounts a device with a file system. It applies fsGroup when the pod first
+// mounts the volume, unless other pods already use it.
 func (l local) setUp(_ context.Context, _ *Manager, v *podVolume, _ *inputs) error {
 	info, err := os.Stat(l.path)
 	if err != nil {
@@ -78,11 +78,12 @@ func (l local) setUp(_ context.Context, _ *Manager, v *podVolume, _ *inputs) err
 	})
 }
 
-// formatting is held while a device is mounted: two pods that begin at once must not both find it empty and format it.
+// formatting is held while a device is mounted: two pods that start concurrently must not both find it empty and format
+// it.
 var formatting sync.Mutex
 
-// mountDevice mounts the device's file system at target, and makes one first if the device is empty. Each pod has a mount of its
-// own; the kernel shares the file system between them.
+// mountDevice mounts the device's file system at target, and creates one first if the device is empty. Each pod has a
+// mount of its own; the kernel shares the file system between them.
 func (l local) mountDevice(v *podVolume, target string) error {
 	formatting.Lock()
 	defer formatting.Unlock()
@@ -96,8 +97,8 @@ func (l local) mountDevice(v *podVolume, target string) error {
 	return mounter.FormatAndMount(l.path, target, l.fsType, v.persistent.Spec.MountOptions)
 }
 
-// expander enlarges the file system on a device that has grown. Folders and devices without one have nothing to enlarge, but their
-// claims wait for the node too.
+// expander expands the file system on a device that has grown. Directories and raw devices need no resizing, but their
+// claims also wait for node expansion.
 func (l local) expander(m *Manager, v *podVolume) func(context.Context) error {
 	if m.cfg.Claims == nil || v.readOnly || localpath.Folder(v.persistent, m.cfg.Storage) != "" {
 		return nil

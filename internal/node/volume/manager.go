@@ -31,41 +31,41 @@ const volumesFolder = "volumes"
 const (
 	// retryToken is the least time between two attempts to rotate a token.
 	retryToken = 10 * time.Second
-	// retryBusy is when a refresh is tried again of a pod whose volumes are being set up or torn down.
+	// retryBusy is the requeue delay for refreshing a pod whose volumes are being set up or torn down.
 	retryBusy = time.Second
 	// refreshWorkers is how many pods are refreshed at the same time: a signer of certificates may take seconds for each.
 	refreshWorkers = 4
 )
 
-// Config says where and from what volumes are made.
+// Config configures a Manager.
 type Config struct {
-	// Root is the folder of all pods' folders.
+	// Root is the parent of the pod directories.
 	Root string
-	// Storage is the folder of the volumes of the built-in storage class, as the provisioner has it.
+	// Storage is the directory of the volumes of the built-in storage class, as the provisioner has it.
 	Storage string
 	// Client reads the objects that volumes are made of.
 	Client kubernetes.Interface
-	// Allocatable is what the node offers to pods: it stands in for limits that are not set. May be nil.
+	// Allocatable is what the node offers to pods: it is the default for limits that are not set. May be nil.
 	Allocatable func() v1.ResourceList
-	// RecursiveReadOnly reports whether a runtime handler can mount recursively read-only; nil is no.
+	// RecursiveReadOnly reports whether a runtime handler can mount recursively read-only; nil means false.
 	RecursiveReadOnly func(handler string) bool
-	// CSI mounts the volumes of CSI drivers; nil: there are none.
+	// CSI mounts the volumes of CSI drivers. If nil, CSI volumes are not supported.
 	CSI CSI
-	// Claims says in claims that their local volumes were enlarged; nil: these volumes are not.
+	// Claims records the expansion of local volumes in their claims. If nil, local volumes are not expanded.
 	Claims *expansion.Claims
-	// Node is this node as the API has it, for volumes that only some nodes reach. May be nil.
+	// Node returns this node's API object, for volumes with node affinity. May be nil.
 	Node func() *v1.Node
-	// Now is the clock; nil is the machine's.
+	// Now returns the current time. If nil, the system clock is used.
 	Now func() time.Time
 	Log *slog.Logger
 }
 
-// Manager makes, refreshes and removes the volumes of this node's pods. Its methods may be called concurrently.
+// Manager creates, refreshes and removes the volumes of this node's pods. Its methods may be called concurrently.
 type Manager struct {
 	cfg     Config
 	objects *objects
 	queue   workqueue.TypedRateLimitingInterface[types.UID]
-	tasks   sync.WaitGroup // of republish
+	tasks   sync.WaitGroup // tracks republish goroutines
 
 	mu    sync.Mutex
 	pods  map[types.UID]*podState
@@ -83,16 +83,17 @@ type podState struct {
 	tokens map[projection]token
 	// credentials are the pod's certificates, issued and requested.
 	credentials map[projection]credential
-	// volumes that are set up, by their names in the pod.
+	// volumes holds the volumes that are set up, by their names in the pod.
 	volumes map[string]*podVolume
 	// republishing is the task that has drivers publish the pod's volumes again; nil if there is none.
 	republishing *republishTask
-	// ready says that Setup has succeeded, gone that TearDown has begun: whoever waited for the lock starts over.
+	// ready is set once Setup has succeeded. gone is set once TearDown has begun; a caller that waited for the lock
+	// must then start over.
 	ready bool
 	gone  bool
 }
 
-// New makes a Manager; Run makes it refresh what it has set up.
+// New creates a Manager. Call Run to keep its volumes up to date.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Root == "" || cfg.Client == nil {
 		return nil, errors.New("volume manager: Root and Client are needed")
@@ -100,7 +101,7 @@ func New(cfg Config) (*Manager, error) {
 	if err := tree.MakePrivate(cfg.Root); err != nil {
 		return nil, fmt.Errorf("volume manager: %w", err)
 	}
-	// Resolved, since the mount table, which teardown goes by, knows no links.
+	// Resolve symlinks, because teardown relies on the mount table, which contains only resolved paths.
 	root, err := filepath.EvalSymlinks(cfg.Root)
 	if err != nil {
 		return nil, fmt.Errorf("volume manager: %w", err)
@@ -124,8 +125,8 @@ func New(cfg Config) (*Manager, error) {
 	return m, nil
 }
 
-// Run refreshes volumes as objects change and tokens age, until ctx ends. changed is told of pods whose Setup failed and may
-// work now, since something that they wait for has changed.
+// Run refreshes volumes as objects change and tokens age, until ctx is done. changed is called for pods whose Setup
+// failed and may work now, since something that they wait for has changed.
 func (m *Manager) Run(ctx context.Context, changed func(types.UID)) error {
 	m.mu.Lock()
 	m.unblocked = changed
@@ -162,8 +163,8 @@ func (m *Manager) refreshNext(ctx context.Context) bool {
 	return true
 }
 
-// Setup makes all volumes that the pod's containers mount. It may be called again at any time, and is cheap when all is there.
-// Its error joins one SetupError a volume.
+// Setup prepares all volumes that the pod's containers mount. It is idempotent, and cheap when they are ready. Its
+// error joins one SetupError per failed volume.
 func (m *Manager) Setup(ctx context.Context, pod *v1.Pod) error {
 	if err := checkUID(pod.UID); err != nil {
 		return err
@@ -203,13 +204,13 @@ func (m *Manager) lockState(uid types.UID) *podState {
 	}
 }
 
-// sameForVolumes reports whether nothing changed that volumes show.
+// sameForVolumes reports whether a and b agree in all fields that volumes expose.
 func sameForVolumes(a, b *v1.Pod) bool {
 	return a.Generation == b.Generation && pods.SameForDownwardAPI(a, b) &&
 		slices.EqualFunc(usedVolumes(a), usedVolumes(b), func(x, y *v1.Volume) bool { return x.Name == y.Name })
 }
 
-// watchObjects makes the pod a user of exactly these objects. The caller holds the state's lock.
+// watchObjects sets the objects watched for the pod to exactly refs. The caller holds the state's lock.
 func (m *Manager) watchObjects(state *podState, refs []Ref) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -257,7 +258,7 @@ func (m *Manager) refresh(ctx context.Context, uid types.UID) error {
 		return nil
 	}
 	if !state.mu.TryLock() {
-		// Setup or TearDown works on the pod, perhaps for long: a worker must not wait for that.
+		// Setup or TearDown holds the lock, possibly for a long time. Requeue instead of blocking a worker.
 		m.queue.AddAfter(uid, retryBusy)
 		return nil
 	}
@@ -282,7 +283,7 @@ func (m *Manager) refresh(ctx context.Context, uid types.UID) error {
 	return nil
 }
 
-// scheduleRotation queues the pod for when the first of its tokens is due, or a driver that wants to be asked again.
+// scheduleRotation requeues the pod for its next token rotation or CSI republish, whichever is due first.
 func (m *Manager) scheduleRotation(state *podState) {
 	var due time.Time
 	if state.republishes() {
@@ -304,7 +305,8 @@ func (m *Manager) scheduleRotation(state *podState) {
 	m.queue.AddAfter(state.pod.UID, max(due.Sub(m.cfg.Now()), retryToken))
 }
 
-// TearDown unmounts and removes all that Setup and Mounts made for the pod, known or left by an earlier life of the agent.
+// TearDown unmounts and removes everything that Setup and Mounts created for the pod, including before an agent
+// restart.
 func (m *Manager) TearDown(ctx context.Context, uid types.UID) error {
 	if err := checkUID(uid); err != nil {
 		return err
@@ -323,14 +325,14 @@ func (m *Manager) TearDown(ctx context.Context, uid types.UID) error {
 	if err := removeVolumes(dir); err != nil {
 		return err
 	}
-	// Others keep things in the pod's folder too; the last one out removes it.
+	// Other components also use the pod directory; whichever finishes last removes it.
 	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) && !isNotEmpty(err) {
 		return err
 	}
 	return nil
 }
 
-// forget ends all that is kept and watched for the pod. The caller holds the state's lock.
+// forget drops the pod's state and watches. The caller holds the state's lock.
 func (m *Manager) forget(uid types.UID, state *podState) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -366,7 +368,7 @@ func (m *Manager) Present() ([]types.UID, error) {
 	return slices.Sorted(maps.Keys(found)), nil
 }
 
-// Path is the host directory of one of the pod's volumes, once Setup has made it.
+// Path is the host directory of one of the pod's volumes, once Setup has created it.
 func (m *Manager) Path(pod *v1.Pod, volume string) (string, error) {
 	v := m.volumeOf(pod.UID, volume)
 	if v == nil {
@@ -375,8 +377,8 @@ func (m *Manager) Path(pod *v1.Pod, volume string) (string, error) {
 	return v.kind.hostPath(v)
 }
 
-// readyVolume returns a volume that is set up. Setup has seen to that, except for an ephemeral container that mounts what none of
-// the other containers does.
+// readyVolume returns a volume that is set up. Setup has normally done that, except for an ephemeral container that
+// mounts what none of the other containers does.
 func (m *Manager) readyVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume) (*podVolume, error) {
 	if v := m.volumeOf(pod.UID, vol.Name); v != nil {
 		return v, nil
@@ -405,7 +407,7 @@ func (m *Manager) volumeOf(pod types.UID, name string) *podVolume {
 
 func (m *Manager) podDir(uid types.UID) string { return filepath.Join(m.cfg.Root, string(uid)) }
 
-// checkUID refuses a UID that would be a path out of Root.
+// checkUID rejects a UID that would escape Root when used as a path.
 func checkUID(uid types.UID) error {
 	if s := string(uid); s == "" || s == "." || s == ".." || strings.ContainsAny(s, "/\x00") {
 		return fmt.Errorf("pod UID %q is no folder name", uid)

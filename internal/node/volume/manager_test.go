@@ -467,7 +467,7 @@ func TestSubPathStaysInItsVolume(t *testing.T) {
 	}
 }
 
-// TestTearDownSparesWhatIsMounted is a loss that happened: a pod's folder was removed across a bind mount.
+// TestTearDownSparesWhatIsMounted is a loss that happened: a pod's directory was removed across a bind mount.
 func TestTearDownSparesWhatIsMounted(t *testing.T) {
 	r := newRig(t)
 	precious := filepath.Join(t.TempDir(), "precious")

@@ -102,8 +102,8 @@ func findVolume(pod *v1.Pod, name string) *v1.Volume {
 	return &pod.Spec.Volumes[i]
 }
 
-// relabels reports whether the runtime gives the volume's files the pod's SELinux label. Files of the host and of other machines
-// keep theirs, as with upstream's kubelet.
+// relabels reports whether the runtime gives the volume's files the pod's SELinux label. Files of the host and of other
+// hosts keep theirs, as with upstream's kubelet.
 func relabels(kind volumeType) bool {
 	switch kind.(type) {
 	case emptyDir, contentVolume, local:
@@ -154,8 +154,8 @@ func (m *Manager) recursiveReadOnly(pod *v1.Pod, want *v1.VolumeMount) (bool, er
 	return false, fmt.Errorf("unknown recursive read-only mode %q", *want.RecursiveReadOnly)
 }
 
-// expandSubPath returns subPath, or subPathExpr with the values of its variables. An unset or empty variable is an error, since
-// another folder would be mounted without a word.
+// expandSubPath returns subPath, or subPathExpr with the values of its variables. An unset or empty variable is an
+// error, since another directory would be mounted silently.
 func expandSubPath(want *v1.VolumeMount, container string, env map[string]string) (string, error) {
 	if want.SubPathExpr == "" {
 		return want.SubPath, nil

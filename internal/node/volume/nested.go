@@ -13,9 +13,9 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// makeNestedMountPoints makes the mount points of volumes that a container mounts inside a ConfigMap, Secret, downward API or
-// projected volume. The runtime can't make them, because these volumes are read-only in the container. mounts are those of
-// c.VolumeMounts, in the same order.
+// makeNestedMountPoints creates the mount points of volumes that a container mounts inside a ConfigMap, Secret,
+// downward API or projected volume. The runtime can't make them, because these volumes are read-only in the container.
+// mounts are those of c.VolumeMounts, in the same order.
 func makeNestedMountPoints(pod *v1.Pod, c *v1.Container, mounts []*runtimeapi.Mount) error {
 	type place struct {
 		dir   string // the clean path in the container, with a trailing slash
@@ -58,8 +58,8 @@ func hasAPIContents(vol *v1.Volume) bool {
 // isBelow reports whether inner is below outer. Both are clean and end with a slash.
 func isBelow(outer, inner string) bool { return inner != outer && strings.HasPrefix(inner, outer) }
 
-// makeMountPoint makes a folder or an empty file in the volume's folder, like what is mounted on it. It follows no symbolic links
-// out of the folder: those that the volume has lead to its own files.
+// makeMountPoint creates a directory or an empty file in the volume's directory, like what is mounted on it. It follows
+// no symbolic links out of the directory: those that the volume has lead to its own files.
 func makeMountPoint(dir, path string, mount *runtimeapi.Mount) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

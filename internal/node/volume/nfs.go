@@ -11,8 +11,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// nfs is a folder that an NFS server exports. mount(8) mounts it: the protocol's version is agreed on by its helper, mount.nfs,
-// which the node must have.
+// nfs is a directory that an NFS server exports. mount(8) mounts it: its helper mount.nfs, which must be installed on
+// the node, negotiates the protocol version.
 type nfs struct{ *v1.NFSVolumeSource }
 
 var _ volumeType = nfs{}

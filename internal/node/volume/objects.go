@@ -23,8 +23,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// objects has the latest state of those API objects that pods of this node use. There is one watch for each object, with a field
-// selector (a node may not list all secrets of the cluster), shared by reference counting.
+// objects caches the API objects that this node's pods use. Each object has one reference-counted watch with a field
+// selector, because a node may not list all Secrets in the cluster.
 type objects struct {
 	client kubernetes.Interface
 	// changed is called for every change of a watched object; it must not block.
@@ -39,7 +39,7 @@ func newObjects(client kubernetes.Interface, changed func(Ref)) *objects {
 	return &objects{client: client, changed: changed, held: map[Ref]*objectStore{}}
 }
 
-// acquire counts one more user of ref. The first one starts the watch.
+// acquire increments the reference count of ref. The first reference starts the watch.
 func (o *objects) acquire(ref Ref) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -57,7 +57,8 @@ func (o *objects) acquire(ref Ref) {
 // node which starts one pod after the other would otherwise begin a watch for each of them.
 const linger = 30 * time.Second
 
-// release counts one user less of ref. The last one ends the watch: at once, or after a while if it is a ConfigMap.
+// release decrements the reference count of ref. The last release stops the watch: immediately, or after linger for a
+// ConfigMap.
 func (o *objects) release(ref Ref) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -98,8 +99,8 @@ func (o *objects) close() {
 	o.tasks.Wait()
 }
 
-// fetch reads ref from the API server itself: a pod that was created right after its ConfigMap must see it, even if the watch has
-// not brought it yet.
+// fetch reads ref directly from the API server: a pod that was created right after its ConfigMap must see it, even if
+// the watch has not delivered it yet.
 func (o *objects) fetch(ctx context.Context, ref Ref) ([]runtime.Object, error) {
 	found, err := o.read(ctx, ref)
 	switch {
@@ -114,7 +115,7 @@ func (o *objects) fetch(ctx context.Context, ref Ref) ([]runtime.Object, error) 
 	return found, nil
 }
 
-// latest returns what the watch of ref has brought. Until the watch has listed its objects, latest is the same as fetch.
+// latest returns the cached objects of ref. Until the watch has synced, it falls back to fetch.
 func (o *objects) latest(ctx context.Context, ref Ref) ([]runtime.Object, error) {
 	if s := o.store(ref); s != nil {
 		if found, synced := s.list(); synced {
@@ -133,7 +134,7 @@ func (o *objects) store(ref Ref) *objectStore {
 	return o.held[ref]
 }
 
-// notFound words a missing object as upstream's node agent does: `configmap "name" not found`.
+// notFound returns the kubelet's error for a missing object: `configmap "name" not found`.
 func notFound(ref Ref) error {
 	return apierrors.NewNotFound(schema.GroupResource{Resource: string(ref.Kind)}, ref.Name)
 }
@@ -174,7 +175,7 @@ func (r Ref) selector() string {
 	return fields.OneTermEqualSelector(metav1.ObjectNameField, r.Name).String()
 }
 
-// watch follows one object until ctx ends or the object is marked as immutable.
+// watch follows one object until ctx is done or the object is marked as immutable.
 func (o *objects) watch(ctx context.Context, s *objectStore) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -202,7 +203,7 @@ type lister[L runtime.Object] interface {
 	Watch(context.Context, metav1.ListOptions) (watch.Interface, error)
 }
 
-// listWatch needs the clientset too: there fakes say that they don't support streamed lists.
+// listWatch also takes the clientset, through which fakes report that they do not support streaming lists.
 func listWatch[L runtime.Object](set kubernetes.Interface, client lister[L], selectRef func(*metav1.ListOptions)) cache.ListerWatcher {
 	return cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, opts metav1.ListOptions) (runtime.Object, error) {
@@ -305,7 +306,7 @@ func (s *objectStore) Delete(obj any) error {
 	return nil
 }
 
-// Replace is called with the first list, and with that after each broken watch.
+// Replace is called with the initial list and with each relist after a broken watch.
 func (s *objectStore) Replace(list []any, _ string) error {
 	listed := map[string]runtime.Object{}
 	anyImmutable := false

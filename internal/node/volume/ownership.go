@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// Permissions that the group gets: of files, and besides of folders.
+// Permissions granted to the group: on files, and additionally on directories.
 const (
 	groupReadWrite = 0o660
 	groupRead      = 0o440
@@ -28,9 +28,9 @@ func fsGroup(pod *v1.Pod) *int64 {
 	return pod.Spec.SecurityContext.FSGroup
 }
 
-// setGroup gives root and all below it to the group, with permission to read (and write), and sets the set-group-ID bit of folders, so
-// that new files get the group too. A nil group changes nothing. Of a symbolic link the link itself is changed, not its target. With
-// policy OnRootMismatch nothing is changed if root has the group and its permissions already.
+// setGroup recursively changes the group of root, grants it permission to read (and write), and sets the set-group-ID
+// bit of directories, so that new files get the group too. A nil group changes nothing. Symbolic links are changed, not
+// followed. With policy OnRootMismatch nothing is changed if root has the group and its permissions already.
 func setGroup(root string, group *int64, readOnly bool, policy *v1.PodFSGroupChangePolicy) error {
 	if group == nil {
 		return nil
@@ -76,16 +76,16 @@ func giveToGroup(handle *os.File, group int, bits fs.FileMode) error {
 	return nil
 }
 
-// A volume that outlives its pods is given to a pod's group once, when the pod first mounts it: from then on its files' owners
-// and modes are the pod's own business, whatever happens to the node agent, the pod's labels or the machine. The sticky bit of
-// the volume's folder in the pod's says that this is still to be done. Folders made by earlier versions don't have it, and their
-// pods have run.
+// For a volume that outlives its pods, fsGroup is applied once, when the pod first mounts it. After that the pod
+// controls ownership and modes, across agent restarts, label changes and reboots. The sticky bit on the volume's
+// directory under the pod directory means that this step is pending. Directories created by earlier versions lack the
+// bit, and their pods have already run.
 const (
 	volumeDirMode     = 0o750
 	firstMountPending = fs.ModeSticky
 )
 
-// makeVolumeDir makes the folder of a volume in a pod's folder, marked for onFirstMount, unless it is there.
+// makeVolumeDir creates a volume's directory under the pod directory, if missing, and marks it for onFirstMount.
 func makeVolumeDir(dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), volumeDirMode); err != nil {
 		return err
@@ -99,7 +99,7 @@ func makeVolumeDir(dir string) error {
 // markFirstMount makes the next onFirstMount call its function once more.
 func markFirstMount(dir string) error { return os.Chmod(dir, volumeDirMode|firstMountPending) }
 
-// onFirstMount calls apply if no earlier call for the same folder has succeeded.
+// onFirstMount calls apply if no earlier call for the same directory has succeeded.
 func onFirstMount(dir string, apply func() error) error {
 	info, err := os.Stat(dir)
 	if err != nil || info.Mode()&firstMountPending == 0 {

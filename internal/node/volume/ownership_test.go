@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/node/csi"
 )
 
-// fakeCSI is a driver whose volumes are folders below root. A volume is published in dir/mount by a symbolic link, which a
+// fakeCSI is a driver whose volumes are directories below root. A volume is published in dir/mount by a symbolic link, which a
 // reboot (boot) takes away as it takes mounts.
 type fakeCSI struct{ root string }
 
@@ -194,7 +194,7 @@ func TestAHangingDriverStopsNoTokens(t *testing.T) {
 	}
 }
 
-// TestVolumesOfAMovedDataFolder: the path in the volume is that of the old folder, which may still be there.
+// TestVolumesOfAMovedDataFolder: the path in the volume is that of the old directory, which may still be there.
 func TestVolumesOfAMovedDataFolder(t *testing.T) {
 	old, moved := filepath.Join(t.TempDir(), "storage"), filepath.Join(t.TempDir(), "storage")
 	claim, volume := claimFor("data", v1.PersistentVolumeSource{Local: &v1.LocalVolumeSource{Path: filepath.Join(old, "pv-data")}})

@@ -63,7 +63,7 @@ func secretPayload(secret *v1.Secret, items []v1.KeyToPath, mode *int32, user *i
 	return keysPayload(secret.Data, items, mode, user, optional, "references non-existent secret key: %s")
 }
 
-// keysPayload makes a file of each key or, if there are items, of the keys that they name, at their paths.
+// keysPayload creates a file of each key or, if there are items, of the keys that they name, at their paths.
 func keysPayload(values map[string][]byte, items []v1.KeyToPath, mode *int32, user *int64, optional bool, missing string) (Payload, error) {
 	out := Payload{}
 	if len(items) == 0 {
@@ -102,8 +102,8 @@ func userOr(user, fallback *int64) *int64 {
 	return fallback
 }
 
-// credentialFile makes the file of a token or trust bundle. If it is known which user or group reads it, others can't. For a group,
-// 0600 becomes 0640 when the volume is given to that.
+// credentialFile creates the file of a token or trust bundle. If it is known which user or group reads it, others
+// can't. For a group, 0600 becomes 0640 when fsGroup is applied.
 func credentialFile(data []byte, mode *int32, user *int64, own ownership) File {
 	file := File{Data: data, Mode: modeOr(nil, mode), User: userOr(user, own.fsUser)}
 	if file.User != nil || own.fsGroup != nil {
@@ -149,7 +149,7 @@ func allContainers(pod *v1.Pod) []*v1.Container {
 	return all
 }
 
-// validate refuses paths that lead out of the volume and names that writeAtomic uses itself ("..data", "..2026_…").
+// validate rejects paths that lead out of the volume and names that writeAtomic uses itself ("..data", "..2026_…").
 func (p Payload) validate() error {
 	if p.size() > maxPayloadSize {
 		return errPayloadTooLarge
@@ -186,7 +186,7 @@ func validatePath(name string) error {
 	return nil
 }
 
-// validateTree refuses a path that is both a file and the folder of another.
+// validateTree rejects a path that is both a file and the directory of another.
 func (p Payload) validateTree() error {
 	for name := range p {
 		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {

@@ -8,7 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// SetupError says which volume could not be made; its text is the message of a FailedMount event.
+// SetupError specifies which volume could not be created; its text is the message of a FailedMount event.
 type SetupError struct {
 	Volume string
 	Err    error
@@ -20,7 +20,7 @@ func (e *SetupError) Error() string {
 
 func (e *SetupError) Unwrap() error { return e.Err }
 
-// setUpAll sets up the volumes, whatever becomes of the others; it joins their errors, one a volume.
+// setUpAll sets up every volume, even if some fail, and joins their errors, one per volume.
 func (m *Manager) setUpAll(ctx context.Context, state *podState, in *inputs, volumes []*v1.Volume) error {
 	var errs []error
 	for _, vol := range volumes {
@@ -29,8 +29,8 @@ func (m *Manager) setUpAll(ctx context.Context, state *podState, in *inputs, vol
 	return errors.Join(errs...)
 }
 
-// setUpVolume makes a volume ready for the pod's containers, or its contents current. A volume without contents from the API stays
-// as it is once it is ready: neither its claim nor its files are looked at again when the pod's labels change.
+// setUpVolume prepares a volume for the pod's containers, or updates its contents. A volume without API contents is
+// left alone once it is ready: neither its claim nor its files are rechecked when the pod's labels change.
 func (m *Manager) setUpVolume(ctx context.Context, state *podState, in *inputs, vol *v1.Volume) error {
 	v := state.volumes[vol.Name]
 	if v == nil {

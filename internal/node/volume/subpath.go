@@ -13,12 +13,12 @@ import (
 	"github.com/proa-project/proa/internal/node/hostdirs"
 )
 
-// openSubPath opens what subPath names in the volume's folder, as a path descriptor (O_PATH) that no later change of symbolic links
-// can redirect. Missing folders are made. Links are followed within the volume; one that leads out of it is an error, since
-// containers write to volumes.
+// openSubPath opens what subPath names in the volume's directory, as a path descriptor (O_PATH) that no later change of
+// symbolic links can redirect. Missing directories are created. Links are followed within the volume; one that leads
+// out of it is an error, since containers write to volumes.
 //
-// The links are resolved by name first. The kernel then opens the result with links forbidden, so that a link that a container made
-// in between is an error too.
+// The links are resolved by name first. The kernel then opens the result with links forbidden, so that a link that a
+// container made in between is an error too.
 func openSubPath(volume, subPath string) (*os.File, error) {
 	if filepath.IsAbs(subPath) {
 		return nil, fmt.Errorf("error SubPath `%s` must not be an absolute path", subPath)
@@ -85,7 +85,8 @@ func openBeneath(root *os.File, rel string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), filepath.Join(root.Name(), rel)), nil
 }
 
-// makeFolders makes the missing folders one by one, each relative to its parent's descriptor, with the permissions of the volume.
+// makeFolders creates the missing directories one by one, each relative to its parent's descriptor, with the
+// permissions of the volume.
 func makeFolders(root *os.File, exists string, missing []string) error {
 	info, err := root.Stat()
 	if err != nil {
@@ -153,7 +154,7 @@ func pin(source *os.File, podDir, path string, bidirectional bool) error {
 	return nil
 }
 
-// bindAsPeer makes a bind mount through which mounts and unmounts propagate to the source, if that is shared.
+// bindAsPeer creates a bind mount through which mounts and unmounts propagate to the source, if that is shared.
 func bindAsPeer(source *os.File, target string, recursive bool) error {
 	flags := uintptr(unix.MS_BIND)
 	if recursive {
@@ -162,8 +163,9 @@ func bindAsPeer(source *os.File, target string, recursive bool) error {
 	return unix.Mount(fdPath(source), target, "", flags, "")
 }
 
-// bindAsSlave makes a bind mount that receives the source's mounts and propagates nothing back. It becomes a slave before it is
-// attached, since attaching copies it to /var/lib/kubelet. Kernels before 5.12 cannot do that, and get a peer.
+// bindAsSlave creates a bind mount that receives the source's mounts and propagates nothing back. It becomes a slave
+// before it is attached, since attaching copies it to /var/lib/kubelet. Kernels before 5.12 cannot do that, and get a
+// peer.
 func bindAsSlave(source *os.File, target string, recursive bool) error {
 	flags := uint(unix.AT_EMPTY_PATH)
 	if recursive {
@@ -199,7 +201,7 @@ func isMountOf(target string, source *os.File) (same, isMount bool, err error) {
 	return os.SameFile(have, want), true, nil
 }
 
-// makeTarget makes the mount point: a folder for a folder, a file for anything else.
+// makeTarget creates the mount point: a directory for a directory, a file for anything else.
 func makeTarget(source *os.File, target string) error {
 	info, err := source.Stat()
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// removeVolumes unmounts and removes the volumes in a pod's folder. It reads the mount table, which grows with the pods of the
-// node, only if there are subPaths or mounts within volumes: tree.Remove stops at them.
+// removeVolumes unmounts and removes the volumes in a pod's directory. It reads the mount table, which grows with the
+// pods of the node, only if there are subPaths or mounts within volumes: tree.Remove stops at them.
 func removeVolumes(podDir string) error {
 	if _, err := os.Stat(filepath.Join(podDir, subPathsFolder)); err == nil {
 		if err := hostdirs.UnmountBinds(podDir, subPathsFolder); err != nil {
@@ -25,7 +25,8 @@ func removeVolumes(podDir string) error {
 		return err
 	}
 	for _, v := range volumes {
-		// Most are not mounts, and a busy one is detached below. MNT_DETACH would propagate from the mounts within it.
+		// Most volumes are not mounts, and a busy one is detached below. MNT_DETACH here would propagate unmounts of
+		// its submounts.
 		_ = unix.Unmount(v, unix.UMOUNT_NOFOLLOW)
 	}
 	remove := func() error {

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// maxTokenAge is how long a token is used at most, however long it is valid: a day, as the documentation of projected volumes says.
+	// maxTokenAge is how long a token is used at most, however long it is valid: a day, as documented for projected
+	// volumes.
 	maxTokenAge = 24 * time.Hour
-	// clockTolerance is by how much the API server lets clocks differ.
+	// clockTolerance is the clock skew that the API server tolerates.
 	clockTolerance = time.Minute
 	// defaultTokenSeconds is what the API fills in.
 	defaultTokenSeconds = 3600
@@ -26,10 +27,10 @@ type token struct {
 	issued, expires time.Time
 }
 
-// due reports whether the next token is due. It is too if the clock was put back since: the API server does not accept
-// a token from the future.
+// due reports whether the token must be rotated. That includes the case where the clock was set back, because the API
+// server rejects a token issued in the future.
 func (t token) due(now time.Time) bool {
-	now = now.Round(0) // by the clock, which may have been put right, not by the time that has passed
+	now = now.Round(0) // compare wall-clock time, which may have been corrected, not monotonic time
 	return now.Before(t.issued.Add(-clockTolerance)) || !now.Before(t.rotateAt())
 }
 
@@ -42,8 +43,8 @@ func (t token) rotateAt() time.Time {
 	return due
 }
 
-// currentToken returns the token that a pod should have now: the one in use until its rotation is due, then a new one. If no new
-// one can be had, the one in use serves until it expires. inUse is nil for a pod that has none yet.
+// currentToken returns the token that a pod should have now: the one in use until its rotation is due, then a new one.
+// If requesting one fails, the current token is used until it expires. inUse is nil for a pod that has none yet.
 func currentToken(ctx context.Context, client kubernetes.Interface, pod *v1.Pod, want *v1.ServiceAccountTokenProjection, inUse *token, now time.Time) (token, error) {
 	if inUse != nil && !inUse.due(now) {
 		return *inUse, nil

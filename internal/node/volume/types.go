@@ -16,11 +16,11 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// volumeType is all that the manager must know of a type of volume. To add a type, implement it in a file of its own and name it
-// in podVolumeType (volumes that pods define) or persistentVolumeType (PersistentVolumes): that is all.
+// volumeType is the interface between the manager and a type of volume. To add a type, implement it in a new file and
+// list it in podVolumeType (inline volumes) or persistentVolumeType (PersistentVolumes).
 type volumeType interface {
-	// plugin names the folder of such volumes in a pod's volumes folder, as upstream's kubelet does: backup and audit programs
-	// look there.
+	// plugin names the directory of such volumes in a pod's volumes directory, as upstream's kubelet does: backup and
+	// audit tools look there.
 	plugin() string
 	// setUp makes the volume v ready. It is called until it succeeds, and again after a restart of the agent: what is there must
 	// stay as it is. Types with contents from the API (see contentVolume) are also set up again when those change.
@@ -33,31 +33,33 @@ type volumeType interface {
 type podVolume struct {
 	kind volumeType
 	pod  *v1.Pod
-	// name of the volume's folder in the pod's: the PersistentVolume's name, or the volume's name in the pod.
+	// name is the name of the volume's directory: the PersistentVolume's name, or the volume's name in the pod.
 	name string
-	// dir is that folder. Types whose contents lie elsewhere leave it empty: it shows that the pod has the volume.
+	// dir is the volume's directory. Types whose contents are elsewhere leave the directory empty, as a marker that the
+	// pod uses the volume.
 	dir string
 	// persistent is what the pod's claim is bound to; nil for volumes that the pod defines itself.
 	persistent *v1.PersistentVolume
 	readOnly   bool
-	// shared says that another pod on this node had the PersistentVolume when this one got it.
+	// shared is true if another pod on this node was using the PersistentVolume when this pod got it.
 	shared bool
-	// ready says that setUp has succeeded since the agent started.
+	// ready is true if setUp has succeeded since the agent started.
 	ready bool
 	growth
 }
 
-// growth is the state of a volume that may be enlarged while a pod uses it.
+// growth is the state of a volume that may be expanded while a pod uses it.
 type growth struct {
-	// expanding is true while the volume is being enlarged, which may take long.
+	// expanding is true while the volume is being expanded, which may take long.
 	expanding atomic.Bool
-	// refused is when that last failed, in Unix seconds.
+	// refused is the time of the last failed expansion, in Unix seconds.
 	refused atomic.Int64
 }
 
-// expandable is a volumeType whose volumes may be enlarged while pods use them.
+// expandable is a volumeType whose volumes may be expanded while pods use them.
 type expandable interface {
-	// expander returns the function that enlarges the volume if its PersistentVolume has become larger; nil if it never will.
+	// expander returns the function that expands the volume if its PersistentVolume has become larger; nil if it never
+	// will.
 	expander(m *Manager, v *podVolume) func(context.Context) error
 }
 
@@ -86,7 +88,8 @@ func podVolumeType(vol *v1.Volume) (kind volumeType, readOnly bool, err error) {
 	return nil, false, fmt.Errorf("volumes of type %s are not supported on this node", sourceField(vol.VolumeSource))
 }
 
-// persistentVolumeType returns the type of a PersistentVolume. storage is the folder of the volumes of the built-in storage class.
+// persistentVolumeType returns the type of a PersistentVolume. storage is the directory of the volumes of the built-in
+// storage class.
 func persistentVolumeType(volume *v1.PersistentVolume, storage string) (kind volumeType, readOnly bool, err error) {
 	switch s := &volume.Spec.PersistentVolumeSource; {
 	case s.HostPath != nil:
@@ -113,7 +116,7 @@ func sourceField(source any) string {
 	return "(none)"
 }
 
-// newPodVolume finds out what stands behind one of the pod's volumes.
+// newPodVolume resolves the source of one of the pod's volumes.
 func (m *Manager) newPodVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume) (*podVolume, error) {
 	v := &podVolume{pod: pod, name: vol.Name}
 	var err error
@@ -136,8 +139,9 @@ func (v *podVolume) block() bool {
 	return v.persistent != nil && v.persistent.Spec.VolumeMode != nil && *v.persistent.Spec.VolumeMode == v1.PersistentVolumeBlock
 }
 
-// Plugin names the type of one of the pod's volumes as upstream's metrics do: kubernetes.io/empty-dir, or kubernetes.io/csi:DRIVER.
-// ready reports whether Setup has made it. Before that, the type of a claim's volume is "N/A".
+// Plugin names the type of one of the pod's volumes as upstream's metrics do: kubernetes.io/empty-dir, or
+// kubernetes.io/csi:DRIVER. ready reports whether Setup has created it. Before that, the type of a claim's volume is
+// "N/A".
 func (m *Manager) Plugin(pod *v1.Pod, volume string) (name string, ready bool) {
 	if v := m.volumeOf(pod.UID, volume); v != nil {
 		return pluginName(v.kind, v.persistent), true

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// defaultAppArmorProfile is the name of the profile that RuntimeDefault means. It never changes:
-	// administrators find it in /proc/PID/attr/current, and running containers hold on to it.
+	// defaultAppArmorProfile is the name of the profile that RuntimeDefault means. It never changes: administrators
+	// find it in /proc/PID/attr/current, and running containers refer to it.
 	defaultAppArmorProfile = "proa-default"
-	// appArmorProfiles lists the loaded profiles, one a line: "name (enforce)".
+	// appArmorProfiles lists the loaded profiles, one per line: "name (enforce)".
 	appArmorProfiles = "/sys/kernel/security/apparmor/profiles"
-	// appArmorParser is where all distributions have the program that compiles and loads profiles.
+	// appArmorParser is where all distributions have the binary that compiles and loads profiles.
 	appArmorParser = "/sbin/apparmor_parser"
 )
 

@@ -5,13 +5,13 @@ import (
 	"log/slog"
 )
 
-// Config of a Service.
+// Config configures a Service.
 type Config struct {
 	Keeper  Keeper
 	Images  Images
 	Network Network
-	// StateDir is R/cri: the records of sandboxes and containers, and the files that pods have mounted below /etc. It may
-	// be lost at a reboot, which also ends the processes.
+	// StateDir is R/cri: the records of sandboxes and containers, and the files that pods have mounted below /etc. It
+	// may be lost at a reboot, which also kills the processes.
 	StateDir string
 	// ContainersDir is R/containers, which holds only mount points.
 	ContainersDir string

@@ -81,7 +81,7 @@ type containerCreation struct {
 
 func (m *containerCreation) create(ctx context.Context) (*container, error) {
 	s := m.s
-	runtime, err := s.ociRuntime(m.sandbox.record.Handler) // the settings may have changed since the sandbox was made
+	runtime, err := s.ociRuntime(m.sandbox.record.Handler) // the settings may have changed since the sandbox was created
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,8 @@ func (m *containerCreation) create(ctx context.Context) (*container, error) {
 	return newContainer(m.sandbox, record, st), nil
 }
 
-// rollBack removes what create has made. What can't be removed now, as while the keeper is down, is removed with the sandbox.
+// rollBack undoes create. Anything that cannot be removed now, for example while the keeper is down, is removed with
+// the sandbox.
 func (m *containerCreation) rollBack(ctx context.Context) {
 	cleanup, cancel := cleanupContext(ctx)
 	defer cancel()
@@ -244,8 +245,8 @@ func (m *containerCreation) source(ctx context.Context, n int, mount *runtimeapi
 	return source, nil
 }
 
-// imageVolumes makes a folder for each volume that the image declares, with what the image has there, unless something
-// else is mounted at its path.
+// imageVolumes creates a directory for each volume that the image declares and copies the image's files into it, unless
+// something else is mounted at that path.
 func (m *containerCreation) imageVolumes(_ context.Context, in *spec.Input) error {
 	in.Volumes = map[string]string{}
 	for n, at := range slices.Sorted(maps.Keys(in.Image.Volumes)) {
@@ -265,7 +266,7 @@ func (m *containerCreation) imageVolumes(_ context.Context, in *spec.Input) erro
 	return nil
 }
 
-// fillVolume copies what the image has at path, with its owners. Where it has nothing, the container's root user owns
+// fillVolume copies the image's files at path, preserving ownership. If there are none, the container's root user owns
 // the volume.
 func (m *containerCreation) fillVolume(dir string, in *spec.Input, path string) error {
 	source, err := securejoin.SecureJoin(in.Rootfs, path)

@@ -27,9 +27,9 @@ func (s *Service) snapshot(c *container) (st keeper.ContainerStatus, sandboxRead
 	return c.status, c.sandbox.ready() && !c.sandbox.closing
 }
 
-// StartContainer runs the container's command. If that fails, the container has exited with code 128 and the error as its
-// message. A container that was lost before its start, because the keeper ended while it made it, is removed, so that the
-// caller makes another one.
+// StartContainer runs the container's command. If that fails, the container has exited with code 128 and the error as
+// its message. A container that was lost before its start, because the keeper exited while creating it, is removed, so
+// that the caller creates another one.
 func (s *Service) StartContainer(ctx context.Context, req *runtimeapi.StartContainerRequest) (*runtimeapi.StartContainerResponse, error) {
 	c := s.container(req.ContainerId)
 	if c == nil {
@@ -45,7 +45,7 @@ func (s *Service) StartContainer(ctx context.Context, req *runtimeapi.StartConta
 	return &runtimeapi.StartContainerResponse{}, nil
 }
 
-// errLost is the error for a container that the keeper does not have any more and that never ran.
+// errLost is the error for a container that the keeper does not have anymore and that never ran.
 var errLost = errors.New("the container was lost before its start")
 
 func (s *Service) startContainer(ctx context.Context, c *container) error {

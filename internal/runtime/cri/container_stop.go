@@ -41,7 +41,7 @@ func (s *Service) StopContainer(ctx context.Context, req *runtimeapi.StopContain
 	return &runtimeapi.StopContainerResponse{}, nil
 }
 
-// killTimeout is how long the kernel may take to end a killed process, which may wait for a disk.
+// killTimeout is how long the kernel may take to terminate a killed process, which may be blocked on disk I/O.
 const killTimeout = 2 * time.Minute
 
 // signalAndWait reports whether the container has exited within the time.

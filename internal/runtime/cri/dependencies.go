@@ -13,8 +13,8 @@ import (
 // a call may be repeated with the same sandbox ID.
 type Network interface {
 	// Attach connects the namespace to the pod network, sets up the host ports and returns the pod's addresses, the
-	// primary one first. For an attached sandbox it returns the same addresses again. What it has made before an error
-	// is removed by Detach.
+	// primary one first. For an attached sandbox it returns the same addresses again. What it has created before an
+	// error is removed by Detach.
 	Attach(ctx context.Context, req AttachRequest) ([]netip.Addr, error)
 	// Detach releases addresses and host ports. The sandbox may not be attached, and the namespace may not exist any
 	// more.
@@ -47,13 +47,14 @@ type Images interface {
 	// Resolve finds a local image by ID, digest reference or name. errdefs.IsNotFound holds for the error if there is
 	// none.
 	Resolve(ctx context.Context, ref string) (Image, error)
-	// Prepare makes a writable snapshot named key on top of the image (by Image.ID) and returns its mounts. If the key
-	// exists, it returns that snapshot's. The mappings in opts shift the files' owners for a pod in a user namespace.
+	// Prepare creates a writable snapshot named key on top of the image (by Image.ID) and returns its mounts. If the
+	// key exists, it returns that snapshot's. The mappings in opts shift the files' owners for a pod in a user
+	// namespace.
 	Prepare(ctx context.Context, key, imageID string, opts SnapshotOptions) ([]mount.Mount, error)
 	// View is like Prepare for a read-only snapshot, for image volumes.
 	View(ctx context.Context, key, imageID string, opts SnapshotOptions) ([]mount.Mount, error)
-	// MakeVolume makes an empty folder that is removed with the writable snapshot key, and returns its path. It is on the
-	// host's own file system, not on an overlay.
+	// MakeVolume creates an empty directory that is removed with the writable snapshot key, and returns its path. It is
+	// on the host's own file system, not on an overlay.
 	MakeVolume(key, name string) (string, error)
 	// Remove deletes the snapshot if it exists. The caller has unmounted it.
 	Remove(ctx context.Context, key string) error

@@ -1,6 +1,6 @@
-// Package cri is the container runtime behind the CRI v1: sandboxes, containers,
-// streams, statistics and events. The node agent calls the methods of [Service]
-// in the same process; others, like crictl, connect to its socket ([Service.Serve]).
+// Package cri is the container runtime behind the CRI v1: sandboxes, containers, streams, statistics and events. The
+// node agent calls the methods of [Service] in the same process; others, like crictl, connect to its socket
+// ([Service.Serve]).
 //
 //	CRI request ─▶ Service ─▶ spec.Build (pure) ─▶ Keeper   processes and namespaces
 //	                  │ ▲                     ├──▶ Images   root file systems
@@ -8,29 +8,25 @@
 //	                  ▼                       └──▶ Network  addresses
 //	            records in R/cri
 //
-// The keeper is the parent of all processes and owns their state. This package
-// owns what the keeper does not need: the CRI config of each sandbox and container,
-// the addresses, and the names of snapshots. There is one small record for each of
-// them below StateDir. A record is written before anything else is made and removed
-// after everything else is gone, so that a crash at any point leaves nothing that is
-// not found:
+// The keeper is the parent of all processes and owns their state. This package owns what the keeper does not need: the
+// CRI config of each sandbox and container, the addresses, and the names of snapshots. There is one small record for
+// each of them below StateDir. A record is written before anything else is created and removed after everything else is
+// gone, so that a crash at any point leaves nothing that is not found:
 //
 //	RunPodSandbox     record ─▶ keeper ─▶ network ─▶ record (complete)
 //	CreateContainer   snapshot ─▶ mount ─▶ record ─▶ keeper
 //	RemoveContainer   keeper ─▶ unmount ─▶ snapshot ─▶ record
 //	RemovePodSandbox  keeper (stop) ─▶ network ─▶ containers ─▶ keeper ─▶ record
 //
-// At the start reconcile compares the records with the keeper, the image store and
-// the mount points, and decides what is adopted and what is cleaned up (recovery.go).
-// From then on the keeper's events update the statuses (keeper_events.go). A status
-// only moves forward (created → running → exited), so it does not matter whether the
-// answer of a call or its event arrives first. Subscribers get an event for each
-// step, with the statuses of the whole pod.
+// At the start reconcile compares the records with the keeper, the image store and the mount points, and decides what
+// is adopted and what is cleaned up (recovery.go). From then on the keeper's events update the statuses
+// (keeper_events.go). A status only moves forward (created → running → exited), so it does not matter whether the
+// answer of a call or its event arrives first. Subscribers get an event for each step, with the statuses of the whole
+// pod.
 //
-// Locking. Service.mu guards the maps and the values in them, and is never held
-// during slow work. sandbox.op and container.op allow one start, update or removal
-// at a time; they are locked before Service.mu. The containers of a pod are created
-// and started in parallel.
+// Locking. Service.mu guards the maps and the values in them, and is never held during slow work. sandbox.op and
+// container.op allow one start, update or removal at a time; they are locked before Service.mu. The containers of a pod
+// are created and started in parallel.
 //
-// Answers share their parts with the state in memory: callers must not change them.
+// Responses share their parts with the state in memory: callers must not change them.
 package cri

@@ -10,8 +10,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// eventBacklog is how many events a subscriber may lag behind. Its subscription is ended then; it subscribes and lists
-// again.
+// eventBacklog is how many events a subscriber may fall behind before it is dropped and must resubscribe and relist.
 const eventBacklog = 4096
 
 // broadcaster sends events to subscribers, in the order of publish.
@@ -61,7 +60,7 @@ func (b *broadcaster) publish(e *runtimeapi.ContainerEventResponse) {
 	}
 }
 
-// idle reports whether there are no subscribers, so that no event has to be made.
+// idle reports whether there are no subscribers, so that no event has to be created.
 func (b *broadcaster) idle() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -77,9 +76,9 @@ func (b *broadcaster) close() {
 	}
 }
 
-// Subscribe is GetContainerEvents for callers in this process. The channel is closed when ctx ends, the service is
-// closed, or the reader lags too far behind; then subscribe again and list. Events are shared: callers must not change
-// them.
+// Subscribe is GetContainerEvents for callers in this process. The channel is closed when ctx is done, the service is
+// closed, or the reader falls too far behind; the caller must then resubscribe and relist. Events are shared: callers
+// must not change them.
 func (s *Service) Subscribe(ctx context.Context) <-chan *runtimeapi.ContainerEventResponse {
 	ch := s.events.subscribe()
 	context.AfterFunc(ctx, func() { s.events.unsubscribe(ch) })

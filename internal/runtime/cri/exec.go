@@ -31,7 +31,7 @@ const (
 	outputTimeout = 500 * time.Millisecond
 )
 
-// running returns a running container; the error says that it does not exist or run.
+// running returns a running container, or an error if it does not exist or is not running.
 func (s *Service) running(id string) (*container, error) {
 	c := s.container(id)
 	if c == nil {
@@ -78,7 +78,7 @@ func (s *Service) ExecSync(ctx context.Context, req *runtimeapi.ExecSyncRequest)
 	return &runtimeapi.ExecSyncResponse{Stdout: stdout.Bytes(), Stderr: stderr.Bytes(), ExitCode: int32(code)}, nil
 }
 
-// limitedWriter writes the first bytes and discards the rest, so that the command can go on.
+// limitedWriter writes the first bytes and discards the rest, so that the command can keep running.
 type limitedWriter struct {
 	w    io.Writer
 	left int
@@ -164,8 +164,7 @@ func (w *execPipes) stdin(in io.Reader) (*os.File, error) {
 	}
 	w.processEnds, w.ourEnds = append(w.processEnds, r), append(w.ourEnds, wr)
 	w.feed = append(w.feed, func() {
-		// Ends when the client's stream does, which may be after the command's
-		// end: nobody waits for it.
+		// The copy stops when the client's stream closes, possibly after the command exits, so nothing waits for it.
 		_, _ = idlecopy.Copy(wr, in)
 		wr.Close()
 	})
@@ -246,7 +245,7 @@ func (o *output) copy() {
 		n, err := o.from.Read(buffer.Next())
 		if n > 0 {
 			if _, werr := o.to.Write(buffer.Next()[:n]); werr != nil {
-				// The client went; the command must not block on a full pipe.
+				// The client disconnected; the command must not block on a full pipe.
 				_, _ = idlecopy.Copy(io.Discard, o.from)
 				return
 			}

@@ -115,7 +115,7 @@ func (m *memoryImages) Keys(context.Context) ([]string, error) {
 }
 
 // shell is as much of a shell as the conformance tests speak: echo (to standard
-// error with >&2), exit, sleep, trap, and anything with "while" runs for ever.
+// error with >&2), exit, sleep, trap, and anything with "while" runs forever.
 func shell(ctx context.Context, p fake.Process) int {
 	script := p.Args[len(p.Args)-1]
 	traps := map[string]string{}

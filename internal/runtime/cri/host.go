@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/cri/spec"
 )
 
-// probeHost detects the features of this machine.
+// probeHost detects the features of this host.
 func probeHost() (spec.Host, error) {
 	var h spec.Host
 	var fsinfo unix.Statfs_t
@@ -37,7 +37,7 @@ func probeHost() (spec.Host, error) {
 		return h, err
 	}
 	h.Seccomp = exists("/proc/sys/kernel/seccomp")
-	nested := userns.RunningInUserNS() // where capabilities don't count for what all users of the machine share
+	nested := userns.RunningInUserNS() // in a user namespace, capabilities do not apply to host-wide resources
 	if h.AppArmor = apparmor.HostSupports() && !nested; h.AppArmor {
 		h.DefaultAppArmorProfile = defaultAppArmorProfile
 	}
@@ -71,7 +71,7 @@ func readString(path string) string {
 // hostDevices returns the devices below /dev that a privileged container gets.
 func hostDevices() ([]specs.LinuxDevice, error) { return devicesAt("/dev") }
 
-// devicesAt returns the device at a path, or all devices below a folder.
+// devicesAt returns the device at a path, or all devices below a directory.
 func devicesAt(path string) ([]specs.LinuxDevice, error) {
 	resolved, err := filepath.EvalSymlinks(path)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// followKeeper updates the statuses in memory from the keeper's events, until ctx ends. When the stream ends, because
-// the keeper was restarted or this reader was too slow, it subscribes again and reads all statuses.
+// followKeeper updates the statuses in memory from the keeper's events, until ctx is done. When the stream ends,
+// because the keeper was restarted or this reader was too slow, it subscribes again and reads all statuses.
 func (s *Service) followKeeper(ctx context.Context, changes <-chan keeper.Event) {
 	for {
 		for e := range changes {
@@ -59,7 +59,7 @@ func (s *Service) handleEvent(ctx context.Context, e keeper.Event) {
 	}
 }
 
-// resync reads all statuses. What the keeper does not have any more has ended.
+// resync reads all statuses. Anything that the keeper no longer knows has exited.
 func (s *Service) resync(ctx context.Context) error {
 	gone := s.knownIDs() // before listing: the lists may miss what is created later
 	sandboxes, err := s.cfg.Keeper.Sandboxes(ctx)
@@ -89,8 +89,8 @@ func (s *Service) resync(ctx context.Context) error {
 	return nil
 }
 
-// containerLost handles a container that the keeper does not have any more. One that was never started is removed, so that
-// the caller makes another one: the keeper ended while it prepared it.
+// containerLost handles a container that the keeper no longer knows. One that was never started is removed, so that the
+// caller creates a new one: the keeper exited while it prepared it.
 func (s *Service) containerLost(ctx context.Context, c *container) {
 	switch st, _ := s.snapshot(c); st.State {
 	case keeper.Created:
@@ -118,7 +118,7 @@ func (s *Service) knownIDs() map[string]bool {
 	return ids
 }
 
-// updateContainerStatus takes over a status, from the answer of a call or after an event. Subscribers get an event for
+// updateContainerStatus applies a status, from the response of a call or after an event. Subscribers get an event for
 // every state that the container has gone through since.
 func (s *Service) updateContainerStatus(st keeper.ContainerStatus) {
 	s.mu.Lock()

@@ -30,7 +30,7 @@ type sample struct {
 	labels []string
 }
 
-// reading has the figures of one container or pod from which the samples are taken.
+// reading has the metrics of one container or pod from which the samples are taken.
 type reading struct {
 	stats     keeper.Stats
 	details   cgroup.Details

@@ -15,7 +15,7 @@ const (
 	gauge   = runtimeapi.MetricType_GAUGE
 )
 
-// one returns a metric without labels of its own.
+// one returns a metric without additional labels.
 func one(kind runtimeapi.MetricType, name, help string, of func(*reading) uint64) metric {
 	return metric{name: name, help: help, kind: kind, read: func(r *reading) []sample { return []sample{{value: of(r)}} }}
 }
@@ -106,8 +106,8 @@ func perPageSize(name, help string, of func(cgroup.HugeUsage) uint64) metric {
 	}}
 }
 
-// pressureMetric is how long tasks stood still; there is none without the
-// kernel's accounting of it.
+// pressureMetric returns a metric of how long tasks were stalled (PSI). It has no samples if the kernel does not
+// account for PSI.
 func pressureMetric(name, who, what string, of func(*reading) *keeper.Pressure) metric {
 	return metric{name: name, help: "Time that " + who + " tasks waited for " + what + ".", kind: counter, read: func(r *reading) []sample {
 		p := of(r)
@@ -122,7 +122,7 @@ func pressureMetric(name, who, what string, of func(*reading) *keeper.Pressure) 
 	}}
 }
 
-// podMetrics are the figures that the containers of a pod share: its links'.
+// podMetrics returns the metrics that a pod's containers share: those of its network interfaces.
 func podMetrics() []metric {
 	perLink := func(name, help string, of func(link) uint64) metric {
 		return metric{name: name, help: help, kind: counter, labels: []string{"interface"}, read: func(r *reading) (out []sample) {

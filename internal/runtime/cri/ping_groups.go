@@ -8,8 +8,8 @@ import (
 	"os"
 )
 
-// pingGroups returns the value of the sysctl net.ipv4.ping_group_range that has all groups of this
-// user namespace. The kernel refuses one with others.
+// pingGroups returns the net.ipv4.ping_group_range value that covers all groups of this user namespace. The kernel
+// rejects a range with unmapped groups.
 func pingGroups() string {
 	file, err := os.Open("/proc/self/gid_map")
 	if err != nil {

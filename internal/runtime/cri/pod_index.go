@@ -6,10 +6,11 @@ import (
 	"slices"
 )
 
-// labelPodUID is the label by which a node agent lists the sandboxes and containers of one pod, after each change of it.
+// labelPodUID is the label by which a node agent lists one pod's sandboxes and containers after each change to the pod.
 const labelPodUID = "io.kubernetes.pod.uid"
 
-// podIndex has sandboxes or containers by the value of labelPodUID, so that such a list takes no longer among many pods.
+// podIndex indexes sandboxes or containers by labelPodUID, so that listing one pod's items does not slow down with the
+// number of pods.
 type podIndex[T comparable] map[string][]T
 
 func (x podIndex[T]) add(labels map[string]string, item T) {
@@ -32,13 +33,13 @@ func (x podIndex[T]) candidates(selector map[string]string, all map[string]T) it
 	return maps.Values(all)
 }
 
-// addSandbox makes a sandbox known. The caller holds Service.mu.
+// addSandbox registers a sandbox. The caller holds Service.mu.
 func (s *Service) addSandbox(sb *sandbox) {
 	s.sandboxes[sb.id] = sb
 	s.sandboxesOfPods.add(sb.config().GetLabels(), sb)
 }
 
-// addContainer makes a container known. The caller holds Service.mu.
+// addContainer registers a container. The caller holds Service.mu.
 func (s *Service) addContainer(c *container) {
 	s.containers[c.id], c.sandbox.containers[c.id] = c, c
 	s.containersOfPods.add(c.record.Config.GetLabels(), c)

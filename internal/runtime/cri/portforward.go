@@ -49,7 +49,7 @@ func (st streams) PortForward(ctx context.Context, sandboxID string, port int32,
 	return relay(conn.(*net.TCPConn), stream)
 }
 
-// relay copies data in both directions. When the client closes its side, the server may still answer; when the server
+// relay copies data in both directions. When the client closes its side, the server may still respond; when the server
 // closes the connection, relay returns.
 func relay(conn *net.TCPConn, stream io.ReadWriteCloser) error {
 	var once sync.Once
@@ -58,8 +58,8 @@ func relay(conn *net.TCPConn, stream io.ReadWriteCloser) error {
 		once.Do(func() { _ = conn.CloseWrite() })
 	}()
 	_, err := idlecopy.Copy(stream, conn)
-	// A server may reset the connection, which is no failure of the forwarding: kubectl port-forward would end all of its
-	// connections.
+	// A server may reset the connection, which is not a failure of the forwarding: kubectl port-forward would close all
+	// of its connections.
 	if errors.Is(err, net.ErrClosed) || errors.Is(err, unix.ECONNRESET) {
 		return nil
 	}
@@ -75,8 +75,8 @@ func dialInside(ctx context.Context, netns string, port int32) (net.Conn, error)
 	err := inNetNS(netns, func() error {
 		var d net.Dialer
 		var err4, err6 error
-		// One literal address after the other: with several the dialer would make the sockets on other threads, which are
-		// not in the namespace.
+		// Dial one literal address at a time: with several, the dialer would create sockets on other threads, outside
+		// the namespace.
 		if conn, err4 = d.DialContext(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(int(port)))); err4 == nil {
 			return nil
 		}

@@ -66,7 +66,7 @@ func (s storeImages) Usage(ctx context.Context, key string) (Usage, error) {
 
 func (s storeImages) Keys(ctx context.Context) ([]string, error) { return s.RootFSKeys(ctx) }
 
-// runDir is a short-named folder on the tmpfs where the product has its own.
+// runDir is a short-named directory on the tmpfs where the product has its own.
 func runDir(t testing.TB) string {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -290,7 +290,7 @@ func TestKeeperIsReplaced(t *testing.T) {
 	}
 }
 
-// TestImageVolumes checks that a folder that the image declares as a volume has the image's files and owner, is no
+// TestImageVolumes checks that a directory that the image declares as a volume has the image's files and owner, is no
 // overlay, so that a container can keep images of its own there, and can be written under a read-only root.
 func TestImageVolumes(t *testing.T) {
 	f := newRealFixture(t)

@@ -24,7 +24,7 @@ type leftState struct {
 	snapshots, dirs  []string
 }
 
-// plan says what is adopted and what is removed. Its lists are sorted.
+// plan lists what to adopt and what to remove. Its lists are sorted.
 type plan struct {
 	adoptSandboxes, adoptContainers []string
 	// dropSandboxes and dropContainers are incomplete: their creation or removal was interrupted.
@@ -123,8 +123,8 @@ func (s *Service) readLeftState(ctx context.Context) (leftState, error) {
 	return p, nil
 }
 
-// restore adopts and removes what reconcile says. Removals that fail are logged and tried again at the next start; they must
-// not keep the node from starting.
+// restore adopts and removes what reconcile decides. Removals that fail are logged and retried at the next start; they
+// must not keep the node from starting.
 func (s *Service) restore(ctx context.Context) error {
 	p, err := s.readLeftState(ctx)
 	if err != nil {
@@ -143,7 +143,7 @@ func (s *Service) restore(ctx context.Context) error {
 		c := newContainer(sb, *r, p.keeperContainers[id])
 		s.addContainer(c)
 		s.names[containerName(sb.id, r.Config.Metadata)] = id
-		// Earlier versions let every user pass.
+		// Earlier versions made the directory traversable by every user.
 		if err := s.restrictContainerDir(id, sb); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.cfg.Log.Error("Failed to restrict access to a container's root file system", "container", id, "err", err)
 		}

@@ -19,14 +19,13 @@ import (
 	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
-// containerDir returns the folder with a container's mount points: rootfs, and volume-<n> for each image volume.
+// containerDir returns the directory with a container's mount points: rootfs, and volume-<n> for each image volume.
 func (s *Service) containerDir(id string) string { return filepath.Join(s.cfg.ContainersDir, id) }
 func (s *Service) rootfs(id string) string       { return filepath.Join(s.containerDir(id), "rootfs") }
 
-// restrictContainerDir keeps the host's users out of a container's directory. They can read its path in
-// the mount table, and the set-user-ID files and devices of a container work on the host. In a pod with
-// a user namespace, the runtime reaches the mount points as that namespace's root, which may pass by
-// its group.
+// restrictContainerDir keeps the host's users out of a container's directory. They can read its path in the mount
+// table, and the set-user-ID files and devices of a container work on the host. In a pod with a user namespace, the
+// runtime reaches the mount points as that namespace's root, which can traverse the directory through its group.
 func (s *Service) restrictContainerDir(id string, sb *sandbox) error {
 	dir := s.containerDir(id)
 	gid := hostRoot(spec.IDMappings(namespaceOptions(sb.config()).GetUsernsOptions().GetGids()))
@@ -39,7 +38,7 @@ func (s *Service) restrictContainerDir(id string, sb *sandbox) error {
 	return os.Chmod(dir, 0o710)
 }
 
-// mountRootfs makes the container's writable layer and mounts it on top of the image.
+// mountRootfs creates the container's writable layer and mounts it on top of the image.
 func (m *containerCreation) mountRootfs(ctx context.Context, imageID string) (string, error) {
 	mounts, err := m.s.cfg.Images.Prepare(ctx, m.id, imageID, m.snapshotOptions())
 	if err != nil {
@@ -55,8 +54,8 @@ func (m *containerCreation) mountRootfs(ctx context.Context, imageID string) (st
 	return at, mountAt(mounts, at, m.labels.Mount)
 }
 
-// mountVolume mounts an image read-only beside the root file system, as the n-th mount of the container. It returns the key
-// of the snapshot and the folder that the container gets, and sets the image's ID in volume.
+// mountVolume mounts an image read-only alongside the root file system, as the n-th mount of the container. It returns
+// the key of the snapshot and the directory that the container gets, and sets the image's ID in volume.
 func (m *containerCreation) mountVolume(ctx context.Context, n int, volume *runtimeapi.Mount) (key, dir string, err error) {
 	ref := volume.Image.GetImage()
 	img, err := m.s.cfg.Images.Resolve(ctx, ref)
@@ -84,8 +83,8 @@ func (m *containerCreation) mountVolume(ctx context.Context, n int, volume *runt
 	return key, dir, nil
 }
 
-// mountAt mounts what an image store has prepared. With an SELinux label all files show that one,
-// whatever the image's files are labelled; a bind mount, which can't do that, ignores it.
+// mountAt mounts what an image store has prepared. With an SELinux label all files appear with that label, regardless
+// of their own; a bind mount, which can't do that, ignores it.
 func mountAt(mounts []mount.Mount, at, seLinuxLabel string) error {
 	if seLinuxLabel != "" {
 		for i := range mounts {
@@ -101,8 +100,8 @@ func mountAt(mounts []mount.Mount, at, seLinuxLabel string) error {
 	return nil
 }
 
-// unmountAll unmounts and removes the mount points of a container. It never removes folders recursively: that would delete
-// the files of an image if one were still mounted.
+// unmountAll unmounts and removes the mount points of a container. It never removes directories recursively: that would
+// delete the files of an image if one were still mounted.
 func (s *Service) unmountAll(id string) error {
 	dir := s.containerDir(id)
 	entries, err := os.ReadDir(dir)

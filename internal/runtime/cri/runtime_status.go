@@ -20,7 +20,7 @@ func (s *Service) Version(context.Context, *runtimeapi.VersionRequest) (*runtime
 	}, nil
 }
 
-// Status reports whether pods can run: the keeper must answer and the network be ready.
+// Status reports whether pods can run: the keeper must respond and the network be ready.
 func (s *Service) Status(ctx context.Context, req *runtimeapi.StatusRequest) (*runtimeapi.StatusResponse, error) {
 	version, keeperErr := s.cfg.Keeper.Version(ctx)
 	resp := &runtimeapi.StatusResponse{
@@ -62,7 +62,8 @@ func (s *Service) ociRuntime(handler string) ([]string, error) {
 	return command, nil
 }
 
-// handlers lists the built-in runtime and the configured ones. Of those only is known what all OCI runtimes can do.
+// handlers lists the built-in and configured runtimes. For configured ones it reports only the features common to all
+// OCI runtimes.
 func (s *Service) handlers() []*runtimeapi.RuntimeHandler {
 	all := []*runtimeapi.RuntimeHandler{{Name: "", Features: handlerFeatures()}}
 	if _, configured := s.cfg.Handlers[defaultHandler]; !configured {

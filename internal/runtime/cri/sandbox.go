@@ -11,18 +11,18 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// sandbox is the state of a sandbox in memory. Service.mu guards the fields unless they say otherwise.
+// sandbox is the state of a sandbox in memory. Service.mu guards the fields unless noted otherwise.
 type sandbox struct {
 	id     string
 	op     sync.Mutex // held by a stop or removal; locked before Service.mu
 	record sandboxRecord
 	status keeper.SandboxStatus
-	// closing is set when no container may be created any more. creating counts the creations under way, for which a
+	// closing is set when no container may be created anymore. creating counts the creations in progress, for which a
 	// removal waits.
 	closing    bool
 	creating   sync.WaitGroup
 	containers map[string]*container
-	abandoned  []*containerCreation // that failed and could not be rolled back
+	abandoned  []*containerCreation // creations that failed and could not be rolled back
 }
 
 func (s *sandbox) config() *runtimeapi.PodSandboxConfig { return s.record.Config }
@@ -39,7 +39,7 @@ func hostNetwork(c *runtimeapi.PodSandboxConfig) bool {
 	return namespaceOptions(c).GetNetwork() == runtimeapi.NamespaceMode_NODE
 }
 
-// container is the state of a container in memory. Service.mu guards the fields unless they say otherwise.
+// container is the state of a container in memory. Service.mu guards the fields unless noted otherwise.
 type container struct {
 	id      string
 	op      sync.Mutex // held by a start, update or removal; locked before Service.mu
@@ -91,8 +91,8 @@ func (s *Service) cgroupParent(c *runtimeapi.PodSandboxConfig) string {
 	return s.cfg.CgroupParent
 }
 
-// lookup finds a value by its ID or by a unique beginning of it, as users of crictl write it. It returns nil if there is none
-// or more than one.
+// lookup finds a value by its ID or by a unique prefix, as crictl users type it. It returns nil if there is none or
+// more than one.
 func lookup[T any](m map[string]*T, id string) *T {
 	if v := m[id]; v != nil || id == "" || len(id) == idLength {
 		return v

@@ -21,16 +21,16 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// cleanupTimeout bounds the removal of what a failed call has made.
+// cleanupTimeout bounds the removal of what a failed call has created.
 const cleanupTimeout = 30 * time.Second
 
-// cleanupContext returns a context for the removal of what a failed call has made. It outlives the caller's context.
+// cleanupContext returns a context for the removal of what a failed call has created. It outlives the caller's context.
 func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 }
 
-// RunPodSandbox makes a sandbox and attaches it to the network. Its record is written before anything else is made, so
-// that nothing of it is lost in a crash.
+// RunPodSandbox creates a sandbox and attaches it to the network. Its record is written before anything else is
+// created, so that nothing of it is lost in a crash.
 func (s *Service) RunPodSandbox(ctx context.Context, req *runtimeapi.RunPodSandboxRequest) (*runtimeapi.RunPodSandboxResponse, error) {
 	if err := checkSandbox(req); err != nil {
 		return nil, err
@@ -151,8 +151,8 @@ func (s *Service) keeperSandbox(sb *sandbox) keeper.Sandbox {
 	return out
 }
 
-// defaultSysctls let users other than root listen on all ports and send pings. Docker and containerd 2 set the same: in a
-// network namespace of its own a pod takes no port from anybody.
+// defaultSysctls let users other than root listen on all ports and send pings. Docker and containerd 2 set the same: a
+// pod with its own network namespace cannot conflict with other users of a port.
 var defaultSysctls = sync.OnceValue(func() map[string]string {
 	return map[string]string{
 		"net.ipv4.ip_unprivileged_port_start": "0",
@@ -189,7 +189,7 @@ func attachRequest(sb *sandbox) AttachRequest {
 	return req
 }
 
-// dropSandbox removes what makeSandbox has made, also after an error in the middle of it.
+// dropSandbox removes what makeSandbox has created, also after an error in the middle of it.
 func (s *Service) dropSandbox(ctx context.Context, sb *sandbox) error {
 	if err := s.cfg.Keeper.StopSandbox(ctx, sb.id); err != nil {
 		return err
@@ -235,7 +235,7 @@ func (s *Service) writeEtc(sb *sandbox) error {
 	return nil
 }
 
-// resolvConf returns the content of resolv.conf: what the config says, or the host's file if the config is empty.
+// resolvConf returns the content of resolv.conf: the config's settings, or the host's file if the config is empty.
 func resolvConf(c *runtimeapi.DNSConfig) ([]byte, error) {
 	if len(c.GetServers())+len(c.GetSearches())+len(c.GetOptions()) == 0 {
 		data, err := os.ReadFile("/etc/resolv.conf")

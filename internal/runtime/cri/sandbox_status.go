@@ -86,7 +86,7 @@ func (s *Service) PodSandboxStatus(_ context.Context, req *runtimeapi.PodSandbox
 	return resp, nil
 }
 
-// info returns the additional information of a verbose answer: JSON under one key, as crictl expects it.
+// info returns the additional information of a verbose response: JSON under one key, as crictl expects it.
 func info(v any) map[string]string {
 	data, err := json.Marshal(v)
 	if err != nil {

@@ -118,7 +118,7 @@ func (s *Service) removeSandbox(ctx context.Context, sb *sandbox) error {
 			return err
 		}
 	}
-	for _, m := range sb.abandoned { // no creation is under way in a stopped sandbox
+	for _, m := range sb.abandoned { // no creation is in progress in a stopped sandbox
 		if err := s.dropContainer(ctx, m.id, m.volumes); err != nil {
 			return err
 		}

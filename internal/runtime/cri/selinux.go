@@ -14,10 +14,10 @@ import (
 	"github.com/proa-project/proa/internal/runtime/cri/spec"
 )
 
-// seLinuxLabels returns the labels of a new sandbox, or of a container in the sandbox whose process
-// label is given. What the options leave out is the sandbox's, so that the containers of a pod have
-// one MCS level and may share volumes; a new sandbox gets a level that no other one has. The labels
-// are empty where SELinux is off and where its policy knows no containers (package container-selinux).
+// seLinuxLabels returns the labels of a new sandbox, or of a container in the sandbox whose process label is given.
+// Unset options are inherited from the sandbox, so that the containers of a pod have one MCS level and may share
+// volumes; a new sandbox gets a level that no other one has. The labels are empty where SELinux is off and where its
+// policy knows no containers (package container-selinux).
 func seLinuxLabels(sandbox string, o *runtimeapi.SELinuxOption) (spec.SELinuxLabels, error) {
 	if !selinux.GetEnabled() {
 		return spec.SELinuxLabels{}, nil
@@ -44,8 +44,8 @@ var (
 	labelLevel = regexp.MustCompile(`^(s\d+(:c\d+([.,]c\d+)*)?(-s\d+(:c\d+([.,]c\d+)*)?)?)?$`)
 )
 
-// checkLabelOptions rejects what is not a part of an SELinux context. The API does not validate these
-// fields, and the label becomes a quoted mount option, which a quote in it would end.
+// checkLabelOptions rejects what is not a part of an SELinux context. The API does not validate these fields, and the
+// label becomes a quoted mount option, which an embedded quote would terminate.
 func checkLabelOptions(o *runtimeapi.SELinuxOption) error {
 	if !labelName.MatchString(o.GetUser()+o.GetRole()+o.GetType()) || !labelLevel.MatchString(o.GetLevel()) {
 		return newError(codes.InvalidArgument, "invalid SELinux options: user %q, role %q, type %q, level %q", o.GetUser(), o.GetRole(), o.GetType(), o.GetLevel())
@@ -64,8 +64,8 @@ func labelOptions(o *runtimeapi.SELinuxOption) []string {
 	return options
 }
 
-// relabel gives a file, or a folder and all below it, the mount label of a pod. File systems without
-// labels are left as they are.
+// relabel gives a file, or a directory and all below it, the mount label of a pod. File systems without labels are left
+// as they are.
 func relabel(path, mountLabel string) error {
 	if mountLabel == "" {
 		return nil

@@ -11,11 +11,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
-// maxRequest is the largest request in bytes. Answers are not limited, because that of ExecSync alone may be larger.
+// maxRequest is the largest request in bytes. Responses are not limited, because that of ExecSync alone may be larger.
 const maxRequest = 16 << 20
 
-// Serve serves the CRI on a unix socket that only root may use, until ctx ends; with the image service unless images is
-// nil. It calls ready, which may be nil, when clients can connect.
+// Serve serves the CRI on a unix socket that only root may use, until ctx is done; with the image service unless images
+// is nil. It calls ready, which may be nil, when clients can connect.
 func (s *Service) Serve(ctx context.Context, socket string, images runtimeapi.ImageServiceServer, ready func()) error {
 	ln, err := unixsocket.Listen(socket)
 	if err != nil {

@@ -38,7 +38,7 @@ type Service struct {
 
 var _ runtimeapi.RuntimeServiceServer = (*Service)(nil)
 
-// New adopts the sandboxes and containers of an earlier run, removes incomplete ones and begins to follow the keeper's
+// New adopts the sandboxes and containers of an earlier run, removes incomplete ones and starts following the keeper's
 // events. Close ends the service.
 func New(ctx context.Context, cfg Config) (*Service, error) {
 	if err := cfg.complete(); err != nil {
@@ -97,7 +97,7 @@ func (s *Service) prepareSeccomp(ctx context.Context) {
 	}
 }
 
-// Close ends the service. The containers go on.
+// Close stops the service. The containers keep running.
 func (s *Service) Close() error {
 	s.stop()
 	s.events.close()

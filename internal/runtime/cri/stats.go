@@ -26,7 +26,7 @@ type usageSample struct {
 	nanos uint64 // nanocores over the last window
 }
 
-// rate adds a reading to the sample and returns the usage in nanoseconds of CPU time a second.
+// rate adds a reading to the sample and returns the usage in nanoseconds of CPU time per second.
 func (u *usageSample) rate(at time.Time, cpu uint64) uint64 {
 	elapsed := at.Sub(u.at)
 	if u.at.IsZero() || cpu < u.cpu {

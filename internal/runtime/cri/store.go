@@ -28,7 +28,7 @@ type sandboxRecord struct {
 	IPs      []netip.Addr
 	// SELinuxLabel is the process label, whose MCS level is the pod's own; "" without SELinux.
 	SELinuxLabel string `json:",omitempty"`
-	// Detached is set when the sandbox has no network any more; it is never ready again.
+	// Detached is set when the sandbox has no network anymore; it is never ready again.
 	Detached bool
 }
 
@@ -38,11 +38,11 @@ type containerRecord struct {
 	Config        *runtimeapi.ContainerConfig
 	ImageID       string
 	ImageRef      string
-	StopSignal    string // of the image
+	StopSignal    string // the image's stop signal
 	LogPath       string
 	Cgroup        string
 	Created       time.Time
-	// Process is the container's init process. Processes that exec starts are like it but for the command.
+	// Process is the container's init process. Processes that exec starts are identical except for the command.
 	Process *specs.Process
 	// Volumes are the keys of the snapshots for image volumes.
 	Volumes []string
@@ -54,7 +54,7 @@ type store struct{ dir string }
 func (s store) sandboxes() string  { return filepath.Join(s.dir, "sandboxes") }
 func (s store) containers() string { return filepath.Join(s.dir, "containers") }
 
-// etc returns the folder of the files that a pod's containers have mounted below /etc.
+// etc returns the directory of the files that a pod's containers have mounted below /etc.
 func (s store) etc(sandboxID string) string { return filepath.Join(s.dir, "etc", sandboxID) }
 
 func (s store) init() error {
@@ -71,8 +71,8 @@ func save(dir, id string, record any) error {
 	if err != nil {
 		return fmt.Errorf("encode record of %s: %w", id, err)
 	}
-	// The file is not synced to disk, which would slow down the start of every pod: only a power cut can damage it, and
-	// that ends the container as well.
+	// The file is not synced to disk, which would slow down the start of every pod: only a power failure can corrupt
+	// it, and that kills the container as well.
 	return atomicfile.Overwrite(filepath.Join(dir, id+".json"), data)
 }
 
@@ -97,7 +97,7 @@ func (s store) removeContainer(id string) error {
 	return remove(filepath.Join(s.containers(), id+".json"))
 }
 
-// load reads all records in a folder, by ID. A damaged one is returned as a zero record, so that its sandbox or
+// load reads all records in a directory, by ID. A corrupt one is returned as a zero record, so that its sandbox or
 // container is removed.
 func load[R any](dir string) (map[string]*R, error) {
 	entries, err := os.ReadDir(dir)

@@ -118,8 +118,8 @@ func writer(w io.WriteCloser) io.Writer {
 	return w
 }
 
-// execTTY runs a command with a terminal. When ctx ends, because the client has gone, the terminal hangs up: shells end, and
-// what ignores SIGHUP goes on.
+// execTTY runs a command with a terminal. When ctx is done, because the client has disconnected, the terminal hangs up:
+// shells exit, and what ignores SIGHUP keeps running.
 func (s *Service) execTTY(ctx context.Context, c *container, cmd []string, in io.Reader, out io.Writer, resize <-chan remotecommand.TerminalSize) (int, error) {
 	session, err := s.cfg.Keeper.Exec(ctx, keeper.Exec{ContainerID: c.id, Process: execProcess(c, cmd, true), TTY: true})
 	if err != nil {
@@ -171,7 +171,8 @@ func resizeBy(sizes <-chan remotecommand.TerminalSize, set func(keeper.WindowSiz
 }
 
 // Attach connects the caller's streams to those of the container, until the container exits or the client closes them.
-// A client whose input ends is done, unless that ends the container's input too: then it sees what comes of it.
+// EOF on the client's input ends the session, unless it also closes the container's stdin; the client then receives the
+// remaining output.
 func (st streams) Attach(ctx context.Context, id string, in io.Reader, out, errOut io.WriteCloser, tty bool, resize <-chan remotecommand.TerminalSize) error {
 	c, err := st.s.running(id)
 	if err != nil {
@@ -209,7 +210,7 @@ func (st streams) Attach(ctx context.Context, id string, in io.Reader, out, errO
 		}
 		outputs.Go(func() {
 			if _, err := idlecopy.Copy(to, from); err != nil {
-				closed() // the client went
+				closed() // the client disconnected
 			}
 		})
 	}

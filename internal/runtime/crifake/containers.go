@@ -32,14 +32,14 @@ type container struct {
 	timers        []clock.Timer
 }
 
-// end is the exit of a container.
+// end describes a container's exit.
 type end struct {
 	code            int32
 	reason, message string
 	at              time.Time
 }
 
-// status shares what never changes with the configuration: readers only read.
+// status returns the container's status. It shares immutable data with the config, so callers must not modify it.
 func (c *container) status() *runtimeapi.ContainerStatus {
 	cfg := c.config
 	st := &runtimeapi.ContainerStatus{
@@ -71,7 +71,7 @@ func (c *container) summary() *runtimeapi.Container {
 	}
 }
 
-// containersOf a sandbox in order of creation; r.mu is held.
+// containersOf returns a sandbox's containers in creation order; r.mu is held.
 func (r *Runtime) containersOf(sandboxID string) []*container {
 	var out []*container
 	for _, c := range r.containers {
@@ -91,7 +91,7 @@ func (r *Runtime) statusesOf(sandboxID string) []*runtimeapi.ContainerStatus {
 	return out
 }
 
-// container finds one; r.mu is held.
+// container looks up a container by ID; r.mu is held.
 func (r *Runtime) container(id string) (*container, error) {
 	c := r.containers[id]
 	if c == nil {
@@ -100,7 +100,7 @@ func (r *Runtime) container(id string) (*container, error) {
 	return c, nil
 }
 
-// CreateContainer makes a container in a ready sandbox from an image that is present.
+// CreateContainer creates a container in a ready sandbox from an image that is present.
 func (r *Runtime) CreateContainer(ctx context.Context, req *runtimeapi.CreateContainerRequest) (*runtimeapi.CreateContainerResponse, error) {
 	return call(ctx, r, "CreateContainer", req, func() (*runtimeapi.CreateContainerResponse, error) {
 		r.mu.Lock()
@@ -181,8 +181,8 @@ func (p Program) naturalEnd() end {
 	return end{code: p.ExitCode, message: p.Message}
 }
 
-// exitAfter schedules an end; r.mu is held. The callback must not take r.mu
-// itself: a fake clock runs it under the clock's own lock.
+// exitAfter schedules an exit; r.mu is held. The callback must not take r.mu, because a fake clock runs it under the
+// clock's lock.
 func (r *Runtime) exitAfter(c *container, d time.Duration, e end) {
 	e.at = r.clock.Now().Add(d)
 	c.timers = append(c.timers, r.clock.AfterFunc(d, func() {
@@ -194,7 +194,7 @@ func (r *Runtime) exitAfter(c *container, d time.Duration, e end) {
 	}))
 }
 
-// exit ends a running container, once; r.mu is held.
+// exit marks a running container as exited, at most once; r.mu is held.
 func (r *Runtime) exit(c *container, e end) {
 	if c.state != runtimeapi.ContainerState_CONTAINER_RUNNING {
 		return
@@ -245,7 +245,7 @@ func (r *Runtime) Forget(id string) {
 	delete(r.containers, id)
 }
 
-// StopContainer sends a TERM, waits for the end and kills after the timeout.
+// StopContainer sends SIGTERM, waits for the exit, and kills the container after the timeout.
 func (r *Runtime) StopContainer(ctx context.Context, req *runtimeapi.StopContainerRequest) (*runtimeapi.StopContainerResponse, error) {
 	return call(ctx, r, "StopContainer", req, func() (*runtimeapi.StopContainerResponse, error) {
 		r.mu.Lock()
@@ -265,7 +265,7 @@ func (r *Runtime) StopContainer(ctx context.Context, req *runtimeapi.StopContain
 	})
 }
 
-// signal is a TERM with a KILL to follow; r.mu is held.
+// signal sends SIGTERM, followed by SIGKILL after grace; r.mu is held.
 func (r *Runtime) signal(c *container, grace time.Duration) {
 	p, now := c.program, r.clock.Now()
 	switch {
@@ -345,7 +345,7 @@ func (r *Runtime) StreamContainers(req *runtimeapi.StreamContainersRequest, stre
 	return stream.Send(&runtimeapi.StreamContainersResponse{Containers: items})
 }
 
-// UpdateContainerResources changes what the status says of the resources.
+// UpdateContainerResources updates the resources in the container's status.
 func (r *Runtime) UpdateContainerResources(ctx context.Context, req *runtimeapi.UpdateContainerResourcesRequest) (*runtimeapi.UpdateContainerResourcesResponse, error) {
 	return call(ctx, r, "UpdateContainerResources", req, func() (*runtimeapi.UpdateContainerResourcesResponse, error) {
 		r.mu.Lock()

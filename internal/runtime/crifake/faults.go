@@ -26,7 +26,8 @@ type faults struct {
 	calls  []*Call
 }
 
-// Fail makes the next n calls of a method fail without effect; all of them if n is negative. A nil error ends that.
+// Fail makes the next n calls of a method fail without effect; all of them if n is negative. A nil error clears the
+// fault.
 func (r *Runtime) Fail(method string, err error, n int) {
 	r.faults.mu.Lock()
 	defer r.faults.mu.Unlock()
@@ -39,7 +40,7 @@ func (r *Runtime) Fail(method string, err error, n int) {
 	}
 }
 
-// FailAfter makes the next n calls of a method take effect and return err, as if the answer had been lost.
+// FailAfter makes the next n calls of a method take effect and return err, as if the response had been lost.
 func (r *Runtime) FailAfter(method string, err error, n int) {
 	r.faults.mu.Lock()
 	defer r.faults.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Image is one image of the store. Zero fields are made up from its name.
+// Image is an image in the store. Zero fields are derived from its name.
 type Image struct {
 	ID          string // "sha256:…"
 	RepoTags    []string
@@ -48,7 +48,7 @@ func (i *Image) cri() *runtimeapi.Image {
 type Remote struct {
 	Image              Image
 	Username, Password string
-	Err                error // every pull fails so
+	Err                error // every pull fails with this error
 }
 
 // normalize gives a reference its full form; an ID stays as it is.
@@ -106,7 +106,7 @@ func (r *Runtime) AddRemote(ref string, remote Remote) {
 	r.remote[name] = remote
 }
 
-// find an image by ID, tag or digest; r.mu is held.
+// find looks up an image by ID, tag or digest; r.mu is held.
 func (r *Runtime) find(ref string) *Image {
 	name, err := normalize(ref)
 	if err != nil {

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// writeLog puts the program's lines into the CRI log file. A file that can't be
-// written is the test's own affair: it reads it and finds nothing.
+// writeLog writes the program's lines to the CRI log file. Write errors are ignored: the test then finds no output.
 func (c *container) writeLog(now time.Time) {
 	if c.logPath == "" || len(c.program.Stdout)+len(c.program.Stderr) == 0 {
 		return

@@ -8,22 +8,22 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Program is what a container does once started. The zero Program runs until it
-// is told to stop and obeys a TERM at once.
+// Program is what a container does once started. The zero Program runs until it is told to stop and exits immediately
+// on SIGTERM.
 type Program struct {
 	// StartError fails StartContainer; the container is then Exited with code
 	// 128, as with a command that does not exist.
 	StartError error
-	// ExitAfter ends the container by itself this long after its start, with
-	// ExitCode; zero means never, unless ExitAtOnce.
+	// ExitAfter is how long after its start the container exits with ExitCode. Zero means never, unless ExitAtOnce is
+	// set.
 	ExitAfter  time.Duration
 	ExitAtOnce bool
 	ExitCode   int32
-	// OOM makes that end an out-of-memory kill: code 137, reason OOMKilled.
+	// OOM turns that exit into an OOM kill: code 137, reason OOMKilled.
 	OOM bool
 	// IgnoreTerm leaves the container running until the KILL.
 	IgnoreTerm bool
-	// TermAfter is how long it takes to end after a TERM, with TermCode.
+	// TermAfter is how long after SIGTERM the container exits with TermCode.
 	TermAfter time.Duration
 	TermCode  int32 // 0 is a clean end
 	// Stdout and Stderr are lines written to the log file at the start.
@@ -32,12 +32,11 @@ type Program struct {
 	// file at TerminationPath) when the container ends by itself.
 	Message         string
 	TerminationPath string // default /dev/termination-log
-	// Exec answers ExecSync, and streaming exec unless Stream is set; nil
-	// succeeds with no output.
+	// Exec handles ExecSync, and streaming exec unless Stream is set; nil succeeds with no output.
 	Exec func(ctx context.Context, cmd []string) ExecResult
 	// Stream serves a streaming exec (cmd != nil) or attach (cmd nil).
 	Stream func(ctx context.Context, cmd []string, in io.Reader, out, err io.Writer) (code int)
-	// Stats overrides what the container is said to use.
+	// Stats overrides the container's reported resource usage.
 	Stats Stats
 }
 
@@ -55,8 +54,8 @@ type Stats struct {
 	CPUNanos, WorkingSetBytes, RSSBytes, DiskBytes, Inodes uint64
 }
 
-// Script sets the programs of a container name or an image: the first start
-// takes the first, the last repeats. Start counts begin anew.
+// Script sets the programs for a container name or an image. Each start uses the next program, and the last one
+// repeats. Script resets the start count.
 func (r *Runtime) Script(nameOrImage string, programs ...Program) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

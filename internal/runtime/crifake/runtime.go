@@ -10,14 +10,14 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Config of a fake; the zero value works.
+// Config configures the fake. The zero value is valid.
 type Config struct {
 	// Clock is the source of all times; nil is the real one.
 	Clock clock.WithDelayedExecution
 	// Unpullable makes PullImage fail for images that AddRemote did not announce.
 	// Without it every well-formed name can be pulled.
 	Unpullable bool
-	// Handlers are the runtime handlers that pods may ask for, beside the default "".
+	// Handlers are the runtime handlers that pods may ask for, in addition to the default "".
 	Handlers []string
 	// PodCIDR is where sandbox addresses come from; zero is 10.244.0.0/16.
 	PodCIDR netip.Prefix
@@ -55,7 +55,7 @@ var (
 	_ runtimeapi.ImageServiceServer   = (*Runtime)(nil)
 )
 
-// New makes an empty, ready runtime.
+// New creates an empty, ready runtime.
 func New(cfg Config) *Runtime {
 	if cfg.Clock == nil {
 		cfg.Clock = clock.RealClock{}
@@ -81,7 +81,7 @@ func New(cfg Config) *Runtime {
 	}
 }
 
-// SetCondition changes what Status says: RuntimeReady or NetworkReady.
+// SetCondition sets a condition that Status reports: RuntimeReady or NetworkReady.
 func (r *Runtime) SetCondition(kind string, ok bool, reason, message string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,7 +92,7 @@ func (r *Runtime) SetCondition(kind string, ok bool, reason, message string) {
 	}
 }
 
-// PodCIDR is what UpdateRuntimeConfig last said.
+// PodCIDR returns the CIDR from the last UpdateRuntimeConfig call.
 func (r *Runtime) PodCIDR() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

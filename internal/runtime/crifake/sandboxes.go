@@ -32,7 +32,7 @@ func (s *sandbox) state() runtimeapi.PodSandboxState {
 	return runtimeapi.PodSandboxState_SANDBOX_NOTREADY
 }
 
-// status shares what it has of the configuration, which never changes: readers only read.
+// status returns the sandbox's status. It shares immutable data with the config, so callers must not modify it.
 func (s *sandbox) status() *runtimeapi.PodSandboxStatus {
 	c := s.config
 	return &runtimeapi.PodSandboxStatus{
@@ -57,7 +57,7 @@ func sameSandbox(a, b *runtimeapi.PodSandboxMetadata) bool {
 		a.GetUid() == b.GetUid() && a.GetAttempt() == b.GetAttempt()
 }
 
-// RunPodSandbox makes a ready sandbox with an address.
+// RunPodSandbox creates a ready sandbox with an address.
 func (r *Runtime) RunPodSandbox(ctx context.Context, req *runtimeapi.RunPodSandboxRequest) (*runtimeapi.RunPodSandboxResponse, error) {
 	return call(ctx, r, "RunPodSandbox", req, func() (*runtimeapi.RunPodSandboxResponse, error) {
 		r.mu.Lock()

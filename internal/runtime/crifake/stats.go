@@ -9,7 +9,7 @@ import (
 
 func value(v uint64) *runtimeapi.UInt64Value { return &runtimeapi.UInt64Value{Value: v} }
 
-// stats of a container; r.mu is held.
+// stats returns a container's statistics; r.mu is held.
 func (r *Runtime) stats(c *container) *runtimeapi.ContainerStats {
 	now, s, cfg := r.clock.Now().UnixNano(), c.program.Stats, proto.CloneOf(c.config)
 	return &runtimeapi.ContainerStats{

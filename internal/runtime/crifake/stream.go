@@ -55,7 +55,7 @@ func (r *Runtime) streamServer() (streaming.Server, error) {
 	return r.streaming, nil
 }
 
-// Exec gives the address of a streaming exec.
+// Exec returns the URL of a streaming exec.
 func (r *Runtime) Exec(ctx context.Context, req *runtimeapi.ExecRequest) (*runtimeapi.ExecResponse, error) {
 	return call(ctx, r, "Exec", req, func() (*runtimeapi.ExecResponse, error) {
 		if len(req.Cmd) == 0 {
@@ -72,7 +72,7 @@ func (r *Runtime) Exec(ctx context.Context, req *runtimeapi.ExecRequest) (*runti
 	})
 }
 
-// Attach gives the address of an attach.
+// Attach returns the URL of an attach session.
 func (r *Runtime) Attach(ctx context.Context, req *runtimeapi.AttachRequest) (*runtimeapi.AttachResponse, error) {
 	return call(ctx, r, "Attach", req, func() (*runtimeapi.AttachResponse, error) {
 		if _, err := r.running(req.ContainerId); err != nil {
@@ -86,7 +86,7 @@ func (r *Runtime) Attach(ctx context.Context, req *runtimeapi.AttachRequest) (*r
 	})
 }
 
-// PortForward gives the address of a port-forward.
+// PortForward returns the URL of a port-forward session.
 func (r *Runtime) PortForward(ctx context.Context, req *runtimeapi.PortForwardRequest) (*runtimeapi.PortForwardResponse, error) {
 	return call(ctx, r, "PortForward", req, func() (*runtimeapi.PortForwardResponse, error) {
 		srv, err := r.streamServer()

@@ -52,8 +52,7 @@ func (c *countReads) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// OpenArchive opens an archive file, or a folder with an OCI layout, which it reads as a
-// tar stream.
+// OpenArchive opens an archive file, or a directory with an OCI layout, which it reads as a tar stream.
 func OpenArchive(path string) (io.ReadCloser, error) {
 	fi, err := os.Stat(path)
 	if err != nil {

@@ -30,7 +30,7 @@ func Dial(path string) (c *Client, ok bool) {
 	return Through(&http.Transport{DialContext: dial, DisableKeepAlives: true}), true
 }
 
-// Through returns a client whose requests transport takes to a handler of NewHandler.
+// Through returns a client that sends its requests over transport to a handler from NewHandler.
 func Through(transport http.RoundTripper) *Client {
 	return &Client{http: http.Client{Transport: transport}}
 }
@@ -80,7 +80,7 @@ func (c *Client) Import(ctx context.Context, archive io.Reader, opts ImportOptio
 	if err != nil {
 		return nil, err
 	}
-	// NopCloser: the server may answer with an error before it has read the archive.
+	// NopCloser: the server may respond with an error before it has read the archive.
 	return c.stream(ctx, "/import", io.NopCloser(archive), string(header), opts.Progress)
 }
 

@@ -186,8 +186,8 @@ func toCRI(img Image) *runtimeapi.Image {
 	return out
 }
 
-// criError converts err to a gRPC status. CRI clients decide by its code, and the kubelet
-// by RegistryUnavailable at the beginning of the message.
+// criError converts err to a gRPC status. CRI clients check its code, and the kubelet checks for RegistryUnavailable at
+// the beginning of the message.
 func criError(err error) error {
 	var e *Error
 	code := codes.Unknown

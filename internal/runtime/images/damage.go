@@ -19,12 +19,11 @@ func (s *Store) metadataPath() string { return filepath.Join(s.config.Root, "met
 func (s *Store) layersPath() string   { return filepath.Join(s.config.Root, "snapshots") }
 func (s *Store) contentPath() string  { return filepath.Join(s.config.Root, "content") }
 
-// setAsidePath is the folder with the files of a store whose metadata was damaged.
+// setAsidePath is the directory with the files of a store whose metadata was corrupt.
 func (s *Store) setAsidePath() string { return filepath.Join(s.config.Root, "damaged") }
 
-// setDamageAside makes the store an empty one if its metadata is damaged: images can be
-// pulled or imported again. The layers are moved and not removed, because containers may
-// run on them.
+// setDamageAside resets the store to empty if its metadata is corrupt; images can be pulled or imported again. It moves
+// the layers aside instead of removing them, because running containers may use them.
 func (s *Store) setDamageAside() error {
 	if err := s.removeOldDamage(); err != nil {
 		return err
@@ -68,8 +67,7 @@ func (s *Store) findDamage() error {
 	return nil
 }
 
-// checkDatabase reads all pages of a bbolt file. A damaged one would end the process when it
-// is read later.
+// checkDatabase reads all pages of a bbolt file, because a corrupt page would crash the process when read later.
 func checkDatabase(path string) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -102,8 +100,8 @@ func readBucket(b *bolt.Bucket) error {
 	})
 }
 
-// removeOldDamage removes the files that setDamageAside has moved, unless a container is
-// older than they are: it may run on them.
+// removeOldDamage removes the files that setDamageAside has moved, unless a container is older than they are: it may
+// still use them.
 func (s *Store) removeOldDamage() error {
 	moved, err := os.Stat(s.setAsidePath())
 	if err != nil {

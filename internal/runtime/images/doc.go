@@ -1,24 +1,21 @@
-// Package images stores a node's container images and prepares the root file systems of
-// containers.
+// Package images stores a node's container images and prepares the root file systems of containers.
 //
-// Pull downloads an image from a registry, Import reads an archive, Remove deletes an
-// image. Prepare and View return the mounts of a container's root file system. Errors say
-// what is wrong and what the user can do (see Error).
+// Pull downloads an image from a registry, Import reads an archive, Remove deletes an image. Prepare and View return
+// the mounts of a container's root file system. Errors explain what is wrong and what the user can do (see Error).
 //
 // On disk, below Config.Root:
 //
 //	content/          blobs by digest, and unfinished downloads (ingests)
 //	meta.db           names → images → blobs and layers; leases of unfinished pulls
-//	snapshots/        one folder for each layer, shared by all images that have it
+//	snapshots/        one directory for each layer, shared by all images that have it
 //	containers/<key>/ writable layer of a container (fs, work) and the ID of its image
-//	damaged/          layers of a store whose metadata was lost, while containers run on them
+//	corrupt/          layers of a store whose metadata was lost, while containers run on them
 //	archives.json     archives that ImportFolder has imported
 //	ballast           disk space that is freed so that a full disk can be cleaned up
 //
-// The content store, the metadata with its garbage collection, the snapshotter and the
-// registry client are containerd's packages. Two things differ from containerd, because
-// the start of a container waits for them: the writable layer is a plain folder (0.1 ms; a
-// snapshot takes at least two disk flushes), and an image that is removed while containers
+// The content store, the metadata with its garbage collection, the snapshotter and the registry client are containerd's
+// packages. Two things differ from containerd, because the start of a container waits for them: the writable layer is a
+// plain directory (0.1 ms; a snapshot takes at least two disk flushes), and an image that is removed while containers
 // use it is retained under an internal name until the last of them is gone.
 //
 //	          Pull, Import                    Remove
@@ -27,9 +24,8 @@
 //	              lease       └─────────▶ retained ──────────┘
 //	                                          last container removed
 //
-// An image becomes visible when one transaction writes its names. Until then a lease
-// protects its content. Leases do not outlive the process, so the remains of a killed
-// process are collected after the next Open.
+// An image becomes visible when one transaction writes its names. Until then a lease protects its content. Leases do
+// not outlive the process, so the remains of a killed process are collected after the next Open.
 //
 // Compressed layers are deleted after unpacking.
 package images

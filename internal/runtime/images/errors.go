@@ -31,8 +31,8 @@ var (
 	ErrUnsupported  = errors.New("unsupported image")
 )
 
-// Error is a failed operation on an image. Callers decide by Kind, which is one of the
-// errors above. Hint tells the user more about the cause or what to do.
+// Error is a failed operation on an image. Callers check Kind, which is one of the errors above. Hint tells the user
+// more about the cause or what to do.
 type Error struct {
 	Op   string // "pull", "import", …
 	Ref  string

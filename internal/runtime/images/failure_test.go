@@ -248,7 +248,7 @@ func TestPullAgain(t *testing.T) {
 	}
 }
 
-// TestPullCancelled checks that a pull that nobody waits for any more ends, and releases what it held.
+// TestPullCancelled checks that a pull that nobody waits for anymore ends, and releases what it held.
 func TestPullCancelled(t *testing.T) {
 	s := open(t)
 	reg := newFakeRegistry(t, big(t, 1<<20))

@@ -16,17 +16,16 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// importedArchive is what is remembered of an archive that ImportFolder has imported.
+// importedArchive is the record of an archive that ImportFolder has imported.
 type importedArchive struct {
 	Size     int64     `json:"size"`
 	Modified time.Time `json:"modified"`
 	Images   []string  `json:"images"` // IDs
 }
 
-// ImportFolder imports all archives in dir, and calls report before each. Unchanged archives
-// whose images are still here are skipped. Their images are exempt from the garbage
-// collection of the node. An archive that fails does not stop the others; the errors name
-// the files. A missing dir is no error.
+// ImportFolder imports all archives in dir, and calls report before each. Unchanged archives whose images are still
+// here are skipped. Their images are exempt from the garbage collection of the node. An archive that fails does not
+// stop the others; the errors name the files. A missing dir is not an error.
 func (s *Store) ImportFolder(ctx context.Context, dir string, report func(name string)) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -105,8 +104,7 @@ func (s *Store) importFile(ctx context.Context, path string) (ids []string, err 
 
 func (s *Store) importedPath() string { return filepath.Join(s.config.Root, "archives.json") }
 
-// readImported returns nothing if the file is missing or damaged: the archives are then
-// imported again.
+// readImported returns nothing if the file is missing or corrupt: the archives are then imported again.
 func (s *Store) readImported() map[string]importedArchive {
 	all := map[string]importedArchive{}
 	if data, err := os.ReadFile(s.importedPath()); err == nil {

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// resumeWindow is how long an interrupted download is kept for the next attempt. The
-	// node agent's back-off ends at five minutes.
+	// resumeWindow is how long an interrupted download is kept for the next attempt. The node agent's backoff is capped
+	// at five minutes.
 	resumeWindow = 10 * time.Minute
 
 	reserveSize = 1 << 20
 
-	// uncleanFile exists while a killed process would leave content to collect.
+	// uncleanFile is a marker that exists while a crash could leave garbage behind.
 	uncleanFile = "dirty"
 )
 
@@ -123,9 +123,9 @@ func (s *Store) recover(ctx context.Context) error {
 	return s.recoverContainers(ctx)
 }
 
-// forceFullGC makes the next collection compare the folders of layers and blobs with the
-// metadata: a process that is killed between two steps leaves folders without metadata.
-// The library does this only after a removal, so one snapshot is created and removed.
+// forceFullGC makes the next collection compare the directories of layers and blobs with the metadata: a process that
+// is killed between two steps leaves directories without metadata. The library does this only after a removal, so one
+// snapshot is created and removed.
 func (s *Store) forceFullGC(ctx context.Context) error {
 	key := fmt.Sprintf("recover-%d", time.Now().UnixNano())
 	if _, err := s.layers.Prepare(ctx, key, ""); err != nil {
@@ -155,7 +155,7 @@ func (s *Store) endLease(lease string, abort func(context.Context), failure erro
 	if failure != nil {
 		if errors.Is(failure, ErrDiskFull) {
 			os.Remove(s.reservePath())
-			defer func() { _ = s.reserveSpace() }() // there is still the next time
+			defer func() { _ = s.reserveSpace() }() // a failure is retried next time
 		}
 		abort(ctx)
 	}

@@ -93,7 +93,7 @@ func (e *remoteError) Unwrap() error { return e.kind }
 
 func (w *wireError) err() error { return &remoteError{text: w.Text, kind: kinds[w.Kind]} }
 
-// Serve serves the API on a unix socket at path, with mode 0600, until ctx ends.
+// Serve serves the API on a unix socket at path, with mode 0600, until ctx is done.
 func Serve(ctx context.Context, s *Store, path string) error {
 	l, err := unixsocket.Listen(path)
 	if err != nil {
@@ -135,7 +135,7 @@ func NewHandler(s *Store) http.Handler {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		// Progress is answered while the archive is still being read.
+		// Progress is streamed while the archive is still being read.
 		_ = http.NewResponseController(w).EnableFullDuplex()
 		st := &stream{w: w}
 		imgs, err := s.Import(r.Context(), r.Body, ImportOptions{Names: req.Names, Platform: req.Platform, Pinned: req.Pinned, Progress: st.progress})

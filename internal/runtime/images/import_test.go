@@ -167,7 +167,7 @@ func index(t *testing.T, all ...*imagetest.Built) *imagetest.Built {
 	return b
 }
 
-// checkEmpty looks at the folders: nothing may be left in an empty store. What is
+// checkEmpty looks at the directories: nothing may be left in an empty store. What is
 // removed in the background is waited for.
 func checkEmpty(t *testing.T, s *images.Store) {
 	t.Helper()

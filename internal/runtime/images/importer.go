@@ -20,7 +20,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// ImportOptions of an import.
+// ImportOptions configures an import.
 type ImportOptions struct {
 	// Names replace those in the archive, which must hold a single image then.
 	Names    []string
@@ -96,8 +96,8 @@ type importer struct {
 type archivedImage struct {
 	target ocispec.Descriptor
 	names  []string
-	// synthetic says that containerd made the manifest for a docker archive. No registry
-	// knows its digest, so the image gets no name with a digest.
+	// synthetic is true if containerd generated the manifest for a docker archive. No registry knows its digest, so the
+	// image gets no name with a digest.
 	synthetic bool
 }
 
@@ -123,7 +123,7 @@ func (i *importer) run(ctx context.Context, r io.Reader) ([]Image, error) {
 			return nil, err
 		}
 	}
-	// Images become visible last, so that a damaged archive leaves nothing.
+	// Images become visible last, so that a corrupt archive leaves nothing.
 	for n, f := range all {
 		if err := i.store.record(ctx, &imgs[n], f.allNames(), i.pinned); err != nil {
 			return nil, err
@@ -146,7 +146,7 @@ func merge(imgs []Image) []Image {
 func (i *importer) unpack(ctx context.Context, target ocispec.Descriptor) (Image, error) {
 	if err := i.store.ingest(ctx, target, i.platform, nil, i.tracker); err != nil {
 		if errdefs.IsNotFound(err) && !strings.Contains(err.Error(), "no match for platform") {
-			// A damaged blob has another digest, so it looks like a missing one.
+			// A corrupt blob has another digest, so it looks like a missing one.
 			return Image{}, fmt.Errorf("%w: content that it refers to is missing or corrupt: %s", ErrBadArchive, notFoundText(err))
 		}
 		if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -203,8 +203,8 @@ func byTarget(index ocispec.Index) []archivedImage {
 		}
 		at := slices.IndexFunc(out, func(f archivedImage) bool { return f.target.Digest == m.Digest })
 		if at < 0 {
-			// containerd makes an index without a media type for docker archives, with
-			// manifests of Docker's type. Those are the synthetic ones.
+			// containerd creates an index without a media type for docker archives, with manifests of Docker's type.
+			// Those are the synthetic ones.
 			out = append(out, archivedImage{target: m, synthetic: index.MediaType == "" && m.MediaType == cimages.MediaTypeDockerSchema2Manifest})
 			at = len(out) - 1
 		}

@@ -35,7 +35,7 @@ type imageIndex struct {
 	current *indexed
 }
 
-// indexed is one state of the index. It is never changed.
+// indexed is an immutable snapshot of the index.
 type indexed struct {
 	images []Image           // ordered by ID
 	byID   map[string]int    // place in images
@@ -102,8 +102,7 @@ func group(records []cimages.Image) []Image {
 	return out
 }
 
-// Get finds an image by name, digested name, ID, or the beginning of an ID.
-// errors.Is(err, ErrNotFound) when it is not here.
+// Get finds an image by name, digest reference, ID or ID prefix. The error is ErrNotFound if the image is not stored.
 func (s *Store) Get(ctx context.Context, ref string) (Image, error) {
 	x, err := s.index.get(s.context(ctx), s.names)
 	if err != nil {
@@ -116,8 +115,7 @@ func (s *Store) Get(ctx context.Context, ref string) (Image, error) {
 	return x.images[x.byID[id]].clone(), nil
 }
 
-// lookup returns the ID of the image that ref names: by name, digest, ID or the beginning
-// of an ID.
+// lookup returns the ID of the image that ref names: by name, digest, ID or ID prefix.
 func (x *indexed) lookup(ref string) (string, error) {
 	if id, ok := asID(ref); ok {
 		if _, ok := x.byID[id]; !ok {
@@ -135,8 +133,7 @@ func (x *indexed) lookup(ref string) (string, error) {
 	return x.lookupShort(ref, notFound(named.String()))
 }
 
-// lookupShort returns the ID that begins with ref. If there is none it returns the error
-// otherwise.
+// lookupShort returns the ID with the prefix ref. If there is none, it returns the error passed as otherwise.
 func (x *indexed) lookupShort(ref string, otherwise error) (string, error) {
 	if !shortID.MatchString(ref) {
 		return "", otherwise

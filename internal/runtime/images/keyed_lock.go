@@ -18,7 +18,7 @@ type keyedEntry struct {
 
 func newKeyedLock() *keyedLock { return &keyedLock{keys: map[string]*keyedEntry{}} }
 
-// Lock locks key, or returns the error of ctx when that ends first.
+// Lock locks key, or returns ctx's error if ctx is done first.
 func (k *keyedLock) Lock(ctx context.Context, key string) error {
 	k.mu.Lock()
 	e, ok := k.keys[key]

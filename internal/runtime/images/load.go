@@ -45,8 +45,8 @@ func (l *loadedImages) drop(id string) {
 	delete(l.all, id)
 }
 
-// load returns the config and the layers' folders of an image, from the cache if possible.
-// With retained it also finds an image that was removed while in use.
+// load returns the config and the layers' directories of an image, from the cache if possible. With retained it also
+// finds an image that was removed while in use.
 func (s *Store) load(ctx context.Context, id string, retained bool) (*loadedImage, error) {
 	if img := s.loaded.get(id); img != nil {
 		return img, nil

@@ -17,8 +17,7 @@ func (s *Store) mounts(key string, img *loadedImage, opts RootFSOptions) []mount
 	dir := s.containerDir(key)
 	upper := filepath.Join(dir, "fs")
 	if len(img.dirs) == 0 {
-		// overlayfs needs a lower layer, and an image without layers has none. The folder's
-		// owner is mapped already.
+		// overlayfs needs a lower layer, and an image without layers has none. The directory's owner is mapped already.
 		return []mount.Mount{{Type: "bind", Source: upper, Options: []string{"rw", "rbind"}}}
 	}
 	options := append(mappingOptions(opts), "workdir="+filepath.Join(dir, "work"), "upperdir="+upper, "lowerdir="+strings.Join(img.dirs, ":"))
@@ -46,9 +45,9 @@ func formatMappings(mappings []IDMapping) string {
 	return strings.Join(out, ",")
 }
 
-// overlayOptions switches the inode index off. It ties an upper folder to its lower layers
-// by file handles and would refuse layers that several containers share. In a user namespace,
-// where trusted attributes can't be set, what marks a replaced folder is in the user's.
+// overlayOptions disables the inode index, which ties an upper directory to its lower layers by file handles and would
+// reject layers shared by several containers. In a user namespace, where trusted.* xattrs cannot be set, opaque
+// directories are marked with user.* xattrs.
 var overlayOptions = sync.OnceValue(func() (options []string) {
 	if _, err := os.Stat("/sys/module/overlay/parameters/index"); err == nil {
 		options = append(options, "index=off")
@@ -59,9 +58,8 @@ var overlayOptions = sync.OnceValue(func() (options []string) {
 	return options
 })
 
-// volatileSupported is true from Linux 5.10. Unmounting a volatile mount does not flush the
-// file system. That is safe: after a crash of the machine containers are created again, with
-// new writable layers.
+// volatileSupported is true from Linux 5.10. Unmounting a volatile mount does not flush the file system. That is safe:
+// after a crash of the host containers are created again, with new writable layers.
 var volatileSupported = sync.OnceValue(func() bool {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {

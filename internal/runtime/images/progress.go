@@ -11,7 +11,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// Stage of a pull or an import.
+// Stage is a phase of a pull or an import.
 type Stage string
 
 // The stages in their order. Downloading and unpacking overlap: it is Unpacking from the
@@ -24,7 +24,7 @@ const (
 	Done        Stage = "done"
 )
 
-// Progress of a pull or an import.
+// Progress reports the state of a pull or an import.
 type Progress struct {
 	Stage      Stage `json:"stage"`
 	Downloaded int64 `json:"downloaded"` // bytes
@@ -78,7 +78,7 @@ func (t *tracker) unpacked() {
 	})
 }
 
-// done reports the end. What was already present counts as downloaded and unpacked.
+// done reports completion. Content that was already present counts as downloaded and unpacked.
 func (t *tracker) done() {
 	t.change(true, func(p *Progress) {
 		p.Stage, p.Downloaded, p.Unpacked = Done, p.Total, p.Layers
@@ -95,8 +95,8 @@ func (t *tracker) change(tell bool, fn func(*Progress)) {
 	}
 }
 
-// countingFetcher reports the downloaded bytes to the tracker, and cancels a download that
-// has received nothing for the time stall.
+// countingFetcher reports the downloaded bytes to the tracker, and cancels a download that has received nothing for the
+// stall timeout.
 type countingFetcher struct {
 	remotes.Fetcher
 	tracker *tracker

@@ -19,12 +19,12 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// PullOptions of a pull.
+// PullOptions configures a pull.
 type PullOptions struct {
 	Auth     *Auth  // nil = those of the registries file, or none
 	Platform string // "" = the store's
 	Pinned   bool   // exempt it from the garbage collection of the node
-	// Progress is called now and then, never concurrently; it must not block.
+	// Progress is called occasionally, never concurrently; it must not block.
 	Progress func(Progress)
 }
 
@@ -92,8 +92,8 @@ func (p *pull) fetch(ctx context.Context, t *tracker) (Image, error) {
 	return p.transfer(ctx, target, countingFetcher{Fetcher: fetcher, tracker: t, stall: s.config.StallTimeout}, t)
 }
 
-// present returns the image if it is already stored, and adds missing names. Most pulls by
-// the policy Always end here.
+// present returns the image if it is already stored, and adds missing names. This is the fast path for most pulls with
+// imagePullPolicy Always.
 func (p *pull) present(ctx context.Context, target ocispec.Descriptor) (Image, bool, error) {
 	s := p.store
 	img, err := s.Get(ctx, digestRef(p.named, target.Digest))

@@ -73,8 +73,8 @@ func (s *Store) recordLocked(ctx context.Context, img *Image, names []string, pi
 	return err
 }
 
-// unpinUntagged lets an image be collected whose last tag went to another one, so that
-// importing a program again and again does not fill the disk.
+// unpinUntagged makes an image collectable once its last tag has moved to another image, so that repeated imports of a
+// binary do not fill the disk.
 func (s *Store) unpinUntagged(ctx context.Context, id string) error {
 	records, err := s.names.List(ctx, fmt.Sprintf("labels.%q==%s", labelID, id))
 	if err != nil {
@@ -100,8 +100,8 @@ func (s *Store) put(ctx context.Context, rec cimages.Image) error {
 	return err
 }
 
-// Remove removes an image with all its names; a missing one is no error. Its disk space is
-// freed in the background, after the last container that uses it is gone.
+// Remove removes an image with all its names; a missing one is not an error. Its disk space is freed in the background,
+// after the last container that uses it is gone.
 func (s *Store) Remove(ctx context.Context, ref string) error {
 	img, err := s.Get(ctx, ref)
 	if errdefs.IsNotFound(err) {
@@ -127,7 +127,7 @@ func (s *Store) Untag(ctx context.Context, ref string) (gone []string, err error
 	}
 	tag := named.String()
 	drop := []string{tag}
-	// The last tag of a repository takes the names with a digest of that repository along.
+	// Removing a repository's last tag also removes its digest references.
 	if !slices.ContainsFunc(img.Tags, func(t string) bool { return t != tag && sameRepository(t, named) }) {
 		for _, d := range img.Digests {
 			if sameRepository(d, named) {

@@ -9,8 +9,8 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// Normalize returns the full form of an image name: "nginx" is
-// docker.io/library/nginx:latest. A tag beside a digest is dropped, as the digest decides.
+// Normalize returns the full form of an image name: "nginx" is docker.io/library/nginx:latest. If both a tag and a
+// digest are given, the tag is dropped.
 func Normalize(name string) (string, error) {
 	named, err := parse(name)
 	if err != nil {

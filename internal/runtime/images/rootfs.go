@@ -17,12 +17,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// A container's folder below containers/:
+// A container's directory below containers/:
 //
 //	image     the ID of its image
-//	fs        upper folder of the overlay mount (absent in a read-only view)
-//	work      work folder of the overlay mount
-//	volume-*  a volume of the container, on the file system of this folder
+//	fs        upper directory of the overlay mount (absent in a read-only view)
+//	work      work directory of the overlay mount
+//	volume-*  a volume of the container, on the file system of this directory
 //
 // It is created under a name that begins with a dot and renamed when it is complete.
 const (
@@ -34,7 +34,7 @@ const (
 
 var keyPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]*$`)
 
-// isKey reports whether a root file system's key can be the name of its folder.
+// isKey reports whether a root file system's key can be the name of its directory.
 func isKey(key string) bool { return len(key) <= 201 && keyPattern.MatchString(key) }
 
 // IDMapping maps a range of user or group IDs of a user namespace.
@@ -42,17 +42,17 @@ type IDMapping struct {
 	ContainerID, HostID, Length uint32
 }
 
-// RootFSOptions of a root file system.
+// RootFSOptions configures a root file system.
 type RootFSOptions struct {
 	UIDMappings, GIDMappings []IDMapping
 }
 
-// Usage is the use of a disk.
+// Usage is an amount of disk usage.
 type Usage struct {
 	Bytes, Inodes int64
 }
 
-// ContainersDir returns the folder with the writable layers of containers.
+// ContainersDir returns the directory with the writable layers of containers.
 func (s *Store) ContainersDir() string { return filepath.Join(s.config.Root, "containers") }
 
 func (s *Store) containerDir(key string) string { return filepath.Join(s.ContainersDir(), key) }
@@ -84,7 +84,7 @@ func (s *Store) View(ctx context.Context, key, imageID string, opts RootFSOption
 	options := append([]string{"ro"}, mappingOptions(opts)...)
 	switch len(img.dirs) {
 	case 0:
-		// An image without layers: mount an empty folder.
+		// An image without layers: mount an empty directory.
 		empty := filepath.Join(s.containerDir(key), "fs")
 		if err := os.MkdirAll(empty, 0o755); err != nil {
 			return nil, err
@@ -97,8 +97,7 @@ func (s *Store) View(ctx context.Context, key, imageID string, opts RootFSOption
 	return []mount.Mount{{Type: "overlay", Source: "overlay", Options: options}}, nil
 }
 
-// createContainerDir creates the writable folders. Mode and owner are those of the image's
-// root folder.
+// createContainerDir creates the writable directories. Mode and owner are those of the image's root directory.
 func (s *Store) createContainerDir(key, imageID string, img *loadedImage, opts RootFSOptions) error {
 	return s.createDir(key, imageID, func(dir string) error {
 		mode, uid, gid := fs.FileMode(0o755), 0, 0
@@ -129,12 +128,12 @@ func (s *Store) createContainerDir(key, imageID string, img *loadedImage, opts R
 	})
 }
 
-// createDir creates a container's folder atomically: the image file, and what fill adds.
+// createDir creates a container's directory atomically: the image file, and what fill adds.
 func (s *Store) createDir(key, imageID string, fill func(dir string) error) (err error) {
 	dir := s.containerDir(key)
 	if _, err := os.Stat(dir); err == nil {
-		// overlayfs refuses a second volatile mount of the same folder by this file. After a
-		// clean unmount it is safe to remove.
+		// This marker makes overlayfs reject a second volatile mount of the directory. It is safe to remove after a
+		// clean unmount.
 		return os.RemoveAll(filepath.Join(dir, "work", "work", "incompat"))
 	}
 	tmp := s.containerDir(newPrefix + key)
@@ -157,8 +156,8 @@ func (s *Store) createDir(key, imageID string, fill func(dir string) error) (err
 	return os.Rename(tmp, dir)
 }
 
-// MakeVolume makes an empty folder for a volume of the container key, which is prepared, and returns its path. Unlike the
-// root file system it is no overlay, so that a container can keep its own containers there. Release removes it.
+// MakeVolume creates an empty directory for a volume of the container key, which is prepared, and returns its path.
+// Unlike the root file system it is not an overlay, so it can store nested containers. Release removes it.
 func (s *Store) MakeVolume(key, name string) (string, error) {
 	dir := filepath.Join(s.containerDir(key), volumePrefix+name)
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -245,8 +244,8 @@ func (s *Store) RootFSKeys(context.Context) ([]string, error) {
 	return keys, nil
 }
 
-// recoverContainers counts the users of each image, and deletes folders that an earlier
-// process was creating or deleting.
+// recoverContainers counts the users of each image, and deletes directories that an earlier process was creating or
+// deleting.
 func (s *Store) recoverContainers(ctx context.Context) error {
 	entries, err := os.ReadDir(s.ContainersDir())
 	if err != nil {
@@ -262,7 +261,7 @@ func (s *Store) recoverContainers(ctx context.Context) error {
 		}
 		id, err := os.ReadFile(filepath.Join(dir, imageFile))
 		if errors.Is(err, fs.ErrNotExist) {
-			// The container can go on, or be replaced, as if the file were empty.
+			// The container can keep running, or be replaced, as if the file were empty.
 			s.config.Log.Warn("The image of a container is not known", "container", e.Name())
 		} else if err != nil {
 			return fmt.Errorf("container %s: %w", e.Name(), err)

@@ -22,7 +22,7 @@ type sharedPull struct {
 	progress broadcast
 }
 
-// do waits for the running pull with that key, or starts one by run with the context base.
+// do waits for the running pull with that key, or starts one by calling run with the base context.
 func (s *sharedPulls) do(ctx, base context.Context, key string, report func(Progress), run func(context.Context, func(Progress)) (Image, error)) (Image, error) {
 	s.mu.Lock()
 	pull, ok := s.running[key]
@@ -77,8 +77,8 @@ func (s *sharedPulls) cancelWait(key string, pull *sharedPull) {
 	}
 }
 
-// broadcast passes every value to all subscribers, one value at a time. A new subscriber
-// gets the last value at once.
+// broadcast passes every value to all subscribers, one value at a time. A new subscriber gets the last value
+// immediately.
 type broadcast struct {
 	mu   sync.Mutex
 	subs map[int]func(Progress)

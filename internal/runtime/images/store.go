@@ -32,7 +32,7 @@ const (
 	namespace   = "proa"
 	snapshotter = "overlayfs"
 
-	// parallelDownloads is the number of layers that all pulls together download at once.
+	// parallelDownloads limits concurrent layer downloads across all pulls.
 	parallelDownloads = 4
 
 	// lockTimeout is short: a second process gets an error instead of waiting.
@@ -42,23 +42,20 @@ const (
 // ErrInUse is returned by Open when another process has the store open.
 var ErrInUse = errors.New("the image store is in use by another process")
 
-// Config of a Store.
+// Config configures a Store.
 type Config struct {
-	// Root is the folder of the store, D/images.
+	// Root is the directory of the store, D/images.
 	Root string
-	// RegistriesConfigPath is the file that says how registries are reached (see
-	// Registries). It need not exist; /etc/proa/registries.yaml is read when it
-	// does not.
+	// RegistriesConfigPath is the file that configures registry access (see Registries). It need not exist;
+	// /etc/proa/registries.yaml is read when it does not.
 	RegistriesConfigPath string
 	// Platform of the images to choose; "" = this host's, or like "linux/arm64".
 	Platform string
 	// KeepLayers keeps the compressed layers after they are unpacked.
 	KeepLayers bool
-	// NoSync does not flush unpacked layers to the disk. That is faster, and a power
-	// failure may leave damaged layers.
+	// NoSync does not flush unpacked layers to the disk. That is faster, and a power failure may leave corrupt layers.
 	NoSync bool
-	// StallTimeout ends a download that receives nothing for this long; 0 = a minute. The
-	// next pull resumes it.
+	// StallTimeout aborts a download that receives nothing for this long; 0 = a minute. The next pull resumes it.
 	StallTimeout time.Duration
 	Log          *slog.Logger // nil = discard
 }
@@ -191,11 +188,11 @@ func (s *Store) registriesPaths() []string {
 	return paths
 }
 
-// Root returns the folder of the store.
+// Root returns the directory of the store.
 func (s *Store) Root() string { return s.config.Root }
 
-// silentLog is the logger that containerd's packages get by the context: their errors say
-// what matters.
+// silentLog is the logger passed to containerd's packages through the context. It discards output, since their errors
+// are sufficient.
 var silentLog = log.Entry{Logger: &logrus.Logger{Out: io.Discard, Formatter: &logrus.TextFormatter{}, Hooks: logrus.LevelHooks{}, Level: logrus.PanicLevel}}
 
 // silenceGlobalLog does the same for places that log without a context, such as the one

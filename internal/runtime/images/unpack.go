@@ -106,8 +106,7 @@ func layerCount(children []ocispec.Descriptor) (n int) {
 	return n
 }
 
-// gate counts the running calls of a handler. close refuses new calls and waits for the
-// running ones.
+// gate counts the running calls of a handler. close rejects new calls and waits for the running ones.
 type gate struct {
 	mu     sync.Mutex
 	closed bool
@@ -141,8 +140,8 @@ func (g *gate) close() {
 	g.inside.Wait()
 }
 
-// applier unpacks a layer into its folder. Unlike containerd's it mounts nothing, so a
-// killed process leaves no mounts.
+// applier unpacks a layer into its directory. Unlike containerd's it mounts nothing, so a killed process leaves no
+// mounts.
 type applier struct {
 	content content.Provider
 	sync    bool
@@ -185,9 +184,8 @@ func (a *applier) Apply(ctx context.Context, desc ocispec.Descriptor, mounts []m
 	return ocispec.Descriptor{MediaType: ocispec.MediaTypeImageLayer, Size: counted.n, Digest: digester.Digest()}, nil
 }
 
-// layerDir returns the folder of a layer from the mounts of the overlay snapshotter. The
-// lowest layer is a bind mount. For the others it returns options that convert whiteouts to
-// those of overlayfs.
+// layerDir returns the directory of a layer from the mounts of the overlay snapshotter. The lowest layer is a bind
+// mount. For the others it returns options that convert whiteouts to those of overlayfs.
 func layerDir(mounts []mount.Mount) (string, []archive.ApplyOpt, error) {
 	if len(mounts) != 1 {
 		return "", nil, fmt.Errorf("layer with %d mounts", len(mounts))

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// opaqueMark is the file of a layer that says that its folder replaces the one of the layers below.
+// opaqueMark is the whiteout file that marks its directory as opaque, hiding the contents of lower layers.
 const opaqueMark = ".wh..wh..opq"
 
-// convertWhiteout writes what a layer deletes as overlayfs reads it. In a user namespace it reads the
-// mark of a replaced folder from another attribute, see overlayOptions.
+// convertWhiteout converts a layer's whiteout to the overlayfs format. In a user namespace overlayfs reads the opaque
+// marker from a different xattr; see overlayOptions.
 func convertWhiteout(header *tar.Header, path string) (bool, error) {
 	if filepath.Base(path) == opaqueMark && userns.RunningInUserNS() {
 		return false, unix.Setxattr(filepath.Dir(path), "user.overlay.opaque", []byte{'y'}, 0)

@@ -58,7 +58,7 @@ type Container struct {
 	Spec      *specs.Spec
 	LogPath   string // CRI log file; "" = discard
 	Stdin     bool
-	StdinOnce bool // close the container's stdin when the first attach client goes
+	StdinOnce bool // close the container's stdin when the first attached client disconnects
 	TTY       bool
 	// Runtime is the command of the OCI runtime that runs the container, with its global options; empty = the built-in one.
 	Runtime []string `json:",omitempty"`
@@ -102,7 +102,7 @@ type ContainerStatus struct {
 	Meta       json.RawMessage
 }
 
-// Event says that a container or a sandbox has changed. The status has the details.
+// Event reports that a container or a sandbox has changed. The status has the details.
 type Event struct {
 	ContainerID string // one of the two is set
 	SandboxID   string
@@ -115,7 +115,7 @@ const (
 	EventCreated = "created"
 	EventStarted = "started"
 	EventExited  = "exited"
-	EventOOM     = "oom" // the kernel killed a process of the container for its memory
+	EventOOM     = "oom" // the OOM killer killed a process of the container
 	EventRemoved = "removed"
 )
 

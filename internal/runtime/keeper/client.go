@@ -32,9 +32,9 @@ type Client struct {
 	closed bool
 }
 
-// Dial connects to the keeper that listens on the socket. It waits for the answer until ctx ends: a keeper that is slow,
-// because the machine is, is still there, and the kernel closes the connection of one that has ended. The error is
-// ErrProtocol if the keeper speaks another protocol version.
+// Dial connects to the keeper that listens on the socket. It waits for a response until ctx is done: a keeper on a slow
+// host is still alive, and the kernel closes the connection if the keeper exits. The error is ErrProtocol if the keeper
+// uses another protocol version.
 func Dial(ctx context.Context, socket string) (*Client, error) {
 	c := &Client{socket: socket}
 	v, err := c.Version(ctx)
@@ -48,7 +48,7 @@ func Dial(ctx context.Context, socket string) (*Client, error) {
 	return c, nil
 }
 
-// WaitForEnd returns when the keeper's process has ended, or with an error when ctx has.
+// WaitForEnd returns when the keeper has exited, or with an error when ctx is done.
 func (c *Client) WaitForEnd(ctx context.Context) error {
 	conn, err := c.acquire()
 	if errors.Is(err, ErrUnavailable) {
@@ -66,7 +66,7 @@ func (c *Client) WaitForEnd(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Replace upgrades the keeper behind the socket to the program at path. It works with every protocol version, in all of
+// Replace upgrades the keeper behind the socket to the binary at path. It works with every protocol version, in all of
 // which the Version and Upgrade requests are the same.
 func Replace(ctx context.Context, socket, path string) error {
 	c := &Client{socket: socket}
@@ -119,7 +119,7 @@ func (c *Client) release(conn *wire.Conn) {
 	c.idle = append(c.idle, conn)
 }
 
-// roundTrip sends one request and reads its answer. Unless there is an error, the caller gets the connection, for the
+// roundTrip sends one request and reads its response. Unless there is an error, the caller gets the connection, for the
 // stream that may follow, and releases or closes it.
 func (c *Client) roundTrip(ctx context.Context, m Method, in any, send ...*os.File) (*wire.Conn, []byte, []*os.File, error) {
 	if err := ctx.Err(); err != nil {
@@ -138,7 +138,7 @@ func (c *Client) roundTrip(ctx context.Context, m Method, in any, send ...*os.Fi
 		head, body, files, err = conn.Receive()
 	}
 	if !stop() && err == nil {
-		// ctx ended after the answer had come, and may have set a deadline on the connection.
+		// ctx ended after the response had come, and may have set a deadline on the connection.
 		err = ctx.Err()
 	}
 	if err != nil {
@@ -305,12 +305,12 @@ func (c *Client) Version(ctx context.Context) (v Version, err error) {
 	return v, c.call(ctx, MethodVersion, nil, &v)
 }
 
-// Upgrade replaces the program of the running keeper; see [Keeper].
+// Upgrade replaces the binary of the running keeper; see [Keeper].
 func (c *Client) Upgrade(ctx context.Context, path string) error {
 	return c.call(ctx, MethodUpgrade, UpgradeRequest{path}, nil)
 }
 
-// Shutdown returns when the keeper's process has ended.
+// Shutdown returns when the keeper's process has exited.
 func (c *Client) Shutdown(ctx context.Context, force bool) error {
 	conn, _, files, err := c.roundTrip(ctx, MethodShutdown, ShutdownRequest{force})
 	if err != nil {
@@ -320,7 +320,7 @@ func (c *Client) Shutdown(ctx context.Context, force bool) error {
 	wire.CloseAll(files)
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	// The keeper has answered; its connections close when its process ends.
+	// The keeper has responded; its connections close when its process exits.
 	if _, _, _, err := conn.Receive(); errors.Is(err, wire.ErrIdle) {
 		return fmt.Errorf("%s: %w", MethodShutdown, ctx.Err())
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-// Keeper starts, watches and stops the sandboxes and containers of a node. *Client does so over the keeper's socket, the
-// fake in memory. Consumers that need less declare a smaller interface.
+// Keeper starts, watches and stops the sandboxes and containers of a node. *Client does so over the keeper's socket,
+// the fake in memory. Consumers that need less declare a smaller interface.
 //
-// All methods are safe for concurrent use. Stopping or removing something that does not exist is no error. A call whose
-// context ended may or may not have taken effect; the status tells.
+// All methods are safe for concurrent use. Stopping or removing something that does not exist is not an error. A call
+// whose context ended may or may not have taken effect; check the status to find out.
 type Keeper interface {
-	// StartSandbox makes the namespaces and the pause process. The error is ErrExists if the ID is in use.
+	// StartSandbox creates the namespaces and the pause process. The error is ErrExists if the ID is in use.
 	StartSandbox(ctx context.Context, s Sandbox) (SandboxStatus, error)
 	// StopSandbox kills all containers in the sandbox and the pause process. The namespaces stay until the sandbox is
 	// removed, so that the network can be detached before.
@@ -26,7 +26,7 @@ type Keeper interface {
 	Sandbox(ctx context.Context, id string) (SandboxStatus, error)
 	Sandboxes(ctx context.Context) ([]SandboxStatus, error)
 
-	// Create records the container and begins to prepare its process. Start returns the error if that fails.
+	// Create records the container and starts preparing its process. Start returns the error if that fails.
 	Create(ctx context.Context, c Container) (ContainerStatus, error)
 	// Start runs the container's command. After a *StartError the container is Exited with StartExitCode.
 	Start(ctx context.Context, id string) (ContainerStatus, error)
@@ -43,8 +43,8 @@ type Keeper interface {
 	Container(ctx context.Context, id string) (ContainerStatus, error)
 	Containers(ctx context.Context) ([]ContainerStatus, error)
 
-	// Events returns a channel that receives all changes from now on. It is closed when ctx ends, when the keeper ends,
-	// or when the reader is too slow; then subscribe again and list.
+	// Events returns a channel that receives all changes from now on. It is closed when ctx is done, when the keeper
+	// exits, or when the reader is too slow; the caller must then resubscribe and relist.
 	Events(ctx context.Context) (<-chan Event, error)
 
 	// Exec starts another process in a running container. The process is killed when the session is closed or the caller
@@ -68,10 +68,10 @@ type Keeper interface {
 
 	// Version returns the version of the running keeper.
 	Version(ctx context.Context) (Version, error)
-	// Upgrade makes the running keeper execute the program at path. PID and children stay the same, and sessions go on.
+	// Upgrade makes the running keeper exec the binary at path. It keeps its PID, its children and open sessions.
 	Upgrade(ctx context.Context, path string) error
-	// Shutdown ends the keeper. If there are sandboxes or containers, the error is ErrBusy; with force they are killed and
-	// removed.
+	// Shutdown stops the keeper. If there are sandboxes or containers, the error is ErrBusy; with force they are killed
+	// and removed.
 	Shutdown(ctx context.Context, force bool) error
 
 	Close() error
@@ -106,8 +106,8 @@ type ExecSession interface {
 type AttachSession interface {
 	// Stdin returns nil for a container without Stdin. Closing it closes the input of a container with StdinOnce.
 	Stdin() io.WriteCloser
-	// Stdout and Stderr end when the container exits. A slow reader never blocks the container: it misses output, which
-	// the log has.
+	// Stdout and Stderr reach EOF when the container exits. A slow reader never blocks the container: it misses output,
+	// which the log has.
 	Stdout() io.Reader
 	Stderr() io.Reader // nil with TTY, where all output is on Stdout
 	Resize(size WindowSize) error
@@ -160,5 +160,5 @@ type Version struct {
 	Version  string
 	Protocol int
 	PID      int
-	Started  time.Time // when its program was executed, that is also the time of its last upgrade
+	Started  time.Time // when the binary was executed, which is also the time of the last upgrade
 }

@@ -15,8 +15,8 @@ import (
 // LaunchConfig is the configuration of Launch.
 type LaunchConfig struct {
 	Program string // path of proa-keeper
-	Pause   string // path of the pause program
-	Run     string // the run folder, R
+	Pause   string // path of the pause binary
+	Run     string // the run directory, R
 	Pool    int    // number of spare sandboxes; 0 = the default, negative = none
 	// Cgroup is the keeper's own cgroup, so that a service manager that kills the caller's cgroup does not kill the
 	// containers' parent. "" = the caller's.
@@ -34,10 +34,10 @@ type LaunchConfig struct {
 // defaultPoolSize is enough for pods that are started one after the other. A burst would empty any pool.
 const defaultPoolSize = 2
 
-// Socket returns the path of the socket of a run folder's keeper.
+// Socket returns the path of the socket of a run directory's keeper.
 func Socket(run string) string { return filepath.Join(run, "keeper.sock") }
 
-// Launch connects to the keeper of a run folder, and starts one if none runs. The keeper outlives the caller.
+// Launch connects to the keeper of a run directory, and starts one if none runs. The keeper outlives the caller.
 func Launch(ctx context.Context, cfg LaunchConfig) (*Client, error) {
 	c, err := Dial(ctx, Socket(cfg.Run))
 	if errors.Is(err, ErrUnavailable) {
@@ -53,8 +53,8 @@ func Launch(ctx context.Context, cfg LaunchConfig) (*Client, error) {
 	return c, nil
 }
 
-// startKeeper starts a keeper and returns when it serves its socket. The keeper then writes a byte to a pipe; if it ends
-// before that, the pipe is closed without one. However slow the machine is, it is not given up before.
+// startKeeper starts a keeper and returns when it serves its socket. The keeper signals readiness by writing a byte to
+// a pipe; EOF means that it exited first. There is no fixed timeout, because the host may be arbitrarily slow.
 func startKeeper(ctx context.Context, cfg LaunchConfig) error {
 	if err := os.MkdirAll(cfg.Run, 0o755); err != nil {
 		return err
@@ -71,7 +71,7 @@ func startKeeper(ctx context.Context, cfg LaunchConfig) error {
 	if err != nil {
 		return err
 	}
-	// Reaps the keeper if it ends before the caller does.
+	// Reap the keeper if it exits before the caller does.
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	stop := context.AfterFunc(ctx, func() { _ = ready.SetReadDeadline(time.Unix(1, 0)) })

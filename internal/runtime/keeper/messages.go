@@ -38,7 +38,7 @@ const (
 	MethodShutdown        Method = "Shutdown"
 )
 
-// Bodies of requests and answers that are no types of the Keeper interface.
+// Request and response bodies that are not types of the Keeper interface.
 type (
 	IDRequest     struct{ ID string }
 	SignalRequest struct {
@@ -64,17 +64,17 @@ type (
 		TTY         bool
 		Files       [3]bool
 	}
-	// ExecStarted is the first answer to Exec, with the terminal's descriptor if there is one. An ExitStatus follows when
-	// the process has exited.
+	// ExecStarted is the first response to Exec, with the terminal's descriptor if there is one. An ExitStatus follows
+	// when the process has exited.
 	ExecStarted struct{ PID int }
 	// ExecSignal may be sent by the client while the process runs.
 	ExecSignal struct{ Signal syscall.Signal }
-	// AttachStarted is the answer to Attach, with the write end of stdin and the read ends of stdout and stderr. The session
-	// ends when the connection is closed.
+	// AttachStarted is the response to Attach, with the write end of stdin and the read ends of stdout and stderr. The
+	// session ends when the connection is closed.
 	AttachStarted struct{ Stdin, Stderr, TTY bool }
 )
 
-// errorHead is the head of an answer with an error. The head is empty if there was none.
+// errorHead is the head of a response with an error. The head is empty if there was none.
 type errorHead struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
@@ -89,7 +89,7 @@ var codes = map[string]error{
 // maxMessage is the longest error message in bytes: it must fit into the head of a frame.
 const maxMessage = 16 << 10
 
-// EncodeError returns the head of an answer with this error, which may be nil.
+// EncodeError returns the head of a response with this error, which may be nil.
 func EncodeError(err error) string {
 	if err == nil {
 		return ""
@@ -114,7 +114,7 @@ func EncodeError(err error) string {
 	return string(text)
 }
 
-// DecodeError returns the error in the head of an answer.
+// DecodeError returns the error in the head of a response.
 func DecodeError(head string) error {
 	if head == "" {
 		return nil

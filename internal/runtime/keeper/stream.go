@@ -108,7 +108,7 @@ type execSession struct {
 	terminal *os.File
 
 	sendMu sync.Mutex
-	done   chan struct{} // closed when the process or the keeper has ended
+	done   chan struct{} // closed when the process or the keeper has exited
 	exit   ExitStatus    // valid after done
 	err    error
 }

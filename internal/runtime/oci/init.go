@@ -6,13 +6,12 @@ import (
 	"github.com/opencontainers/runc/libcontainer"
 	// nsenter has a C constructor that joins and makes namespaces before Go's runtime starts threads.
 	_ "github.com/opencontainers/runc/libcontainer/nsenter"
-	// Without it libcontainer refuses every container: "not configured to set
-	// device rules".
+	// Without it libcontainer rejects every container: "not configured to set device rules".
 	_ "github.com/opencontainers/cgroups/devices"
 )
 
-// Init must be called first in the program. It does not return in processes that libcontainer has started as a container's
-// init, nor in those that compile a seccomp profile.
+// Init must be called first in the process. It does not return in processes that libcontainer has started as a
+// container's init, nor in those that compile a seccomp profile.
 func Init() {
 	if len(os.Args) < 2 {
 		return

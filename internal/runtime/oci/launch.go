@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// canLaunch reports whether package launch works here: with a kernel from 5.12, and outside of user namespaces, in which no
-// device files can be made.
+// canLaunch reports whether package launch works here: with a kernel from 5.12, and outside of user namespaces, in
+// which no device files can be created.
 func canLaunch() bool {
 	return !errors.Is(unix.MountSetattr(-1, "", unix.AT_EMPTY_PATH, &unix.MountAttr{}), unix.ENOSYS) && !userns.RunningInUserNS()
 }

@@ -22,9 +22,9 @@ var rlimits = map[string]int{
 	"RLIMIT_RTTIME": unix.RLIMIT_RTTIME,
 }
 
-// limits is what this process may give to containers. Without CAP_SYS_RESOURCE, inside another container for example, the
-// kernel refuses a lower oom_score_adj and higher hard limits than its own, and libcontainer then fails to start the
-// container.
+// limits describes what this process can grant to containers. Without CAP_SYS_RESOURCE, inside another container for
+// example, the kernel rejects a lower oom_score_adj and higher hard limits than its own, and libcontainer then fails to
+// start the container.
 type limits struct {
 	unlimited   bool // CAP_SYS_RESOURCE
 	oomScoreAdj int
@@ -38,7 +38,7 @@ func currentLimits() (limits, error) {
 	if err := unix.Capget(&header, &data[0]); err != nil {
 		return l, fmt.Errorf("read own capabilities: %w", err)
 	}
-	// The capability counts only in the machine's own user namespace.
+	// The capability counts only in the host's own user namespace.
 	l.unlimited = data[0].Effective&(1<<unix.CAP_SYS_RESOURCE) != 0 && !userns.RunningInUserNS()
 	text, err := os.ReadFile("/proc/self/oom_score_adj")
 	if err != nil {
@@ -57,7 +57,7 @@ func currentLimits() (limits, error) {
 	return l, nil
 }
 
-// ClampProcess returns p with values that this process may give to containers. It does not change p.
+// ClampProcess returns p with values that this process can grant to containers. It does not change p.
 func (r *Runtime) ClampProcess(p *specs.Process) *specs.Process {
 	return r.limits.clampProcess(r.limits.withMemlock(p))
 }
@@ -74,8 +74,8 @@ func (l limits) withMemlock(p *specs.Process) *specs.Process {
 	return &limited
 }
 
-// clampProcess returns p with values that this process may give, and always with an OOM score, because the keeper's is not
-// for containers. It does not change p.
+// clampProcess returns p with values that this process may give, and always with an OOM score, because containers must
+// not inherit the keeper's. It does not change p.
 func (l limits) clampProcess(p *specs.Process) *specs.Process {
 	if p == nil {
 		return p

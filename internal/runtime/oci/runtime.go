@@ -17,9 +17,9 @@ import (
 	"github.com/proa-project/proa/internal/runtime/oci/launch"
 )
 
-// Runtime starts containers. Make it with New.
+// Runtime starts containers. Create it with New.
 type Runtime struct {
-	root   string // libcontainer's state, a folder for each container
+	root   string // libcontainer's state, a directory for each container
 	limits limits
 	x32    bool // the kernel runs x32 programs
 
@@ -30,12 +30,12 @@ type Runtime struct {
 	mu sync.Mutex
 	// prepared has a function for each container between Prepare and Start, which lets its process run the command.
 	prepared map[string]func() error
-	// selfContained has the containers of which only the state folder has to be deleted. The others are deleted by
+	// selfContained has the containers of which only the state directory has to be deleted. The others are deleted by
 	// libcontainer, which takes longer.
 	selfContained map[string]bool
 }
 
-// New makes a Runtime that keeps libcontainer's state below root. pause is the path of the pause program, which
+// New creates a Runtime that keeps libcontainer's state below root. pause is the path of the pause binary, which
 // package launch runs.
 func New(root, pause string, log *slog.Logger) (*Runtime, error) {
 	if err := os.MkdirAll(root, 0o700); err != nil {
@@ -45,8 +45,8 @@ func New(root, pause string, log *slog.Logger) (*Runtime, error) {
 	if err != nil {
 		return nil, err
 	}
-	// libcontainer passes this variable to the init processes, not to the containers. One thread less to start saves
-	// 2 ms of CPU time a container. This process has read its own value already.
+	// libcontainer passes this variable to the init processes, not to the containers. One thread less to start saves 2
+	// ms of CPU time per container. This process has read its own value already.
 	if err := os.Setenv("GOMAXPROCS", "1"); err != nil {
 		return nil, err
 	}
@@ -65,9 +65,9 @@ type Stdio struct {
 	Stdin, Stdout, Stderr *os.File // nil = /dev/null
 }
 
-// Prepare makes the container and its init process, which then waits for Start. With TTY it returns the master end of the
-// terminal. The process is a child of this one, and the caller waits for it by its PID. Cancelling ctx before Prepare
-// returns kills the process.
+// Prepare creates the container and its init process, which then waits for Start. With TTY it returns the master end of
+// the terminal. The process is a child of this one, and the caller waits for it by its PID. Cancelling ctx before
+// Prepare returns kills the process.
 func (r *Runtime) Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
 	return r.prepare(ctx, id, spec, io, r.launcher != nil && !io.TTY)
 }
@@ -170,7 +170,8 @@ func (r *Runtime) logFallback(id string, reason error) {
 	r.log.Log(context.Background(), level, "Started a process with libcontainer", "container", id, "reason", reason)
 }
 
-// Delete removes what Prepare made, except for a cgroup that the spec names. The container's processes must have exited.
+// Delete removes what Prepare created, except for a cgroup that the spec names. The container's processes must have
+// exited.
 func (r *Runtime) Delete(id string) error {
 	r.mu.Lock()
 	selfContained := r.selfContained[id]
@@ -185,7 +186,7 @@ func (r *Runtime) Delete(id string) error {
 		return os.RemoveAll(filepath.Join(r.root, id))
 	}
 	if err != nil {
-		// A damaged state must not make the container undeletable.
+		// A corrupt state must not make the container undeletable.
 		return errors.Join(fmt.Errorf("load container: %w", err), os.RemoveAll(filepath.Join(r.root, id)))
 	}
 	return c.Destroy()

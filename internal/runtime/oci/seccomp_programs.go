@@ -25,7 +25,7 @@ const compileArg = "compile-seccomp"
 // maxSeccompPrograms is how many programs are kept, of about 20 KB each. The pods of a node have a few profiles.
 const maxSeccompPrograms = 32
 
-// compileTimeout is for overloaded machines; 30 ms are usual.
+// compileTimeout allows for overloaded hosts; compilation usually takes 30 ms.
 const compileTimeout = 30 * time.Second
 
 // seccompPrograms caches compiled seccomp filters. libcontainer compiles the profile in every process that it starts in a
@@ -47,8 +47,8 @@ func newSeccompPrograms() *seccompPrograms {
 	return &seccompPrograms{compiled: map[[sha256.Size]byte]func() seccompProgram{}}
 }
 
-// PrepareSeccomp compiles a profile before the first container with it starts. It takes little time from others, as a node
-// that starts has more urgent work.
+// PrepareSeccomp compiles a profile before the first container needs it. It yields the CPU to other work, which is more
+// urgent while a node starts.
 func (r *Runtime) PrepareSeccomp(profile *specs.LinuxSeccomp) error {
 	linux := &specs.Linux{Seccomp: profile}
 	if !r.x32 {
@@ -84,16 +84,16 @@ func (p *seccompPrograms) get(profile *configs.Seccomp) seccompProgram {
 	return program()
 }
 
-// compile compiles a profile in a process of its own, because libseccomp's user, libcontainer, also loads the filter into
-// the calling process, which can't remove it again.
+// compile compiles a profile in a separate process, because libcontainer also loads the filter into the calling
+// process, which cannot be undone.
 func compile(text []byte, profile *configs.Seccomp) seccompProgram {
 	ctx, cancel := context.WithTimeout(context.Background(), compileTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", compileArg)
 	cmd.Env = []string{"GOMAXPROCS=1"}
 	cmd.Stdin = bytes.NewReader(text)
-	// The exit status is no sign of failure, since the filter may forbid the process to exit in order. The output is empty
-	// or complete.
+	// The exit status does not indicate failure, because the filter may prevent a clean exit. The output is either
+	// empty or complete.
 	record, _ := cmd.Output()
 	if len(record) == 0 {
 		return seccompProgram{}

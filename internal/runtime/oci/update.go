@@ -80,7 +80,7 @@ func applyMemory(r *cgroups.Resources, m *specs.LinuxMemory) {
 	}
 	if m.Limit != nil {
 		r.Memory = *m.Limit
-		// cgroup v1 refuses a limit above that of memory and swap together, unless both are set.
+		// cgroup v1 rejects a limit above that of memory and swap together, unless both are set.
 		if m.Swap == nil && r.MemorySwap > 0 {
 			r.MemorySwap = max(r.MemorySwap, *m.Limit)
 		}

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// consoleTimeout is how long a runtime that has ended may leave its terminal unsent. It sends it before it ends.
+// consoleTimeout bounds the wait for the terminal after the runtime has exited. The runtime normally sends it before
+// exiting.
 const consoleTimeout = 10 * time.Second
 
 // console is a socket on which the runtime sends the master end of a new terminal.
@@ -20,7 +21,8 @@ type console struct {
 	listener  *net.UnixListener
 }
 
-// listenConsole makes the socket directly below root: the path of a socket has 107 bytes at most, and a bundle's is longer.
+// listenConsole creates the socket directly below root: the path of a socket has 107 bytes at most, and a bundle's is
+// longer.
 func listenConsole(root string) (*console, error) {
 	dir, err := os.MkdirTemp(root, "tty-")
 	if err != nil {

@@ -19,11 +19,11 @@ import (
 
 // Runtime is an OCI runtime.
 type Runtime struct {
-	// Command is the runtime's program with its global options.
+	// Command is the runtime's binary with its global options.
 	Command []string
 	// Root has the bundles, and below "state" the runtime's own state.
 	Root string
-	// Clamp returns a process with values that the keeper may give to it, see oci.Runtime.ClampProcess.
+	// Clamp returns a process with values that the keeper can grant, see oci.Runtime.ClampProcess.
 	Clamp func(*specs.Process) *specs.Process
 }
 
@@ -38,7 +38,7 @@ const ociVersion = "1.0.2"
 
 func (r Runtime) bundle(id string) string { return filepath.Join(r.Root, id) }
 
-// Prepare makes the container and its init process, which then waits for Start. With TTY it returns the master end of
+// Prepare creates the container and its init process, which then waits for Start. With TTY it returns the master end of
 // the terminal.
 func (r Runtime) Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
 	dir := r.bundle(id)
@@ -62,7 +62,7 @@ func (r Runtime) Prepare(ctx context.Context, id string, spec *specs.Spec, io St
 // Start lets the prepared process run the container's command.
 func (r Runtime) Start(id string) error { return r.run(id, r.command(id, "start", id)) }
 
-// FinishStart completes a Start that was interrupted because the keeper ended. running is false if the process has
+// FinishStart completes a Start that was interrupted because the keeper exited. running is false if the process has
 // exited.
 func (r Runtime) FinishStart(id string, _ int) (running bool, err error) {
 	cmd := r.command(id, "state", id)
@@ -70,7 +70,7 @@ func (r Runtime) FinishStart(id string, _ int) (running bool, err error) {
 	cmd.Stdout = &out
 	var state specs.State
 	if r.run(id, cmd) != nil || json.Unmarshal(out.Bytes(), &state) != nil {
-		return false, nil // the runtime does not know it any more
+		return false, nil // the runtime does not know it anymore
 	}
 	switch state.Status {
 	case specs.StateCreated:
@@ -111,13 +111,13 @@ func (r Runtime) Update(id string, res *specs.LinuxResources) error {
 // PrepareSeccomp does nothing: other runtimes compile the profile for each container.
 func (Runtime) PrepareSeccomp(*specs.LinuxSeccomp) error { return nil }
 
-// Delete removes what Prepare made. The container's processes must have exited.
+// Delete removes what Prepare created. The container's processes must have exited.
 func (r Runtime) Delete(id string) error {
 	dir := r.bundle(id)
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	// With --force a container that the runtime does not know is no error.
+	// With --force a container that the runtime does not know is not an error.
 	err := r.run(id, r.command(id, "delete", "--force", id))
 	return errors.Join(err, os.RemoveAll(dir))
 }
@@ -146,8 +146,8 @@ func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile 
 		}
 	}
 	if err := r.run(id, cmd); err != nil {
-		// A process that the runtime had started in the container is a child of this one now. As long as it is a zombie,
-		// the container's PID namespace can't end.
+		// A process that the runtime had started in the container is a child of this one now. As long as it is a
+		// zombie, the container's PID namespace cannot be torn down.
 		process.ReapZombies(comm(r.Command[0]))
 		return 0, nil, err
 	}
@@ -198,7 +198,7 @@ func (r Runtime) run(id string, cmd *exec.Cmd) error {
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// lastError returns the message of the last error in a log with one JSON object a line.
+// lastError returns the message of the last error in a log with one JSON object per line.
 func lastError(log []byte) (message string) {
 	for line := range bytes.Lines(log) {
 		var entry struct{ Level, Msg string }

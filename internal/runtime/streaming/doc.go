@@ -1,10 +1,10 @@
-// Package streaming serves the exec, attach and port-forward sessions of the container runtime. A session may be open for
-// days and say nothing, and there may be hundreds: an idle one takes a few kilobytes and goroutines.
+// Package streaming serves the exec, attach and port-forward sessions of the container runtime. A session may be open
+// and idle for days, and there may be hundreds: an idle one takes a few kilobytes and goroutines.
 //
-// In: a CRI request, for which the caller gets an address that is good for one connection, and then that connection. Out:
-// calls of the runtime with the streams of the client.
+// In: a CRI request, for which the caller gets a single-use URL, and then that connection. Out: calls of the runtime
+// with the streams of the client.
 //
-//	server.go       addresses, and which protocol a client speaks
+//	server.go       URLs, and which protocol a client speaks
 //	session.go      an exec or attach session over SPDY or a WebSocket
 //	portforward.go  connections to the ports of a pod, over SPDY
 //	spdy            the protocol

@@ -17,18 +17,18 @@ import (
 	"github.com/proa-project/proa/internal/runtime/streaming/spdy"
 )
 
-// forwarding is a client that forwards connections to a pod. Each has two streams with the same request ID: its data, and
-// an error that ends it.
+// forwarding is one client's port-forward session. Each forwarded connection has two streams with the same request ID:
+// a data stream and an error stream.
 type forwarding struct {
 	runtime streaming.Runtime
 	sandbox string
 	ctx     context.Context // ends with the client
 
 	mu     sync.Mutex
-	halves map[string]half // the first stream of a connection whose other one is to come
+	halves map[string]half // streams that are waiting for the other stream of their pair
 }
 
-// maxHalves is how many streams may wait for their other one. Clients open the two back to back.
+// maxHalves limits the number of unpaired streams. Clients open both streams of a pair back to back.
 const maxHalves = 1024
 
 type half struct {
@@ -36,7 +36,7 @@ type half struct {
 	late   *time.Timer
 }
 
-// forwardPorts serves connections to the ports of a pod until the client has gone.
+// forwardPorts serves connections to the ports of a pod until the client has disconnected.
 func (s *Server) forwardPorts(w http.ResponseWriter, sandbox string) {
 	conn, reader, err := upgradeToSPDY(w, portforward.ProtocolV1Name)
 	if err != nil {
@@ -46,7 +46,7 @@ func (s *Server) forwardPorts(w http.ResponseWriter, sandbox string) {
 	defer gone()
 	f := &forwarding{runtime: s.runtime, sandbox: sandbox, ctx: ctx, halves: map[string]half{}}
 	client := spdy.New(conn, reader, spdy.Config{Idle: streaming.DefaultConfig.StreamIdleTimeout, Check: checkForward, Opened: f.opened})
-	_ = client.Serve() // that a client vanishes is nothing to report
+	_ = client.Serve() // a client disconnect is not an error
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, h := range f.halves {
@@ -54,7 +54,7 @@ func (s *Server) forwardPorts(w http.ResponseWriter, sandbox string) {
 	}
 }
 
-// checkForward refuses streams that do not say what they are for.
+// checkForward rejects streams whose headers do not identify their purpose.
 func checkForward(h http.Header) error {
 	if port, err := strconv.ParseUint(h.Get(portforward.PortHeader), 10, 16); err != nil || port == 0 {
 		return fmt.Errorf("%q is not a valid port", h.Get(portforward.PortHeader))

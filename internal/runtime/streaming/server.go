@@ -24,13 +24,13 @@ import (
 )
 
 const (
-	// addressTime is how long an address waits for its connection.
+	// addressTime is how long an unused session URL stays valid.
 	addressTime = time.Minute
-	// maxAddresses is how many of them wait at most.
+	// maxAddresses limits the number of unused session URLs.
 	maxAddresses = 1000
 )
 
-// Server serves sessions at addresses that it gives.
+// Server issues single-use URLs and serves sessions at them.
 type Server struct {
 	runtime streaming.Runtime
 	base    url.URL
@@ -57,7 +57,7 @@ func New(host string, runtime streaming.Runtime) (*Server, error) {
 	return &Server{runtime: runtime, base: base, legacy: legacy, waiting: map[string]waiting{}}, nil
 }
 
-// GetExec returns the address of a session that runs a command.
+// GetExec returns the URL of a session that runs a command.
 func (s *Server) GetExec(r *runtimeapi.ExecRequest) (*runtimeapi.ExecResponse, error) {
 	if err := checkStreams(r.Stdin, r.Stdout, r.Stderr, r.Tty); err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (s *Server) GetExec(r *runtimeapi.ExecRequest) (*runtimeapi.ExecResponse, e
 	return &runtimeapi.ExecResponse{Url: address}, err
 }
 
-// GetAttach returns the address of a session with a container's own process.
+// GetAttach returns the URL of a session with a container's own process.
 func (s *Server) GetAttach(r *runtimeapi.AttachRequest) (*runtimeapi.AttachResponse, error) {
 	if err := checkStreams(r.Stdin, r.Stdout, r.Stderr, r.Tty); err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (s *Server) GetAttach(r *runtimeapi.AttachRequest) (*runtimeapi.AttachRespo
 	return &runtimeapi.AttachResponse{Url: address}, err
 }
 
-// GetPortForward returns the address of a session that forwards connections to a pod.
+// GetPortForward returns the URL of a session that forwards connections to a pod.
 func (s *Server) GetPortForward(r *runtimeapi.PortForwardRequest) (*runtimeapi.PortForwardResponse, error) {
 	address, err := s.address("portforward", r)
 	return &runtimeapi.PortForwardResponse{Url: address}, err
@@ -108,7 +108,7 @@ func (s *Server) address(kind string, request any) (string, error) {
 	return s.base.JoinPath(kind, token).String(), nil
 }
 
-// take returns what was asked for at the address, once.
+// take returns and removes the request that a token stands for.
 func (s *Server) take(token string) any {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,7 +150,7 @@ func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, session se
 	}
 }
 
-// serveLegacy has the library serve the connection, at an address that it gives itself.
+// serveLegacy delegates the connection to k8s.io/cri-streaming, using a URL that the library issues.
 func (s *Server) serveLegacy(w http.ResponseWriter, r *http.Request, address func() (string, error)) {
 	location, err := address()
 	if err == nil {
@@ -179,7 +179,7 @@ func speaksSPDY(r *http.Request, protocol string) bool {
 	return false
 }
 
-// upgradeToSPDY takes the connection over and tells the client so.
+// upgradeToSPDY hijacks the connection and sends the upgrade response.
 func upgradeToSPDY(w http.ResponseWriter, protocol string) (net.Conn, *bufio.Reader, error) {
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {

@@ -28,7 +28,7 @@ type session struct {
 	// run does the work. An utilexec.ExitError has the exit code of the command. Its context ends with the process, not with
 	// the client.
 	run func(ctx context.Context, in io.Reader, out, errOut io.WriteCloser, sizes <-chan remotecommand.TerminalSize) error
-	// withClient ends the context of run when the client has gone, too.
+	// withClient also cancels run's context when the client disconnects.
 	withClient bool
 	failed     string // what an error of run means
 }
@@ -63,11 +63,11 @@ type streams struct {
 func (s session) connect(ctx context.Context, c streams) {
 	answer, err := json.Marshal(s.status(s.run(ctx, c.in, c.out, c.errOut, c.sizes)))
 	if err == nil {
-		_, _ = c.result.Write(answer) // the client may have gone
+		_, _ = c.result.Write(answer) // the client may have disconnected
 	}
 }
 
-// readSizes reads the sizes of the client's terminal until its stream or ctx ends.
+// readSizes reads the sizes of the client's terminal until its stream or ctx is done.
 func readSizes(ctx context.Context, from io.Reader, to chan<- remotecommand.TerminalSize) {
 	defer close(to)
 	const maxMessage = 4 << 10 // the decoder buffers a whole value
@@ -102,7 +102,7 @@ func (s session) status(err error) metav1.Status {
 	return apierrors.NewInternalError(fmt.Errorf("%s: %w", s.failed, err)).Status()
 }
 
-// overSPDY serves a client with version 4 of the protocol, in which each stream says what it is for.
+// overSPDY serves a client with version 4 of the protocol, in which each stream declares its type.
 func (s session) overSPDY(w http.ResponseWriter) {
 	conn, reader, err := upgradeToSPDY(w, remotecommand.StreamProtocolV4Name)
 	if err != nil {
@@ -135,10 +135,10 @@ func (s session) overSPDY(w http.ResponseWriter) {
 			s.connect(s.context(ctx), c)
 		}()
 	}})
-	_ = client.Serve() // that a client vanishes is nothing to report
+	_ = client.Serve() // a client disconnect is not an error
 }
 
-// context returns the context of run; client ends when the client has gone.
+// context returns the context of run; client ends when the client has disconnected.
 func (s session) context(client context.Context) context.Context {
 	if s.withClient {
 		return client
@@ -192,7 +192,7 @@ func (s session) overWebSocket(w http.ResponseWriter, r *http.Request) {
 	conn.SetIdleTimeout(streaming.DefaultConfig.StreamIdleTimeout)
 	_, channels, err := conn.Open(lingering(w), r)
 	if err != nil {
-		return // the client knows
+		return // Open has already responded to the client
 	}
 	c := streams{result: channels[remotecommand.StreamErr], sizes: make(chan remotecommand.TerminalSize)}
 	first := channels[remotecommand.StreamErr]

@@ -10,8 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/linger"
 )
 
-// lingering returns w for a WebSocket whose end must not cost the client the last output,
-// however slowly it reads.
+// lingering wraps w so that closing the WebSocket does not discard the last output, however slowly the client reads.
 func lingering(w http.ResponseWriter) http.ResponseWriter { return lingeringWriter{w} }
 
 type lingeringWriter struct{ http.ResponseWriter }
@@ -25,8 +24,7 @@ func (w lingeringWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return c, bufio.NewReadWriter(bufio.NewReaderSize(c, 16), buffered.Writer), nil // reader has a buffer
 }
 
-// lingeringConn is closed by whichever side of the session ends first, while the other one
-// may still read from it.
+// lingeringConn is closed by whichever side of the session finishes first, while the other side may still be reading.
 type lingeringConn struct {
 	net.Conn
 	reader  io.Reader

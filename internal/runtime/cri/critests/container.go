@@ -210,7 +210,7 @@ func testRemoveRunning(t *testing.T, s *suite) {
 	must(s.rt.RemoveContainer(within(t), &runtimeapi.RemoveContainerRequest{ContainerId: id}))(t)
 	_, err := s.rt.ContainerStatus(within(t), &runtimeapi.ContainerStatusRequest{ContainerId: id})
 	wantCode(t, err, codes.NotFound, "status after the removal")
-	// And with its pod.
+	// Removing the pod also removes the container.
 	id = p.run("app", idle)
 	must(s.rt.RemovePodSandbox(within(t), &runtimeapi.RemovePodSandboxRequest{PodSandboxId: p.id}))(t)
 	_, err = s.rt.ContainerStatus(within(t), &runtimeapi.ContainerStatusRequest{ContainerId: id})

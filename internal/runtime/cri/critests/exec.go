@@ -92,7 +92,7 @@ func stream(t *testing.T, address string, opts remotecommand.StreamOptions) erro
 	return streamWithin(within(t), t, address, opts)
 }
 
-// streamWithin connects a client that goes when ctx ends.
+// streamWithin connects a client that goes when ctx is done.
 func streamWithin(ctx context.Context, t *testing.T, address string, opts remotecommand.StreamOptions) error {
 	t.Helper()
 	u, err := url.Parse(address)
@@ -166,7 +166,7 @@ func testExecStreamTTY(t *testing.T, s *suite) {
 	}
 }
 
-// testExecTTYHangsUp: a shell ends with its client, also when the client can't say so any more.
+// testExecTTYHangsUp checks that a shell exits when its client disconnects, even without a clean close.
 func testExecTTYHangsUp(t *testing.T, s *suite) {
 	p := s.pod(t)
 	id := p.run("app", idle)
@@ -197,7 +197,7 @@ func testAttach(t *testing.T, s *suite) {
 	if out.String() != "hello cat\n" {
 		t.Errorf("got %q", out.String())
 	}
-	// Its input was for one client: with that gone, cat is done.
+	// Stdin closes when its only client disconnects, so cat exits.
 	if st := p.exited(id); st.ExitCode != 0 {
 		t.Errorf("status %v", st)
 	}

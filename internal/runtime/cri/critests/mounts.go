@@ -78,7 +78,7 @@ func testMountRefused(t *testing.T, s *suite) {
 	}
 }
 
-// sharedDir is a folder on a shared mount of its own.
+// sharedDir is a directory on a shared mount of its own.
 func sharedDir(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -7,8 +7,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// testRestart shows that the service may go and come back: what ran runs on, and
-// what happened is known.
+// testRestart checks that containers keep running across a service restart and that their state is recovered.
 func testRestart(t *testing.T, s *suite) {
 	p := s.pod(t)
 	running := p.run("app", obeys)

@@ -141,7 +141,7 @@ func testCapabilities(t *testing.T, s *suite) {
 	}
 }
 
-// hostCaps is what the runtime, and so this test, has to give.
+// hostCaps returns the capabilities that the runtime, and therefore this test, can grant.
 func hostCaps(t testing.TB) uint64 {
 	t.Helper()
 	data, err := os.ReadFile("/proc/self/status")
@@ -339,7 +339,7 @@ func testUserNamespace(t *testing.T, s *suite) {
 	p := s.pod(t, func(c *runtimeapi.PodSandboxConfig) {
 		c.Linux.SecurityContext.NamespaceOptions.UsernsOptions = &runtimeapi.UserNamespace{Mode: runtimeapi.NamespaceMode_POD, Uids: mapping, Gids: mapping}
 	})
-	// A volume comes from a folder that only root may pass.
+	// A volume comes from a directory that only root may pass.
 	dir := t.TempDir()
 	if err := os.Chmod(dir, 0o700); err != nil {
 		t.Fatal(err)

@@ -54,7 +54,7 @@ func testStats(t *testing.T, s *suite) {
 	}
 }
 
-// testMetrics: whatever is told was announced, with as many labels.
+// testMetrics checks that every reported metric has a descriptor with the same number of labels.
 func testMetrics(t *testing.T, s *suite) {
 	p := s.pod(t)
 	id := p.run("app", idle)

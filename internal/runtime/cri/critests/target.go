@@ -24,19 +24,18 @@ type Target struct {
 	// with a user "tester" (uid 1000, gid 1001, also in group 1002), who is its
 	// default; it may be empty.
 	Image, ImageUser string
-	// CgroupParent is a folder below the cgroup root where groups may be made.
+	// CgroupParent is a directory below the cgroup root where groups may be created.
 	CgroupParent string
-	// Kernel: containers are real processes.
+	// Kernel is true if containers are real processes.
 	Kernel bool
 	// Without names tests that the target can't pass, each with the reason.
 	Without map[string]string
-	// Restart ends the runtime's service and starts it again on the same socket,
-	// while containers go on; nil where that can't be.
+	// Restart restarts the runtime's service on the same socket while containers keep running. It is nil if
+	// unsupported.
 	Restart func(t testing.TB)
 }
 
-// deadline is how long anything may take before a test gives up; it is no
-// measure of what is fast.
+// deadline bounds every wait in the suite. It is not a performance target.
 const deadline = 60 * time.Second
 
 // suite is one run of the tests over a target.
@@ -148,7 +147,7 @@ func within(t testing.TB) context.Context {
 	return ctx
 }
 
-// must returns the answer of a call that may not fail.
+// must returns the response of a call that may not fail.
 func must[R any](resp R, err error) func(t testing.TB) R {
 	return func(t testing.TB) R {
 		t.Helper()
@@ -223,8 +222,7 @@ func (p *pod) status() *runtimeapi.PodSandboxStatusResponse {
 	return must(p.rt.PodSandboxStatus(within(p.t), &runtimeapi.PodSandboxStatusRequest{PodSandboxId: p.id}))(p.t)
 }
 
-// idle is a command that runs until it is killed; PID 1 of a namespace obeys no
-// TERM without a handler.
+// idle is a command that runs until it is killed; PID 1 of a namespace ignores SIGTERM without a handler.
 const idle = "while :; do sleep 0.05; done"
 
 // containerConfig runs a shell script.

@@ -11,7 +11,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// ErrInvalid marks errors that are the request's own fault.
+// ErrInvalid marks errors caused by an invalid request.
 var ErrInvalid = errors.New("invalid container config")
 
 // invalidError is an error for which errors.Is(err, ErrInvalid) holds. Its text does not contain that of ErrInvalid,
@@ -39,7 +39,7 @@ type Input struct {
 	Passwd, Group []byte
 	// Mounts are the sources of Config.Mounts, in the same order: with symbolic links followed, and images mounted.
 	Mounts []string
-	// Volumes are the folders on the host for the volumes that the image declares, by their path in the container.
+	// Volumes are the directories on the host for the volumes that the image declares, by their path in the container.
 	Volumes map[string]string
 	// Devices are the host's devices for each of Config.Devices, in the same order.
 	Devices [][]specs.LinuxDevice
@@ -53,7 +53,7 @@ type Input struct {
 type Sandbox struct {
 	NetNS, IPCNS, UTSNS, PIDNS, UserNS string // paths; "" = the host's
 	UIDMappings, GIDMappings           []specs.LinuxIDMapping
-	Shm                                string // folder of the pod's /dev/shm; "" = the host's
+	Shm                                string // directory of the pod's /dev/shm; "" = the host's
 	ResolvConf, Hostname, Hosts        string // files mounted below /etc; "" = none
 }
 
@@ -61,7 +61,7 @@ type Sandbox struct {
 // processes, which privileged ones don't get, and of the files that it may use.
 type SELinuxLabels struct{ Process, Mount string }
 
-// Host describes the features of this machine.
+// Host describes the features of this host.
 type Host struct {
 	CgroupV2 bool
 	Seccomp  bool
@@ -72,7 +72,7 @@ type Host struct {
 	MemorySwap             bool // the memory controller accounts for swap
 	HugeTLB                bool
 	Hostname               string
-	Capabilities           []string // that this process may give away, as CAP_…
+	Capabilities           []string // capabilities that this process can grant, as CAP_…
 	// Devices of the host, for privileged containers.
 	Devices []specs.LinuxDevice
 	// CgroupOptions are the options of the host's cgroup2 file system, for privileged containers. They have no
@@ -107,8 +107,8 @@ func Build(in Input) (*specs.Spec, error) {
 	return s, nil
 }
 
-// checkStrings rejects NUL in what is passed to system calls, where it would end the string early. The
-// API allows it. Errors do not quote values, which may be secrets.
+// checkStrings rejects NUL in what is passed to system calls, where it would truncate the string. The API allows it.
+// Errors do not quote values, which may be secrets.
 func checkStrings(_ *Input, s *specs.Spec) error {
 	hasNUL := func(text string) bool { return strings.ContainsRune(text, 0) }
 	if i := slices.IndexFunc(s.Process.Args, hasNUL); i >= 0 {

@@ -15,7 +15,7 @@ var defaultCapabilities = []string{
 }
 
 // setCapabilities sets the capabilities of the process. The inheritable set stays empty (CVE-2022-24769): otherwise a
-// program with inheritable file capabilities would gain privileges that its user does not have.
+// binary with inheritable file capabilities would gain privileges that its user does not have.
 func setCapabilities(in *Input, s *specs.Spec) error {
 	granted, ambient, err := capabilities(in)
 	if err != nil {

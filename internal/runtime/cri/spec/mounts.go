@@ -28,8 +28,8 @@ func setMounts(in *Input, s *specs.Spec) error {
 	}
 	kernel, pod := free(kernelMounts(in)), free(podMounts(in))
 	if dev := slices.IndexFunc(own, func(m specs.Mount) bool { return m.Destination == "/dev" }); dev >= 0 {
-		// A volume at /dev brings its own pts and mqueue. Whatever is mounted inside a Bidirectional one
-		// covers the host's for good, so that one keeps its shm too.
+		// A volume at /dev provides its own pts and mqueue. A mount inside a Bidirectional volume would permanently
+		// shadow the host's, so such a volume also keeps its own shm.
 		kernel = slices.DeleteFunc(kernel, belowDev)
 		if slices.Contains(own[dev].Options, "rshared") {
 			pod = slices.DeleteFunc(pod, belowDev)

@@ -9,7 +9,7 @@ import (
 )
 
 // DefaultMaskedPaths and DefaultReadonlyPaths are the paths for a config without a security context. A security context
-// has its own lists, in which "none" and "not set" are the same.
+// has its own lists, in which empty and unset cannot be distinguished.
 var (
 	DefaultMaskedPaths = []string{
 		"/proc/asound", "/proc/acpi", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats", "/proc/timer_list",

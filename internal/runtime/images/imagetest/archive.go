@@ -14,14 +14,13 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// entry of an archive.
+// entry is one file of an archive.
 type entry struct {
 	name string
 	data []byte
 }
 
-// layout is the OCI layout of b as files; name goes into the annotation that
-// tools read it from, "" = none.
+// layout returns the files of b's OCI layout. A non-empty name is stored in the image name annotation.
 func (b *Built) layout(name string) ([]entry, error) {
 	desc := b.Target.Descriptor
 	if name != "" {
@@ -47,7 +46,7 @@ func (b *Built) WriteOCIArchive(w io.Writer, name string) error {
 	return writeTar(w, entries)
 }
 
-// WriteOCILayout writes the image as an OCI layout into a folder.
+// WriteOCILayout writes the image as an OCI layout into a directory.
 func (b *Built) WriteOCILayout(dir, name string) error {
 	entries, err := b.layout(name)
 	if err != nil {

@@ -62,8 +62,8 @@ func BusyboxLayer() (Layer, error) {
 	return layer, nil
 }
 
-// Nginx is an image of Debian's nginx, which must be installed, with busybox
-// beside it. It serves a welcome page on port 80 in the foreground.
+// Nginx is an image of Debian's nginx, which must be installed, with busybox alongside it. It serves a welcome page on
+// port 80 in the foreground.
 func Nginx() (*Built, error) { return NginxAt(80) }
 
 // NginxAt is Nginx on another port.
@@ -108,8 +108,7 @@ http {
 }
 `
 
-// Program is an image with busybox and one program of this machine with the
-// libraries it is linked against, as its entrypoint.
+// Program returns an image with busybox and one host binary, including its shared libraries, as the entrypoint.
 func Program(path string, config ocispec.ImageConfig) (*Built, error) {
 	tools, err := BusyboxLayer()
 	if err != nil {
@@ -125,8 +124,8 @@ func Program(path string, config ocispec.ImageConfig) (*Built, error) {
 	return Build(Image{Layers: []Layer{tools, files}, Config: config})
 }
 
-// Programs are programs of this machine with what they are linked against, and
-// what the C library opens by itself to look up names.
+// Programs returns a layer with host binaries, their shared libraries, and the libraries that libc loads for name
+// lookups.
 func Programs(paths ...string) (Layer, error) {
 	var wanted []string
 	for _, path := range paths {

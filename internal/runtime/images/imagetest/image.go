@@ -24,12 +24,11 @@ const (
 	dockerLayer    = "application/vnd.docker.image.rootfs.diff.tar.gzip"
 )
 
-// File is one entry of a layer. Type is a tar type; 0 = a regular file, or a
-// folder when Path ends in a slash.
+// File is one entry of a layer. Type is a tar type; 0 = a regular file, or a directory when Path ends in a slash.
 type File struct {
 	Path  string
 	Body  []byte
-	Mode  int64 // permissions with setuid, setgid and sticky; 0 = 0644, folders and programs 0755
+	Mode  int64 // permissions with setuid, setgid and sticky; 0 = 0644, directories and programs 0755
 	Link  string
 	Type  byte
 	UID   int
@@ -44,7 +43,7 @@ type Layer []File
 type Image struct {
 	Layers   []Layer
 	Config   ocispec.ImageConfig
-	Platform ocispec.Platform // zero = this machine's
+	Platform ocispec.Platform // zero = this host's
 	Docker   bool             // Docker's media types instead of OCI's
 	Plain    bool             // the layers are not compressed, with OCI's media types only
 }
@@ -66,7 +65,7 @@ type Built struct {
 	plain   [][]byte
 }
 
-// Build makes the image. The same input gives the same bytes.
+// Build creates the image. The same input gives the same bytes.
 func Build(img Image) (*Built, error) {
 	b := &Built{}
 	config := ocispec.Image{Platform: img.Platform, Config: img.Config, RootFS: ocispec.RootFS{Type: "layers", DiffIDs: []digest.Digest{}}}
@@ -178,8 +177,8 @@ func compress(data []byte) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// tar of the layer. Times are fixed and extended attributes sorted, so that the
-// bytes depend on the content alone.
+// tar returns the layer as a tar archive. Timestamps are fixed and extended attributes sorted, so the output is
+// reproducible.
 func (l Layer) tar() ([]byte, error) {
 	var buf bytes.Buffer
 	w := tar.NewWriter(&buf)

@@ -23,7 +23,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
-// Options of a registry. With a user name it answers nobody else.
+// Options configures a registry. If a user name is set, the registry requires authentication.
 type Options struct {
 	Username, Password string
 }
@@ -113,8 +113,8 @@ func (r *Registry) configure() error {
 	return os.WriteFile(filepath.Join(r.dir, "config.yml"), []byte(config), 0o600)
 }
 
-// start runs the registry so that it dies with this process: the kernel watches
-// the thread, so one thread is kept for it.
+// start runs the registry so that it dies with this process. The parent-death signal is tied to a thread, so one thread
+// stays locked for it.
 func (r *Registry) start() error {
 	r.cmd = exec.Command("docker-registry", "serve", filepath.Join(r.dir, "config.yml"))
 	r.cmd.Stdout, r.cmd.Stderr = &r.log, &r.log

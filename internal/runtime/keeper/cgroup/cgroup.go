@@ -21,9 +21,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Hierarchies are the mounted cgroup file systems of this machine.
+// Hierarchies are the mounted cgroup file systems of this host.
 type Hierarchies struct {
-	// Unified is the mount point of cgroup v2; "" if the machine uses v1.
+	// Unified is the mount point of cgroup v2; "" if the host uses v1.
 	Unified string
 	// V1 has the mount points of v1 by controller ("memory", "cpu", "name=systemd"). If v2 is mounted as well, it
 	// is here as "unified", because libcontainer makes cgroups there too.
@@ -64,7 +64,7 @@ func Detect() (Hierarchies, error) {
 	return h, nil
 }
 
-// dirs returns the folders of a cgroup, one for each hierarchy.
+// dirs returns the directories of a cgroup, one for each hierarchy.
 func (h Hierarchies) dirs(path string) []string {
 	if h.Unified != "" {
 		return []string{filepath.Join(h.Unified, path)}
@@ -78,7 +78,7 @@ func (h Hierarchies) dirs(path string) []string {
 	return dirs
 }
 
-// dir returns the folder of a cgroup under one controller, "" if the machine does not have the controller.
+// dir returns the directory of a cgroup under one controller, "" if the host does not have the controller.
 func (h Hierarchies) dir(controller, path string) string {
 	if h.Unified != "" {
 		return filepath.Join(h.Unified, path)
@@ -89,11 +89,11 @@ func (h Hierarchies) dir(controller, path string) string {
 	return filepath.Join(h.V1[controller], path)
 }
 
-// pauseControllers are the v1 controllers that a pause process joins, so that its use of resources counts for the
-// pod. The others would only cost a folder for each pod.
+// pauseControllers are the v1 controllers that a pause process joins, so that its use of resources counts for the pod.
+// The others would only cost a directory for each pod.
 var pauseControllers = []string{"memory", "cpu", "cpuacct", "pids", "name=systemd"}
 
-// Join makes the cgroup and its parents, and moves a process into it.
+// Join creates the cgroup and its parents, and moves a process into it.
 func (h Hierarchies) Join(path string, pid int) error {
 	dirs := h.dirs(path)
 	if h.Unified == "" {
@@ -112,8 +112,8 @@ func (h Hierarchies) Join(path string, pid int) error {
 		}
 		err := write(dir, "cgroup.procs", strconv.Itoa(pid))
 		if errors.Is(err, fs.ErrPermission) && h.Unified == "" && userns.RunningInUserNS() {
-			// With v1 only the machine's root moves processes of other users, as pause processes are. They stay
-			// in the keeper's cgroup; they use next to nothing.
+			// On cgroup v1, only the host's root can move other users' processes, such as pause. They stay in the
+			// keeper's cgroup, where their usage is negligible.
 			continue
 		}
 		if err != nil {
@@ -123,7 +123,7 @@ func (h Hierarchies) Join(path string, pid int) error {
 	return nil
 }
 
-// enableControllers makes the parents of a v2 cgroup and enables all controllers in them, from the root down. A
+// enableControllers creates the parents of a v2 cgroup and enables all controllers in them, from the root down. A
 // controller that can't be enabled is left out, as in libcontainer.
 func (h Hierarchies) enableControllers(path string) error {
 	dir := h.Unified
@@ -210,7 +210,7 @@ func (h Hierarchies) OOMKills(path string) uint64 {
 	return readKeys(filepath.Join(dir, file))["oom_kill"]
 }
 
-// processDir returns a folder of the cgroup that lists all of its processes, "" if there is none.
+// processDir returns a directory of the cgroup that lists all of its processes, "" if there is none.
 func (h Hierarchies) processDir(path string) string {
 	for _, c := range []string{"devices", "memory", "pids", "cpu", "name=systemd"} {
 		if dir := h.dir(c, path); dir != "" {

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hierarchies are the machine's own and, where v2 is mounted beside v1 without
+// hierarchies are the host's own and, where v2 is mounted beside v1 without
 // controllers, that one: enough of v2 for all but limits.
 func hierarchies(t *testing.T) map[string]Hierarchies {
 	t.Helper()
@@ -39,7 +39,7 @@ func TestJoinKillRemove(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			// A process that forks for ever: a kill must outrun it.
+			// A process that forks forever: a kill must outrun it.
 			cmd := exec.Command("sh", "-c", "read x; while :; do sleep 100 & sleep 0.01; done")
 			gate, err := cmd.StdinPipe()
 			if err != nil {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// favorDynmods is the mount option of cgroup v2 for machines whose processes often change their cgroup.
+// favorDynmods is the mount option of cgroup v2 for hosts whose processes often change their cgroup.
 const favorDynmods = "favordynmods"
 
 // mountFlags are the options of a cgroup v2 mount (cgroups(7)).
@@ -18,9 +18,10 @@ var mountFlags = []string{
 	favorDynmods, "nsdelegate", "memory_localevents", "memory_recursiveprot", "memory_hugetlb_accounting", "pids_localevents",
 }
 
-// AvoidDelays makes the kernel move processes between cgroups at once. Since Linux 6.0 the first move after a pause waits
-// some 10 ms for an RCU grace period, in every hierarchy, which used to be half of a pod's start. Earlier kernels never
-// waited. The setting is the machine's, as it was then, and lasts until it restarts. Without cgroup v2 nothing happens.
+// AvoidDelays makes the kernel move processes between cgroups without delay. Since Linux 6.0, the first move after an
+// idle period waits about 10 ms for an RCU grace period, in every hierarchy, which used to be half of a pod's startup
+// time. Earlier kernels never waited. The setting restores that behavior host-wide until reboot. Without cgroup v2 it
+// does nothing.
 func AvoidDelays() error {
 	mounts, err := mountinfo.GetMounts(nil)
 	if err != nil {
@@ -30,10 +31,11 @@ func AvoidDelays() error {
 	if flags == nil || err != nil {
 		return err
 	}
-	// A new mount sets the flags of all, and those count for cgroup v1 beside it too. It need not be attached anywhere.
+	// A new mount sets the flags for all cgroup v2 mounts, and they also affect cgroup v1. It need not be attached
+	// anywhere.
 	fd, err := unix.Fsopen("cgroup2", unix.FSOPEN_CLOEXEC)
 	if errors.Is(err, unix.ENOSYS) {
-		return nil // a kernel that never waits
+		return nil // this kernel has no such delay
 	}
 	if err != nil {
 		return fmt.Errorf("open cgroup2: %w", err)
@@ -42,7 +44,7 @@ func AvoidDelays() error {
 	for _, flag := range flags {
 		err := unix.FsconfigSetFlag(fd, flag)
 		if flag == favorDynmods && errors.Is(err, unix.EINVAL) {
-			return nil // a kernel that never waits
+			return nil // this kernel has no such delay
 		}
 		if err != nil {
 			return fmt.Errorf("set %s of cgroup2: %w", flag, err)

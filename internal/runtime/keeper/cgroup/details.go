@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// Details holds the figures that only monitoring systems ask for and Stats leaves out. Those that the kernel does not
+// Details holds the metrics that only monitoring systems ask for and Stats leaves out. Those that the kernel does not
 // have are zero.
 type Details struct {
 	// Memory in bytes, and how often the limit was reached.
@@ -37,7 +37,7 @@ type HugeUsage struct {
 	Usage, Max uint64
 }
 
-// Details reads the figures of a cgroup. It reads the open descriptors of every process, which is too slow to be done
+// Details reads the metrics of a cgroup. It reads the open descriptors of every process, which is too slow to be done
 // every second.
 func (h Hierarchies) Details(path string) Details {
 	var d Details
@@ -91,7 +91,7 @@ func (h Hierarchies) detailsV2(path string, d *Details) {
 	d.IOPressure = readPressure(filepath.Join(dir, "io.pressure"))
 }
 
-// deviceTable collects the figures of block devices from several files, by device number ("8:0").
+// deviceTable collects the metrics of block devices from several files, by device number ("8:0").
 type deviceTable map[string]*DeviceIO
 
 func (t deviceTable) get(name string) *DeviceIO {
@@ -185,7 +185,7 @@ func hugePages(dir, usage, most string) []HugeUsage {
 	return out
 }
 
-// descriptors counts what a process has open, as far as we may look.
+// descriptors counts a process's open files and sockets, as far as permissions allow.
 func descriptors(dir string) (files, sockets int) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// files makes a folder as the kernel would show it.
+// files makes a directory as the kernel would show it.
 func files(t *testing.T, content map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -15,14 +15,11 @@ import (
 // images call it the same.
 const initGroup = "init"
 
-// EnableNesting makes the cgroup at root, the mount point of a cgroup namespace, fit to have children
-// with resource limits. cgroup v2 gives controllers to the children of a cgroup only while it holds no
-// processes itself ("no internal processes", cgroups(7)); in a container without an init system that
-// moves them, all of them are there. They move into a child of it.
-//
-// Nothing is changed on cgroup v1, and in the machine's real root cgroup, which is exempt from the rule.
-// The caller must not call it where systemd runs,
-// to which the tree then belongs.
+// EnableNesting prepares the cgroup at root, the mount point of a cgroup namespace, for children with resource limits.
+// cgroup v2 delegates controllers to children only while the cgroup itself has no processes ("no internal processes",
+// cgroups(7)). In a container without an init system all processes are in that cgroup, so EnableNesting moves them into
+// a child. It does nothing on cgroup v1 or in the host's real root cgroup, which is exempt from the rule. It must not
+// be called where systemd runs, because systemd owns the tree.
 func EnableNesting(root string) error {
 	controllers, err := os.ReadFile(filepath.Join(root, "cgroup.controllers"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -34,7 +31,7 @@ func EnableNesting(root string) error {
 	if _, err := os.Stat(filepath.Join(root, "cgroup.type")); errors.Is(err, fs.ErrNotExist) {
 		return nil // only the real root has no type
 	}
-	// More than once: processes that others start meanwhile may come into root again.
+	// Retry, because newly started processes may appear in root in the meantime.
 	for range 10 {
 		if err = moveProcesses(root, filepath.Join(root, initGroup)); err != nil {
 			return err
@@ -46,8 +43,8 @@ func EnableNesting(root string) error {
 	return err
 }
 
-// enableControllers gives the controllers to the children of root. It returns an error if root has
-// processes. A controller that the kernel refuses for another reason is left out, as libcontainer does.
+// enableControllers gives the controllers to the children of root. It returns an error if root has processes. A
+// controller that the kernel rejects for another reason is left out, as libcontainer does.
 func enableControllers(root string, controllers []string) error {
 	for _, name := range controllers {
 		if err := write(root, "cgroup.subtree_control", "+"+name); errors.Is(err, unix.EBUSY) {
@@ -57,14 +54,14 @@ func enableControllers(root string, controllers []string) error {
 	return nil
 }
 
-// moveProcesses moves all processes of a cgroup into a child, which is made if it is not there.
+// moveProcesses moves all processes of a cgroup into a child, which is created if it is not there.
 func moveProcesses(from, to string) error {
 	members, err := os.ReadFile(filepath.Join(from, "cgroup.procs"))
 	if err != nil || len(members) == 0 {
 		return err
 	}
-	// Beside processes the kernel enables only controllers that know threads, such as cpu, and then no
-	// child may have processes. They are enabled again afterwards.
+	// While a cgroup has processes, the kernel enables only threaded controllers such as cpu, and then no child may
+	// have processes. Disable them here; they are enabled again afterwards.
 	enabled, err := os.ReadFile(filepath.Join(from, "cgroup.subtree_control"))
 	if err != nil {
 		return err

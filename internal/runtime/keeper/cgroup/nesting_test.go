@@ -39,7 +39,7 @@ func TestEnableNesting(t *testing.T) {
 		t.Fatal("needs root")
 	}
 	parent := unifiedRoot(t)
-	// A controller that the machine uses with v1 is not there for v2.
+	// A controller that the host uses with v1 is not there for v2.
 	for _, c := range fields(t, filepath.Join(parent, "cgroup.controllers")) {
 		if err := write(parent, "cgroup.subtree_control", "+"+c); err != nil {
 			t.Logf("enable %s: %v", c, err)

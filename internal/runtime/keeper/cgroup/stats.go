@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// Stats reads the counters of a cgroup. A controller that is not there leaves
-// its part zero; a cgroup that is not there at all is fs.ErrNotExist.
+// Stats reads the counters of a cgroup. The fields of a missing controller are zero; a missing cgroup returns
+// fs.ErrNotExist.
 func (h Hierarchies) Stats(path string) (keeper.Stats, error) {
 	s := keeper.Stats{ID: path, At: time.Now()}
 	dir := h.dir("memory", path)
@@ -57,7 +57,7 @@ func (h Hierarchies) statsV2(dir string, s *keeper.Stats) {
 // every architecture that Go runs on.
 const userHz = 100
 
-// noLimit is what v1 says for none: the largest number of whole pages.
+// noLimit is the threshold for "unlimited" on cgroup v1, which reports it as the largest number of whole pages.
 const noLimit = 1 << 62
 
 func (h Hierarchies) statsV1(path string, s *keeper.Stats) {
@@ -120,8 +120,7 @@ func readNumber(file string) uint64 {
 	return n
 }
 
-// readPressure reads a PSI file (Documentation/accounting/psi.rst), nil
-// without one.
+// readPressure reads a PSI file (Documentation/accounting/psi.rst). It returns nil if there is none.
 func readPressure(file string) *keeper.Pressure {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -33,7 +33,7 @@ type Copier struct {
 	suspended bool // set by Suspend before it wakes run
 }
 
-// StartCopier begins to copy source, which the caller closes after Done.
+// StartCopier starts copying source, which the caller closes after Done.
 func StartCopier(source *os.File, stream string, file *File, tee *Tee, log *slog.Logger) (*Copier, error) {
 	raw, err := source.SyscallConn()
 	if err != nil {
@@ -89,8 +89,8 @@ func (c *Copier) run() {
 	}
 }
 
-// drain copies what the pipe holds without waiting for more. It stops after a limit, because a process that has
-// left the container may go on writing.
+// drain copies what the pipe holds without waiting for more. It stops after a limit, because a process that has left
+// the container may keep writing.
 func (c *Copier) drain() {
 	const limit = 64 << 20
 	_ = c.raw.Control(func(fd uintptr) {

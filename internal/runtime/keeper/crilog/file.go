@@ -15,7 +15,7 @@ type File struct {
 
 	mu sync.Mutex
 	f  *os.File // nil if output is discarded or the file could not be opened
-	// partial: the last write ended within a line, because the disk was full. The next one begins with a
+	// partial is set if the last write stopped mid-line because the disk was full. The next write starts with a
 	// newline.
 	partial bool
 }
@@ -26,8 +26,8 @@ func Open(path string) (*File, error) {
 	return f, f.Reopen()
 }
 
-// Reopen opens the path again, after the old file was moved away. If that fails, output goes on into the old file.
-// The old file is complete once the new one exists, so that a reader may move on when it sees the new one.
+// Reopen opens the path again, after the old file was moved away. If that fails, output continues to go to the old
+// file. The old file is complete once the new one exists, so that a reader may move on when it sees the new one.
 func (f *File) Reopen() error {
 	if f.path == "" {
 		return nil
@@ -48,7 +48,7 @@ func (f *File) Reopen() error {
 	return nil
 }
 
-// Write appends whole lines. Lines that can't be written are lost, and the error says so: a full disk must not
+// Write appends whole lines. Lines that can't be written are lost, and the error reports that: a full disk must not
 // block the container.
 func (f *File) Write(lines []byte) (int, error) {
 	f.mu.Lock()

@@ -12,9 +12,9 @@ const (
 	// clientTimeout is how long a client whose buffer is full may block the container, once. After that it
 	// misses output until it has read its whole buffer.
 	clientTimeout = 200 * time.Millisecond
-	// maxBeginning is how many bytes of a new stream are kept for the first client. `kubectl run -it` attaches a
-	// moment after the container has started, and would miss the prompt of a shell or all the output of a short
-	// command. A program that writes more than this is not interactive.
+	// maxBeginning is how many bytes of a new stream are kept for the first client. `kubectl run -it` attaches a moment
+	// after the container has started, and would miss the prompt of a shell or all the output of a short command. A
+	// process that writes more than this is not interactive.
 	maxBeginning = 16 << 10
 )
 
@@ -27,7 +27,7 @@ type Tee struct {
 	beginningDone bool   // a client has got the beginning, or nobody will
 }
 
-// SkipBeginning says that the stream began before this Tee was made: no client gets its beginning.
+// SkipBeginning marks the stream as older than this Tee, so that no client receives its beginning.
 func (t *Tee) SkipBeginning() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

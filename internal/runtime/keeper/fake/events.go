@@ -6,7 +6,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// eventBuffer is how far a reader may lag behind before it is cut off.
+// eventBuffer is how far a reader may lag behind before it is dropped.
 const eventBuffer = 1024
 
 // Events subscribes to changes.

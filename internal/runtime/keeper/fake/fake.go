@@ -33,7 +33,7 @@ type Process struct {
 // Program is what a fake process runs. It returns the exit code. Its context ends when the process is killed.
 type Program func(ctx context.Context, p Process) int
 
-// Keeper is a keeper in memory. Make it with New.
+// Keeper is a keeper in memory. Create it with New.
 type Keeper struct {
 	// Programs by the first argument of the command. Others run Default, or fail with a *keeper.StartError if that is nil.
 	// Change both only before the first call.
@@ -54,7 +54,8 @@ type Keeper struct {
 	running    sync.WaitGroup
 }
 
-// New makes a fake keeper with the programs "sleep" (which runs until it is killed), "true", "false", "cat" and "echo".
+// New creates a fake keeper with the programs "sleep" (which runs until it is killed), "true", "false", "cat" and
+// "echo".
 func New() *Keeper {
 	return &Keeper{
 		Programs:   defaultPrograms(),
@@ -112,7 +113,7 @@ func (k *Keeper) OOM(id string) {
 	k.mu.Unlock()
 }
 
-// begin locks the keeper for a call of the method. It does not when it returns an error.
+// begin locks the keeper for a call of the method. If it returns an error, the lock is not held.
 func (k *Keeper) begin(ctx context.Context, method string) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -88,7 +88,7 @@ func defaultPrograms() map[string]Program {
 		"false": func(context.Context, Process) int { return 1 },
 		"sleep": func(ctx context.Context, _ Process) int { <-ctx.Done(); return 0 },
 		"cat": func(ctx context.Context, p Process) int {
-			// The copy may block in a read for ever; the process ends all the same.
+			// The copy may block in a read forever; the process exits regardless.
 			ended := make(chan struct{})
 			go func() {
 				defer close(ended)

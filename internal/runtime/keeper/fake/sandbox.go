@@ -14,7 +14,7 @@ type sandbox struct {
 	status keeper.SandboxStatus
 }
 
-// StartSandbox makes a sandbox whose namespace paths name no real files.
+// StartSandbox creates a sandbox whose namespace paths name no real files.
 func (k *Keeper) StartSandbox(ctx context.Context, s keeper.Sandbox) (keeper.SandboxStatus, error) {
 	if err := s.Validate(); err != nil {
 		return keeper.SandboxStatus{}, err
@@ -101,7 +101,7 @@ func (k *Keeper) RemoveSandbox(ctx context.Context, id string) error {
 	return nil
 }
 
-// Sandbox tells the status of one sandbox.
+// Sandbox returns the status of one sandbox.
 func (k *Keeper) Sandbox(ctx context.Context, id string) (keeper.SandboxStatus, error) {
 	if err := k.begin(ctx, "Sandbox"); err != nil {
 		return keeper.SandboxStatus{}, err
@@ -114,7 +114,7 @@ func (k *Keeper) Sandbox(ctx context.Context, id string) (keeper.SandboxStatus, 
 	return s.status, nil
 }
 
-// Sandboxes tells the status of all, by ID.
+// Sandboxes returns the statuses of all sandboxes, sorted by ID.
 func (k *Keeper) Sandboxes(ctx context.Context) ([]keeper.SandboxStatus, error) {
 	if err := k.begin(ctx, "Sandboxes"); err != nil {
 		return nil, err

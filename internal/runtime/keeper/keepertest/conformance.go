@@ -23,7 +23,7 @@ import (
 // false, cat and echo.
 type Target struct {
 	Keeper keeper.Keeper
-	// Spec of a container of a sandbox that runs a command.
+	// Spec returns the spec of a container that runs a command in a sandbox.
 	Spec func(t testing.TB, sb keeper.SandboxStatus, id string, args ...string) *specs.Spec
 	// Cgroup is the parent of the sandboxes' cgroups, "" = none.
 	Cgroup string
@@ -98,12 +98,12 @@ func wantErr(t testing.TB, err, want error) {
 	}
 }
 
-// ID makes an ID that no other test uses.
+// ID creates an ID that no other test uses.
 func ID(t testing.TB, name string) string {
 	return strings.ToLower(strings.NewReplacer("/", "-", "_", "-").Replace(t.Name())) + "-" + name
 }
 
-// Sandbox starts one that the test's end removes.
+// Sandbox starts a sandbox that is removed when the test ends.
 func (x Target) Sandbox(t testing.TB, change ...func(*keeper.Sandbox)) keeper.SandboxStatus {
 	t.Helper()
 	id := ID(t, fmt.Sprintf("sb%d", len(must[[]keeper.SandboxStatus](t)(x.Keeper.Sandboxes(deadline(t))))))
@@ -309,7 +309,7 @@ func stopSandboxKills(t *testing.T, x Target) {
 	if st.ExitCode != 137 {
 		t.Fatalf("%+v", st)
 	}
-	for _, id := range []string{created.ID, broken.ID} { // what nobody asked to start did not fail to
+	for _, id := range []string{created.ID, broken.ID} { // a container that was never started has no start error
 		st := must[keeper.ContainerStatus](t)(x.Keeper.Wait(ctx, id))
 		if st.State != keeper.Exited || st.ExitCode != 137 || !st.StartedAt.IsZero() || st.StartError != "" {
 			t.Fatalf("%+v", st)
@@ -397,7 +397,7 @@ func logLines(t *testing.T, x Target) {
 	r := x.Request(t, sb, "c", "echo", "hello", "world")
 	must[keeper.ContainerStatus](t)(x.Keeper.Run(ctx, r))
 	must[keeper.ContainerStatus](t)(x.Keeper.Wait(ctx, r.ID))
-	// Complete as soon as the end is known.
+	// The log is complete by the time the exit is reported.
 	if got := ReadLog(t, r.LogPath, "stdout"); got != "hello world\n" {
 		t.Fatalf("log %q", got)
 	}
@@ -446,7 +446,7 @@ func execFiles(t *testing.T, x Target) {
 	if s.PID() <= 0 || s.Terminal() != nil {
 		t.Fatalf("pid %d, terminal %v", s.PID(), s.Terminal())
 	}
-	// The caller closes its copies, so that the ends are seen.
+	// The caller closes its copies, so that readers see EOF.
 	check(t, inR.Close())
 	check(t, outW.Close())
 	_, err := inW.WriteString("through the process")
@@ -496,7 +496,7 @@ func execClose(t *testing.T, x Target) {
 	s := must[keeper.ExecSession](t)(x.Keeper.Exec(ctx, keeper.Exec{ContainerID: r.ID, Process: process("sleep", "1000"), Stdout: outW}))
 	check(t, outW.Close())
 	check(t, s.Close())
-	// The process held the write end: its end is the end of the stream.
+	// The process held the write end, so its exit closes the stream.
 	must[[]byte](t)(io.ReadAll(outR))
 }
 
@@ -537,7 +537,7 @@ func attach(t *testing.T, x Target) {
 			t.Fatalf("got %q, %v", buf, err)
 		}
 	}
-	// Without StdinOnce the container outlives its client's end.
+	// Without StdinOnce the container keeps running after its client disconnects.
 	check(t, one.Close())
 	_, err = io.WriteString(two.Stdin(), "again\n")
 	check(t, err)
@@ -600,7 +600,7 @@ func meta(t *testing.T, x Target) {
 	if st := must[keeper.ContainerStatus](t)(x.Keeper.Container(ctx, r.ID)); string(st.Meta) != `{"attempt":3}` {
 		t.Fatalf("container meta %s", st.Meta)
 	}
-	check(t, x.Keeper.Remove(ctx, r.ID)) // before the folder of its log
+	check(t, x.Keeper.Remove(ctx, r.ID)) // before the directory of its log
 }
 
 func cancelledContext(t *testing.T, x Target) {
@@ -617,7 +617,7 @@ func cancelledContext(t *testing.T, x Target) {
 	wantErr(t, <-waited, context.Canceled)
 	_, err := x.Keeper.Containers(ctx)
 	wantErr(t, err, context.Canceled)
-	// and the next call is served
+	// The next call is still served.
 	must[keeper.ContainerStatus](t)(x.Keeper.Container(deadline(t), r.ID))
 }
 

@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-// crunScript hides cgroup v2 from crun, which refuses to run where v2 has controllers beside v1.
+// crunScript hides cgroup v2 from crun, which does not run on hosts where both v1 and v2 have controllers.
 const crunScript = `#!/bin/sh
 exec unshare --mount sh -c 'umount /sys/fs/cgroup/unified; exec crun "$@"' crun "$@"
 `
 
-// Crun returns the path of a crun that works on this machine. It skips the test where crun is missing and
-// hack/setup.sh can't install it.
+// Crun returns the path of a crun that works on this host. It skips the test where crun is missing and hack/setup.sh
+// can't install it.
 func Crun(t testing.TB) string {
 	t.Helper()
 	path, err := exec.LookPath("crun")

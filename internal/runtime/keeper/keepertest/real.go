@@ -23,8 +23,8 @@ import (
 // Programs are a keeper and a pause built from this tree.
 type Programs struct{ Keeper, Pause string }
 
-// programsEnv names a folder with a proa-keeper and a pause to test instead of
-// building them: one with the race detector, say.
+// programsEnv names a directory with a proa-keeper and a pause to test instead of building them, for example a build
+// with the race detector.
 const programsEnv = "PROA_KEEPER_PROGRAMS"
 
 // LibcontainerEnv, if set, makes tests start all containers with libcontainer unless they choose themselves.
@@ -53,13 +53,13 @@ var build = sync.OnceValues(func() (Programs, error) {
 	return Programs{filepath.Join(dir, "proa-keeper"), filepath.Join(dir, "pause")}, nil
 })
 
-// Main is for TestMain: it runs the tests and removes what Build made.
+// Main is for TestMain: it runs the tests and removes what Build created.
 func Main(m *testing.M) { os.Exit(Suite{m}.Run()) }
 
 // Suite is Main for a TestMain that wraps the run, for example with goleak.
 type Suite struct{ *testing.M }
 
-// Run runs the tests, removes what Build made and returns the exit code.
+// Run runs the tests, removes what Build created and returns the exit code.
 func (s Suite) Run() int {
 	code := s.M.Run()
 	if dir := buildDir.Load(); dir != nil {
@@ -71,7 +71,7 @@ func (s Suite) Run() int {
 // buildDir is the temporary directory of Build, once it has one.
 var buildDir atomic.Pointer[string]
 
-// Build builds the programs, once a test binary. Use Main with it.
+// Build builds the programs, once per test binary. Use Main with it.
 func Build(t testing.TB) Programs {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -91,8 +91,8 @@ type Real struct {
 	log      *os.File
 }
 
-// Start starts a keeper that the test's end shuts down, with everything in it.
-// What it has said is shown if the test fails.
+// Start starts a keeper that is shut down, with all its containers, when the test ends. Its log is printed if the test
+// fails.
 func Start(t testing.TB, config ...func(*keeper.LaunchConfig)) *Real {
 	t.Helper()
 	r := &Real{Programs: Build(t), Rootfs: Rootfs(t), config: config}
@@ -117,7 +117,7 @@ func (r *Real) Launch(t testing.TB) {
 	r.Client, r.Keeper = c, c
 }
 
-// PID of the keeper.
+// PID returns the keeper's process ID.
 func (r *Real) PID(t testing.TB) int {
 	t.Helper()
 	return must[keeper.Version](t)(r.Client.Version(deadline(t))).PID
@@ -136,7 +136,7 @@ func (r *Real) stop(t testing.TB) {
 		t.Errorf("shut the keeper down: %v", err)
 	}
 	_ = r.Client.Close()
-	// The reaper of a killed keeper lives as long as a process that was left to it.
+	// The reaper of a killed keeper runs until the last process that it inherited has exited.
 	Eventually(t, "no process of the keeper left", func() bool { return !runsWith(t, r.RunDir) })
 	if t.Failed() {
 		if text, err := os.ReadFile(r.log.Name()); err == nil {
@@ -177,7 +177,7 @@ func (r *Real) removeCgroup(t testing.TB) {
 	}
 }
 
-// CgroupDirs are the folders of the test's cgroup, in every hierarchy.
+// CgroupDirs are the directories of the test's cgroup, in every hierarchy.
 func (r *Real) CgroupDirs(t testing.TB) []string {
 	t.Helper()
 	dirs := must[[]string](t)(filepath.Glob("/sys/fs/cgroup/*" + r.Cgroup))
@@ -193,7 +193,7 @@ func (r *Real) CgroupDirs(t testing.TB) []string {
 	return own
 }
 
-// Mounts are those below the keeper's run folder.
+// Mounts are those below the keeper's run directory.
 func (r *Real) Mounts(t testing.TB) []string {
 	t.Helper()
 	var all []string
@@ -203,7 +203,7 @@ func (r *Real) Mounts(t testing.TB) []string {
 	return all
 }
 
-// Rootfs makes a root file system with busybox in it.
+// Rootfs creates a root file system with busybox in it.
 func Rootfs(t testing.TB) string {
 	t.Helper()
 	busybox := must[string](t)(exec.LookPath("busybox"))
@@ -270,7 +270,7 @@ func (r *Real) spec(_ testing.TB, sb keeper.SandboxStatus, id string, args ...st
 	return s
 }
 
-// Gone waits until a process is no more, or a zombie that only its parent keeps.
+// Gone waits until a process no longer exists or is a zombie.
 func Gone(t testing.TB, pid int) {
 	t.Helper()
 	Eventually(t, "end of a process", func() bool { return unix.Kill(pid, 0) == unix.ESRCH })

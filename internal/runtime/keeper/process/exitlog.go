@@ -13,13 +13,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// ExitLog is a folder with the exit statuses of processes whose keeper has ended. Each keeper has a reaper
-// as its parent, which inherits them and appends a record to a file here for every one that exits, before it
-// reaps it (internal/runtime/pause/reaper.c). Kernels before 6.15 have no other way to tell the exit status
-// of a process to anybody but its parent.
+// ExitLog is a directory with the exit statuses of processes whose keeper has exited. Each keeper has a reaper as its
+// parent, which inherits them and appends a record to a file here for every one that exits, before it reaps it
+// (internal/runtime/pause/reaper.c). Kernels before 6.15 have no other way to report the exit status of a process to
+// anybody but its parent.
 type ExitLog struct {
 	Dir string
-	// Only ignores the exit statuses that newer kernels have in pidfds, so that tests show the way of older ones.
+	// Only makes lookups ignore the exit statuses that newer kernels store in pidfds, so that tests cover older
+	// kernels.
 	Only bool
 }
 
@@ -29,12 +30,12 @@ type exitRecord struct {
 	PID, Status          int32
 }
 
-// ticksPerSecond is the unit of a process's start time: USER_HZ, which is 100 on all machines with Linux's
-// usual configuration.
+// ticksPerSecond is the unit of a process's start time: USER_HZ, which is 100 on all hosts with Linux's usual
+// configuration.
 const ticksPerSecond = 100
 
-// Create makes a file for a new reaper. Its lock is held until the reaper has ended, which has the only open
-// descriptor then.
+// Create creates the file for a new reaper. The file stays locked until the reaper, which then holds the only open
+// descriptor, exits.
 func (l ExitLog) Create() (*os.File, error) {
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("exit log: %w", err)
@@ -82,8 +83,8 @@ func findExit(records []byte, pid int, startTime uint64) (Exit, bool) {
 	}
 }
 
-// RemoveFinished removes the files of reapers that have ended. The caller has looked up all processes that
-// had exited before.
+// RemoveFinished removes the files of reapers that have exited. The caller has looked up all processes that had exited
+// before.
 func (l ExitLog) RemoveFinished() {
 	files, err := os.ReadDir(l.Dir)
 	if err != nil {

@@ -144,7 +144,7 @@ func resetLimits() error {
 	}
 	var errs []error
 	for resource, want := range limits {
-		// Package syscall, so that it does not restore the original limit on files for child processes.
+		// Use package syscall, so that Go does not restore the original open-file limit in child processes.
 		if syscall.Setrlimit(resource, &want) == nil {
 			continue
 		}

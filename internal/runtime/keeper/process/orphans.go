@@ -36,8 +36,8 @@ func ReapOrphans(ctx context.Context, known func(pid int) bool) error {
 	return nil
 }
 
-// reapOlder reaps zombies when they have existed for age, at the latest for twice as long, until ctx ends. Children that die
-// meanwhile must not postpone that: the init process of a PID namespace can't end while a zombie is left in it.
+// reapOlder reaps zombies after at least age and at most twice that, until ctx is done. Further child exits must not
+// postpone this, because the init process of a PID namespace cannot exit while the namespace contains a zombie.
 func reapOlder(ctx context.Context, died <-chan os.Signal, age time.Duration, known func(pid int) bool) {
 	candidates := map[int]uint64{} // start time by PID
 	check := time.After(age)       // nil while there is nothing to check

@@ -32,8 +32,8 @@ type Process struct {
 	fd    *os.File
 }
 
-// Watch begins to watch a process. If a process with another start time has the PID, the error is ErrGone. The
-// start time may be 0 for a child that was not reaped yet, whose PID can't have been reused.
+// Watch starts watching a process. If a process with another start time has the PID, the error is ErrGone. The start
+// time may be 0 for a child that was not reaped yet, whose PID can't have been reused.
 func Watch(pid int, startTime uint64) (*Process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err == unix.ESRCH {
@@ -127,7 +127,7 @@ func (p *Process) Wait(log ExitLog) (Exit, error) {
 // ErrStopped is returned by Wait after Stop.
 var ErrStopped = errors.New("no longer watched")
 
-// Stop makes Wait return while the process goes on.
+// Stop makes Wait return while the process keeps running.
 func (p *Process) Stop() { _ = p.fd.SetReadDeadline(time.Unix(1, 0)) }
 
 // hasExited reports whether the process of a pidfd has exited.
@@ -165,12 +165,12 @@ func exitOf(status unix.WaitStatus) Exit {
 // the places where another process can read it.
 const reapTimeout = 2 * time.Second
 
-// adoptedExit returns the exit status of a process that is no child.
+// adoptedExit returns the exit status of a process that is not a child.
 func (p *Process) adoptedExit(log ExitLog) (exit Exit) {
 	deadline := time.Now().Add(reapTimeout)
 	_ = p.control(func(fd int) {
 		for {
-			// Checked before reading: what is recorded of a process is there before the process is gone.
+			// Check before reading: an exit status is always recorded before the process is reaped.
 			reaped := p.isReaped()
 			if exit = p.recordedExit(fd, log); exit.Known || reaped || time.Now().After(deadline) {
 				return
@@ -186,8 +186,8 @@ func (p *Process) isReaped() bool {
 	return err != nil || st.StartTime != p.StartTime
 }
 
-// recordedExit looks for the exit status where others than the parent may find it: in /proc while the process is a
-// zombie, in its pidfd on kernels from 6.15, and in the log of the reapers.
+// recordedExit looks for the exit status where a non-parent can read it: in /proc while the process is a zombie, in its
+// pidfd on kernels from 6.15, and in the log of the reapers.
 func (p *Process) recordedExit(pidfd int, log ExitLog) Exit {
 	if st, err := procstat.Read(p.PID); err == nil && st.StartTime == p.StartTime && st.State == 'Z' && canReadExitCodes() {
 		return exitOf(unix.WaitStatus(st.ExitCode))

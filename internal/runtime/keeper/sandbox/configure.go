@@ -44,8 +44,8 @@ func Configure(pid int, ns Namespaces, hostname string, sysctls map[string]strin
 	})
 }
 
-// inNamespaces runs f on a thread in the namespaces of a process. The thread ends afterwards, because no
-// other goroutine may run in these namespaces.
+// inNamespaces runs f on a thread in the namespaces of a process. The thread exits afterwards, because no other
+// goroutine may run in these namespaces.
 func inNamespaces(pid int, ns Namespaces, f func() error) error {
 	return osthread.Do(func() error {
 		for _, each := range []struct {

@@ -31,7 +31,7 @@ func ProtectShm(run string) error {
 	return os.Chmod(dir, 0o700) // earlier versions created it world-readable
 }
 
-// PathsOf returns the paths of a sandbox below the run folder.
+// PathsOf returns the paths of a sandbox below the run directory.
 func PathsOf(run, id string, ns Namespaces) Paths {
 	at := func(own bool, dir string) string {
 		if !own {
@@ -99,7 +99,7 @@ func bindNamespace(source, path string) error {
 	return unix.Mount(source, path, "none", unix.MS_BIND, "")
 }
 
-// Unmount undoes Mount, also one that failed half-way.
+// Unmount undoes Mount, also one that failed halfway.
 func (p Paths) Unmount() error {
 	var errs []error
 	for _, path := range p.namespaces() {

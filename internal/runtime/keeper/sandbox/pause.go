@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
-// Namespaces says which namespaces a sandbox has for itself; the others are the host's. Its JSON form is
-// part of the keeper's records.
+// Namespaces specifies which namespaces a sandbox has for itself; the others are the host's. Its JSON form is part of
+// the keeper's records.
 type Namespaces struct {
 	Net, IPC, UTS, PID       bool
 	UIDMappings, GIDMappings []specs.LinuxIDMapping
@@ -72,10 +72,10 @@ func OpenProgram(path string) (*Program, error) {
 func (p *Program) Close() error { return p.file.Close() }
 
 // pauseTimeout is how long a pause process may take to set itself up. A millisecond is usual; the rest is for
-// overloaded machines.
+// overloaded hosts.
 const pauseTimeout = 30 * time.Second
 
-// Pause is a pause process. It ends with this process until Detach has been called.
+// Pause is a pause process. It exits with this process unless Detach has been called.
 type Pause struct {
 	PID      int // the caller reaps it
 	FDs      *FDStore
@@ -88,7 +88,7 @@ func (p *Pause) Detach() error {
 	return errors.Join(err, p.recorded.Close())
 }
 
-// Close closes the descriptors. The process ends if it is not detached.
+// Close closes the descriptors. The process exits if it is not detached.
 func (p *Pause) Close() error {
 	_ = p.recorded.Close() // closed already if it is detached
 	return p.FDs.Close()

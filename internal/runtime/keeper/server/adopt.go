@@ -110,8 +110,8 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 		return
 	}
 	if record.PID == 0 {
-		// The earlier keeper ended while it made the init process. Nothing has run in the container: it is
-		// removed, and the runtime makes another one.
+		// The previous keeper exited while creating the init process. Nothing has run in the container, so it is
+		// removed and the runtime creates a new one.
 		var err error
 		if cg := record.Status.Cgroup; cg != "" {
 			err = s.cgroups.KillAnywhere(cg, killTimeout)
@@ -167,7 +167,7 @@ func (s *Server) findProcess(id string, record containerRecord, stored map[strin
 	return process.WatchFD(record.PID, record.StartTime, pidfd)
 }
 
-// removeIncomplete removes the folders of containers whose record was never written.
+// removeIncomplete removes the directories of containers whose record was never written.
 func (s *Server) removeIncomplete(known map[string]containerRecord) {
 	dir := filepath.Join(s.store.dir, "containers")
 	entries, err := os.ReadDir(dir)
@@ -179,7 +179,7 @@ func (s *Server) removeIncomplete(known map[string]containerRecord) {
 			continue
 		}
 		if _, err := os.Stat(s.store.containerFile(e.Name())); err == nil {
-			continue // its record is there, and can't be read: left for an administrator
+			continue // the record exists but is unreadable; leave it for an administrator
 		}
 		_ = os.RemoveAll(filepath.Join(dir, e.Name()))
 	}

@@ -18,7 +18,7 @@ import (
 // ends.
 type attachment struct {
 	c      *containerEntry
-	stdin  *os.File // read end; nil without
+	stdin  *os.File // read end; nil if there is no stdin
 	stdout *os.File // write ends
 	stderr *os.File // nil with TTY
 
@@ -29,8 +29,8 @@ type attachment struct {
 	pending []byte
 }
 
-// startAttach makes the pipes and connects them to the container's streams. It returns the client's ends
-// in the order stdin, stdout, stderr.
+// startAttach creates the pipes and connects them to the container's streams. It returns the client's ends in the order
+// stdin, stdout, stderr.
 func (s *Server) startAttach(id string) (a *attachment, started keeper.AttachStarted, clientEnds []*os.File, err error) {
 	c, err := s.runningContainer(id)
 	if err != nil {
@@ -102,7 +102,7 @@ func (a *attachment) copyStdin(s *Server, into *os.File) {
 		n, err := into.Write(a.pending)
 		a.pending = a.pending[n:]
 		if os.IsTimeout(err) {
-			return // an upgrade goes on with it
+			return // the copy resumes after the upgrade
 		}
 		if err != nil {
 			break // the container has closed its input
@@ -121,7 +121,7 @@ func (a *attachment) copyStdin(s *Server, into *os.File) {
 	}
 }
 
-// closeStdin ends the input of a container. Its copy in the sandbox's descriptor store goes as well.
+// closeStdin closes a container's stdin, including the copy in the sandbox's descriptor store.
 func (s *Server) closeStdin(c *containerEntry) {
 	c.streamMu.Lock()
 	defer c.streamMu.Unlock()

@@ -21,7 +21,7 @@ const (
 	kindEvents   = "events"
 	kindExec     = "exec"
 	kindAttach   = "attach"
-	kindUpgrade  = "upgrade" // waits for the answer to its Upgrade request
+	kindUpgrade  = "upgrade" // waits for the response to its Upgrade request
 )
 
 // connection is a connection to one client. Only its goroutine uses the fields, while it runs.
@@ -30,11 +30,11 @@ type connection struct {
 	kind   string
 	exec   *execSession
 	attach *attachment
-	events *subscriber // of a subscription that an upgrade interrupted; nil for a new one
+	events *subscriber // set for a subscription that an upgrade interrupted; nil for a new one
 }
 
-// connections serves all open connections. An upgrade suspends them: their goroutines return between two
-// frames, and the connections stay open for the next program.
+// connections serves all open connections. An upgrade suspends them: their goroutines return between two frames, and
+// the connections stay open for the next binary.
 type connections struct {
 	s *Server
 
@@ -52,7 +52,7 @@ func newConnections(s *Server) *connections {
 	}
 }
 
-// serve begins to serve a client.
+// serve starts serving a client.
 func (cs *connections) serve(u *net.UnixConn) {
 	cs.start(&connection{conn: wire.NewConn(u), kind: kindRequests})
 }
@@ -122,8 +122,8 @@ func (cs *connections) loop(c *connection) (suspended bool) {
 	}
 }
 
-// request serves one request and answers it; false ends the connection. A panic is answered as an error,
-// because no request may end the keeper.
+// request serves one request and sends the response. It returns false to close the connection. A panic becomes an error
+// response, because no request may crash the keeper.
 func (cs *connections) request(c *connection, m keeper.Method, body []byte, files []*os.File) (ok bool) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -149,8 +149,7 @@ func (cs *connections) request(c *connection, m keeper.Method, body []byte, file
 		return cs.shutdownRequest(c, body)
 	}
 	wire.CloseAll(files)
-	// Without the client's context: a start or a removal that has begun is completed even when the client
-	// goes away.
+	// Do not use the client's context: a start or removal must run to completion even if the client disconnects.
 	answer, err := cs.s.call(context.Background(), m, body)
 	if err != nil {
 		return c.conn.Send(keeper.EncodeError(err), nil) == nil
@@ -216,7 +215,7 @@ func (s *Server) serveEvents(c *connection) (finished bool) {
 	}
 	sub := s.events.subscribe()
 	defer s.events.unsubscribe(sub)
-	// The answer is sent after subscribing: from then on the client misses nothing.
+	// The response is sent after subscribing: from then on the client misses nothing.
 	if err := c.conn.Send("", nil); err != nil {
 		return true
 	}
@@ -246,7 +245,7 @@ func (s *Server) sendEvents(c *connection, sub *subscriber) (finished bool) {
 			if !errors.Is(err, wire.ErrIdle) {
 				return true
 			}
-			for { // send what is queued: the next program does not get the queue
+			for { // send what is queued: the next binary does not get the queue
 				select {
 				case e, open := <-sub.events:
 					if !open || send(e) != nil {
@@ -261,8 +260,8 @@ func (s *Server) sendEvents(c *connection, sub *subscriber) (finished bool) {
 	}
 }
 
-// suspend makes the goroutines of some kinds return between two frames. It returns when at most except of
-// them are left, or an error when ctx ends first.
+// suspend makes the goroutines of some kinds return between two frames. It returns when no more than except goroutines
+// remain, or an error when ctx is done first.
 func (cs *connections) suspend(ctx context.Context, except int, kinds ...string) error {
 	cs.mu.Lock()
 	for _, kind := range kinds {

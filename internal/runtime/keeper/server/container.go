@@ -20,24 +20,22 @@ type containerEntry struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	// op is held by whoever changes the container. Its record is read under the server's mutex as
-	// well, by those who don't hold op.
+	// op serializes changes to the container. Callers that do not hold op read the record under the server's mutex.
 	op      sync.Mutex
 	record  containerRecord
 	proc    *process.Process
 	streams *streams
-	// prepared is closed when the init process waits to be started, or when prepareErr says why
-	// there is none.
+	// prepared is closed when the init process waits to be started, or when prepareErr reports why there is none.
 	prepared   chan struct{}
 	prepareErr error
-	// startInterrupted: an earlier keeper ended while it started this container, whose process has
-	// ended as well; its exit code tells whether the command ran.
+	// startInterrupted is set if a previous keeper exited while starting this container, and the container's process
+	// has exited too. The exit code shows whether the command ran.
 	startInterrupted bool
 	exited           chan struct{} // closed when the container has exited
 	// execs is held for reading while a process is being started in the container, so that the
 	// container's exit can kill all processes in it.
 	execs sync.RWMutex
-	// streamMu guards streams against their end, for those who don't hold op.
+	// streamMu protects streams from being closed while in use by callers that do not hold op.
 	streamMu sync.Mutex
 }
 
@@ -104,7 +102,7 @@ func (s *Server) containersOf(sandboxID string) []*containerEntry {
 	return all
 }
 
-// runningContainer finds a container that runs; the error says which state it is in instead.
+// runningContainer returns a running container. Otherwise the error names its actual state.
 func (s *Server) runningContainer(id string) (*containerEntry, error) {
 	c := s.findContainer(id)
 	if c == nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
 )
 
-// createContainer records a container and begins to prepare its init process in the background.
+// createContainer records a container and starts preparing its init process in the background.
 func (s *Server) createContainer(r keeper.Container) (*containerEntry, error) {
 	if err := r.Validate(); err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (s *Server) createContainer(r keeper.Container) (*containerEntry, error) {
 	}
 	dir := s.store.containerDir(r.ID)
 	if err = os.Mkdir(dir, 0o700); errors.Is(err, os.ErrExist) {
-		err = nil // of a creation that a crash interrupted
+		err = nil // left by a creation that a crash interrupted
 	}
 	if err == nil {
 		err = save(s.store.containerFile(r.ID), c.record)
@@ -96,7 +96,7 @@ func (s *Server) prepare(c *containerEntry, spec *specs.Spec, sb *sandboxEntry) 
 		}
 	}()
 	if s.cgroups.Unified == "" && c.record.Status.Cgroup != "" {
-		// The counters of a v1 cgroup continue when it is used again: begin with a new one.
+		// A reused v1 cgroup keeps its counters, so start with a new one.
 		if pids, err := s.cgroups.PIDs(c.record.Status.Cgroup); err == nil && len(pids) == 0 {
 			_ = s.cgroups.Remove(c.record.Status.Cgroup)
 		}

@@ -25,7 +25,7 @@ func (s *Server) containerExited(c *containerEntry, exit process.Exit) {
 	defer c.op.Unlock()
 	record := c.record
 	finished := time.Now()
-	c.execs.Lock() // every exec under way has put its process into the cgroup by now, or failed
+	c.execs.Lock() // every exec in progress has put its process into the cgroup by now, or failed
 	oomKills := uint64(0)
 	if cg := record.Status.Cgroup; cg != "" {
 		oomKills = s.cgroups.OOMKills(cg)
@@ -53,8 +53,8 @@ func (s *Server) containerExited(c *containerEntry, exit process.Exit) {
 	record.Status.OOMKilled = oomKills > 0
 	s.recordExit(c, record)
 	s.releaseDescriptors(c)
-	// Removed now, not with the container: cgroup v1 refuses a pod a quota below that of a child,
-	// even of an empty one.
+	// Remove the cgroup now, not with the container: cgroup v1 rejects a pod quota below that of any child, even an
+	// empty one.
 	if cg := record.Status.Cgroup; cg != "" {
 		if err := s.cgroups.Remove(cg); err != nil {
 			s.cfg.Log.Warn("Failed to remove the cgroup of an exited container", "container", c.id, "err", err)
@@ -75,8 +75,8 @@ func (s *Server) recordExit(c *containerEntry, record containerRecord) {
 	s.containerEvent(c.id, keeper.EventExited)
 }
 
-// killUnstarted records a container that has no process and that nobody asked to start as killed. An
-// error of its preparation no longer matters.
+// killUnstarted marks a container as killed if it has no process and was never asked to start. Any preparation error is
+// discarded.
 func (s *Server) killUnstarted(c *containerEntry) {
 	record := c.record
 	st := &record.Status
@@ -109,7 +109,8 @@ func (s *Server) killContainer(ctx context.Context, c *containerEntry) error {
 	case <-ctx.Done():
 		return fmt.Errorf("kill container %s: %w", c.id, ctx.Err())
 	}
-	// c.proc does not change any more. It is signalled without c.op, which a start holds while it waits for a stopped process.
+	// c.proc does not change anymore. It is signalled without c.op, which a start holds while it waits for a stopped
+	// process.
 	if c.proc == nil {
 		c.op.Lock()
 		if c.record.Status.State == keeper.Created {
@@ -127,8 +128,7 @@ func (s *Server) killContainer(ctx context.Context, c *containerEntry) error {
 	}
 }
 
-// removeContainer kills the container if it runs and deletes all that is left of it but its log and
-// its root file system.
+// removeContainer kills the container if it runs and deletes everything except its log and its root file system.
 func (s *Server) removeContainer(ctx context.Context, id string) error {
 	c := s.findContainer(id)
 	if c == nil {

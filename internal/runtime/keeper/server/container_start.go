@@ -28,7 +28,7 @@ func (s *Server) startContainer(ctx context.Context, id string) (keeper.Containe
 	s.idle.activity()
 	var start *keeper.StartError
 	if errors.As(err, &start) {
-		// The process may still be ending; callers rely on the status Exited.
+		// The process may still be exiting; callers rely on the status being Exited.
 		select {
 		case <-c.exited:
 		case <-ctx.Done():
@@ -60,9 +60,9 @@ func (s *Server) startPrepared(c *containerEntry) (keeper.ContainerStatus, error
 	return c.record.Status, nil
 }
 
-// runCommand calls start, which makes the init process run the container's command, and records the
-// container as running. The record on disk says that a start is under way before start is called, so
-// that the next keeper finishes it if this one ends in between.
+// runCommand calls start, which makes the init process run the container's command, and records the container as
+// running. The record on disk reports that a start is in progress before start is called, so that the next keeper
+// finishes it if this one exits in between.
 func (s *Server) runCommand(c *containerEntry, start func() error) error {
 	record := c.record
 	st := &record.Status
@@ -119,5 +119,5 @@ func withStartError(record containerRecord, cause error) containerRecord {
 	return record
 }
 
-// errStartInterrupted is the start error of a container whose keeper ended before the command ran.
+// errStartInterrupted is the start error of a container whose keeper exited before the command ran.
 var errStartInterrupted = errors.New("the keeper exited while the container was being started")

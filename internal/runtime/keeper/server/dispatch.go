@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// call serves a request that has one answer and no stream.
+// call serves a request that has one response and no stream.
 func (s *Server) call(ctx context.Context, m keeper.Method, body []byte) (any, error) {
 	switch m {
 	case keeper.MethodStartSandbox:

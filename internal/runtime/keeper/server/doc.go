@@ -1,25 +1,22 @@
-// Package server is the keeper itself: it serves the socket, owns the state
-// below R/keeper and is the parent of all pause processes and containers.
+// Package server is the keeper itself: it serves the socket, owns the state below R/keeper and is the parent of all
+// pause processes and containers.
 //
 //	R/keeper.sock           where clients connect
-//	R/keeper/lock           held by the one keeper of this run folder
+//	R/keeper/lock           held by the one keeper of this run directory
 //	R/keeper/sandboxes/ID.json
 //	R/keeper/containers/ID/state.json, stdout, stderr (FIFOs)
 //	R/keeper/oci/ID/        libcontainer's state
 //	R/keeper/bundles/ID/    the bundle of a container with another OCI runtime
-//	R/keeper/exits/         exit statuses of containers whose keeper has ended (process.ExitLog)
+//	R/keeper/exits/         exit statuses of containers whose keeper has exited (process.ExitLog)
 //	R/{net,ipc,uts,pid,user}ns/ID, R/shm/ID   bind-mounted namespaces, shared memory
 //
-// Locking and order. Every sandbox and container has a mutex (op) that is held
-// for the length of an operation. A status change is first written to disk, then
-// made visible under the server's mutex, then sent as an event. One goroutine for
-// each process waits for its exit (package process), one for each output stream
-// copies it to the log (package crilog). The streams of clients (events, exec,
-// attach) belong to their connection.
+// Locking and order. Every sandbox and container has a mutex (op) that is held for the length of an operation. A status
+// change is first written to disk, then made visible under the server's mutex, then sent as an event. One goroutine for
+// each process waits for its exit (package process), one for each output stream copies it to the log (package crilog).
+// The streams of clients (events, exec, attach) belong to their connection.
 //
-// Restarts. When a keeper is killed, the processes, the FIFOs, the bind-mounted
-// namespaces and the descriptor stores of the sandboxes (package sandbox) stay,
-// and the next keeper adopts the containers from them and from R/keeper. An
-// upgrade does the same within one process: the keeper stops reading, hands its
-// descriptors over and executes the new program.
+// Restarts. When a keeper is killed, the processes, the FIFOs, the bind-mounted namespaces and the descriptor stores of
+// the sandboxes (package sandbox) stay, and the next keeper adopts the containers from them and from R/keeper. An
+// upgrade does the same within one process: the keeper stops reading, hands its descriptors over and executes the new
+// binary.
 package server

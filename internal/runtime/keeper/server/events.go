@@ -7,8 +7,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// eventBacklog is how many events a subscriber may lag behind. Its subscription is ended then; it
-// subscribes and lists again.
+// eventBacklog is how many events a subscriber may fall behind before it is dropped and must resubscribe and relist.
 const eventBacklog = 4096
 
 // broadcaster sends every event to every subscriber, in order.

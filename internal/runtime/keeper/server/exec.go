@@ -126,8 +126,8 @@ func execStdio(r keeper.ExecRequest, files []*os.File) (Stdio, error) {
 	return io, nil
 }
 
-// serveExec forwards the client's signals to the process and sends back its exit status. It returns false
-// when an upgrade interrupted it; the next program continues the session.
+// serveExec forwards the client's signals to the process and sends back its exit status. It returns false when an
+// upgrade interrupted it; the next binary continues the session.
 func (s *Server) serveExec(conn *wire.Conn, e *execSession) (finished bool) {
 	gone := make(chan error, 1)
 	go func() { gone <- e.readSignals(conn) }()

@@ -12,9 +12,8 @@ import (
 // idleAfter is how long after the last activity the keeper gives memory back.
 const idleAfter = 3 * time.Second
 
-// idleCollector gives memory back to the system when nothing happens any more. Starting a container
-// leaves a few hundred KB of garbage (a spec, a seccomp profile), and Go does not collect it while the
-// program is idle.
+// idleCollector returns memory to the OS once the keeper is idle. Starting a container leaves a few hundred KB of
+// garbage (a spec, a seccomp profile), which Go does not collect in an idle process.
 type idleCollector struct {
 	log   *slog.Logger
 	timer *time.Timer
@@ -30,7 +29,7 @@ func newIdleCollector(log *slog.Logger) *idleCollector {
 // activity postpones the next collection.
 func (c *idleCollector) activity() { c.timer.Reset(idleAfter) }
 
-// collect frees memory; the first time also the pages of the program that only its start needed.
+// collect frees memory. The first call also releases the pages of the binary that only startup needed.
 func (c *idleCollector) collect() {
 	err := memory.ReleaseHeap()
 	c.first.Do(func() { err = errors.Join(err, memory.ReleaseProgram()) })

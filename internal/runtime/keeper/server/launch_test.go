@@ -125,7 +125,7 @@ func testMountsDoNotReachTheHost(t *testing.T, k *keepertest.Real) {
 }
 
 // viewOf returns what a container sees, and a process that is started in it later, without the names of the test's own
-// folders. Half of the containers share their processes with the pod.
+// directories. Half of the containers share their processes with the pod.
 func viewOf(t *testing.T, k *keepertest.Real, change func(*specs.Spec)) string {
 	sb := k.Sandbox(t, func(s *keeper.Sandbox) { s.SharePID = len(t.Name())%2 == 0 })
 	link := filepath.Join(k.Rootfs, "link")

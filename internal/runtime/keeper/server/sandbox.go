@@ -64,7 +64,7 @@ func (s *Server) startSandbox(r keeper.Sandbox) (keeper.SandboxStatus, error) {
 	return s.sandboxRecordOf(e).Status, nil
 }
 
-// createSandbox makes a spare sandbox the one that was asked for. Nothing of it is left after an error.
+// createSandbox turns a spare sandbox into the requested one. On error it leaves nothing behind.
 func (s *Server) createSandbox(e *sandboxEntry, r keeper.Sandbox) (err error) {
 	ns := namespacesOf(&r)
 	paths := sandbox.PathsOf(s.cfg.Run, r.ID, ns)
@@ -109,8 +109,8 @@ func (s *Server) configureSandbox(record sandboxRecord, r keeper.Sandbox) error 
 	return sandbox.Configure(pid, record.Namespaces, r.Hostname, r.Sysctls)
 }
 
-// deleteSandbox removes what configureSandbox made, and then the record. After an error the record
-// stays, so that the removal can be tried again.
+// deleteSandbox removes what configureSandbox created, and then the record. After an error the record stays, so that
+// the removal can be retried.
 func (s *Server) deleteSandbox(record sandboxRecord) error {
 	id := record.Status.ID
 	err := sandbox.PathsOf(s.cfg.Run, id, record.Namespaces).Unmount()
@@ -194,9 +194,8 @@ func (s *Server) stopSandbox(ctx context.Context, id string) error {
 	return s.killSandbox(ctx, e)
 }
 
-// killSandbox kills the containers of the sandbox, then the pause process. In this order, because
-// pause is PID 1 of a shared PID namespace and would take the containers with it before their own exit
-// is recorded.
+// killSandbox kills the containers of the sandbox, then the pause process. The order matters, because pause is PID 1 of
+// a shared PID namespace and would kill the containers before their own exit is recorded.
 func (s *Server) killSandbox(ctx context.Context, e *sandboxEntry) error {
 	id := s.sandboxRecordOf(e).Status.ID
 	if id == "" {

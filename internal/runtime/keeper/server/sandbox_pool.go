@@ -15,8 +15,8 @@ import (
 // this work does not slow down those starts.
 const refillAfter = 100 * time.Millisecond
 
-// spareSandbox is a pause process in namespaces of its own that belongs to no sandbox yet. It ends
-// when the keeper is killed.
+// spareSandbox is a pause process in namespaces of its own that belongs to no sandbox yet. It exits when the keeper is
+// killed.
 type spareSandbox struct {
 	*sandbox.Pause
 	proc *process.Process
@@ -32,13 +32,13 @@ type sandboxPool struct {
 	timer  *time.Timer
 	closed bool
 
-	refilling sync.Mutex // held while spares are made
+	refilling sync.Mutex // held while spares are created
 }
 
 func newSandboxPool(s *Server) *sandboxPool { return &sandboxPool{s: s} }
 
-// get returns a spare sandbox with these namespaces, and makes one if there is none. The user matters only in a shared
-// PID namespace, which no spare has.
+// get returns a spare sandbox with these namespaces, and creates one if there is none. The user matters only in a
+// shared PID namespace, which no spare has.
 func (p *sandboxPool) get(ns sandbox.Namespaces, user *keeper.User) (*spareSandbox, error) {
 	if ns.AreDefault() {
 		p.mu.Lock()
@@ -115,12 +115,12 @@ func (p *sandboxPool) refill() {
 	}
 }
 
-// close kills the spare sandboxes; no others are made afterwards.
+// close kills the spare sandboxes; no others are created afterwards.
 func (p *sandboxPool) close() {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
-	p.refilling.Lock() // a refill that is under way sees closed and stops
+	p.refilling.Lock() // a refill that is in progress sees closed and stops
 	defer p.refilling.Unlock()
 	p.mu.Lock()
 	spares := p.spares

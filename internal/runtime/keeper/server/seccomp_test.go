@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
 )
 
-// noFolders is a profile that allows all but two things: to make a folder, and to
+// noFolders is a profile that allows all but two things: to make a directory, and to
 // give a file the mode 0700.
 func noFolders(errno unix.Errno) *specs.LinuxSeccomp {
 	ret := uint(errno)

@@ -30,8 +30,8 @@ type Stdio struct {
 // Runtime starts processes in containers. They are children of the keeper, which waits for them by PID.
 // Prepare and Exec give up when their context is cancelled; it has no effect after they return.
 type Runtime interface {
-	// Prepare makes the container and its init process, which waits for Start to run the command. With
-	// TTY it returns the terminal's master end.
+	// Prepare creates the container and its init process, which waits for Start to run the command. With TTY it returns
+	// the terminal's master end.
 	Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error)
 	Start(id string) error
 	// FinishStart completes a Start that was interrupted by the end of an earlier keeper. running is
@@ -41,21 +41,21 @@ type Runtime interface {
 	Update(id string, r *specs.LinuxResources) error
 	// PrepareSeccomp compiles a profile ahead, where that saves time when a container starts.
 	PrepareSeccomp(profile *specs.LinuxSeccomp) error
-	// Delete removes what Prepare made, except for the cgroup. The caller has killed all processes.
+	// Delete removes what Prepare created, except for the cgroup. The caller has killed all processes.
 	Delete(id string) error
 }
 
 // InitFailed is the exit code of libcontainer's init process when it can't run the container's command.
 const InitFailed = 255
 
-// Config of a keeper.
+// Config configures a keeper.
 type Config struct {
-	Run     string // the run folder, R
-	Pause   string // path of the pause program
+	Run     string // the run directory, R
+	Pause   string // path of the pause binary
 	Pool    int    // number of spare sandboxes that are kept ready
-	Cgroup  string // that the keeper joins; "" = it stays where it was started
+	Cgroup  string // cgroup that the keeper joins; "" = stay in the current one
 	Version string
-	// UnderReaper says that the parent of this process is a reaper, which writes to ExitLogOf(Run).
+	// UnderReaper is true if the parent of this process is a reaper, which writes to ExitLogOf(Run).
 	UnderReaper bool
 	// ExitLogOnly makes the keeper learn exit codes as on kernels before 6.15, for tests.
 	ExitLogOnly bool
@@ -65,13 +65,13 @@ type Config struct {
 	// OtherRuntime returns the Runtime for keeper.Container.Runtime.
 	OtherRuntime func(command []string) Runtime
 	Log          *slog.Logger
-	// Handover comes from the program that this one replaced in an upgrade; nil otherwise.
+	// Handover comes from the binary that this one replaced in an upgrade; nil otherwise.
 	Handover *Handover
-	// Args and Env are what Upgrade executes the next program with.
+	// Args and Env are what Upgrade executes the next binary with.
 	Args, Env []string
 }
 
-// Server is a keeper. Make it with New, then Run it.
+// Server is a keeper. Create it with New, then Run it.
 type Server struct {
 	cfg     Config
 	store   store
@@ -100,10 +100,10 @@ type Server struct {
 	stopOnce  sync.Once
 }
 
-// ErrRunning is returned by New when another keeper serves the run folder.
+// ErrRunning is returned by New when another keeper serves the run directory.
 var ErrRunning = errors.New("another keeper runs")
 
-// New locks the run folder, adopts the sandboxes and containers in it and listens on the socket.
+// New locks the run directory, adopts the sandboxes and containers in it and listens on the socket.
 func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, store: store{filepath.Join(cfg.Run, "keeper")}, started: time.Now(),
@@ -164,12 +164,12 @@ func (s *Server) runtimeOf(record containerRecord) Runtime {
 	return s.cfg.Runtime
 }
 
-// ExitLogOf returns the log in which the reapers of a run folder's keepers record exit statuses.
+// ExitLogOf returns the log in which the reapers of a run directory's keepers record exit statuses.
 func ExitLogOf(run string) process.ExitLog {
 	return process.ExitLog{Dir: filepath.Join(run, "keeper", "exits")}
 }
 
-// takeLock makes this the only keeper of the run folder. After an upgrade the lock is held already.
+// takeLock makes this the only keeper of the run directory. After an upgrade the lock is held already.
 func (s *Server) takeLock() error {
 	if s.cfg.Handover != nil {
 		s.lock = os.NewFile(uintptr(s.cfg.Handover.Lock), "lock")
@@ -179,8 +179,7 @@ func (s *Server) takeLock() error {
 	if err != nil {
 		return fmt.Errorf("lock: %w", err)
 	}
-	// When a keeper is killed while it starts a process, that process holds the lock until it executes
-	// its program.
+	// If a keeper is killed while starting a process, that process holds the lock until it calls execve.
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		err = filelock.TryLock(f)
 		if !errors.Is(err, filelock.ErrLocked) || time.Since(began) > lockTimeout || s.isServed() {
@@ -198,11 +197,11 @@ func (s *Server) takeLock() error {
 	return nil
 }
 
-// lockTimeout is how long New waits for processes that a killed keeper was starting. Milliseconds are usual; the rest is
-// for overloaded machines.
+// lockTimeout is how long New waits for processes that a killed keeper was starting. Milliseconds are usual; the rest
+// is for overloaded hosts.
 const lockTimeout = time.Minute
 
-// isServed reports whether a keeper listens on the run folder's socket.
+// isServed reports whether a keeper listens on the run directory's socket.
 func (s *Server) isServed() bool {
 	c, err := net.Dial("unix", keeper.Socket(s.cfg.Run))
 	if err == nil {
@@ -225,7 +224,7 @@ func (s *Server) listen() error {
 	}
 	path := keeper.Socket(s.cfg.Run)
 	_ = os.Remove(path) // left by an earlier keeper: this one holds the lock
-	// The umask makes the socket private from its first moment on.
+	// The umask makes the socket private from the moment it is created.
 	old := syscall.Umask(0o177)
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	syscall.Umask(old)
@@ -236,7 +235,7 @@ func (s *Server) listen() error {
 	return nil
 }
 
-// Run serves until a Shutdown request or until ctx ends. When ctx ends, the containers go on without a
+// Run serves until a Shutdown request or until ctx is done. When ctx is done, the containers keep running without a
 // keeper.
 func (s *Server) Run(ctx context.Context) error {
 	if err := process.ReapOrphans(ctx, s.isWatched); err != nil {
@@ -252,8 +251,8 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		select {
 		case <-s.stopped:
-			// The connections stay open until the process ends: their closing tells the client of the
-			// Shutdown request that the lock is free.
+			// The connections stay open until the process exits. Their closing tells the client that requested Shutdown
+			// that the lock is free.
 			s.pool.close()
 			s.watchers.Wait()
 			return nil
@@ -267,13 +266,13 @@ func (s *Server) Run(ctx context.Context) error {
 		if errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("accept: %w", err)
 		}
-		// Without free descriptors, for example. The containers must not suffer from that.
+		// For example, out of file descriptors. That must not affect the containers.
 		s.cfg.Log.Error("Failed to accept connection", "err", err)
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-// watch begins to wait for a process and calls exited once, when it has exited.
+// watch starts waiting for a process and calls exited once, when it has exited.
 func (s *Server) watch(p *process.Process, exited func(process.Exit)) {
 	s.mu.Lock()
 	s.watched[p.PID] = p

@@ -19,7 +19,7 @@ func (cs *connections) shutdownRequest(c *connection, body []byte) bool {
 		return c.conn.Send(keeper.EncodeError(err), nil) == nil
 	}
 	_ = c.conn.Send("", nil)
-	// The client waits for the connection to close, which happens when this process ends.
+	// The client waits for the connection to close, which happens when this process exits.
 	cs.s.stopOnce.Do(func() {
 		close(cs.s.stopped)
 		_ = cs.s.listener.Close()
@@ -27,7 +27,7 @@ func (cs *connections) shutdownRequest(c *connection, body []byte) bool {
 	return true
 }
 
-// shutdown removes all sandboxes and containers with force; without it, their presence is an error.
+// shutdown removes all sandboxes and containers if force is set. Otherwise it fails if any exist.
 func (s *Server) shutdown(force bool) error {
 	sandboxes, containers := s.listSandboxes(), s.listContainers()
 	if !force && len(sandboxes)+len(containers) > 0 {
@@ -52,7 +52,7 @@ func (s *Server) shutdown(force bool) error {
 	return nil
 }
 
-// removeEmptyFolders removes the folders that the keeper made, unless something is in them.
+// removeEmptyFolders removes the directories that the keeper made, unless something is in them.
 func (s *Server) removeEmptyFolders() {
 	for _, dir := range []string{"netns", "ipcns", "utsns", "pidns", "userns", "shm",
 		"keeper/sandboxes", "keeper/containers", "keeper/exits",

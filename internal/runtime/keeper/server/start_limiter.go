@@ -6,18 +6,17 @@ import (
 	"time"
 )
 
-// startLimiter bounds how many processes are started in containers at a time. Starting one keeps a CPU
-// busy from beginning to end: more starts at once than CPUs would only make each of them slower, and
-// then probes time out, which start processes too.
+// startLimiter limits concurrent process starts in containers. A start is CPU-bound, so running more of them than there
+// are CPUs slows each one down. Probes, which also start processes, would then time out.
 type startLimiter struct {
 	slots chan struct{}
-	// maxHold is how long a slot may be held. A start that takes longer does not compute but waits, for
-	// a mount from a server that is gone for example, and must not keep others from starting.
+	// maxHold is how long a slot may be held. A slower start is blocked rather than CPU-bound, for example on a mount
+	// from an unreachable server, and must not hold up other starts.
 	maxHold time.Duration
 }
 
 func newStartLimiter() *startLimiter {
-	// One more than CPUs, because every start also waits now and then.
+	// Allow one more than the number of CPUs, because every start also blocks occasionally.
 	return &startLimiter{slots: make(chan struct{}, runtime.GOMAXPROCS(0)+1), maxHold: 2 * time.Second}
 }
 

@@ -47,9 +47,9 @@ func (s store) containerFile(id string) string {
 	return filepath.Join(s.containerDir(id), "state.json")
 }
 
-// save writes a record. If the keeper is killed meanwhile, the file holds the old record or the new one.
-// The file is not synced to disk, which would take half of a container's start time where the run folder
-// is no tmpfs: only a power cut can damage it, and that ends the processes it describes as well.
+// save writes a record. If the keeper is killed meanwhile, the file holds the old record or the new one. The file is
+// not synced to disk, which would take half of a container's start time where the run directory is not a tmpfs: only a
+// power failure can corrupt it, and that ends the processes it describes as well.
 func save(file string, record any) error {
 	text, err := json.Marshal(record)
 	if err != nil {
@@ -61,8 +61,8 @@ func save(file string, record any) error {
 	return nil
 }
 
-// load reads all records in a folder, by ID. Files that can't be read are reported in the error and stay
-// where they are.
+// load reads all records in a directory, by ID. Files that can't be read are reported in the error and stay where they
+// are.
 func load[T any](dir string, file func(id string) string, id func(name string) string) (map[string]T, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -80,10 +80,10 @@ func load[T any](dir string, file func(id string) string, id func(name string) s
 		}
 		text, err := os.ReadFile(file(name))
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // a crash came between making the folder and writing the file
+			continue // a crash came between making the directory and writing the file
 		}
 		if err == nil && len(text) == 0 {
-			// Damaged by a power cut, which has ended the processes as well.
+			// The record was corrupted by a power failure, which also killed the processes.
 			errs = append(errs, os.Remove(file(name)))
 			continue
 		}

@@ -28,7 +28,7 @@ type streams struct {
 	copiers        []*crilog.Copier
 }
 
-// makeFIFO makes a FIFO unless it exists already.
+// makeFIFO creates a FIFO unless it exists already.
 func makeFIFO(dir, name string) error {
 	path := filepath.Join(dir, name)
 	if err := unix.Mkfifo(path, 0o600); err != nil && err != unix.EEXIST {
@@ -105,15 +105,15 @@ func stdinPipe() (r, w *os.File, err error) {
 	return os.NewFile(uintptr(fds[0]), "stdin"), os.NewFile(uintptr(fds[1]), "stdin"), nil
 }
 
-// adoptStreams opens the keeper's ends for a container that an earlier keeper started. The error says
-// what could not be opened; the streams are usable without it.
+// adoptStreams opens the keeper's ends for a container that an earlier keeper started. The error reports what could not
+// be opened; the streams are usable without it.
 func adoptStreams(dir string, st keeper.ContainerStatus, stored map[string]*os.File) (*streams, error) {
 	s := &streams{}
 	s.outTee.SkipBeginning()
 	s.errTee.SkipBeginning()
 	var err error
 	if s.file, err = crilog.Open(st.LogPath); err != nil {
-		// The container goes on without a log until ReopenLog succeeds.
+		// The container keeps running without a log until ReopenLog succeeds.
 		s.file, _ = crilog.Open("")
 	}
 	var errs []error
@@ -142,7 +142,7 @@ func storedStdout(id string) string   { return id + "/stdout" }
 func storedStderr(id string) string   { return id + "/stderr" }
 func storedPidfd(id string) string    { return id + "/pidfd" }
 
-// startLogging begins to copy the container's output to its log and to attached clients.
+// startLogging starts copying the container's output to its log and to attached clients.
 func (s *streams) startLogging(log *slog.Logger) error {
 	start := func(f *os.File, stream string, tee *crilog.Tee) error {
 		if f == nil {
@@ -162,7 +162,7 @@ func (s *streams) startLogging(log *slog.Logger) error {
 	)
 }
 
-// suspend stops reading. What is not read stays in the FIFOs for the next program.
+// suspend stops reading. What is not read stays in the FIFOs for the next binary.
 func (s *streams) suspend() {
 	for _, copier := range s.copiers {
 		copier.Suspend()

@@ -19,9 +19,9 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/wire"
 )
 
-// Handover lists the descriptors that a keeper's program leaves open for the one that replaces it in the
-// same process. Everything else the next program adopts from disk, as after a crash; but the containers
-// are still its children. Its JSON form must stay readable by later versions.
+// Handover lists the descriptors that a keeper's binary leaves open for the one that replaces it in the same process.
+// The next binary adopts everything else from disk, as after a crash, except that the containers are still its
+// children. Its JSON form must stay readable by later versions.
 type Handover struct {
 	Lock, Listener int
 	Conns          []ConnHandover
@@ -50,13 +50,13 @@ func (h *Handover) files() map[string]int {
 	return h.Files
 }
 
-// HandoverFlag is the flag with the number of the descriptor that the next program reads the Handover from.
+// HandoverFlag is the flag with the number of the descriptor that the next binary reads the Handover from.
 const HandoverFlag = "-handover"
 
-// CheckFlag makes a keeper print CheckAnswer and exit. An upgrade refuses programs that can't do that.
+// CheckFlag makes a keeper print CheckAnswer and exit. An upgrade rejects binaries that do not support it.
 const CheckFlag = "-check"
 
-// ReadHandover reads the Handover of the program that was replaced.
+// ReadHandover reads the Handover of the binary that was replaced.
 func ReadHandover(fd int) (*Handover, error) {
 	f := os.NewFile(uintptr(fd), "handover")
 	defer f.Close()
@@ -103,11 +103,11 @@ func (cs *connections) upgradeRequest(c *connection, body []byte) bool {
 	if err == nil {
 		err = cs.s.upgrade(c, in.Path)
 	}
-	// upgrade returns only errors: after a successful one the next program answers.
+	// upgrade returns only on failure. After a successful upgrade, the new binary sends the response.
 	return c.conn.Send(keeper.EncodeError(err), nil) == nil
 }
 
-// upgrade replaces the keeper's program, and returns only if that was refused.
+// upgrade replaces the keeper's binary. It returns only if the upgrade was rejected.
 func (s *Server) upgrade(requester *connection, path string) error {
 	if err := checkProgram(path); err != nil {
 		return err
@@ -118,11 +118,11 @@ func (s *Server) upgrade(requester *connection, path string) error {
 		s.conns.continueServing(kindRequests, requester)
 		return fmt.Errorf("upgrade: %w", err)
 	}
-	// From here on this program can't continue. If the new one can't be executed, it executes itself.
+	// This is the point of no return. If the new binary cannot be executed, the current one re-executes itself.
 	s.preparing.Wait()
 	s.pool.close()
 	s.stopWatching()
-	// No status changes any more: the streams can be completed and suspended.
+	// Statuses no longer change, so the streams can be flushed and suspended.
 	_ = s.conns.suspend(context.Background(), 0, kindExec, kindAttach, kindEvents)
 	h, err := s.handover(requester)
 	if err != nil {
@@ -134,14 +134,14 @@ func (s *Server) upgrade(requester *connection, path string) error {
 	return nil
 }
 
-// abandon ends a keeper that can neither continue nor be replaced. Its containers go on, and proa starts
+// abandon terminates a keeper that can neither continue nor be replaced. Its containers keep running, and proa starts
 // another keeper, which adopts them.
 func (s *Server) abandon(err error) {
 	s.cfg.Log.Error("Upgrade failed, the next keeper adopts everything", "err", err)
 	os.Exit(1)
 }
 
-// checkProgram runs the program with CheckFlag to see that it is a keeper with this protocol or a newer one.
+// checkProgram runs the binary with CheckFlag to see that it is a keeper with this protocol or a newer one.
 func checkProgram(path string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
@@ -163,8 +163,7 @@ const checkPrefix = "proa-keeper protocol "
 // CheckAnswer returns what a keeper prints with CheckFlag.
 func CheckAnswer() string { return checkPrefix + strconv.Itoa(keeper.Protocol) }
 
-// stopWatching stops waiting for processes. Those that exit from now on stay zombies until the next program
-// reaps them.
+// stopWatching stops waiting for processes. Those that exit from now on stay zombies until the next binary reaps them.
 func (s *Server) stopWatching() {
 	s.mu.Lock()
 	for _, p := range s.watched {
@@ -174,7 +173,7 @@ func (s *Server) stopWatching() {
 	s.watchers.Wait()
 }
 
-// handover collects the descriptors that stay open for the next program.
+// handover collects the descriptors that stay open for the next binary.
 func (s *Server) handover(requester *connection) (*Handover, error) {
 	h := &Handover{Files: map[string]int{}}
 	h.Lock, h.Listener = s.keepFile(s.lock), s.keepOpen(s.listener.SyscallConn())
@@ -216,7 +215,7 @@ func (s *Server) handover(requester *connection) (*Handover, error) {
 	return h, nil
 }
 
-// handOverAttachment stops copying the client's input and adds what the next program needs to go on.
+// handOverAttachment stops copying the client's input and adds what the next binary needs to resume it.
 func (s *Server) handOverAttachment(ch *ConnHandover, a *attachment) {
 	ch.ContainerID = a.c.id
 	ch.Stdin, ch.Stdout, ch.Stderr = s.keepFile(a.stdin), s.keepFile(a.stdout), s.keepFile(a.stderr)
@@ -240,8 +239,8 @@ func (s *Server) keepFile(f *os.File) int {
 	return s.keepOpen(f.SyscallConn())
 }
 
-// keepOpen duplicates a descriptor without close-on-exec, so that the next program has it; -1 if that
-// fails, because a client has just closed the connection for example.
+// keepOpen duplicates a descriptor without close-on-exec, so that the next binary has it; -1 if that fails, because a
+// client has just closed the connection for example.
 func (s *Server) keepOpen(raw syscall.RawConn, err error) int {
 	fd := -1
 	if err == nil {
@@ -255,7 +254,7 @@ func (s *Server) keepOpen(raw syscall.RawConn, err error) int {
 	return fd
 }
 
-// execute replaces this program by the one at path; it returns only errors.
+// execute replaces this binary by the one at path; it returns only errors.
 func (s *Server) execute(path string, h *Handover) error {
 	fd, err := unix.MemfdCreate("handover", 0)
 	if err != nil {
@@ -273,7 +272,7 @@ func (s *Server) execute(path string, h *Handover) error {
 	return fmt.Errorf("execute %s: %w", path, syscall.Exec(path, args, s.cfg.Env))
 }
 
-// resumeEvents continues the event subscriptions of the program that was replaced.
+// resumeEvents continues the event subscriptions of the binary that was replaced.
 func (cs *connections) resumeEvents(h *Handover) {
 	if h == nil {
 		return
@@ -292,7 +291,7 @@ func (cs *connections) resumeEvents(h *Handover) {
 	}
 }
 
-// resume continues the other connections of the program that was replaced.
+// resume continues the other connections of the binary that was replaced.
 func (cs *connections) resume(h *Handover) {
 	if h == nil {
 		return

@@ -33,7 +33,7 @@ func Open(ctx context.Context, l layout.Layout, binaries string) (*keeper.Client
 	}
 	running, err := client.Version(ctx)
 	if err == nil && running.Version != version.Proa {
-		// The old one works as well: a rejected upgrade is tried again at the next start.
+		// The old keeper still works. A rejected upgrade is retried at the next start.
 		if err := client.Upgrade(ctx, keeperPath(binaries)); err != nil {
 			slog.Warn("The keeper was not upgraded", "from", running.Version, "to", version.Proa, "err", err)
 		}

@@ -1,10 +1,10 @@
-// Package wire is the transport between proa and proa-keeper, over a unix stream socket. A frame has a head (the method of a
-// request, the error of an answer) and a JSON body. Descriptors are passed along with its first byte.
+// Package wire is the transport between proa and proa-keeper, over a unix stream socket. A frame has a head (the method
+// of a request, the error of a response) and a JSON body. Descriptors are passed along with its first byte.
 //
 //	length u32 | head length u16 | head | body
 //
-// A connection carries one request at a time. Some requests turn it into a
-// stream: then frames flow from the keeper until either side closes.
+// A connection carries one request at a time. Some requests turn it into a stream: then frames flow from the keeper
+// until either side closes.
 package wire
 
 import (

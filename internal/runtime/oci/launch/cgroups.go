@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hierarchies are the mounted hierarchies of cgroup v1, which stay the same while the machine runs.
+// hierarchies are the mounted hierarchies of cgroup v1, which stay the same while the host runs.
 var hierarchies = sync.OnceValues(func() ([]cgroups.Mount, error) { return cgroups.GetCgroupMounts(false) })
 
 // cgroupMounts returns the mounts for a mount of type cgroup. With cgroup v1 these are a small file system and a bind mount

@@ -15,7 +15,7 @@ var deviceTypes = map[devices.Type]uint32{
 	devices.BlockDevice: unix.S_IFBLK, devices.CharDevice: unix.S_IFCHR, devices.FifoDevice: unix.S_IFIFO,
 }
 
-// makeDevices makes the device files, and the links that every container has in /dev.
+// makeDevices creates the device files, and the links that every container has in /dev.
 func (r *rootfs) makeDevices(all []*devices.Device) error {
 	for _, d := range all {
 		if d.Path == "" || filepath.Clean(d.Path) == "/dev/ptmx" { // a rule without a file; a link, see below

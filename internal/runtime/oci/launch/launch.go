@@ -196,9 +196,9 @@ func join(path string, kind int) error {
 	return nil
 }
 
-// limit gives a process the limits that it can't take itself.
+// limit applies the limits that the process cannot set for itself.
 func (c *Container) limit(pid int) error {
-	// The keeper's affinity is not for containers. The kernel takes the CPUs of the cgroup from these.
+	// Containers must not inherit the keeper's CPU affinity. The kernel intersects this set with the cgroup's CPUs.
 	var cpus unix.CPUSet
 	cpus.Fill()
 	if err := unix.SchedSetaffinity(pid, &cpus); err != nil {
@@ -238,7 +238,7 @@ func (c *Container) mounts(pid int) (all []*configs.Mount, links map[string]stri
 	return all, links, nil
 }
 
-// build makes the file system and makes it the process's root.
+// build creates the file system and makes it the process's root.
 func (c *Container) build(r *rootfs, p *process, mounts []*configs.Mount, links map[string]string) error {
 	if err := r.enter(c.Config); err != nil {
 		return err
@@ -275,7 +275,7 @@ func (c *Container) build(r *rootfs, p *process, mounts []*configs.Mount, links 
 	return r.protect(c.Config)
 }
 
-// takeProc returns the /proc of the process's PID namespace, as a mount that is mounted nowhere yet.
+// takeProc returns the /proc of the process's PID namespace as a detached mount.
 func (c *Container) takeProc(p *process) (int, error) {
 	var r request
 	if c.Config.Namespaces.PathOf(configs.NEWPID) != "" {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mount adds a mount. proc is the descriptor of the container's /proc, which its process has made.
+// mount adds a mount. proc is the descriptor of the container's /proc, which its process has created.
 func (r *rootfs) mount(m *configs.Mount, proc int) error {
 	var tree int
 	var err error
@@ -56,7 +56,7 @@ func (r *rootfs) mount(m *configs.Mount, proc int) error {
 	return nil
 }
 
-// mayMount refuses places that a symbolic link of the image has led to: the root itself, and /proc.
+// mayMount rejects the mount targets that a symlink in the image must not lead to: the root itself, and /proc.
 func (r *rootfs) mayMount(at int, m *configs.Mount) error {
 	var root, place unix.Stat_t
 	var fs unix.Statfs_t
@@ -92,7 +92,7 @@ func (r *rootfs) bind(m *configs.Mount) (tree int, isFile bool, err error) {
 	return tree, st.Mode&unix.S_IFMT != unix.S_IFDIR, nil
 }
 
-// writableFirst reports whether something is made in a new file system before it becomes read-only.
+// writableFirst reports whether a new file system must be populated before it becomes read-only.
 func writableFirst(m *configs.Mount) bool { return m.Device == "tmpfs" }
 
 func isDev(m *configs.Mount) bool { return filepath.Clean("/"+m.Destination) == "/dev" }

@@ -111,7 +111,7 @@ func (c *Container) image(root string) ([]byte, error) {
 	return out.data, nil
 }
 
-// filterFlags are those of seccomp(2) that need no more than to be passed on.
+// filterFlags are the seccomp(2) flags that only need to be passed through.
 var filterFlags = map[specs.LinuxSeccompFlag]uint64{
 	specs.LinuxSeccompFlagLog: unix.SECCOMP_FILTER_FLAG_LOG, specs.LinuxSeccompFlagSpecAllow: unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW,
 }

@@ -33,13 +33,13 @@ func (r *rootfs) protect(config *configs.Config) error {
 	return r.hide(config.MaskPaths)
 }
 
-// copyMount returns a copy of the mount at a descriptor that is mounted nowhere yet.
+// copyMount returns a detached copy of the mount at a descriptor.
 func (r *rootfs) copyMount(fd int, recursive uint) (int, error) {
 	return r.keep(unix.OpenTree(fd, "", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_EMPTY_PATH|recursive))
 }
 
-// hide covers files with /dev/null and directorys with an empty one. It fails if /dev/null is anything but the null
-// device, even without paths.
+// hide masks files with /dev/null and directories with an empty one. It fails if /dev/null is not the null device, even
+// if paths is empty.
 func (r *rootfs) hide(paths []string) error {
 	null, err := r.find("/dev/null", unix.RESOLVE_NO_SYMLINKS)
 	if err != nil {

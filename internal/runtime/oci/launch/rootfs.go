@@ -12,13 +12,13 @@ import (
 	"github.com/proa-project/proa/internal/sys/mountns"
 )
 
-// rootfs is a container's root file system while it is being built. Its methods run on a thread in the container's mount
-// namespace. Paths are resolved inside of it: a symbolic link of the image leads nowhere else.
+// rootfs is a container's root file system while it is being built. Its methods run on a thread in the container's
+// mount namespace. Paths are resolved inside of it: a symlink in the image cannot escape it.
 type rootfs struct {
 	dir  int   // the root directory
 	dev  int   // the tmpfs that was mounted at /dev
 	open []int // descriptors that close closes
-	// readOnly has the mounts that become read-only when everything in them has been made.
+	// readOnly has the mounts that become read-only when everything in them has been created.
 	readOnly []int
 }
 
@@ -36,8 +36,8 @@ func (r *rootfs) keep(fd int, err error) (int, error) {
 	return fd, err
 }
 
-// hostMount returns a copy of the host's mount at a path, and with MS_REC in flags of those below it. The copy of a shared
-// mount is its peer at first, through which mounts in the container would reach the host: it gets another propagation.
+// hostMount returns a copy of the host's mount at a path, including submounts if flags has MS_REC. A copy of a shared
+// mount starts as its peer, which would propagate the container's mounts to the host, so its propagation is changed.
 func (r *rootfs) hostMount(path string, flags int, propagation uint64) (tree int, err error) {
 	how := uint(unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC)
 	if flags&unix.MS_REC != 0 {
@@ -99,7 +99,7 @@ func (r *rootfs) directory(path string, resolve uint64) (int, error) {
 	return r.find(path, resolve)
 }
 
-// link makes a symbolic link, unless there is something in its place.
+// link creates a symbolic link, unless there is something in its place.
 func (r *rootfs) link(path, to string) error {
 	dir, err := r.directory(filepath.Dir(path), 0)
 	if err != nil {
@@ -111,7 +111,7 @@ func (r *rootfs) link(path, to string) error {
 	return nil
 }
 
-// target opens the place of a mount. A missing one is made: a file for the mount of a file, else a directory.
+// target opens a mount point. If it is missing, target creates a file for a file mount and a directory otherwise.
 func (r *rootfs) target(m *configs.Mount, isFile bool) (int, error) {
 	var resolve uint64
 	if m.Device == "proc" || m.Device == "sysfs" || isDev(m) {

@@ -19,8 +19,8 @@ var ErrUnsupported = errors.New("left to libcontainer")
 
 func unsupported(what string) error { return fmt.Errorf("%s: %w", what, ErrUnsupported) }
 
-// supported reports whether this package knows all that a configuration asks for. The lists of namespaces and mounts have
-// functions of their own.
+// supported returns an error unless this package implements everything in the configuration. Separate functions check
+// namespaces and mounts.
 func (c *Container) supported() error {
 	// Zero the supported fields in a copy; anything left, including fields of later libcontainer versions, is unsupported.
 	rest := *c.Config
@@ -82,7 +82,8 @@ func supportedNamespaces(all configs.Namespaces) error {
 	return nil
 }
 
-// supportedPropagation refuses a root whose mounts are to reach the host: that needs a copy of the host's mount namespace.
+// supportedPropagation rejects a root whose mounts must propagate to the host: that needs a copy of the host's mount
+// namespace.
 func supportedPropagation(root int) error {
 	if root != 0 && root != unix.MS_SLAVE|unix.MS_REC {
 		return unsupported("propagation of mounts to the host")

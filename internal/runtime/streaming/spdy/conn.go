@@ -30,7 +30,7 @@ const (
 	cancelled  = 5
 )
 
-// Limits of what one client can make this process hold.
+// Per-client resource limits.
 const (
 	maxStreams     = 4096     // open at a time; more are reset
 	maxUnreadTotal = 64 << 20 // bytes that wait in all streams; more end the connection
@@ -38,11 +38,11 @@ const (
 
 var errTooMuchUnread = errors.New("too much unread data")
 
-// Config of a Conn.
+// Config configures a Conn.
 type Config struct {
 	// Idle is how long no frame may come or go before the connection is closed.
 	Idle time.Duration
-	// Check refuses a stream by its headers. It may be nil.
+	// Check rejects a stream by its headers. It may be nil.
 	Check func(http.Header) error
 	// Opened is called with each new stream, in the order in which the client opens them. It must not block.
 	Opened func(*Stream)
@@ -100,8 +100,8 @@ func (c *Conn) end() {
 	clear(c.streams)
 }
 
-// Close ends all streams and tells the client. Serve goes on until the client has closed the connection: one that reads
-// slowly would else lose the end of what was sent.
+// Close closes all streams and notifies the client. Serve keeps running until the client closes the connection;
+// otherwise a slow reader would lose the last data.
 func (c *Conn) Close() {
 	c.mu.Lock()
 	open := make([]*Stream, 0, len(c.streams))
@@ -110,7 +110,7 @@ func (c *Conn) Close() {
 	}
 	c.mu.Unlock()
 	for _, s := range open {
-		_ = s.Close() // the client may have gone
+		_ = s.Close() // the client may have disconnected
 		s.Discard()
 	}
 	_ = c.control(frameGoAway, 0, 0)
@@ -173,7 +173,7 @@ func (c *Conn) handleControl(kind int, body []byte, last bool) error {
 	case frameOpen:
 		return c.open(binary.BigEndian.Uint32(body), body[fixed:], last)
 	case frameHeaders:
-		_, err := c.headers.read(body[fixed:]) // of no use, but later ones may refer to them
+		_, err := c.headers.read(body[fixed:]) // unused, but later headers may refer to them
 		return err
 	case frameReset:
 		if s := c.stream(binary.BigEndian.Uint32(body)); s != nil {
@@ -181,7 +181,7 @@ func (c *Conn) handleControl(kind int, body []byte, last bool) error {
 			c.forget(s)
 		}
 	case framePing:
-		if id := binary.BigEndian.Uint32(body); id%2 == 1 { // not an answer
+		if id := binary.BigEndian.Uint32(body); id%2 == 1 { // not a response
 			return c.control(framePing, id)
 		}
 	case frameGoAway:
@@ -241,7 +241,7 @@ func (c *Conn) reply(id uint32) error {
 	return c.write(controlBit|version<<16|frameReply, uint32(4+len(block)), binary.BigEndian.AppendUint32(nil, id), block)
 }
 
-// control sends a control frame of numbers.
+// control sends a control frame whose payload is a list of 32-bit values.
 func (c *Conn) control(kind uint32, numbers ...uint32) error {
 	var body []byte
 	for _, n := range numbers {
@@ -265,7 +265,7 @@ func (c *Conn) data(id uint32, data []byte, last bool) error {
 
 var frames = sync.Pool{New: func() any { return new([8 + maxData]byte) }}
 
-// write sends a frame in one piece, which a layer below may encrypt or wrap as a whole.
+// write sends a frame in a single Write, so that a lower layer can encrypt or wrap it as a whole.
 func (c *Conn) write(first, second uint32, body ...[]byte) error {
 	buffer := frames.Get().(*[8 + maxData]byte)
 	defer frames.Put(buffer)

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// dictionary is the text that both sides of SPDY/3 begin to compress headers with, as the protocol defines it: words, each
-// behind its length in 32 bits, and then text.
+// dictionary is the preset zlib dictionary for headers that SPDY/3 defines: words with 32-bit length prefixes, followed
+// by plain text.
 var dictionary = func() (out []byte) {
 	for word := range strings.SplitSeq(dictionaryWords, ",") {
 		out = binary.BigEndian.AppendUint32(out, uint32(len(word)))

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxHeaderText is the length of a stream's headers at most, in bytes. Clients send about a hundred.
+	// maxHeaderText is the maximum size of a stream's headers, in bytes. Clients send about a hundred.
 	maxHeaderText = 16 << 10
 	// maxHeaderValues is how many values a stream's headers may have. Clients send three.
 	maxHeaderValues = 64
@@ -23,18 +23,19 @@ const (
 
 var inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
 
-// headerReader decodes the blocks of headers that a client sends. Together they are one zlib stream, but each ends with the
-// flush that SPDY demands. So a block can be decoded by a borrowed decompressor that knows the text before it, and nothing
-// but this text is kept between the blocks.
+// headerReader decodes a client's header blocks. Together they form one zlib stream, but SPDY requires a flush after
+// each. A block can therefore be decoded by a borrowed decompressor primed with the preceding text, and only that text
+// is kept between blocks.
 type headerReader struct {
 	begun bool
-	text  []byte // the last of all text, to which blocks may refer
+	text  []byte // the most recent text, to which later blocks may refer
 }
 
 // read decodes one block.
 func (r *headerReader) read(block []byte) (http.Header, error) {
 	if !r.begun {
-		// Two bytes begin a zlib stream. A bit in the second says that the checksum of a dictionary follows.
+		// A zlib stream starts with a two-byte header. A bit in the second byte means that a dictionary checksum
+		// follows.
 		if len(block) < 6 {
 			return nil, errors.New("headers: no zlib stream")
 		}
@@ -50,7 +51,7 @@ func (r *headerReader) read(block []byte) (http.Header, error) {
 		return nil, fmt.Errorf("headers: %w", err)
 	}
 	text, err := io.ReadAll(io.LimitReader(inflater, maxHeaderText+1))
-	// The stream itself goes on, so its end is missing in each block.
+	// The zlib stream continues in the next block, so an unexpected EOF is normal.
 	if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, fmt.Errorf("headers: %w", err)
 	}
@@ -102,8 +103,8 @@ func parseHeaders(text []byte) (http.Header, error) {
 	return out, nil
 }
 
-// noHeaders returns a block without headers, compressed as a part of the stream of this side: the number 0 as it is, and
-// the flush. It needs no compressor.
+// noHeaders returns an empty header block for this side's zlib stream: an uncompressed count of 0, and a flush. It
+// needs no compressor.
 func noHeaders(first bool) []byte {
 	block := []byte{0, 4, 0, 0xfb, 0xff, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff}
 	if first {

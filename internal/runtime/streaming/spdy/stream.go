@@ -6,14 +6,14 @@ import (
 	"sync"
 )
 
-// maxUnread is how much of a stream may wait for its reader, in bytes. Then nothing more is read from the connection.
+// maxUnread is how many unread bytes a stream may buffer before reading from the connection pauses.
 const maxUnread = 1 << 20
 
-// chunkOverhead is about what it costs to queue a frame, in bytes. It counts as unread data, or frames of one byte would
-// take many times the limit.
+// chunkOverhead is the approximate memory cost of queuing a frame, in bytes. It counts as unread data; otherwise
+// one-byte frames could use many times the limit.
 const chunkOverhead = 32
 
-// Stream is a stream that the client has opened. Its Close ends the direction to the client alone.
+// Stream is a stream that the client has opened. Close closes only the direction to the client.
 type Stream struct {
 	id      uint32
 	headers http.Header
@@ -91,7 +91,7 @@ func (s *Stream) isClosed() bool {
 	return s.closed
 }
 
-// Close tells the client that no more comes. It still may send.
+// Close half-closes the stream. The client may still send.
 func (s *Stream) Close() error {
 	s.mu.Lock()
 	done, forget := s.closed, s.noMore
@@ -114,7 +114,7 @@ func (s *Stream) Reset() error {
 	return s.conn.control(frameReset, s.id, cancelled)
 }
 
-// Discard drops all that the client has sent and sends, for a stream that nobody reads any more.
+// Discard drops all buffered and future data from the client, for a stream that has no reader anymore.
 func (s *Stream) Discard() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,7 +123,7 @@ func (s *Stream) Discard() {
 	s.changed.Broadcast()
 }
 
-// abort ends both directions without a word to the client. What has arrived can be read.
+// abort closes both directions without notifying the client. Buffered data can still be read.
 func (s *Stream) abort() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +131,7 @@ func (s *Stream) abort() {
 	s.changed.Broadcast()
 }
 
-// receive takes data for the reader. It waits for the reader while much is unread.
+// receive queues data for the reader. It blocks while too much is unread.
 func (s *Stream) receive(data []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
