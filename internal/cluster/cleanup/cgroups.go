@@ -10,13 +10,19 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/moby/sys/mountinfo"
 )
 
 // removeCgroups kills the processes in the cluster's cgroups and removes the cgroups.
 func removeCgroups(ctx context.Context, parent string) error {
+	roots, err := mounts(func(m *mountinfo.Info) bool { return m.FSType == "cgroup" || m.FSType == "cgroup2" })
+	if err != nil {
+		return err
+	}
 	var failed []error
-	for _, root := range cgroupRoots() {
-		dir := filepath.Join(root, parent)
+	for _, root := range roots {
+		dir := filepath.Join(root.Mountpoint, parent)
 		for range 100 {
 			if err := removeCgroupTree(dir); err == nil {
 				break
@@ -31,17 +37,6 @@ func removeCgroups(ctx context.Context, parent string) error {
 		}
 	}
 	return errors.Join(failed...)
-}
-
-// cgroupRoots returns the mount points of all cgroup hierarchies, v1 and v2.
-func cgroupRoots() []string {
-	var roots []string
-	for _, m := range mounts() {
-		if m.FSType == "cgroup" || m.FSType == "cgroup2" {
-			roots = append(roots, m.Mountpoint)
-		}
-	}
-	return roots
 }
 
 func removeCgroupTree(dir string) error {

@@ -25,6 +25,10 @@ import (
 // cleanupGracePeriod is the time between SIGTERM and SIGKILL for containers that Run stops.
 const cleanupGracePeriod = 2 * time.Second
 
+// ownMountDepth is the depth below the data directory at which the cluster's mounts begin. The data
+// directory and the directories in it may be mount points of the user.
+const ownMountDepth = 2
+
 // Run removes everything of a cluster that outlives its server: containers, keeper,
 // mounts, network links, nftables tables and cgroups; with purge also the data directory. It
 // finds them in the kernel, not in records of the server, so that it works after any crash.
@@ -46,9 +50,9 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	}
 	err = errors.Join(
 		removeCgroups(ctx, l.Cgroup()),
-		host.Dirs(l).Remove(), // first: unmountBelow would propagate from a subPath to the host's mounts
+		host.Dirs(l).Remove(), // first: it also unmounts the copies in /var/lib/kubelet
 		unmountBelow(l.Run, 1),
-		unmountBelow(l.Data, 2), // the data directory and the directories in it may be mount points of the user
+		unmountBelow(l.Data, ownMountDepth),
 		podnet.Remove(l.ID),
 		packetfilter.Remove(l.ID),
 	)
@@ -75,11 +79,18 @@ func removeData(l layout.Layout) error {
 	if len(unknown) > 0 {
 		return fmt.Errorf("%s is no cluster's folder (it holds %s): nothing of it is removed", l.Data, strings.Join(unknown, ", "))
 	}
+	left, err := mountsBelow(l.Data, ownMountDepth)
+	if err != nil {
+		return err
+	}
+	if len(left) > 0 { // Purge would empty it, and it may be a directory of the host or a remote volume
+		return fmt.Errorf("%s is still mounted: nothing of %s is removed", left[0].Mountpoint, l.Data)
+	}
 	if err := tree.Purge(l.Data); err != nil {
 		return err
 	}
-	if !isEphemeral(l.Data) {
-		return nil
+	if ephemeral, err := isEphemeral(l.Data); !ephemeral {
+		return err
 	}
 	if err := unix.Unmount(l.Data, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH); err != nil { // the lock keeps it busy
 		return fmt.Errorf("unmount %s: %w", l.Data, err)

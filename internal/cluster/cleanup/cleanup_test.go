@@ -54,7 +54,8 @@ func TestUsersDisksStayMounted(t *testing.T) {
 }
 
 func mounted(dir string) bool {
-	return slices.ContainsFunc(mounts(), func(m *mountinfo.Info) bool { return m.Mountpoint == dir })
+	found, _ := mounts(func(m *mountinfo.Info) bool { return m.Mountpoint == dir })
+	return len(found) > 0
 }
 
 func TestPurgeRemovesOnlyClusterFolders(t *testing.T) {

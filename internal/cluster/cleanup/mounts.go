@@ -10,19 +10,21 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/node/hostdirs"
 )
 
 // unmountBelow unmounts everything that is mounted at least depth directories below dir, in
-// reverse order of mounting.
+// reverse order of mounting, and none of the host's mounts of which they are copies.
 func unmountBelow(dir string, depth int) error {
+	points, err := mountsBelow(dir, depth)
+	if err != nil {
+		return err
+	}
+	if err := hostdirs.LeavePeerGroups(points); err != nil {
+		return err
+	}
 	var failed []error
-	points := mounts()
-	slices.Reverse(points)
-	for _, m := range points {
-		rest, below := strings.CutPrefix(m.Mountpoint, dir)
-		if !below || !strings.HasPrefix(rest, "/") || strings.Count(rest, "/") < depth {
-			continue
-		}
+	for _, m := range slices.Backward(points) {
 		err := unix.Unmount(m.Mountpoint, unix.UMOUNT_NOFOLLOW)
 		if errors.Is(err, unix.EBUSY) {
 			err = unix.Unmount(m.Mountpoint, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH)
@@ -34,15 +36,27 @@ func unmountBelow(dir string, depth int) error {
 	return errors.Join(failed...)
 }
 
-// mounts returns the mounts of this namespace in mount order, or none if they cannot be read.
-func mounts() []*mountinfo.Info {
-	all, _ := mountinfo.GetMounts(nil)
-	return all
+// mountsBelow returns the mounts that are at least depth directories below dir, in mount order.
+func mountsBelow(dir string, depth int) ([]*mountinfo.Info, error) {
+	return mounts(func(m *mountinfo.Info) bool {
+		rest, below := strings.CutPrefix(m.Mountpoint, dir)
+		return below && strings.HasPrefix(rest, "/") && strings.Count(rest, "/") >= depth
+	})
+}
+
+// mounts returns the matching mounts of this namespace, in mount order.
+func mounts(match func(*mountinfo.Info) bool) ([]*mountinfo.Info, error) {
+	found, err := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { return !match(m), false })
+	if err != nil {
+		return nil, fmt.Errorf("read the mount table: %w", err)
+	}
+	return found, nil
 }
 
 // isEphemeral reports whether dir is the tmpfs of an ephemeral cluster.
-func isEphemeral(dir string) bool {
-	return slices.ContainsFunc(mounts(), func(m *mountinfo.Info) bool {
+func isEphemeral(dir string) (bool, error) {
+	found, err := mounts(func(m *mountinfo.Info) bool {
 		return m.Mountpoint == dir && m.FSType == "tmpfs" && m.Source == layout.EphemeralSource
 	})
+	return len(found) > 0, err
 }

@@ -24,6 +24,21 @@ func UnmountBinds(podDir, path string) error {
 	if err != nil {
 		return fmt.Errorf("list mounts below %s: %w", podDir, err)
 	}
+	if err := LeavePeerGroups(mounts); err != nil {
+		return err
+	}
+	var errs []error
+	for _, m := range slices.Backward(mounts) {
+		if err := unix.Unmount(m.Mountpoint, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); !succeededOrGone(err) {
+			errs = append(errs, fmt.Errorf("unmount %s: %w", m.Mountpoint, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// LeavePeerGroups makes those mounts private that have others of the list below them, so that unmounting these does not
+// propagate to the host's originals.
+func LeavePeerGroups(mounts []*mountinfo.Info) error {
 	hasChildren := map[int]bool{}
 	for _, m := range mounts {
 		hasChildren[m.Parent] = true
@@ -36,13 +51,7 @@ func UnmountBinds(podDir, path string) error {
 			return fmt.Errorf("make %s private: %w", m.Mountpoint, err)
 		}
 	}
-	var errs []error
-	for _, m := range slices.Backward(mounts) {
-		if err := unix.Unmount(m.Mountpoint, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); !succeededOrGone(err) {
-			errs = append(errs, fmt.Errorf("unmount %s: %w", m.Mountpoint, err))
-		}
-	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // succeededOrGone also accepts the errors for a mount that is hidden, or was unmounted with its parent or peer.
@@ -67,15 +76,15 @@ func mountsInPod(podDir, path string) ([]*mountinfo.Info, error) {
 	})
 }
 
-// unmountPods unmounts the subPaths and volumes of all pods.
-func (d Dirs) unmountPods() error {
-	pods, err := os.ReadDir(d.Pods)
+// unmountInSubdirs unmounts everything in the subdirectories of dir: those of all pods, or of all plugins.
+func unmountInSubdirs(dir string) error {
+	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	for _, pod := range pods {
-		if pod.IsDir() {
-			err = errors.Join(err, UnmountBinds(filepath.Join(d.Pods, pod.Name()), "."))
+	for _, e := range entries {
+		if e.IsDir() {
+			err = errors.Join(err, UnmountBinds(filepath.Join(dir, e.Name()), "."))
 		}
 	}
 	return err

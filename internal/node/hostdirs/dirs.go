@@ -91,9 +91,10 @@ func (d Dirs) Provided() bool {
 	return true
 }
 
-// Remove unmounts the pods' subPaths and volumes, and undoes Share and Provide. It leaves mounts of others alone.
+// Remove unmounts the pods' subPaths and volumes and the staged volumes, and undoes Share and Provide.
+// It leaves mounts of others alone.
 func (d Dirs) Remove() error {
-	if err := d.unmountPods(); err != nil {
+	if err := errors.Join(unmountInSubdirs(d.Pods), unmountInSubdirs(d.Plugins)); err != nil {
 		return err
 	}
 	unlock, err := d.lock()
