@@ -166,6 +166,9 @@ func (p *Provisioner) provision(ctx context.Context, claim *v1.PersistentVolumeC
 	if err != nil {
 		return p.reportFailure(ctx, claim, err)
 	}
+	if class.Provisioner != localpath.Provisioner {
+		return nil // the claim's author can set the annotation; the claim stays as it is for the class's provisioner
+	}
 	if err := unsupported(claim, class); err != nil {
 		return p.reportFailure(ctx, claim, fmt.Errorf("failed to provision volume with StorageClass %q: %w", class.Name, err))
 	}
