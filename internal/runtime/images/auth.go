@@ -47,13 +47,32 @@ func authFromCRI(a *runtimeapi.AuthConfig) (*Auth, error) {
 	return nil, nil
 }
 
-// forHost returns the credentials in the form of containerd's authorizer: an empty user name
-// means that secret is an identity token.
-func (a Auth) forHost(string) (user, secret string, err error) {
-	if a.IdentityToken != "" {
-		return "", a.IdentityToken, nil
+// forEndpoint returns the credentials in the form of containerd's authorizer: an empty user name
+// means that secret is an identity token. The authorizer asks for every host that responds with 401,
+// including the target of a redirect; only the endpoint's own host gets them.
+func (a Auth) forEndpoint(e endpoint) func(host string) (user, secret string, err error) {
+	return func(host string) (string, string, error) {
+		switch {
+		case canonicalHost(e.Scheme, host) != canonicalHost(e.Scheme, e.Host):
+			return "", "", nil
+		case a.IdentityToken != "":
+			return "", a.IdentityToken, nil
+		}
+		return a.Username, a.Password, nil
 	}
-	return a.Username, a.Password, nil
+}
+
+// canonicalHost returns host in lower case and without the scheme's default port, and one name for Docker Hub.
+func canonicalHost(scheme, host string) string {
+	port := ":443"
+	if scheme == "http" {
+		port = ":80"
+	}
+	host = strings.TrimSuffix(strings.ToLower(host), port)
+	if host == "index.docker.io" || host == "registry-1.docker.io" {
+		return "docker.io"
+	}
+	return host
 }
 
 // fingerprint returns a hash of the credentials, to compare them.

@@ -220,7 +220,7 @@ func (r *remote) host(e endpoint) (docker.RegistryHost, error) {
 	return docker.RegistryHost{
 		Client: client, Scheme: e.Scheme, Host: e.Host, Path: e.Path, Header: header,
 		Capabilities: docker.HostCapabilityPull | docker.HostCapabilityResolve,
-		Authorizer:   docker.NewDockerAuthorizer(docker.WithAuthClient(client), docker.WithAuthCreds(creds.forHost)),
+		Authorizer:   docker.NewDockerAuthorizer(docker.WithAuthClient(client), docker.WithAuthCreds(creds.forEndpoint(e))),
 	}, nil
 }
 
