@@ -19,7 +19,7 @@ import (
 )
 
 // An incarnation is one line of a cluster's history. Restore and recovery begin a new one, which is identified
-// by its first revision; a cluster that has had neither is in incarnation 0. See docs/adr/0012-cluster-incarnations.md.
+// by its first revision; a cluster that has had neither is in incarnation 0. See docs/adr/0011-cluster-incarnations.md.
 //
 // The files below are in the member directory, so that they are replaced atomically with the state.
 const (
