@@ -58,7 +58,7 @@ func run() error {
 	flag.BoolVar(&cfg.ExitLogOnly, "exit-log-only", false, "learn exit codes as on kernels before 6.15 (for tests)")
 	flag.Parse()
 	if *check {
-		fmt.Println(server.CheckAnswer())
+		fmt.Println(server.CheckResponse())
 		return nil
 	}
 	if *handover >= 0 {

@@ -43,11 +43,11 @@ func restart(cfg server.Config, withReaper bool) error {
 // started.
 func startReaper(run, pause, self string, args []string) error {
 	// An older pause binary would ignore its arguments and sleep forever.
-	program, err := os.ReadFile(pause)
+	binary, err := os.ReadFile(pause)
 	if err != nil {
 		return err
 	}
-	if !bytes.Contains(program, []byte("proa-reaper")) {
+	if !bytes.Contains(binary, []byte("proa-reaper")) {
 		return fmt.Errorf("%s is not a reaper", pause)
 	}
 	exits, err := server.ExitLogOf(run).Create()

@@ -22,7 +22,7 @@ func (s *system) controlRoutes() *http.ServeMux {
 	mux := http.NewServeMux()
 	control.HandleWhy(mux, s.why)
 	control.HandlePod(mux, s.pod)
-	control.HandleRefusals(mux, s.controlPlane.pending.Refusals)
+	control.HandleRejections(mux, s.controlPlane.pending.Rejections)
 	control.HandlePodNetwork(mux, s.checkPodNetwork)
 	control.HandleProfiles(mux)
 	control.HandleShutdown(mux, s.shutdownNode)
@@ -59,7 +59,7 @@ func (s *system) serverSettings(context.Context) ([]byte, error) {
 func (s *system) addRemoteCommands(mux *http.ServeMux) {
 	control.HandleStatus(mux, s.statusWithSafeMode)
 	control.HandleWhy(mux, s.why)
-	control.HandleRefusals(mux, s.controlPlane.pending.Refusals)
+	control.HandleRejections(mux, s.controlPlane.pending.Rejections)
 	if s.builtInRuntime() {
 		mux.Handle(control.ImageStorePath+"/", http.StripPrefix(control.ImageStorePath, images.NewHandler(s.containers.images.get())))
 	}

@@ -36,7 +36,7 @@ func (s *system) problem(ctx context.Context) error {
 		}
 	}
 	if r := s.node.registrar.get(); r != nil {
-		if err := r.Refused(); err != nil {
+		if err := r.Rejected(); err != nil {
 			return err
 		}
 	}

@@ -88,7 +88,7 @@ func (s *system) openRuntime(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		err = s.containers.images.get().ImportFolder(ctx, s.layout.ImageArchives(), func(name string) { s.config.Progress("Importing images from " + name) })
+		err = s.containers.images.get().ImportDir(ctx, s.layout.ImageArchives(), func(name string) { s.config.Progress("Importing images from " + name) })
 		if err != nil && ctx.Err() == nil {
 			s.log.Warn("Failed to import images from an archive", "err", err)
 		}

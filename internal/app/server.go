@@ -96,10 +96,10 @@ func (s *system) startComponents(ctx context.Context, components *errgroup.Group
 }
 
 // addons returns the directory of addons in the data directory.
-func (s *system) addons() (*addons.Folder, error) {
+func (s *system) addons() (*addons.Directory, error) {
 	applier, err := addons.NewApplier(s.controlPlane.api.get().LoopbackConfig())
 	if err != nil {
 		return nil, err
 	}
-	return &addons.Folder{Dir: s.layout.Addons(), Apply: applier.Apply, Log: s.log}, nil
+	return &addons.Directory{Dir: s.layout.Addons(), Apply: applier.Apply, Log: s.log}, nil
 }

@@ -142,15 +142,15 @@ No kubectl here? "%[6]s kubectl" is upstream kubectl, built in.
 // explainFailure says why the first pod does not become Ready: what its node does with it,
 // and what proa needs of the host and does not have.
 func explainFailure(ctx context.Context, w io.Writer, l layout.Layout) {
-	var answers []*explain.Answer
+	var reports []*explain.Report
 	access, err := connect.Local(ctx, l)
 	if err == nil {
-		answers, err = why.Pod(ctx, access, metav1.NamespaceDefault, quickstart.Pod)
+		reports, err = why.Pod(ctx, access, metav1.NamespaceDefault, quickstart.Pod)
 	}
 	if err != nil {
 		fmt.Fprintf(w, "Failed to diagnose the pod: %s\n", printable.Block(err.Error()))
 	}
-	for _, a := range answers {
+	for _, a := range reports {
 		a.Why(w, terminalStyle(), time.Now(), recentDecisions)
 	}
 	for _, p := range doctor.Run(doctor.ChecksFor(ctx, l)) {

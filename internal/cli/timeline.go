@@ -32,7 +32,7 @@ UTF-8 locale, the chart is drawn in ASCII.`,
 			if err != nil {
 				return err
 			}
-			answers, err := why.Pod(cmd.Context(), access, namespace, args[0])
+			reports, err := why.Pod(cmd.Context(), access, namespace, args[0])
 			if err != nil {
 				return err
 			}
@@ -41,14 +41,14 @@ UTF-8 locale, the chart is drawn in ASCII.`,
 				style.Width = width
 			}
 			shown := false
-			for _, a := range answers {
+			for _, a := range reports {
 				if a.Explanation != nil {
 					a.Timeline(cmd.OutOrStdout(), style, time.Now(), limitUnless(all, explain.SpansShown))
 					shown = true
 				}
 			}
 			if !shown {
-				return fmt.Errorf("pod %s/%s has no activity on a node yet; `proa why %[2]s -n %[1]s` shows why", namespace, answers[0].Pod.Name)
+				return fmt.Errorf("pod %s/%s has no activity on a node yet; `proa why %[2]s -n %[1]s` shows why", namespace, reports[0].Pod.Name)
 			}
 			return nil
 		},

@@ -43,7 +43,7 @@ func listVolumes(ctx context.Context, l layout.Layout) ([]v1.PersistentVolume, e
 func reportMissingVolumes(w io.Writer, volumes []v1.PersistentVolume, storage string) {
 	missing := 0
 	for _, volume := range volumes {
-		dir := localpath.Folder(&volume, storage)
+		dir := localpath.Directory(&volume, storage)
 		if dir == "" || fspath.Exists(dir) {
 			continue
 		}

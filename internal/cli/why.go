@@ -50,14 +50,14 @@ end may be an IP address.`,
 				}
 				return printConnection(cmd.OutOrStdout(), c, format)
 			}
-			answers, err := why.Pod(cmd.Context(), access, namespace, args[0])
+			reports, err := why.Pod(cmd.Context(), access, namespace, args[0])
 			if err != nil {
 				return err
 			}
 			if format == asJSON {
-				return writeJSON(cmd.OutOrStdout(), answers)
+				return writeJSON(cmd.OutOrStdout(), reports)
 			}
-			for _, a := range answers {
+			for _, a := range reports {
 				a.Why(cmd.OutOrStdout(), terminalStyle(), time.Now(), limitUnless(all, recentDecisions))
 			}
 			return nil

@@ -150,21 +150,21 @@ func TestPrivateImages(t *testing.T) {
 		}
 		f.create(p)
 	}
-	refused := func(name, reason string) {
+	rejected := func(name, reason string) {
 		f.eventually(name+" is refused", func() bool { w := firstWaiting(f.get(name)); return w != nil && w.Reason == reason })
 	}
 	f.start()
 	create("first", v1.PullIfNotPresent, "right")
 	f.eventually("the first pod is ready", func() bool { return f.ready("first") })
 	create("without", v1.PullIfNotPresent)
-	refused("without", "ErrImagePull")
+	rejected("without", "ErrImagePull")
 	f.kill()
 	f.runtime.AddRemote(image, crifake.Remote{Err: errors.New("away")})
 	f.start()
 	create("wrong", v1.PullIfNotPresent, "wrong")
-	refused("wrong", "ErrImagePull")
+	rejected("wrong", "ErrImagePull")
 	create("never", v1.PullNever)
-	refused("never", "ErrImageNeverPull")
+	rejected("never", "ErrImageNeverPull")
 	create("right", v1.PullNever, "wrong", "right")
 	f.eventually("another pod with the password is ready", func() bool { return f.ready("right") })
 }

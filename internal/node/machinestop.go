@@ -35,11 +35,11 @@ func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Dura
 	return ctx.Err()
 }
 
-// leastGrace is the minimum grace period for a container whose hook, or the pod's other containers, used up the pod's.
-const leastGrace = time.Second
+// minimumGrace is the minimum grace period for a container whose hook, or the pod's other containers, used up the pod's.
+const minimumGrace = time.Second
 
 func (a *Agent) stopContainer(ctx context.Context, executor *execute.Executor, pod *v1.Pod, c podlife.Instance, deadline time.Time) {
-	left := func() time.Duration { return max(deadline.Sub(a.cfg.Clock.Now()), leastGrace) }
+	left := func() time.Duration { return max(deadline.Sub(a.cfg.Clock.Now()), minimumGrace) }
 	do := func(ctx context.Context, action podlife.Action) {
 		action.Container, action.ContainerID, action.Grace = c.Name, c.ID, left()
 		if out := executor.Do(ctx, execute.Request{Pod: pod, Action: action}); out.Failed {

@@ -16,7 +16,7 @@ import (
 
 // server is a running proa process.
 type server struct {
-	program    string
+	binary     string
 	data       string // data directory
 	cmd        *exec.Cmd
 	log        *tail
@@ -27,7 +27,7 @@ type server struct {
 // startServer starts proa and waits until its node is Ready or, without a node, until the API is. The server exits when
 // this process does.
 func startServer(with []Option) (*server, error) {
-	program, err := findProgram()
+	binary, err := findBinary()
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func startServer(with []Option) (*server, error) {
 	for _, option := range with {
 		option(&o)
 	}
-	s := &server{program: program, data: data, cmd: exec.Command(program, o.args...), log: &tail{}}
+	s := &server{binary: binary, data: data, cmd: exec.Command(binary, o.args...), log: &tail{}}
 	s.cmd.Stderr = s.log
 	out, err := s.cmd.StdoutPipe()
 	if err != nil {
@@ -74,7 +74,7 @@ func (s *server) stop() error {
 
 // run runs a proa command against the cluster and returns its combined output.
 func (s *server) run(stdin io.Reader, args ...string) (string, error) {
-	cmd := exec.Command(s.program, args...)
+	cmd := exec.Command(s.binary, args...)
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+s.data+"/kubeconfig")
 	cmd.Stdin = stdin
 	out, err := cmd.CombinedOutput()
@@ -84,7 +84,7 @@ func (s *server) run(stdin io.Reader, args ...string) (string, error) {
 	return string(out), err
 }
 
-func findProgram() (string, error) {
+func findBinary() (string, error) {
 	if path := os.Getenv("PROA"); path != "" {
 		return path, nil
 	}

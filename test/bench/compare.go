@@ -28,13 +28,13 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 	var results [2]map[string][]float64 // of the other program and of this one, by the name of the figure
 	var order []Figure
 	for round := range compareRounds {
-		for i, program := range []string{o.against, ""} {
-			if err := os.Setenv("PROA_BIN", program); err != nil { // read by package cluster
+		for i, executable := range []string{o.against, ""} {
+			if err := os.Setenv("PROA_BIN", executable); err != nil { // read by package cluster
 				return err
 			}
 			figures, err := run(ctx, o)
 			if err != nil {
-				return fmt.Errorf("measure %s: %w", cmp.Or(program, "this program"), err)
+				return fmt.Errorf("measure %s: %w", cmp.Or(executable, "this program"), err)
 			}
 			if results[i] == nil {
 				results[i] = map[string][]float64{}

@@ -24,8 +24,8 @@ type kubeProxy struct {
 
 // startKubeProxy starts it as if it ran on the node.
 func startKubeProxy(ctx context.Context, c *cluster.Cluster, node, dir string) (*kubeProxy, error) {
-	program := filepath.Join(dir, "kube-proxy")
-	if err := buildUpstream(ctx, "k8s.io/kubernetes/cmd/kube-proxy", program); err != nil {
+	executable := filepath.Join(dir, "kube-proxy")
+	if err := buildUpstream(ctx, "k8s.io/kubernetes/cmd/kube-proxy", executable); err != nil {
 		return nil, err
 	}
 	machine, err := cluster.NewMachine(fmt.Sprintf("kube-proxy-bench-%d", os.Getpid()))
@@ -33,13 +33,13 @@ func startKubeProxy(ctx context.Context, c *cluster.Cluster, node, dir string) (
 		return nil, err
 	}
 	k := &kubeProxy{machine: machine, log: filepath.Join(dir, "kube-proxy.log"), stop: func() {}}
-	if err := k.start(ctx, c, program, node, dir); err != nil {
+	if err := k.start(ctx, c, executable, node, dir); err != nil {
 		return nil, errors.Join(err, k.close())
 	}
 	return k, nil
 }
 
-func (k *kubeProxy) start(ctx context.Context, c *cluster.Cluster, program, node, dir string) error {
+func (k *kubeProxy) start(ctx context.Context, c *cluster.Cluster, executable, node, dir string) error {
 	if out, err := k.machine.Command(ctx, "sysctl", "-q", "-w", "net.ipv4.ip_forward=1").CombinedOutput(); err != nil {
 		return fmt.Errorf("let kube-proxy's machine route: %w: %s", err, out)
 	}
@@ -48,7 +48,7 @@ func (k *kubeProxy) start(ctx context.Context, c *cluster.Cluster, program, node
 		return err
 	}
 	// As kubeadm runs it, but for the machine's limits, which it leaves alone.
-	cmd := k.machine.Command(ctx, program, "--proxy-mode", "nftables", "--kubeconfig", kubeconfig, "--hostname-override", node,
+	cmd := k.machine.Command(ctx, executable, "--proxy-mode", "nftables", "--kubeconfig", kubeconfig, "--hostname-override", node,
 		"--detect-local-mode", "NodeCIDR", "--conntrack-max-per-core", "0", "--conntrack-min", "0", "--oom-score-adj", "0")
 	stop, err := startProcess(cmd, k.log)
 	if err != nil {

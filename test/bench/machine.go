@@ -71,12 +71,12 @@ func (b *bench) pss() (total float64, by map[string]sizes) {
 
 // pssOfRuntime returns the MiB of the processes that have a program and a folder in their command lines, and of their
 // children that hold the namespaces of pods, whose name is pause.
-func pssOfRuntime(program, dir, pause string) float64 {
+func pssOfRuntime(executable, dir, pause string) float64 {
 	monitors := map[string]bool{}
 	var total float64
 	commands, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, path := range commands {
-		if line, err := os.ReadFile(path); err == nil && strings.Contains(string(line), program) && strings.Contains(string(line), dir) {
+		if line, err := os.ReadFile(path); err == nil && strings.Contains(string(line), executable) && strings.Contains(string(line), dir) {
 			pid := filepath.Base(filepath.Dir(path))
 			monitors[pid] = true
 			total += pssOf(pid).all

@@ -56,13 +56,13 @@ func (s *officialServer) start(ctx context.Context, c *cluster.Cluster) (kuberne
 }
 
 func (s *officialServer) run(ctx context.Context, source, name string, args ...string) error {
-	program := filepath.Join(s.dir, name)
-	if err := buildUpstream(ctx, source, program); err != nil {
+	executable := filepath.Join(s.dir, name)
+	if err := buildUpstream(ctx, source, executable); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, program, args...)
+	cmd := exec.CommandContext(ctx, executable, args...)
 	cmd.Dir = s.dir
-	stop, err := startProcess(cmd, program+".log")
+	stop, err := startProcess(cmd, executable+".log")
 	if err == nil {
 		s.stops = append(s.stops, stop)
 	}

@@ -41,17 +41,17 @@ func goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 }
 
 // build a program from the module in a folder.
-func build(ctx context.Context, module, program, to string, flags ...string) error {
-	args := slices.Concat([]string{"build", "-o", to}, flags, []string{program})
+func build(ctx context.Context, module, executable, to string, flags ...string) error {
+	args := slices.Concat([]string{"build", "-o", to}, flags, []string{executable})
 	if out, err := goCommand(ctx, module, args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s: %w\n%s", program, err, out)
+		return fmt.Errorf("build %s: %w\n%s", executable, err, out)
 	}
 	return nil
 }
 
 // buildUpstream builds a program of the version that test/conformance has: that module alone knows upstream's source.
 // It does not have the sums of all modules that the programs need: Go adds them to a copy of its go.sum.
-func buildUpstream(ctx context.Context, source, program string) error {
+func buildUpstream(ctx context.Context, source, executable string) error {
 	root, err := checkout.Root()
 	if err != nil {
 		return err
@@ -60,13 +60,13 @@ func buildUpstream(ctx context.Context, source, program string) error {
 	for from, to := range map[string]string{"go.mod": ".mod", "go.sum": ".sum"} {
 		text, err := os.ReadFile(filepath.Join(module, from))
 		if err == nil {
-			err = os.WriteFile(program+to, text, 0o644)
+			err = os.WriteFile(executable+to, text, 0o644)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return build(ctx, module, source, program, "-mod=mod", "-modfile", program+".mod")
+	return build(ctx, module, source, executable, "-mod=mod", "-modfile", executable+".mod")
 }
 
 // untilStarted calls ask until a program that has just been started answers. An error has the end of its log.

@@ -68,9 +68,9 @@ func runKwok(ctx context.Context, kubeconfig, dir, annotation string) (stop func
 	if err := json.Unmarshal(out, &module); err != nil {
 		return nil, fmt.Errorf("download kwok: %w", err)
 	}
-	program := "kwok"
-	if version, err := exec.CommandContext(ctx, program, "--version").Output(); err != nil || !bytes.Contains(version, []byte(kwokVersion)) {
-		program = filepath.Join(dir, "kwok")
+	executable := "kwok"
+	if version, err := exec.CommandContext(ctx, executable, "--version").Output(); err != nil || !bytes.Contains(version, []byte(kwokVersion)) {
+		executable = filepath.Join(dir, "kwok")
 		if out, err := goCommand(ctx, dir, "install", kwokModule+"/cmd/kwok@"+kwokVersion).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("build kwok: %w\n%s", err, out)
 		}
@@ -84,7 +84,7 @@ func runKwok(ctx context.Context, kubeconfig, dir, annotation string) (stop func
 	for _, stage := range kwokStages {
 		args = append(args, "--config", filepath.Join(module.Dir, "kustomize/stage", stage))
 	}
-	return startProcess(exec.CommandContext(ctx, program, args...), filepath.Join(dir, "kwok.log"))
+	return startProcess(exec.CommandContext(ctx, executable, args...), filepath.Join(dir, "kwok.log"))
 }
 
 // createNodes creates simulated nodes in three zones and returns when all are Ready.

@@ -50,7 +50,7 @@ func (c config) run(ctx context.Context) error {
 			return err
 		}
 	}
-	results, err := record.Open(c.runFolder(), c.kept())
+	results, err := record.Open(c.runDir(), c.kept())
 	if err != nil {
 		return err
 	}
@@ -87,9 +87,9 @@ func (c config) kept() func(suite.Result) bool {
 	return func(r suite.Result) bool { return r.State == suite.Passed || r.State == suite.Skipped }
 }
 
-// runFolder is that of the runs of this selection, so that a look at one test
+// runDir is that of the runs of this selection, so that a look at one test
 // leaves a long run's results alone.
-func (c config) runFolder() string {
+func (c config) runDir() string {
 	if c.selection == (suite.Selection{}) {
 		return filepath.Join(c.state, "all")
 	}

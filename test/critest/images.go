@@ -108,12 +108,12 @@ func privilegesImage(ctx context.Context, out string) (*imagetest.Built, error) 
 	if text, err := build.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("nonewprivs: %w\n%s", err, text)
 	}
-	program, err := os.ReadFile(path)
+	binary, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 	return imagetest.Build(imagetest.Image{
-		Layers: []imagetest.Layer{{{Path: "nonewprivs", Body: program, Mode: 0o4755}}},
+		Layers: []imagetest.Layer{{{Path: "nonewprivs", Body: binary, Mode: 0o4755}}},
 		Config: ocispec.ImageConfig{Entrypoint: []string{"/nonewprivs"}},
 	})
 }
@@ -123,12 +123,12 @@ const hostNginxPort = 12003
 
 // pauseImage holds our own pause.
 func pauseImage() (*imagetest.Built, error) {
-	program, err := os.ReadFile(filepath.Join("bin", "pause"))
+	binary, err := os.ReadFile(filepath.Join("bin", "pause"))
 	if err != nil {
 		return nil, fmt.Errorf("%w; run `make build` first", err)
 	}
 	return imagetest.Build(imagetest.Image{
-		Layers: []imagetest.Layer{{{Path: "pause", Body: program, Mode: 0o755}}},
+		Layers: []imagetest.Layer{{{Path: "pause", Body: binary, Mode: 0o755}}},
 		Config: ocispec.ImageConfig{Entrypoint: []string{"/pause"}, User: "65535:65535"},
 	})
 }

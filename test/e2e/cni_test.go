@@ -114,7 +114,7 @@ func TestCNIPlugins(t *testing.T) {
 				t.Errorf("a stranger reaches %s", to)
 			}
 		}
-		s.answers("http://"+before.Status.HostIP+":38911", "web")
+		s.responses("http://"+before.Status.HostIP+":38911", "web")
 	}
 	allReach()
 	if got := len(p.leased(t)); got != 3 {

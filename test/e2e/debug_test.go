@@ -37,8 +37,8 @@ spec:
 		}
 	}
 	s.contains(s.kubectl("describe", "pod", "plain"), "Ephemeral Containers:\n  debugger-")
-	s.contains(s.refused("debug", "plain", "--image=busybox:1.28", "--target=none", "--", "sh"), `spec.ephemeralContainers[1].targetContainerName: Not found: "none"`)
-	s.contains(s.refused("patch", "pod", "plain", "--subresource=ephemeralcontainers", "--type=json", "-p", `[{"op":"remove","path":"/spec/ephemeralContainers"}]`), "may not be removed")
+	s.contains(s.rejected("debug", "plain", "--image=busybox:1.28", "--target=none", "--", "sh"), `spec.ephemeralContainers[1].targetContainerName: Not found: "none"`)
+	s.contains(s.rejected("patch", "pod", "plain", "--subresource=ephemeralcontainers", "--type=json", "-p", `[{"op":"remove","path":"/spec/ephemeralContainers"}]`), "may not be removed")
 }
 
 func TestDebugProfiles(t *testing.T) {

@@ -62,6 +62,6 @@ func TestDualStack(t *testing.T) {
 	}
 	port := uint16(s.service("web").Spec.Ports[0].NodePort)
 	for _, ip := range web.Status.HostIPs {
-		s.answers("http://"+netip.AddrPortFrom(netip.MustParseAddr(ip.IP), port).String(), "web")
+		s.responses("http://"+netip.AddrPortFrom(netip.MustParseAddr(ip.IP), port).String(), "web")
 	}
 }

@@ -29,8 +29,8 @@ type outsideEtcd struct {
 func startEtcd(t *testing.T, at netip.Addr) *outsideEtcd {
 	t.Helper()
 	dir := t.TempDir()
-	program := filepath.Join(dir, "etcd")
-	if out, err := exec.Command("go", "build", "-o", program, "go.etcd.io/etcd/server/v3").CombinedOutput(); err != nil {
+	binary := filepath.Join(dir, "etcd")
+	if out, err := exec.Command("go", "build", "-o", binary, "go.etcd.io/etcd/server/v3").CombinedOutput(); err != nil {
 		t.Fatalf("build etcd: %v\n%s", err, out)
 	}
 	authority, err := pki.Open(filepath.Join(dir, "pki"))
@@ -54,7 +54,7 @@ func startEtcd(t *testing.T, at netip.Addr) *outsideEtcd {
 	}
 	e.url = "https://" + freeAddressAt(t, at)
 	peer := "http://" + freeAddress(t)
-	cmd := exec.Command(program, "--data-dir", filepath.Join(dir, "data"), "--listen-client-urls", e.url, "--advertise-client-urls", e.url,
+	cmd := exec.Command(binary, "--data-dir", filepath.Join(dir, "data"), "--listen-client-urls", e.url, "--advertise-client-urls", e.url,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer,
 		"--client-cert-auth", "--trusted-ca-file", e.ca, "--cert-file", filepath.Join(dir, "server.crt"), "--key-file", filepath.Join(dir, "server.key"), "--log-level", "error")
 	log, err := os.Create(filepath.Join(dir, "etcd.log"))

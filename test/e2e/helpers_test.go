@@ -81,8 +81,8 @@ func (s *session) kubectl(args ...string) string {
 	return out
 }
 
-// refused must fail; what it printed is returned.
-func (s *session) refused(args ...string) string {
+// rejected must fail; what it printed is returned.
+func (s *session) rejected(args ...string) string {
 	s.Helper()
 	out, err := s.cluster.Kubectl(s.Context(), append([]string{"-n", s.namespace}, args...)...)
 	if err == nil {

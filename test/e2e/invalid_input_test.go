@@ -21,10 +21,10 @@ func TestInvalidManifests(t *testing.T) {
 		}
 	}
 	write("apiVersion: v1\nkind: Pod\nmetadate: {name: x}\nmetadata: {name: x}\nspec: {containers: [{name: c, image: busybox}]}\n")
-	s.contains(s.refused("apply", "-f", path), `strict decoding error: unknown field "metadate"`)
+	s.contains(s.rejected("apply", "-f", path), `strict decoding error: unknown field "metadate"`)
 	write("apiVersion: v1\nkind: Pod\nmetadata: {name: x}\nspec: {containers: [{name: a, image: busybox}, {name: a, image: busybox}]}\n")
-	s.contains(s.refused("apply", "-f", path), `The Pod "x" is invalid: spec.containers[1].name: Duplicate value: "a"`)
-	s.contains(s.refused("run", "x", "--image=busybox", "-n", "no-such-namespace"), `namespaces "no-such-namespace" not found`)
+	s.contains(s.rejected("apply", "-f", path), `The Pod "x" is invalid: spec.containers[1].name: Duplicate value: "a"`)
+	s.contains(s.rejected("run", "x", "--image=busybox", "-n", "no-such-namespace"), `namespaces "no-such-namespace" not found`)
 }
 
 func TestImagesThatCannotBePulled(t *testing.T) {

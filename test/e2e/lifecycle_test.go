@@ -146,7 +146,7 @@ func TestPodDeletion(t *testing.T) {
 	if e := s.ended("held").Status.ContainerStatuses[0].State.Terminated; e.ExitCode != 137 || e.Reason != "Error" {
 		t.Errorf("held: %v", e)
 	}
-	s.contains(s.refused("patch", "pod", "held", "--type=merge", "-p", `{"metadata":{"finalizers":["example.com/wait","example.com/more"]}}`),
+	s.contains(s.rejected("patch", "pod", "held", "--type=merge", "-p", `{"metadata":{"finalizers":["example.com/wait","example.com/more"]}}`),
 		"metadata.finalizers: Forbidden: no new finalizers can be added if the object is being deleted")
 	s.kubectl("patch", "pod", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
 	s.gone("held")
@@ -176,17 +176,17 @@ func TestPodUpdates(t *testing.T) {
 	s.apply(probes("two", "  terminationGracePeriodSeconds: 0", probe{"a", "", "sleep 3600", ""}, probe{"b", "", "sleep 3600", ""}))
 	before := s.ready("two")
 	patch := func(p string) []string { return []string{"patch", "pod", "two", "-p", p} }
-	s.contains(s.refused(patch(`{"spec":{"containers":[{"name":"a","command":["true"]}]}}`)...), "spec: Forbidden: pod updates may not change fields other than "+
+	s.contains(s.rejected(patch(`{"spec":{"containers":[{"name":"a","command":["true"]}]}}`)...), "spec: Forbidden: pod updates may not change fields other than "+
 		"`spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),"+
 		"`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)")
-	s.contains(s.refused(patch(`{"spec":{"containers":[{"name":"a","resources":{"limits":{"cpu":"1"}}}]}}`)...), "Forbidden: pod updates may not change fields other than")
-	s.contains(s.refused(patch(`{"spec":{"nodeName":"other"}}`)...), "Forbidden: pod updates may not change fields other than")
-	s.contains(s.refused(patch(`{"metadata":{"uid":"other"}}`)...), `metadata.uid: Invalid value: "other": field is immutable`)
+	s.contains(s.rejected(patch(`{"spec":{"containers":[{"name":"a","resources":{"limits":{"cpu":"1"}}}]}}`)...), "Forbidden: pod updates may not change fields other than")
+	s.contains(s.rejected(patch(`{"spec":{"nodeName":"other"}}`)...), "Forbidden: pod updates may not change fields other than")
+	s.contains(s.rejected(patch(`{"metadata":{"uid":"other"}}`)...), `metadata.uid: Invalid value: "other": field is immutable`)
 	s.kubectl(patch(`{"spec":{"activeDeadlineSeconds":5000}}`)...)
 	s.kubectl(patch(`{"spec":{"activeDeadlineSeconds":4000}}`)...)
-	s.contains(s.refused(patch(`{"spec":{"activeDeadlineSeconds":6000}}`)...), "spec.activeDeadlineSeconds: Invalid value: 6000: must be less than or equal to previous value")
+	s.contains(s.rejected(patch(`{"spec":{"activeDeadlineSeconds":6000}}`)...), "spec.activeDeadlineSeconds: Invalid value: 6000: must be less than or equal to previous value")
 	s.kubectl("patch", "pod", "two", "--type=json", "-p", `[{"op":"add","path":"/spec/tolerations/-","value":{"key":"example.com/more","operator":"Exists"}}]`)
-	s.contains(s.refused("patch", "pod", "two", "--type=json", "-p", `[{"op":"remove","path":"/spec/tolerations/2"}]`),
+	s.contains(s.rejected("patch", "pod", "two", "--type=json", "-p", `[{"op":"remove","path":"/spec/tolerations/2"}]`),
 		"spec.tolerations: Forbidden: existing toleration can not be modified except its tolerationSeconds")
 
 	s.kubectl("set", "image", "pod/two", "a=nginx:1.14.2")

@@ -113,14 +113,14 @@ kind: CredentialProviderConfig
 providers:
 - {name: provider, apiVersion: credentialprovider.kubelet.k8s.io/v1, matchImages: ["%s/provided"], defaultCacheDuration: 1h}
 `, private.Host)
-	program := fmt.Sprintf(`#!/bin/sh
+	binary := fmt.Sprintf(`#!/bin/sh
 echo '{"apiVersion": "credentialprovider.kubelet.k8s.io/v1", "kind": "CredentialProviderResponse", "cacheKeyType": "Image",
 "auth": {"%s": {"username": "user", "password": "secret"}}}'
 `, private.Host)
 	programs := filepath.Join(dataDir, "credential-providers")
 	return errors.Join(
 		os.Mkdir(programs, 0o755),
-		os.WriteFile(filepath.Join(programs, "provider"), []byte(program), 0o755),
+		os.WriteFile(filepath.Join(programs, "provider"), []byte(binary), 0o755),
 		os.WriteFile(programs+".yaml", []byte(config), 0o600),
 	)
 }

@@ -21,16 +21,16 @@ import (
 // probed is a server of the test's that a pod on the host's network is probed by.
 type probed struct {
 	*httptest.Server
-	answer atomic.Int32 // status code; 0 hangs
-	flaps  atomic.Bool  // every other answer is 500
+	resp  atomic.Int32 // status code; 0 hangs
+	flaps atomic.Bool  // every other answer is 500
 
 	mu    sync.Mutex
 	asked []time.Time
 }
 
-func newProbed(t *testing.T, answer int32) *probed {
+func newProbed(t *testing.T, resp int32) *probed {
 	p := &probed{}
-	p.answer.Store(answer)
+	p.resp.Store(resp)
 	hung := make(chan struct{})
 	t.Cleanup(func() { close(hung); p.Close() })
 	p.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -38,7 +38,7 @@ func newProbed(t *testing.T, answer int32) *probed {
 		p.asked = append(p.asked, time.Now())
 		n := len(p.asked)
 		p.mu.Unlock()
-		code := int(p.answer.Load())
+		code := int(p.resp.Load())
 		if p.flaps.Load() && n%2 == 1 {
 			code = http.StatusInternalServerError
 		}
@@ -131,7 +131,7 @@ func TestProbeTypes(t *testing.T) {
 	if len(regular.times()) != 0 || *of("gated").Started {
 		t.Error("liveness was probed before the container had started")
 	}
-	gate.answer.Store(200)
+	gate.resp.Store(200)
 	s.until("the container has started", func() bool { return *of("gated").Started })
 	asked := len(gate.times())
 

@@ -120,10 +120,10 @@ func TestDeferredAndInfeasibleResizes(t *testing.T) {
 	s.ready("grows")
 	s.ready("blocks")
 	s.ready("guaranteed")
-	s.contains(s.refused(resize("guaranteed", `c {"requests":{"cpu":"5m"}}`)...), `Pod QOS Class may not change as a result of resizing`)
-	s.contains(s.refused(resize("guaranteed", `c {"limits":{"ephemeral-storage":"1Gi"}}`)...), "only cpu and memory resources are mutable")
+	s.contains(s.rejected(resize("guaranteed", `c {"requests":{"cpu":"5m"}}`)...), `Pod QOS Class may not change as a result of resizing`)
+	s.contains(s.rejected(resize("guaranteed", `c {"limits":{"ephemeral-storage":"1Gi"}}`)...), "only cpu and memory resources are mutable")
 
-	s.contains(s.refused(resize("grows", `c {"requests":{"cpu":"1000"}}`)...), "node didn't have enough allocatable resources: cpu, requested: 1000000, allocatable: ")
+	s.contains(s.rejected(resize("grows", `c {"requests":{"cpu":"1000"}}`)...), "node didn't have enough allocatable resources: cpu, requested: 1000000, allocatable: ")
 	pending := func(p *v1.Pod) v1.PodCondition { return findCondition(p, v1.PodResizePending) }
 	wants := node.Status.Allocatable.Cpu().MilliValue() - 300
 	s.kubectl(resize("grows", fmt.Sprintf(`c {"requests":{"cpu":"%dm"}}`, wants))...)

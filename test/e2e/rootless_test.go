@@ -23,8 +23,8 @@ type ordinaryUser struct {
 // lets all users open /dev/net/tun, and systemd gives them cgroups. Here this function does the last two.
 func newOrdinaryUser(t *testing.T) *ordinaryUser {
 	t.Helper()
-	for _, program := range []string{"newuidmap", "pasta"} {
-		if _, err := exec.LookPath(program); err != nil {
+	for _, binary := range []string{"newuidmap", "pasta"} {
+		if _, err := exec.LookPath(binary); err != nil {
 			t.Fatalf("%v: install the packages uidmap and passt", err)
 		}
 	}

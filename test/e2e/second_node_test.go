@@ -132,8 +132,8 @@ func TestSecondNode(t *testing.T) {
 			})
 		}
 	}
-	s.answers("http://"+web.Status.PodIP+":8080", "web")
-	s.answers("http://"+service, "web")
+	s.responses("http://"+web.Status.PodIP+":8080", "web")
+	s.responses("http://"+service, "web")
 	// The API, from a pod there: the service has an address of the other node behind it.
 	s.contains(s.kubectl("exec", "far", "--", "sh", "-c", "wget -qO- http://kubernetes.default:443 2>&1; true"), "400 Bad Request") // it wants TLS
 	s.moves("far", "near", 4<<20)
@@ -209,7 +209,7 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 
 	s.kubectl("expose", "pod", "web", "--name=ports", "--type=NodePort", "--port=8080")
 	address := s.kubectl("get", "node", "second", "-o", `jsonpath={.status.addresses[?(@.type=="InternalIP")].address}`)
-	s.answers(fmt.Sprintf("http://%s:%d", address, s.service("ports").Spec.Ports[0].NodePort), "web")
+	s.responses(fmt.Sprintf("http://%s:%d", address, s.service("ports").Spec.Ports[0].NodePort), "web")
 
 	manifest := strings.ReplaceAll(busybox("static", shell, ""), "NAMESPACE", s.namespace)
 	if err := os.WriteFile(filepath.Join(second.Manifests, "static.yaml"), []byte(manifest), 0o600); err != nil {
@@ -235,7 +235,7 @@ func (s *session) moves(from, to string, size int) {
 func agentIsKilled(s *session, second *cluster.Cluster) {
 	before := s.pod("web")
 	killProa(s, second)
-	s.answers("http://"+before.Status.PodIP+":8080", "web") // nobody is needed for that
+	s.responses("http://"+before.Status.PodIP+":8080", "web") // nobody is needed for that
 	second.Args = append(second.Args, "--max-pods", "600")
 	if err := second.Up(s.Context()); err != nil { // no token, no server: all is known
 		s.Fatal(err)
@@ -249,7 +249,7 @@ func agentIsKilled(s *session, second *cluster.Cluster) {
 	if was := before.Status.ContainerStatuses[0]; after.ContainerID != was.ContainerID || after.RestartCount != 0 {
 		s.Errorf("restarted: %+v", after)
 	}
-	s.answers("http://"+s.service("web").Spec.ClusterIP, "web")
+	s.responses("http://"+s.service("web").Spec.ClusterIP, "web")
 }
 
 // A node that is lost: its pods are evicted when their tolerations run out, stay

@@ -144,7 +144,7 @@ func (f *faultyServers) suffer(how fault, namespace string) {
 	f.replicas(other, namespace)
 	f.Logf("  controllers and scheduler have acted after %v", time.Since(began))
 	if how.kind == "cut" {
-		f.refusesWrites(victim)
+		f.rejectsWrites(victim)
 		if out, err := f.all[victim].Kubectl(f.Context(), "get", "--raw", "/api/v1/nodes?resourceVersion=0"); err != nil || !strings.Contains(out, "third") {
 			f.Errorf("a read from the cache of the server that is cut off: %v %s", err, out)
 		}
@@ -244,8 +244,8 @@ func (f *faultyServers) replicas(client kubernetes.Interface, namespace string) 
 	})
 }
 
-// refusesWrites checks that a user of the machine that is cut off gets an error for a write.
-func (f *faultyServers) refusesWrites(victim int) {
+// rejectsWrites checks that a user of the machine that is cut off gets an error for a write.
+func (f *faultyServers) rejectsWrites(victim int) {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), 30*time.Second)
 	defer cancel()
@@ -282,11 +282,11 @@ func (f *faultyServers) checkRecovered(name string) {
 	}
 	within(f, time.Minute, "all servers are behind the kubernetes service", func() bool { return kubernetesEndpoints(f.T, f.clients[0]) == 3 })
 	f.Logf("  all servers take part %v after the end", time.Since(began))
-	refused, err := f.clients[0].CoreV1().ConfigMaps("default").List(f.Context(), metav1.ListOptions{})
+	rejected, err := f.clients[0].CoreV1().ConfigMaps("default").List(f.Context(), metav1.ListOptions{})
 	if err != nil {
 		f.Fatal(err)
 	}
-	for _, c := range refused.Items {
+	for _, c := range rejected.Items {
 		if strings.HasPrefix(c.Name, "refused") && !slices.Contains(f.unconfirmed, c.Name) {
 			f.Errorf("the refused %s is there", c.Name)
 		}

@@ -141,7 +141,7 @@ func (r repairs) lossOfQuorumIsVisible() {
 	r.proa(r.first, "recover")
 	r.join(r.second, "second")
 	r.proa(r.second, "down --purge", "precious")
-	r.contains(r.refused("get", "node", "second"), "not found")
+	r.contains(r.rejected("get", "node", "second"), "not found")
 }
 
 func TestDownStopsAServerWhoseRunDirectoryWasEmptied(t *testing.T) {

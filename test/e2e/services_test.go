@@ -34,7 +34,7 @@ func fetch(url string) (string, error) {
 	return strings.TrimSpace(string(body)), err
 }
 
-func (s *session) answers(url, want string) {
+func (s *session) responses(url, want string) {
 	s.Helper()
 	var got string
 	var err error
@@ -68,7 +68,7 @@ spec:
 		fmt.Sprintf("%s:%d", node, service.Spec.Ports[0].NodePort), fmt.Sprintf("127.0.0.1:%d", service.Spec.Ports[1].NodePort),
 		"198.51.100.77:80",
 	} {
-		s.answers("http://"+at, "web")
+		s.responses("http://"+at, "web")
 		if !strings.HasPrefix(at, "127") {
 			s.contains(s.kubectl("exec", "client", "--", "wget", "-qO-", "http://"+at), "web")
 		}
@@ -83,7 +83,7 @@ func TestEndpointsFollowReadiness(t *testing.T) {
     readinessProbe: {exec: {command: [test, -e, /tmp/ok]}, periodSeconds: 1, failureThreshold: 1}`, 1) + "---" + strings.Replace(oneWeb, "{name: NAME", "{name: web", 1))
 	s.ready("web")
 	address := "http://" + s.service("web").Spec.ClusterIP
-	s.answers(address, "web")
+	s.responses(address, "web")
 	s.kubectl("exec", "web", "--", "rm", "/tmp/ok")
 	s.until("the service is refused", func() bool {
 		c, err := net.DialTimeout("tcp", s.service("web").Spec.ClusterIP+":80", 5*time.Second)
@@ -94,5 +94,5 @@ func TestEndpointsFollowReadiness(t *testing.T) {
 		return strings.Contains(err.Error(), "refused")
 	})
 	s.kubectl("exec", "web", "--", "touch", "/tmp/ok")
-	s.answers(address, "web")
+	s.responses(address, "web")
 }

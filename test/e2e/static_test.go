@@ -67,7 +67,7 @@ func TestStaticPods(t *testing.T) {
 	}
 	s.until("it prints", func() bool { return strings.Contains(s.kubectl("logs", web), "first") })
 	// What the API says of it is no news to the node.
-	s.contains(s.refused("annotate", "pod", web, "kubernetes.io/config.mirror-"), "may not remove or update mirror pod annotation")
+	s.contains(s.rejected("annotate", "pod", web, "kubernetes.io/config.mirror-"), "may not remove or update mirror pod annotation")
 	s.kubectl("set", "image", "pod/"+web, "c=nginx:1.14.2")
 
 	for range 3 { // each waits until it is gone, however soon it comes back

@@ -65,8 +65,8 @@ func TestExecAttachAndPortForward(t *testing.T) {
 			s.forwards(env)
 		})
 	}
-	s.contains(s.refused("exec", "web", "--", "no-such-command"), `exec: "no-such-command": executable file not found in $PATH`)
-	s.contains(s.refused("exec", "web", "-c", "other", "--", "true"), "container other is not valid for pod web")
+	s.contains(s.rejected("exec", "web", "--", "no-such-command"), `exec: "no-such-command": executable file not found in $PATH`)
+	s.contains(s.rejected("exec", "web", "-c", "other", "--", "true"), "container other is not valid for pod web")
 }
 
 // forwards has 40 clients at once, then one of a port that nobody listens on.
@@ -216,9 +216,9 @@ spec:
 	if out := s.kubectl("logs", "-l", "app=multi", "-c", "a", "--timestamps", "--tail=1"); !regexp.MustCompile(`^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{9}Z a 3\n$`).MatchString(out) {
 		t.Errorf("with a time stamp: %q", out)
 	}
-	s.contains(s.refused("logs", "waits"), `container "c" in pod "waits" is waiting to start: ContainerCreating`)
-	s.contains(s.refused("logs", "multi", "-c", "a", "--previous"), `previous terminated container "a" in pod "multi" not found`)
-	s.contains(s.refused("logs", "multi", "-c", "none"), "container none is not valid for pod multi")
+	s.contains(s.rejected("logs", "waits"), `container "c" in pod "waits" is waiting to start: ContainerCreating`)
+	s.contains(s.rejected("logs", "multi", "-c", "a", "--previous"), `previous terminated container "a" in pod "multi" not found`)
+	s.contains(s.rejected("logs", "multi", "-c", "none"), "container none is not valid for pod multi")
 }
 
 // `kubectl logs -f` misses nothing of a fast writer whose log is rotated all the time.

@@ -166,7 +166,7 @@ spec:
 	if got := s.kubectl("exec", "uses", "--", "sh", "-c", look); got != "1\n1\n1\n644\n440\n400\n 00 ff\n0\n..data/one\n" {
 		t.Errorf("the pod sees %q", got)
 	}
-	s.contains(s.refused("patch", "configmap", "fixed", "-p", `{"data":{"k":"w"}}`), "data: Forbidden: field is immutable when `immutable` is set")
+	s.contains(s.rejected("patch", "configmap", "fixed", "-p", `{"data":{"k":"w"}}`), "data: Forbidden: field is immutable when `immutable` is set")
 
 	changed := time.Now()
 	s.kubectl("patch", "configmap", "folder", "-p", `{"data":{"one":"new\n"}}`)
@@ -188,9 +188,9 @@ func TestSecretsStayInMemory(t *testing.T) {
 	t.Parallel()
 	s := begin(t)
 	s.kubectl("create", "secret", "generic", "keys", "--from-literal=k=s3cret")
-	s.contains(s.refused("create", "secret", "generic", "bad", "--type=kubernetes.io/tls", "--from-literal=k=v"), "data[tls.crt]: Required value", "data[tls.key]: Required value")
-	s.contains(s.refused("create", "secret", "generic", "bad", "--type=kubernetes.io/dockerconfigjson", "--from-literal=.dockerconfigjson={"), "data[.dockerconfigjson]: Invalid value")
-	s.contains(s.refused("create", "secret", "generic", "bad", "--type=kubernetes.io/ssh-auth", "--from-literal=k=v"), "data[ssh-privatekey]: Required value")
+	s.contains(s.rejected("create", "secret", "generic", "bad", "--type=kubernetes.io/tls", "--from-literal=k=v"), "data[tls.crt]: Required value", "data[tls.key]: Required value")
+	s.contains(s.rejected("create", "secret", "generic", "bad", "--type=kubernetes.io/dockerconfigjson", "--from-literal=.dockerconfigjson={"), "data[.dockerconfigjson]: Invalid value")
+	s.contains(s.rejected("create", "secret", "generic", "bad", "--type=kubernetes.io/ssh-auth", "--from-literal=k=v"), "data[ssh-privatekey]: Required value")
 	s.apply(strings.Replace(busybox("uses", "echo $K; sleep 3600", "  securityContext: {fsGroup: 2000, runAsUser: 1000}\n  volumes: [{name: v, secret: {secretName: keys, defaultMode: 0400}}, {name: missing, secret: {secretName: none, optional: true}}]"), "    image:",
 		"    env: [{name: K, valueFrom: {secretKeyRef: {name: keys, key: k}}}]\n    volumeMounts: [{name: v, mountPath: /v}, {name: missing, mountPath: /m}]\n    image:", 1))
 	s.ready("uses")

@@ -99,7 +99,7 @@ func resolve(requests []Request, w Watch) (resolved []Request, err error) {
 		if r.Outcome == Unknown && r.Verb != Get {
 			unanswered = append(unanswered, r)
 		}
-		if r.Outcome == Unknown || r.Outcome == Refused {
+		if r.Outcome == Unknown || r.Outcome == Rejected {
 			continue
 		}
 		resolved = append(resolved, r)

@@ -33,7 +33,7 @@ const (
 	NotFound Outcome = "not found"
 	Exists   Outcome = "exists"
 	Conflict Outcome = "conflict"
-	Refused  Outcome = "refused"
+	Rejected Outcome = "refused"
 	Unknown  Outcome = "unknown"
 )
 

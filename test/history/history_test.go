@@ -40,8 +40,8 @@ func TestCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		damage func(h *History)
-		want   string
+		corruption func(h *History)
+		want       string
 	}{
 		"a read goes back in time":        {func(h *History) { h.Requests[6].Result = State{"a", 2} }, "not linearizable"},
 		"a list goes back in time":        {func(h *History) { h.Lists[1].MayBeOld = false }, "not linearizable"},
@@ -49,7 +49,7 @@ func TestCheck(t *testing.T) {
 		"a deleted object is back":        {func(h *History) { h.Requests[8].Outcome, h.Requests[8].Result = Done, State{"b", 4} }, "not linearizable"},
 		"an acknowledged write is lost":   {func(h *History) { h.Requests[2].Outcome = Done }, "without its event"},
 		"a write has another revision":    {func(h *History) { h.Requests[0].Result.Revision = 1 }, "without its event"},
-		"a refused write takes effect":    {func(h *History) { h.Requests[1].Outcome = Refused }, "refused or never sent"},
+		"a refused write takes effect":    {func(h *History) { h.Requests[1].Outcome = Rejected }, "refused or never sent"},
 		"a refused deletion takes effect": {func(h *History) { h.Requests[7].Outcome = Conflict }, "refused or never sent"},
 		"a list is not of its revision":   {func(h *History) { h.Lists[1].Revision = 4 }, "no snapshot"},
 		"a watcher misses an event":       {func(h *History) { h.Watches[1].Events = slices.Delete(h.Watches[1].Events, 1, 2) }, "watchers differ"},
@@ -57,7 +57,7 @@ func TestCheck(t *testing.T) {
 		"an event comes twice":            {func(h *History) { h.Watches[0].Events[1] = h.Watches[0].Events[0] }, "out of order"},
 	} {
 		h := valid()
-		c.damage(&h)
+		c.corruption(&h)
 		if err := h.Check(); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -15,18 +15,18 @@ func rootless(s *session) error {
 		fmt.Println("skipped: a cluster without root, for which Debian 11 lacks pasta and Linux 5.11")
 		return nil
 	}
-	const folder = " --data-dir ~/cluster"
+	const dir = " --data-dir ~/cluster"
 	if err := s.uploadBusybox(); err != nil {
 		return err
 	}
-	s.never("the machine lacks nothing that a user needs", "proa doctor"+folder+" 2>&1 | grep FAIL")
-	if !s.expect("up without root", "is Ready", "proa up --api-port 8443"+folder) {
-		fmt.Println(s.run("tail -n 40 ~/cluster/log/*.log; proa down --purge" + folder))
+	s.never("the machine lacks nothing that a user needs", "proa doctor"+dir+" 2>&1 | grep FAIL")
+	if !s.expect("up without root", "is Ready", "proa up --api-port 8443"+dir) {
+		fmt.Println(s.run("tail -n 40 ~/cluster/log/*.log; proa down --purge" + dir))
 		return nil
 	}
-	const kubectl = "proa kubectl" + folder + " "
-	s.expect("the first pod", "is Ready", "proa quickstart"+folder)
-	s.expect("an image from a file", "busybox", "proa image import busybox.tar"+folder)
+	const kubectl = "proa kubectl" + dir + " "
+	s.expect("the first pod", "is Ready", "proa quickstart"+dir)
+	s.expect("an image from a file", "busybox", "proa image import busybox.tar"+dir)
 	s.expect("pods get ready", "web condition met", kubectl+`apply -f - <<'END'
 apiVersion: v1
 kind: Pod
@@ -53,7 +53,7 @@ END
 	s.expect("a service by name", "web", byName)
 	s.expect("a node port from the machine", "web", "curl -sS --max-time 60 http://127.0.0.1:32123")
 	s.expect("containers outlive kill -9 of proa", "same",
-		`a=$(`+rootlessSleeper+`); pkill -9 -u "$USER" -f '^[^ ]*proa server'; proa up`+folder+`; [ "$a" = "$(`+rootlessSleeper+`)" ] && echo same`)
+		`a=$(`+rootlessSleeper+`); pkill -9 -u "$USER" -f '^[^ ]*proa server'; proa up`+dir+`; [ "$a" = "$(`+rootlessSleeper+`)" ] && echo same`)
 	s.expect("containers outlive a restart of the user's service", "same, new", `a=$(`+rootlessSleeper+`); unit=$(cd ~/.config/systemd/user && ls proa-*.service); b=$(systemctl --user show --property=MainPID --value $unit)
 		systemctl --user restart $unit; [ "$a" = "$(`+rootlessSleeper+`)" ] && echo -n same,; [ "$b" != "$(systemctl --user show --property=MainPID --value $unit)" ] && echo " new"; systemctl --user status $unit`)
 	s.run("loginctl enable-linger")
@@ -64,11 +64,11 @@ END
 		return err
 	}
 	fmt.Printf("the reboot took %.0f s\n", time.Since(began).Seconds())
-	s.expect("with lingering it is back after a reboot, by itself", "ready", "for i in $(seq 300); do proa status"+folder+" 2>&1 | grep -w ready && break; sleep 1; done")
+	s.expect("with lingering it is back after a reboot, by itself", "ready", "for i in $(seq 300); do proa status"+dir+" 2>&1 | grep -w ready && break; sleep 1; done")
 	s.expect("and its pods", "web condition met", "for pod in client web; do until "+kubectl+"exec $pod -- true 2>/dev/null; do sleep 1; done; done; "+kubectl+"wait --for=condition=Ready pod/client pod/web --timeout=10m")
 	s.expect("and its services", "web", byName)
 	s.expect("and its node ports", "web", "curl -sS --max-time 60 http://127.0.0.1:32123")
-	s.expect("down --purge", "is removed", "proa down --purge"+folder)
+	s.expect("down --purge", "is removed", "proa down --purge"+dir)
 	s.never("purge leaves nothing", `ls -d ~/cluster ~/.config/systemd/user/*proa* ~/.config/systemd/user/*/*proa* 2>/dev/null; ps -u "$USER" -o comm= | grep -E '^(pasta|sleep|proa|pause)'; loginctl disable-linger`)
 	return nil
 }

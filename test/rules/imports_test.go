@@ -147,7 +147,7 @@ func TestNothingButMainImportsTheCompositionRoot(t *testing.T) {
 }
 
 // What a program must not link, and why.
-var unlinked = []struct{ program, prefix, why string }{
+var unlinked = []struct{ binary, prefix, why string }{
 	{"cmd/proa", "k8s.io/kubernetes", "proa is independent of upstream's programs"},
 	{"cmd/proa", "github.com/opencontainers/runc", "libcontainer's init must re-execute the small keeper, never proa"},
 	{"pkg/proatest", "github.com/proa-project/proa/internal", "tests of others get a small package that starts proa"},
@@ -158,10 +158,10 @@ var unlinked = []struct{ program, prefix, why string }{
 
 func TestProgramsDoNotLink(t *testing.T) {
 	for _, rule := range unlinked {
-		for _, p := range list(t, "./"+rule.program) {
+		for _, p := range list(t, "./"+rule.binary) {
 			for _, d := range p.Deps {
 				if strings.HasPrefix(d, rule.prefix) {
-					t.Errorf("%s links %s: %s", rule.program, d, rule.why)
+					t.Errorf("%s links %s: %s", rule.binary, d, rule.why)
 				}
 			}
 		}

@@ -139,12 +139,12 @@ func heapProfile(ctx context.Context, data string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, err := client.Do(request)
+	resp, err := client.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	return io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	return io.ReadAll(resp.Body)
 }
 
 // location returns the address of a subresource of the pod.
@@ -159,7 +159,7 @@ func (c connections) location(pod, subresource string, options runtime.Object) (
 // stream opens an exec or attach session.
 func stream(subresource string, overSPDY bool) open {
 	return func(ctx context.Context, c connections, pod string) error {
-		streams := remotecommand.StreamOptions{Stdout: make(answered, 1)}
+		streams := remotecommand.StreamOptions{Stdout: make(responded, 1)}
 		var options runtime.Object = &v1.PodAttachOptions{Stdout: true}
 		if subresource == "exec" {
 			in, silent := io.Pipe()
@@ -183,7 +183,7 @@ func stream(subresource string, overSPDY bool) open {
 		failed := make(chan error, 1)
 		c.ended.Go(func() { failed <- executor.StreamWithContext(ctx, streams) })
 		select {
-		case <-streams.Stdout.(answered):
+		case <-streams.Stdout.(responded):
 			return nil
 		case err := <-failed:
 			return fmt.Errorf("the session ended: %w", err)

@@ -25,7 +25,7 @@ func TestDamagedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole := filepath.Join(t.TempDir(), "whole")
-	copyFolder(t, v.Data, whole)
+	copyDir(t, v.Data, whole)
 	files := filesBelow(t, whole)
 	r.Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
 	if !long {
@@ -34,7 +34,7 @@ func TestDamagedFiles(t *testing.T) {
 	for _, name := range files {
 		kind := damages[r.IntN(len(damages))]
 		t.Run(name+" "+kind.name, func(t *testing.T) {
-			copyFolder(t, whole, v.Data)
+			copyDir(t, whole, v.Data)
 			if err := kind.do(r, filepath.Join(v.Data, name)); err != nil {
 				t.Fatal(err)
 			}
@@ -107,8 +107,8 @@ func (v *victim) checkObjects() {
 	}
 }
 
-// copyFolder replaces the folder to by a copy.
-func copyFolder(t *testing.T, from, to string) {
+// copyDir replaces the folder to by a copy.
+func copyDir(t *testing.T, from, to string) {
 	t.Helper()
 	if err := os.RemoveAll(to); err != nil {
 		t.Fatal(err)

@@ -75,11 +75,11 @@ func startInLittleMemory(t *testing.T) (*victim, control.Status) {
 type impatient struct{ http.RoundTripper }
 
 func (i impatient) RoundTrip(r *http.Request) (*http.Response, error) {
-	answer, err := i.RoundTripper.RoundTrip(r)
+	resp, err := i.RoundTripper.RoundTrip(r)
 	if err == nil {
-		answer.Header.Del("Retry-After")
+		resp.Header.Del("Retry-After")
 	}
-	return answer, err
+	return resp, err
 }
 
 // limitedGroup makes a cgroup whose processes may use so much memory, until the test ends.
@@ -109,10 +109,10 @@ func limitedGroup(t *testing.T, bytes int) string {
 }
 
 // programInGroup returns a program that runs another one in the cgroup.
-func programInGroup(t *testing.T, group, program string) string {
+func programInGroup(t *testing.T, group, binary string) string {
 	t.Helper()
 	script := filepath.Join(t.TempDir(), "proa")
-	text := fmt.Sprintf("#!/bin/sh\necho $$ > %s/cgroup.procs\nexec %s \"$@\"\n", group, program)
+	text := fmt.Sprintf("#!/bin/sh\necho $$ > %s/cgroup.procs\nexec %s \"$@\"\n", group, binary)
 	if err := os.WriteFile(script, []byte(text), 0o755); err != nil {
 		t.Fatal(err)
 	}

@@ -131,11 +131,11 @@ func (c *client) request(verb history.Verb, key string) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	r.Call = c.now()
-	answer := c.encode(r).Do(ctx)
-	r.Return, r.Outcome = c.now(), outcomeOf(answer.Error())
+	resp := c.encode(r).Do(ctx)
+	r.Return, r.Outcome = c.now(), outcomeOf(resp.Error())
 	if r.Outcome == history.Done && verb != history.Delete {
 		var object v1.ConfigMap
-		if err := answer.Into(&object); err != nil {
+		if err := resp.Into(&object); err != nil {
 			c.Error(err)
 		}
 		r.Result = stateOf(&object)
@@ -172,13 +172,13 @@ func (c *client) list(mayBeOld bool) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	l := history.List{Client: c.id, Call: c.now(), MayBeOld: mayBeOld, Items: map[string]history.State{}}
-	var answer v1.ConfigMapList
-	if request.Do(ctx).Into(&answer) != nil {
+	var resp v1.ConfigMapList
+	if request.Do(ctx).Into(&resp) != nil {
 		return false
 	}
-	l.Return, l.Revision = c.now(), revisionOf(&answer)
-	for i := range answer.Items {
-		key, state := answer.Items[i].Name, stateOf(&answer.Items[i])
+	l.Return, l.Revision = c.now(), revisionOf(&resp)
+	for i := range resp.Items {
+		key, state := resp.Items[i].Name, stateOf(&resp.Items[i])
 		l.Items[key], c.seen[key] = state, state.Revision
 	}
 	c.mu.Lock()
@@ -188,7 +188,7 @@ func (c *client) list(mayBeOld bool) bool {
 }
 
 func outcomeOf(err error) history.Outcome {
-	status, answered := errors.AsType[*apierrors.StatusError](err)
+	status, responded := errors.AsType[*apierrors.StatusError](err)
 	switch {
 	case err == nil:
 		return history.Done
@@ -198,8 +198,8 @@ func outcomeOf(err error) history.Outcome {
 		return history.Exists
 	case apierrors.IsConflict(err):
 		return history.Conflict
-	case errors.Is(err, syscall.ECONNREFUSED), apierrors.IsServiceUnavailable(err), answered && status.ErrStatus.Code == http.StatusInsufficientStorage:
-		return history.Refused
+	case errors.Is(err, syscall.ECONNREFUSED), apierrors.IsServiceUnavailable(err), responded && status.ErrStatus.Code == http.StatusInsufficientStorage:
+		return history.Rejected
 	}
 	return history.Unknown
 }

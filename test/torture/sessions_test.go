@@ -31,10 +31,10 @@ func TestSessionsInLittleMemory(t *testing.T) {
 	full := residentMemory(t, before.PID)
 	t.Logf("the server uses %d MiB, and %d MiB with %d pods", empty>>20, full>>20, pods)
 
-	open, end, refused := v.openSessions(wanted, pods)
+	open, end, rejected := v.openSessions(wanted, pods)
 	used := residentMemory(t, before.PID)
-	t.Logf("%d sessions are open, each takes %d kB of the server; refused: %v", open, (used-full)/max(open, 1)/1000, refused)
-	if refused != nil {
+	t.Logf("%d sessions are open, each takes %d kB of the server; refused: %v", open, (used-full)/max(open, 1)/1000, rejected)
+	if rejected != nil {
 		t.Errorf("one of %d sessions is refused", wanted)
 	}
 	if _, err := v.client.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{}); err != nil {
@@ -57,7 +57,7 @@ func TestSessionsInLittleMemory(t *testing.T) {
 
 // openSessions opens exec sessions, spread over the pods and in turns over WebSocket and SPDY, until there
 // are as many as wanted or one fails. It returns how many are open, and a function that ends them.
-func (v *victim) openSessions(wanted, pods int) (open int, end func(), refused error) {
+func (v *victim) openSessions(wanted, pods int) (open int, end func(), rejected error) {
 	v.Helper()
 	config, err := v.Config()
 	if err != nil {
@@ -81,16 +81,16 @@ func (v *victim) openSessions(wanted, pods int) (open int, end func(), refused e
 	}
 	openers.Wait()
 	select {
-	case refused = <-failure:
+	case rejected = <-failure:
 	default:
 	}
-	return int(opened.Load()), func() { cancel(); c.ended.Wait() }, refused
+	return int(opened.Load()), func() { cancel(); c.ended.Wait() }, rejected
 }
 
-// answered is a writer that receives when something was written.
-type answered chan struct{}
+// responded is a writer that receives when something was written.
+type responded chan struct{}
 
-func (a answered) Write(p []byte) (int, error) {
+func (a responded) Write(p []byte) (int, error) {
 	select {
 	case a <- struct{}{}:
 	default:

@@ -118,14 +118,14 @@ func (p page) filter(text string) {
 }
 
 func TestPage(t *testing.T) {
-	program, err := filepath.Abs("../../bin/proa")
+	binary, err := filepath.Abs("../../bin/proa")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PROA", program)
+	t.Setenv("PROA", binary)
 	cluster := proatest.Start(t)
 	cluster.ImageFromFS("ui.test/busybox:1", fstest.MapFS{"busybox": {Data: busybox(t), Mode: 0o755}}, "/busybox", "sh", "-c")
-	url := serve(t, program, cluster.Kubeconfig())
+	url := serve(t, binary, cluster.Kubeconfig())
 
 	allocator, stop := chromedp.NewExecAllocator(t.Context(), append(chromedp.DefaultExecAllocatorOptions[:], chromedp.StartTimeout(patience))...)
 	defer stop()
@@ -197,17 +197,17 @@ func busybox(t *testing.T) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	program, err := os.ReadFile(path)
+	binary, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return program
+	return binary
 }
 
 // serve runs `proa ui` until the test ends, and returns the URL that it prints.
-func serve(t *testing.T, program, kubeconfig string) string {
+func serve(t *testing.T, binary, kubeconfig string) string {
 	t.Helper()
-	cmd := exec.Command(program, "ui")
+	cmd := exec.Command(binary, "ui")
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "DISPLAY=", "WAYLAND_DISPLAY=")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -28,7 +28,7 @@ func main() {
 }
 
 func generate(out, arch string) error {
-	program, err := build(arch)
+	binary, err := build(arch)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func generate(out, arch string) error {
 		Platform: ocispec.Platform{OS: "linux", Architecture: arch},
 		Layers: []imagetest.Layer{{
 			{Path: "etc/"}, {Path: "etc/quickstart/"}, {Path: "etc/podinfo/"},
-			{Path: "quickstart", Body: program, Mode: 0o755},
+			{Path: "quickstart", Body: binary, Mode: 0o755},
 		}},
 		Config: ocispec.ImageConfig{
 			User: "65532:65532", Entrypoint: []string{"/quickstart"},

@@ -25,11 +25,11 @@ func (p *PendingPods) Set(s *scheduler.Scheduler, pods corelisters.PodLister) {
 	p.scheduler, p.pods = s, pods
 }
 
-// refusalTimeout limits how long the scheduler may take to explain a pending pod.
-const refusalTimeout = 2 * time.Second
+// rejectionTimeout limits how long the scheduler may take to explain a pending pod.
+const rejectionTimeout = 2 * time.Second
 
-// Refusals returns why each node can't take a pod that is not scheduled.
-func (p *PendingPods) Refusals(ctx context.Context, namespace, name string) []scheduler.Refusal {
+// Rejections returns why each node can't take a pod that is not scheduled.
+func (p *PendingPods) Rejections(ctx context.Context, namespace, name string) []scheduler.Rejection {
 	p.mu.Lock()
 	current, pods := p.scheduler, p.pods
 	p.mu.Unlock()
@@ -40,7 +40,7 @@ func (p *PendingPods) Refusals(ctx context.Context, namespace, name string) []sc
 	if err != nil || pod.Spec.NodeName != "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
+	ctx, cancel := context.WithTimeout(ctx, rejectionTimeout)
 	defer cancel()
-	return current.Refusals(ctx, pod)
+	return current.Rejections(ctx, pod)
 }

@@ -135,7 +135,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 	for name, content := range map[string][]byte{"empty": nil, "truncated": whole.Bytes()[:whole.Len()-20], "changed": changed, "another file": []byte("hello")} {
 		file := filepath.Join(t.TempDir(), "backup")
 		write(t, file, string(content))
-		if _, err := restore(l, file, false); !errors.Is(err, ErrDamaged) {
+		if _, err := restore(l, file, false); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v, want ErrDamaged", name, err)
 		}
 	}

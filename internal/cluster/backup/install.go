@@ -59,7 +59,7 @@ func install(l layout.Layout) (replaced string, err error) {
 	if err := checkDisks(l, staging); err != nil {
 		return "", err
 	}
-	if err := os.RemoveAll(replacedFolder(l)); err != nil {
+	if err := os.RemoveAll(replacedDir(l)); err != nil {
 		return "", err
 	}
 	if err := syncDisk(staging); err != nil {
@@ -71,12 +71,12 @@ func install(l layout.Layout) (replaced string, err error) {
 	return exchange(l)
 }
 
-func replacedFolder(l layout.Layout) string { return filepath.Join(l.Data, "replaced") }
+func replacedDir(l layout.Layout) string { return filepath.Join(l.Data, "replaced") }
 
 // exchange moves the files of the folder readyName into the data folder, and those that they
 // replace to the folder "replaced". It may be called again after an interruption.
 func exchange(l layout.Layout) (replaced string, err error) {
-	ready, old := filepath.Join(l.Data, readyName), replacedFolder(l)
+	ready, old := filepath.Join(l.Data, readyName), replacedDir(l)
 	files, err := os.ReadDir(ready)
 	if err != nil {
 		return "", err
@@ -135,7 +135,7 @@ func syncDisk(dir string) error {
 // explain adds to an error of a restore what the user can do.
 func explain(err error) error {
 	switch {
-	case errors.Is(err, ErrDamaged):
+	case errors.Is(err, ErrCorrupt):
 		return fmt.Errorf("%w\nNothing was changed. Use another backup, or one of the snapshots that `proa restore` lists", err)
 	case errors.Is(err, syscall.ENOSPC):
 		return fmt.Errorf("%w\nNothing was changed. A restore needs space for the whole backup: free some space, or set --data-dir to a directory on another disk", err)

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrDamaged says that a file is no complete backup.
-var ErrDamaged = errors.New("not a complete backup")
+// ErrCorrupt says that a file is no complete backup.
+var ErrCorrupt = errors.New("not a complete backup")
 
 // Check reads a whole backup, which verifies its checksums, and returns what it is of.
 func Check(r io.Reader) (Info, error) {
@@ -56,7 +56,7 @@ type entries struct{ *tar.Reader }
 func open(r io.Reader) (entries, func(), error) {
 	plain, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
 	if err != nil {
-		return entries{}, nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+		return entries{}, nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return entries{tar.NewReader(plain)}, plain.Close, nil
 }
@@ -64,10 +64,10 @@ func open(r io.Reader) (entries, func(), error) {
 func (e entries) info(into *Info) error {
 	header, err := e.Next()
 	if err != nil || header.Name != infoName {
-		return fmt.Errorf("%w: it does not begin with %s", ErrDamaged, infoName)
+		return fmt.Errorf("%w: it does not begin with %s", ErrCorrupt, infoName)
 	}
 	if err := json.NewDecoder(e).Decode(into); err != nil {
-		return fmt.Errorf("%w: %s: %w", ErrDamaged, infoName, err)
+		return fmt.Errorf("%w: %s: %w", ErrCorrupt, infoName, err)
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func read(r io.Reader, each func(*tar.Header, io.Reader) error) (info Info, err 
 			return info, nil
 		}
 		if err != nil {
-			return info, fmt.Errorf("%w: %w", ErrDamaged, err)
+			return info, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 		if header.Name == endName {
 			complete = true
@@ -101,13 +101,13 @@ func read(r io.Reader, each func(*tar.Header, io.Reader) error) (info Info, err 
 	}
 }
 
-// content is the content of one file. Errors of reading are ErrDamaged, unlike those of writing it elsewhere.
+// content is the content of one file. Errors of reading are ErrCorrupt, unlike those of writing it elsewhere.
 type content struct{ io.Reader }
 
 func (c content) Read(p []byte) (int, error) {
 	n, err := c.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w: %w", ErrDamaged, err)
+		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return n, err
 }
@@ -115,8 +115,8 @@ func (c content) Read(p []byte) (int, error) {
 // extractor writes files below root. Folders get their times and modes at the end, when
 // nothing is written to them any more.
 type extractor struct {
-	root    *os.Root
-	folders []*tar.Header
+	root *os.Root
+	dirs []*tar.Header
 }
 
 func (x *extractor) extract(header *tar.Header, content io.Reader) error {
@@ -137,7 +137,7 @@ func (x *extractor) extract(header *tar.Header, content io.Reader) error {
 	case tar.TypeSymlink:
 		return nil
 	case tar.TypeDir:
-		x.folders = append(x.folders, header)
+		x.dirs = append(x.dirs, header)
 		return x.attributes(name, header)
 	case tar.TypeReg:
 		if err := x.attributes(name, header); err != nil {
@@ -184,14 +184,14 @@ func (x *extractor) create(name string, header *tar.Header, content io.Reader) e
 
 // node creates a named pipe or a device.
 func (x *extractor) node(name string, header *tar.Header) error {
-	folder, err := x.root.Open(filepath.Dir(name))
+	dir, err := x.root.Open(filepath.Dir(name))
 	if err != nil {
 		return err
 	}
-	defer folder.Close()
+	defer dir.Close()
 	kind := map[byte]uint32{tar.TypeFifo: unix.S_IFIFO, tar.TypeChar: unix.S_IFCHR, tar.TypeBlock: unix.S_IFBLK}[header.Typeflag]
 	device := unix.Mkdev(uint32(header.Devmajor), uint32(header.Devminor))
-	return unix.Mknodat(int(folder.Fd()), filepath.Base(name), kind|0o600, int(device))
+	return unix.Mknodat(int(dir.Fd()), filepath.Base(name), kind|0o600, int(device))
 }
 
 // stamp sets mode and times, the mode after the owner: chown clears setuid bits.
@@ -203,8 +203,8 @@ func (x *extractor) stamp(name string, header *tar.Header) error {
 }
 
 func (x *extractor) finish() error {
-	for i := len(x.folders) - 1; i >= 0; i-- {
-		if err := x.stamp(filepath.Clean(x.folders[i].Name), x.folders[i]); err != nil {
+	for i := len(x.dirs) - 1; i >= 0; i-- {
+		if err := x.stamp(filepath.Clean(x.dirs[i].Name), x.dirs[i]); err != nil {
 			return err
 		}
 	}

@@ -141,7 +141,7 @@ func (p nodeProxy) RoundTrip(req *http.Request) (*http.Response, error) {
 	case !json.Valid(body):
 		return nil, fmt.Errorf("%s: %s", resp.Status, bytes.TrimSpace(body))
 	}
-	answer := *resp
-	answer.Body = io.NopCloser(bytes.NewReader(body))
-	return &answer, nil
+	response := *resp
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	return &response, nil
 }

@@ -189,12 +189,12 @@ func (c *Client) post(ctx context.Context, path string, body io.Reader) ([]byte,
 		return nil, err
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
+	response, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return nil, fmt.Errorf("read the server's answer: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, errors.New(strings.TrimSpace(string(answer)))
+		return nil, errors.New(strings.TrimSpace(string(response)))
 	}
-	return answer, nil
+	return response, nil
 }

@@ -21,22 +21,22 @@ func (c *Client) Pod(ctx context.Context, namespace, name string) (*v1.Pod, erro
 }
 
 // handlePodQuery adds a route that answers a question about the pod of ?namespace=&name=.
-func handlePodQuery[T any](mux *http.ServeMux, path string, answer func(ctx context.Context, namespace, name string) T) {
+func handlePodQuery[T any](mux *http.ServeMux, path string, response func(ctx context.Context, namespace, name string) T) {
 	mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		writeJSON(w, answer(r.Context(), q.Get("namespace"), q.Get("name")))
+		writeJSON(w, response(r.Context(), q.Get("namespace"), q.Get("name")))
 	})
 }
 
-func queryPod[T any](ctx context.Context, c *Client, path, namespace, name string) (answer T, err error) {
+func queryPod[T any](ctx context.Context, c *Client, path, namespace, name string) (response T, err error) {
 	query := url.Values{"namespace": {namespace}, "name": {name}}
 	resp, err := c.do(ctx, http.MethodGet, path+"?"+query.Encode())
 	if err != nil {
-		return answer, err
+		return response, err
 	}
 	defer resp.Body.Close()
-	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil {
-		return answer, fmt.Errorf("read the response to %s: %w", path, err)
+	if err := json.NewDecoder(resp.Body).Decode(&response); err != nil {
+		return response, fmt.Errorf("read the response to %s: %w", path, err)
 	}
-	return answer, nil
+	return response, nil
 }

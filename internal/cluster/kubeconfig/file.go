@@ -35,7 +35,7 @@ func Check(path string) error {
 // other cluster has there, and makes it the current context, whose name it returns. The
 // file keeps its mode and owner; a new one is readable for its owner alone.
 func Add(ctx context.Context, path string, access Access, names []string, owner Owner) (name string, err error) {
-	if err := makeFolder(filepath.Dir(path), owner); err != nil {
+	if err := makeDir(filepath.Dir(path), owner); err != nil {
 		return "", fmt.Errorf("kubeconfig: %w", err)
 	}
 	err = edit(ctx, path, owner, func(text []byte) (out []byte, err error) {
@@ -118,12 +118,12 @@ func lock(ctx context.Context, path string) (unlock func(), err error) {
 	}
 }
 
-// makeFolder makes what is missing of a path, each folder for the owner.
-func makeFolder(dir string, owner Owner) error {
+// makeDir makes what is missing of a path, each folder for the owner.
+func makeDir(dir string, owner Owner) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := makeFolder(filepath.Dir(dir), owner); err != nil {
+	if err := makeDir(filepath.Dir(dir), owner); err != nil {
 		return err
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {

@@ -21,8 +21,8 @@ type hierarchy struct {
 	path string // of the process's cgroup
 }
 
-// folder returns the folder of the process's cgroup.
-func (h hierarchy) folder() string { return filepath.Join(cgroupRoot, h.name, h.path) }
+// directory returns the folder of the process's cgroup.
+func (h hierarchy) directory() string { return filepath.Join(cgroupRoot, h.name, h.path) }
 
 // options returns what mounts a hierarchy of cgroup v1.
 func (h hierarchy) options() string {
@@ -74,7 +74,7 @@ func joinCgroups(pid int) error {
 		return err
 	}
 	for _, h := range all {
-		file := filepath.Join(h.folder(), "cgroup.procs")
+		file := filepath.Join(h.directory(), "cgroup.procs")
 		if err := os.WriteFile(file, []byte(strconv.Itoa(os.Getpid())), 0); err != nil {
 			return fmt.Errorf("join the cluster's cgroup: %w", err)
 		}
@@ -87,8 +87,8 @@ var neededControllers = []string{"cpu", "memory", "pids"}
 
 // checkCgroup returns an error if the user may not make cgroups with limits in the cgroup at folder,
 // or below it.
-func checkCgroup(folder string) error {
-	text, err := os.ReadFile(filepath.Join(folder, "cgroup.controllers"))
+func checkCgroup(directory string) error {
+	text, err := os.ReadFile(filepath.Join(directory, "cgroup.controllers"))
 	if err != nil {
 		return err
 	}
@@ -97,12 +97,12 @@ func checkCgroup(folder string) error {
 	if len(lacking) > 0 {
 		return fmt.Errorf("the user's cgroup lacks the controllers %s", strings.Join(lacking, ", "))
 	}
-	return checkWritable(folder)
+	return checkWritable(directory)
 }
 
-func checkWritable(folder string) error {
-	if err := unix.Access(folder, unix.W_OK); err != nil {
-		return fmt.Errorf("cgroup %s is not owned by the user", folder)
+func checkWritable(directory string) error {
+	if err := unix.Access(directory, unix.W_OK); err != nil {
+		return fmt.Errorf("cgroup %s is not owned by the user", directory)
 	}
 	return nil
 }
@@ -114,13 +114,13 @@ func checkOwnCgroups() error {
 		return err
 	}
 	if unifiedAlone() && len(all) == 1 {
-		return checkCgroup(all[0].folder())
+		return checkCgroup(all[0].directory())
 	}
 	for _, h := range all {
 		if h.name == "unified" { // without controllers
 			continue
 		}
-		if err := checkWritable(h.folder()); err != nil {
+		if err := checkWritable(h.directory()); err != nil {
 			return err
 		}
 	}
@@ -143,14 +143,14 @@ func mountCgroups() error {
 		return mount("cgroup2", cgroupRoot, "cgroup2", "")
 	}
 	for _, h := range all {
-		folder := filepath.Join(cgroupRoot, h.name)
-		if err := os.Mkdir(folder, 0o755); err != nil {
+		directory := filepath.Join(cgroupRoot, h.name)
+		if err := os.Mkdir(directory, 0o755); err != nil {
 			return err
 		}
 		if h.name == "unified" {
-			err = mount("cgroup2", folder, "cgroup2", "")
+			err = mount("cgroup2", directory, "cgroup2", "")
 		} else {
-			err = mount("cgroup", folder, "cgroup", h.options())
+			err = mount("cgroup", directory, "cgroup", h.options())
 		}
 		if err != nil {
 			return err

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CheckPrograms returns an error that names the programs that are missing on this machine.
-func CheckPrograms() error {
+// CheckBinaries returns an error that names the programs that are missing on this machine.
+func CheckBinaries() error {
 	var missing []string
 	for _, name := range []string{"newuidmap", "newgidmap", "nsenter"} {
 		if _, err := exec.LookPath(name); err != nil {

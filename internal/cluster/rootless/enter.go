@@ -42,21 +42,21 @@ func Run(ctx context.Context, c Config, command []string) error {
 	if c.Lifetime != Temporary || !made { // others must not join namespaces that are about to end
 		unlock()
 	}
-	program, err := exec.LookPath("nsenter")
+	binary, err := exec.LookPath("nsenter")
 	if err != nil {
 		return err
 	}
-	folder, err := os.Getwd()
+	directory, err := os.Getwd()
 	if err != nil {
 		return err
 	}
 	args := append([]string{"nsenter", "--target", strconv.Itoa(r.Holder.PID), "--user", "--mount", "--net", "--ipc", "--uts", "--cgroup", "--",
-		"sh", "-c", `cd "$0" 2>/dev/null; exec "$@"`, folder}, command...)
+		"sh", "-c", `cd "$0" 2>/dev/null; exec "$@"`, directory}, command...)
 	environment := append(os.Environ(), insideVariable+"=1")
 	if c.Lifetime == Lasting {
-		return unix.Exec(program, args, environment)
+		return unix.Exec(binary, args, environment)
 	}
-	cmd := exec.CommandContext(ctx, program, args[1:]...)
+	cmd := exec.CommandContext(ctx, binary, args[1:]...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = environment, os.Stdin, os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	err = cmd.Run()

@@ -31,7 +31,7 @@ func Separate(command []string) error {
 func Hold(c Config) error {
 	unix.CloseOnExec(reportFD)
 	report := os.NewFile(reportFD, "report")
-	program, err := exec.LookPath("sleep")
+	binary, err := exec.LookPath("sleep")
 	if err = errors.Join(err, prepareMounts(c)); err != nil {
 		fmt.Fprint(report, err)
 		return err
@@ -44,7 +44,7 @@ func Hold(c Config) error {
 	}
 	// The kernel closes the report when the program runs. Until then this process, which has several
 	// threads, may look like one that has ended.
-	err = unix.Exec(program, []string{"sleep", "infinity"}, nil)
+	err = unix.Exec(binary, []string{"sleep", "infinity"}, nil)
 	fmt.Fprint(report, err)
 	return err
 }

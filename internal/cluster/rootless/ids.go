@@ -79,16 +79,16 @@ func mapIDs(pid int) error {
 		return err
 	}
 	for _, m := range []struct {
-		program, file string
-		own           int
+		binary, file string
+		own          int
 	}{{"newuidmap", "/etc/subuid", os.Getuid()}, {"newgidmap", "/etc/subgid", os.Getgid()}} {
 		ranges, err := subordinateIDs(m.file, u)
 		if err != nil {
 			return err
 		}
-		out, err := exec.Command(m.program, append([]string{strconv.Itoa(pid)}, mapping(m.own, ranges)...)...).CombinedOutput()
+		out, err := exec.Command(m.binary, append([]string{strconv.Itoa(pid)}, mapping(m.own, ranges)...)...).CombinedOutput()
 		if err != nil {
-			return fmt.Errorf("%s: %w: %s", m.program, err, strings.TrimSpace(string(out)))
+			return fmt.Errorf("%s: %w: %s", m.binary, err, strings.TrimSpace(string(out)))
 		}
 	}
 	return nil

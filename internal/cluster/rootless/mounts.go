@@ -24,13 +24,13 @@ func prepareMounts(c Config) error {
 	if err != nil {
 		return err
 	}
-	run, err := openFolder(c.Run)
+	run, err := openDir(c.Run)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(run)
 	services := runtimeFolder(c.User)
-	sockets, socketsErr := openFolder(services)
+	sockets, socketsErr := openDir(services)
 	if socketsErr == nil {
 		defer unix.Close(sockets)
 	}
@@ -48,11 +48,11 @@ func prepareMounts(c Config) error {
 	if err := mountNetworkNamespace(); err != nil {
 		return err
 	}
-	for _, folder := range []struct {
+	for _, directory := range []struct {
 		path string
 		own  []string // what is proa's in there
 	}{{"/var/lib", []string{"kubelet", "proa", "proa-clusters"}}, {"/var/log", []string{"pods", "containers"}}} {
-		if err := makePrivate(folder.path, folder.own, c.Data); err != nil {
+		if err := makePrivate(directory.path, directory.own, c.Data); err != nil {
 			return err
 		}
 	}
@@ -123,8 +123,8 @@ func bind(source, target string) error {
 	return nil
 }
 
-// openFolder keeps a folder reachable for bindDescriptor when something is mounted over it.
-func openFolder(path string) (int, error) {
+// openDir keeps a folder reachable for bindDescriptor when something is mounted over it.
+func openDir(path string) (int, error) {
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return -1, &fs.PathError{Op: "open", Path: path, Err: err}

@@ -62,14 +62,14 @@ func forwardBySlirp(socket string, port int) error {
 	if err := conn.CloseWrite(); err != nil {
 		return fmt.Errorf("slirp4netns: %w", err)
 	}
-	var answer struct {
+	var resp struct {
 		Error struct{ Desc string }
 	}
-	if err := json.NewDecoder(conn).Decode(&answer); err != nil {
+	if err := json.NewDecoder(conn).Decode(&resp); err != nil {
 		return fmt.Errorf("slirp4netns: %w", err)
 	}
-	if answer.Error.Desc != "" {
-		return fmt.Errorf("slirp4netns: forward port %d: %s", port, answer.Error.Desc)
+	if resp.Error.Desc != "" {
+		return fmt.Errorf("slirp4netns: forward port %d: %s", port, resp.Error.Desc)
 	}
 	return nil
 }

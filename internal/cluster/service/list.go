@@ -11,7 +11,7 @@ import (
 
 // listClusters implements Clusters for the given run and unit directories.
 func listClusters(runDir, unitDir string) ([]layout.Layout, error) {
-	dirs, err := layout.DataFolders(runDir)
+	dirs, err := layout.DataDirs(runDir)
 	if err != nil {
 		return nil, err
 	}
@@ -42,4 +42,4 @@ func listClusters(runDir, unitDir string) ([]layout.Layout, error) {
 }
 
 // Clusters returns the default cluster, the running ones, and those that systemd starts at boot.
-func Clusters() ([]layout.Layout, error) { return listClusters(layout.RunFolder, unitDir) }
+func Clusters() ([]layout.Layout, error) { return listClusters(layout.RunDir, unitDir) }

@@ -21,10 +21,10 @@ type Mark struct {
 func CurrentMark() Mark { return Mark{Format: Format, Version: version.Proa} }
 
 // Check returns an error if the folder has a newer format than this release knows.
-func (m Mark) Check(folder string) error {
+func (m Mark) Check(dir string) error {
 	if m.Format <= Format {
 		return nil
 	}
 	return fmt.Errorf("%s has format %d, written by proa %s, but this is proa %s, which supports formats up to %d: install proa %[3]s or newer; nothing was changed",
-		folder, m.Format, m.Version, version.Proa, Format)
+		dir, m.Format, m.Version, version.Proa, Format)
 }

@@ -17,8 +17,8 @@ import (
 const (
 	// DefaultData is the data folder of commands without --data-dir.
 	DefaultData = "/var/lib/proa"
-	// RunFolder has the folder Run of every cluster that runs, or was not stopped in order.
-	RunFolder = "/run/proa"
+	// RunDir has the folder Run of every cluster that runs, or was not stopped in order.
+	RunDir = "/run/proa"
 	// EphemeralSource is the source of the tmpfs that an ephemeral cluster has as data folder.
 	EphemeralSource = "proa"
 )
@@ -42,14 +42,14 @@ func For(data string) (Layout, error) {
 	abs = resolve(abs) // every path to a folder must give the same ID
 	sum := sha256.Sum256([]byte(abs))
 	id := hex.EncodeToString(sum[:4])
-	l := Layout{ID: id, Data: abs, Run: filepath.Join(RunFolder, id)}
+	l := Layout{ID: id, Data: abs, Run: filepath.Join(RunDir, id)}
 	if _, err := os.Stat(l.Run); err != nil && os.Geteuid() != 0 {
 		l.Run = filepath.Join(l.UserRun(), id) // the user's own cluster, or none
 	}
 	return l, nil
 }
 
-// UserRun returns what an ordinary user's cluster has for RunFolder.
+// UserRun returns what an ordinary user's cluster has for RunDir.
 func (l Layout) UserRun() string { return filepath.Join(l.Data, "sockets") }
 
 // resolve follows the symbolic links in the part of path that exists.
@@ -102,21 +102,21 @@ func (l Layout) UnknownFiles() ([]string, error) {
 	return unknown, nil
 }
 
-// DataFolders returns the data folders of the clusters in a RunFolder.
-func DataFolders(runFolder string) ([]string, error) {
-	links, err := filepath.Glob(filepath.Join(runFolder, "*", "data"))
+// DataDirs returns the data folders of the clusters in a RunDir.
+func DataDirs(runDir string) ([]string, error) {
+	links, err := filepath.Glob(filepath.Join(runDir, "*", "data"))
 	if err != nil {
 		return nil, err
 	}
-	var folders []string
+	var dirs []string
 	for _, link := range links {
-		folder, err := os.Readlink(link)
+		dir, err := os.Readlink(link)
 		if err != nil {
 			return nil, fmt.Errorf("find data folder: %w", err)
 		}
-		folders = append(folders, folder)
+		dirs = append(dirs, dir)
 	}
-	return folders, nil
+	return dirs, nil
 }
 
 // Make creates the folders with mode 0700, and the links Data/run to Run and Run/data to Data.
@@ -168,12 +168,12 @@ func (l Layout) Registries() string { return filepath.Join(l.Data, "registries.y
 func (l Layout) Runtimes() string   { return filepath.Join(l.Data, "runtimes.yaml") }
 func (l Layout) Kubelet() string    { return filepath.Join(l.Data, "kubelet.yaml") }
 
-// CredentialProviders is the configuration of the credential providers, and CredentialProviderPrograms
+// CredentialProviders is the configuration of the credential providers, and CredentialProviderBinDir
 // the folder of their programs.
 func (l Layout) CredentialProviders() string {
 	return filepath.Join(l.Data, "credential-providers.yaml")
 }
-func (l Layout) CredentialProviderPrograms() string {
+func (l Layout) CredentialProviderBinDir() string {
 	return filepath.Join(l.Data, "credential-providers")
 }
 

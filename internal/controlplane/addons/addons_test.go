@@ -59,7 +59,7 @@ func TestFolderIsKeptApplied(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir, now := filepath.Join(t.TempDir(), "manifests"), time.Now()
-	f := Folder{Dir: dir, Apply: applier.Apply, Log: slog.New(slog.DiscardHandler), files: map[string]*file{}}
+	f := Directory{Dir: dir, Apply: applier.Apply, Log: slog.New(slog.DiscardHandler), files: map[string]*file{}}
 	scan := func(after time.Duration) {
 		t.Helper()
 		now = now.Add(after)

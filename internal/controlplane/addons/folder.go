@@ -20,8 +20,8 @@ const (
 	retryInterval   = 10 * time.Second // after a failure, such as a missing CustomResourceDefinition
 )
 
-// Folder is a directory of manifests. It is searched recursively for .yaml, .yml and .json files.
-type Folder struct {
+// Directory is a directory of manifests. It is searched recursively for .yaml, .yml and .json files.
+type Directory struct {
 	Dir string
 	// Apply applies the objects in the content of a file.
 	Apply func(ctx context.Context, content []byte) error
@@ -38,7 +38,7 @@ type file struct {
 }
 
 // Run keeps the manifests applied until ctx is canceled. The directory need not exist.
-func (f *Folder) Run(ctx context.Context) error {
+func (f *Directory) Run(ctx context.Context) error {
 	f.files = map[string]*file{}
 	ticks := time.NewTicker(scanInterval)
 	defer ticks.Stop()
@@ -55,7 +55,7 @@ func (f *Folder) Run(ctx context.Context) error {
 }
 
 // scan applies the files that are new, changed or due, in the order of their names.
-func (f *Folder) scan(ctx context.Context, now time.Time) error {
+func (f *Directory) scan(ctx context.Context, now time.Time) error {
 	return filepath.WalkDir(f.Dir, func(path string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -79,7 +79,7 @@ func (f *Folder) scan(ctx context.Context, now time.Time) error {
 	})
 }
 
-func (f *Folder) apply(ctx context.Context, path string, known *file, now time.Time) {
+func (f *Directory) apply(ctx context.Context, path string, known *file, now time.Time) {
 	known.next = now.Add(reapplyInterval)
 	content, err := os.ReadFile(path)
 	if err == nil {

@@ -24,22 +24,22 @@ import (
 func otherServer(t *testing.T, s *apitest.Server) (port int32) {
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(s.ProxyCA)
-	answer := func(w http.ResponseWriter, v any) {
+	resp := func(w http.ResponseWriter, v any) {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(v)
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/apis/wardle.example.com/v1", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, metav1.APIResourceList{GroupVersion: "wardle.example.com/v1", APIResources: []metav1.APIResource{
+		resp(w, metav1.APIResourceList{GroupVersion: "wardle.example.com/v1", APIResources: []metav1.APIResource{
 			{Name: "flunders", SingularName: "flunder", Namespaced: true, Kind: "Flunder", Verbs: metav1.Verbs{"get", "list"}}}})
 	})
 	mux.HandleFunc("/apis/wardle.example.com/v1/namespaces/default/flunders/one", func(w http.ResponseWriter, r *http.Request) {
-		answer(w, map[string]any{"apiVersion": "wardle.example.com/v1", "kind": "Flunder", "metadata": map[string]any{
+		resp(w, map[string]any{"apiVersion": "wardle.example.com/v1", "kind": "Flunder", "metadata": map[string]any{
 			"name": "one", "annotations": map[string]string{
 				"user": r.Header.Get("X-Remote-User"), "groups": strings.Join(r.Header.Values("X-Remote-Group"), ","), "proxy": r.TLS.PeerCertificates[0].Subject.CommonName}}})
 	})
 	mux.HandleFunc("/openapi/v3/apis/wardle.example.com/v1", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, map[string]any{"openapi": "3.0.0", "info": map[string]string{"title": "wardle", "version": "1"}, "paths": map[string]any{"/apis/wardle.example.com/v1/namespaces/{namespace}/flunders": map[string]any{
+		resp(w, map[string]any{"openapi": "3.0.0", "info": map[string]string{"title": "wardle", "version": "1"}, "paths": map[string]any{"/apis/wardle.example.com/v1/namespaces/{namespace}/flunders": map[string]any{
 			"get": map[string]any{"x-kubernetes-action": "list", "x-kubernetes-group-version-kind": map[string]string{"group": "wardle.example.com", "version": "v1", "kind": "Flunder"}}}},
 			"components": map[string]any{"schemas": map[string]any{
 				"Flunder": map[string]any{"type": "object", "description": "A flunder flunders.",

@@ -164,7 +164,7 @@ func TestItemsOfListsHaveNoKind(t *testing.T) {
 	t.Parallel()
 	s := apitest.Start(t)
 	for _, path := range []string{"/api/v1/namespaces", "/apis/rbac.authorization.k8s.io/v1/clusterroles", "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas"} {
-		answer, err := s.Client.Discovery().RESTClient().Get().AbsPath(path).SetHeader("Accept", "application/json").DoRaw(t.Context())
+		resp, err := s.Client.Discovery().RESTClient().Get().AbsPath(path).SetHeader("Accept", "application/json").DoRaw(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -172,7 +172,7 @@ func TestItemsOfListsHaveNoKind(t *testing.T) {
 			metav1.TypeMeta
 			Items []metav1.TypeMeta
 		}
-		if err := json.Unmarshal(answer, &list); err != nil {
+		if err := json.Unmarshal(resp, &list); err != nil {
 			t.Fatal(err)
 		}
 		if list.Kind == "" || len(list.Items) == 0 || list.Items[0] != (metav1.TypeMeta{}) {

@@ -58,7 +58,7 @@ func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	g.RuleResolver = s.rbac
 	g.BuildHandlerChainFunc = func(api http.Handler, c *genericserver.Config) http.Handler {
 		api = quantities.Patches{TypeOf: s.typeOf, MaxBytes: c.MaxRequestBodyBytes, Codecs: s.scheme.Codecs}.Wrap(api)
-		api = refuseInShortage(s.withAggregatedAPIs(api), memory.Short, c.LongRunningFunc, s.scheme.Codecs)
+		api = rejectInShortage(s.withAggregatedAPIs(api), memory.Short, c.LongRunningFunc, s.scheme.Codecs)
 		api = s.config.Replica.endStaleWatches(api, s.scheme.Codecs)
 		return s.config.Replica.withHeader(withoutLocalCompression(genericserver.DefaultBuildHandlerChain(api, c)))
 	}

@@ -15,9 +15,9 @@ import (
 // shortageRetrySeconds is the Retry-After for requests rejected under memory pressure.
 const shortageRetrySeconds = 10
 
-// refuseInShortage rejects new long-running requests (watches and sessions) while short returns true. Each holds memory
+// rejectInShortage rejects new long-running requests (watches and sessions) while short returns true. Each holds memory
 // until it ends, and the OOM killer would kill the whole server. Cluster components are exempt.
-func refuseInShortage(next http.Handler, short func() bool, longRunning request.LongRunningRequestCheck, codecs runtime.NegotiatedSerializer) http.Handler {
+func rejectInShortage(next http.Handler, short func() bool, longRunning request.LongRunningRequestCheck, codecs runtime.NegotiatedSerializer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		info, ok := request.RequestInfoFrom(r.Context())
 		if !ok || !longRunning(r, info) || isComponent(r) || !short() {

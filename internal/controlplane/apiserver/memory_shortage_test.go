@@ -20,7 +20,7 @@ func TestRefuseInShortage(t *testing.T) {
 	short := true
 	scheme := runtime.NewScheme()
 	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
-	h := refuseInShortage(served, func() bool { return short }, longRunning, serializer.NewCodecFactory(scheme))
+	h := rejectInShortage(served, func() bool { return short }, longRunning, serializer.NewCodecFactory(scheme))
 	for _, test := range []struct {
 		name, verb string
 		short      bool
@@ -35,13 +35,13 @@ func TestRefuseInShortage(t *testing.T) {
 		short = test.short
 		ctx := request.WithUser(t.Context(), &user.DefaultInfo{Name: test.name})
 		ctx = request.WithRequestInfo(ctx, &request.RequestInfo{Verb: test.verb, APIVersion: "v1"})
-		answer := httptest.NewRecorder()
-		h.ServeHTTP(answer, httptest.NewRequestWithContext(ctx, http.MethodGet, "/api/v1/pods", nil))
-		if answer.Code != test.want {
-			t.Errorf("%+v: status %d", test, answer.Code)
+		resp := httptest.NewRecorder()
+		h.ServeHTTP(resp, httptest.NewRequestWithContext(ctx, http.MethodGet, "/api/v1/pods", nil))
+		if resp.Code != test.want {
+			t.Errorf("%+v: status %d", test, resp.Code)
 		}
-		if answer.Code != http.StatusOK && !strings.Contains(answer.Body.String(), "low on memory") {
-			t.Errorf("the answer does not say why: %s", answer.Body)
+		if resp.Code != http.StatusOK && !strings.Contains(resp.Body.String(), "low on memory") {
+			t.Errorf("the answer does not say why: %s", resp.Body)
 		}
 	}
 }

@@ -29,9 +29,9 @@ func makeQuota(t *testing.T, s *apitest.Server, q *corev1.ResourceQuota) {
 	}
 }
 
-// refusal repeats a dry run until the quota rejects it, and returns the error. The server reads quotas from a cache,
+// rejection repeats a dry run until the quota rejects it, and returns the error. The server reads quotas from a cache,
 // which lags behind a new quota and its status.
-func refusal(t *testing.T, create func(metav1.CreateOptions) error) error {
+func rejection(t *testing.T, create func(metav1.CreateOptions) error) error {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if err := create(metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}); err != nil && !strings.Contains(err.Error(), "status unknown") {
@@ -58,7 +58,7 @@ func TestQuotaRefusesExcess(t *testing.T) {
 			return err
 		}
 	}
-	err := refusal(t, create(simplePod("silent")))
+	err := rejection(t, create(simplePod("silent")))
 	if want := `pods "silent" is forbidden: failed quota: q: must specify requests.cpu for: c`; err.Error() != want {
 		t.Errorf("a pod that asks for nothing: %v, want %s", err, want)
 	}
@@ -76,7 +76,7 @@ func TestQuotaRefusesExcess(t *testing.T) {
 	}
 	deadline, ending := int64(5), asks("ends", "1m")
 	ending.Spec.ActiveDeadlineSeconds = &deadline
-	if err = refusal(t, create(ending)); !strings.Contains(err.Error(), "exceeded quota: short") {
+	if err = rejection(t, create(ending)); !strings.Contains(err.Error(), "exceeded quota: short") {
 		t.Errorf("a pod in the other quota's scope: %v", err)
 	}
 
@@ -105,7 +105,7 @@ func TestQuotaOfDevices(t *testing.T) {
 				Name: "r", Exactly: &resourceapi.ExactDeviceRequest{DeviceClassName: "gpu", Count: devices}}}}}}, o)
 		return err
 	}
-	_ = refusal(t, func(o metav1.CreateOptions) error { return create("large", 4, o) })
+	_ = rejection(t, func(o metav1.CreateOptions) error { return create("large", 4, o) })
 	if err := create("a", 2, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}

@@ -54,7 +54,7 @@ func ensureThrough[T runtime.Object](ctx context.Context, d storeClient, resourc
 	if err != nil {
 		return err
 	}
-	return untilAnswered(ctx, func() error {
+	return retryUntilResponse(ctx, func() error {
 		err := updateExisting(ctx, d, resource, via, m.GetNamespace(), m.GetName(), change)
 		if !apierrors.IsNotFound(err) {
 			return err
@@ -66,12 +66,12 @@ func ensureThrough[T runtime.Object](ctx context.Context, d storeClient, resourc
 	})
 }
 
-// answerInterval is the retry interval of untilAnswered.
-const answerInterval = 200 * time.Millisecond
+// retryInterval is the retry interval of retryUntilResponse.
+const retryInterval = 200 * time.Millisecond
 
-// untilAnswered retries f while it fails because etcd or a watch cache is too slow, as happens on a small, busy host
+// retryUntilResponse retries f while it fails because etcd or a watch cache is too slow, as happens on a small, busy host
 // during startup.
-func untilAnswered(ctx context.Context, f func() error) error {
+func retryUntilResponse(ctx context.Context, f func() error) error {
 	for {
 		err := f()
 		if err == nil || !isSlow(err) {
@@ -80,7 +80,7 @@ func untilAnswered(ctx context.Context, f func() error) error {
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(answerInterval):
+		case <-time.After(retryInterval):
 		}
 	}
 }

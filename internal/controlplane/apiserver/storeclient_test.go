@@ -11,21 +11,21 @@ import (
 
 func TestUntilAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		refused := errors.New("refused")
+		rejected := errors.New("refused")
 		for _, c := range []struct {
-			answers []error // the last one is the result
+			responses []error // the last one is the result
 		}{
 			{[]error{errors.New("etcdserver: request timed out"), fmt.Errorf("namespaces default: %w", apierrors.NewTooManyRequests("storage is (re)initializing", 1)), nil}},
-			{[]error{apierrors.NewTimeoutError("slow", 0), refused}},
-			{[]error{refused}},
+			{[]error{apierrors.NewTimeoutError("slow", 0), rejected}},
+			{[]error{rejected}},
 		} {
 			calls := 0
-			err := untilAnswered(t.Context(), func() error {
+			err := retryUntilResponse(t.Context(), func() error {
 				calls++
-				return c.answers[calls-1]
+				return c.responses[calls-1]
 			})
-			if want := c.answers[len(c.answers)-1]; err != want || calls != len(c.answers) {
-				t.Errorf("%v: ended with %v after %d calls", c.answers, err, calls)
+			if want := c.responses[len(c.responses)-1]; err != want || calls != len(c.responses) {
+				t.Errorf("%v: ended with %v after %d calls", c.responses, err, calls)
 			}
 		}
 	})

@@ -32,12 +32,12 @@ func (i *interrupted) Get(ctx context.Context, key string, opts ...clientv3.OpOp
 		}
 		return i.KV.Get(ctx, key, opts...)
 	}
-	answer, err := i.KV.Get(ctx, key, opts...)
+	resp, err := i.KV.Get(ctx, key, opts...)
 	i.once.Do(func() {
 		_, _ = i.Put(ctx, "other/program", "")
 		close(i.written)
 	})
-	return answer, err
+	return resp, err
 }
 
 // TestStartWhileNobodyWrites checks that the server becomes ready without writes to etcd. Without one, etcd sends no

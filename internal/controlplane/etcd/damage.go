@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// ErrDamaged says that the member can't start from the files in its directory.
-var ErrDamaged = errors.New("etcd's files are corrupt")
+// ErrCorrupt says that the member can't start from the files in its directory.
+var ErrCorrupt = errors.New("etcd's files are corrupt")
 
 func databaseFile(dir string) string { return filepath.Join(dir, "member", "snap", "db") }
 
@@ -25,19 +25,19 @@ func checkFiles(dir string) error {
 	}
 	for _, path := range logs {
 		if info, err := os.Stat(path); err == nil && info.Size() == 0 {
-			return fmt.Errorf("%w: %s is empty", ErrDamaged, path)
+			return fmt.Errorf("%w: %s is empty", ErrCorrupt, path)
 		}
 	}
 	db := databaseFile(dir)
 	need, err := databaseSize(db)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: %s is missing", ErrDamaged, db)
+		return fmt.Errorf("%w: %s is missing", ErrCorrupt, db)
 	}
 	if err != nil {
 		return err
 	}
 	if info, err := os.Stat(db); err != nil || info.Size() < need {
-		return fmt.Errorf("%w: %s is shorter than the %d bytes that it refers to", ErrDamaged, db, need)
+		return fmt.Errorf("%w: %s is shorter than the %d bytes that it refers to", ErrCorrupt, db, need)
 	}
 	return nil
 }
@@ -74,29 +74,29 @@ func databaseSize(path string) (int64, error) {
 		}
 	}
 	if size == 0 {
-		return 0, fmt.Errorf("%w: %s is not a database", ErrDamaged, path)
+		return 0, fmt.Errorf("%w: %s is not a database", ErrCorrupt, path)
 	}
 	return size, nil
 }
 
-// explainStart adds ErrDamaged to an error of a starting member, unless the operating system
+// explainStart adds ErrCorrupt to an error of a starting member, unless the operating system
 // returned it.
 func explainStart(dir string, err error) error {
 	if _, system := errors.AsType[syscall.Errno](err); system {
 		return err
 	}
-	return fmt.Errorf("%w: %s: %w", ErrDamaged, dir, err)
+	return fmt.Errorf("%w: %s: %w", ErrCorrupt, dir, err)
 }
 
-// recoverDamage turns a panic of the starting member into ErrDamaged. etcd panics when it
+// recoverCorruption turns a panic of the starting member into ErrCorrupt. etcd panics when it
 // finds content that it did not write, and a truncated file is a fault of mapped memory.
 // Call the function that it returns by defer.
-func recoverDamage(dir string, err *error) func() {
+func recoverCorruption(dir string, err *error) func() {
 	before := debug.SetPanicOnFault(true)
 	return func() {
 		debug.SetPanicOnFault(before)
 		if cause := recover(); cause != nil {
-			*err = fmt.Errorf("%w: %s: %v", ErrDamaged, dir, cause)
+			*err = fmt.Errorf("%w: %s: %v", ErrCorrupt, dir, cause)
 		}
 	}
 }

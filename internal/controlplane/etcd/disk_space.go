@@ -55,7 +55,7 @@ func (g *diskGuard) check() error {
 	if free >= minFree {
 		return nil
 	}
-	return &refusal{http.StatusInsufficientStorage, "InsufficientStorage",
+	return &rejection{http.StatusInsufficientStorage, "InsufficientStorage",
 		fmt.Sprintf("the disk of %s is full (%d MiB free, %d needed): nothing can be written until there is space again", g.dir, free>>20, minFree>>20)}
 }
 
@@ -83,17 +83,17 @@ func (g *diskGuard) reserve(now time.Time) {
 	}
 }
 
-// refusal is an API status, so that clients are told the reason.
-type refusal struct {
+// rejection is an API status, so that clients are told the reason.
+type rejection struct {
 	code    int32
 	reason  metav1.StatusReason
 	message string
 }
 
-func (e *refusal) Error() string { return e.message }
+func (e *rejection) Error() string { return e.message }
 
 // Status returns the response of the API server.
-func (e *refusal) Status() metav1.Status {
+func (e *rejection) Status() metav1.Status {
 	return metav1.Status{Status: metav1.StatusFailure, Code: e.code, Reason: e.reason, Message: e.message}
 }
 

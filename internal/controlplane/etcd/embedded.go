@@ -181,7 +181,7 @@ func startMember(c Config, log *zap.Logger) (server *etcdserver.EtcdServer, err 
 		return nil, err
 	}
 	useSpareSegment(c.Dir)
-	defer recoverDamage(c.Dir, &err)()
+	defer recoverCorruption(c.Dir, &err)()
 	configureLibrary()
 	urls, err := types.NewURLs([]string{memberURL})
 	if err != nil {

@@ -105,7 +105,7 @@ func writeSnapshot(t *testing.T, s *Store, path string) {
 
 // Each damaged file is an error that names it, and no crash.
 func TestDamagedFilesAreNamed(t *testing.T) {
-	for name, damage := range map[string]struct {
+	for name, corruption := range map[string]struct {
 		file string
 		do   func(path string) error
 	}{
@@ -129,7 +129,7 @@ func TestDamagedFilesAreNamed(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.Close()
-			if err := damage.do(filepath.Join(dir, "member", damage.file)); err != nil {
+			if err := corruption.do(filepath.Join(dir, "member", corruption.file)); err != nil {
 				t.Fatal(err)
 			}
 			s, err := Start(t.Context(), Config{Dir: dir, MustExist: true})
@@ -137,7 +137,7 @@ func TestDamagedFilesAreNamed(t *testing.T) {
 				s.Close()
 				t.Fatal("started")
 			}
-			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), dir) {
+			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), dir) {
 				t.Errorf("%v, want ErrDamaged and the folder", err)
 			}
 		})

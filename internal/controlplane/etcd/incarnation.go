@@ -44,7 +44,7 @@ func Incarnation(dir string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%w: %s: %w", ErrDamaged, path, err)
+		return 0, fmt.Errorf("%w: %s: %w", ErrCorrupt, path, err)
 	}
 	return n, nil
 }

@@ -34,7 +34,7 @@ func requireLeader(ctx context.Context, member leadership) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-timeout.C:
-		return &refusal{http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable,
+		return &rejection{http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable,
 			"this server cannot reach a quorum of the cluster's servers: it rejects writes until it can; the other servers may still be available"}
 	}
 }

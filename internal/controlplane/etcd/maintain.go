@@ -31,7 +31,7 @@ const (
 
 // errFull is the answer to writes while the state has reached its limit.
 func errFull(limit int64) error {
-	return &refusal{http.StatusInsufficientStorage, "InsufficientStorage",
+	return &rejection{http.StatusInsufficientStorage, "InsufficientStorage",
 		fmt.Sprintf("the cluster state has reached its quota of %d MiB: writes are rejected until objects are deleted, and for up to a minute afterwards", limit>>20)}
 }
 

@@ -17,7 +17,7 @@ func fill(t *testing.T, s *Store, key func(i int) string) {
 	value := strings.Repeat("x", 32<<10)
 	for i := range 1000 {
 		_, err := s.Client().Txn(t.Context()).Then(clientv3.OpPut(key(i), value)).Commit()
-		if _, full := errors.AsType[*refusal](err); full && strings.Contains(err.Error(), "quota of 16 MiB") {
+		if _, full := errors.AsType[*rejection](err); full && strings.Contains(err.Error(), "quota of 16 MiB") {
 			for len(s.fullMembers()) == 0 { // the alarm follows the first error
 				time.Sleep(time.Millisecond)
 			}

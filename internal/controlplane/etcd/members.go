@@ -53,13 +53,13 @@ func clusterVersion(ctx context.Context, transport http.RoundTripper, cluster st
 	if err != nil {
 		return false, err
 	}
-	answer, err := transport.RoundTrip(request)
+	resp, err := transport.RoundTrip(request)
 	if err != nil {
 		return false, err
 	}
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 	var versions version.Versions
-	if err := json.NewDecoder(answer.Body).Decode(&versions); err != nil {
+	if err := json.NewDecoder(resp.Body).Decode(&versions); err != nil {
 		return false, fmt.Errorf("version: %w", err)
 	}
 	return versions.Cluster != noVersion, nil

@@ -112,12 +112,12 @@ func TestOpenNamesTheBrokenFile(t *testing.T) {
 // New keys would lock everybody out who trusts the old ones.
 func TestAnExistingClusterGetsNoNewKeys(t *testing.T) {
 	for _, name := range []string{"ca.key", "ca.crt", "sa.key"} {
-		for what, damage := range map[string]func(string) error{"missing": os.Remove, "empty": func(path string) error { return os.Truncate(path, 0) }} {
+		for what, corruption := range map[string]func(string) error{"missing": os.Remove, "empty": func(path string) error { return os.Truncate(path, 0) }} {
 			dir := t.TempDir()
 			if _, err := Open(dir); err != nil {
 				t.Fatal(err)
 			}
-			if err := damage(filepath.Join(dir, name)); err != nil {
+			if err := corruption(filepath.Join(dir, name)); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := OpenExisting(dir); !errors.Is(err, ErrLost) || !strings.Contains(err.Error(), name) {

@@ -8,29 +8,29 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Refusal names a node that would not run a pod, with the reasons in the wording of the pod's events.
-type Refusal struct {
+// Rejection names a node that would not run a pod, with the reasons in the wording of the pod's events.
+type Rejection struct {
 	Node    string   `json:"node"`
 	Reasons []string `json:"reasons"`
 }
 
-// Refusals returns each node's reasons for rejecting the pod, sorted by node name, or nil if some node accepts it. The
+// Rejections returns each node's reasons for rejecting the pod, sorted by node name, or nil if some node accepts it. The
 // result is computed on Run's goroutine; Refusals returns nil if ctx is canceled first.
-func (s *Scheduler) Refusals(ctx context.Context, pod *v1.Pod) []Refusal {
-	answer := make(chan []Refusal, 1)
+func (s *Scheduler) Rejections(ctx context.Context, pod *v1.Pod) []Rejection {
+	resp := make(chan []Rejection, 1)
 	s.send(ctx, keyOf(pod), func() {
-		defer close(answer) // so that a panic does not leave the caller waiting
-		answer <- s.refusals(pod)
+		defer close(resp) // so that a panic does not leave the caller waiting
+		resp <- s.refusals(pod)
 	})
 	select {
-	case all := <-answer:
+	case all := <-resp:
 		return all
 	case <-ctx.Done():
 		return nil
 	}
 }
 
-func (s *Scheduler) refusals(pod *v1.Pod) []Refusal {
+func (s *Scheduler) refusals(pod *v1.Pod) []Rejection {
 	if _, placed := s.cluster.NodeOf(pod.UID); placed { // the pod would conflict with itself
 		return nil
 	}
@@ -45,14 +45,14 @@ func (s *Scheduler) refusals(pod *v1.Pod) []Refusal {
 	return fitErr.refusals()
 }
 
-func (e *FitError) refusals() []Refusal {
-	all := make([]Refusal, len(e.rejected.nodes))
+func (e *FitError) refusals() []Rejection {
+	all := make([]Rejection, len(e.rejected.nodes))
 	for i, n := range e.rejected.nodes {
 		all[i].Node = n.name
 		for _, reason := range n.reasons {
 			all[i].Reasons = append(all[i].Reasons, reason.Text)
 		}
 	}
-	slices.SortFunc(all, func(a, b Refusal) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(all, func(a, b Rejection) int { return strings.Compare(a.Node, b.Node) })
 	return all
 }

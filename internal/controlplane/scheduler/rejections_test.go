@@ -16,13 +16,13 @@ func answerTo(c *Cluster, pod *v1.Pod, budgets []*policyv1.PodDisruptionBudget) 
 		return name
 	}
 	found, nomination := fitErr.Preempt(budgets, 0)
-	answer := fmt.Sprint(fitErr.Error(), fitErr.FailedFilters(), fitErr.refusals(), nomination)
+	resp := fmt.Sprint(fitErr.Error(), fitErr.FailedFilters(), fitErr.refusals(), nomination)
 	if found != nil {
 		for _, victim := range found.Victims {
-			answer += " " + victim.Name
+			resp += " " + victim.Name
 		}
 	}
-	return answer
+	return resp
 }
 
 // After any changes, a result from the cached rejections equals that of a full search.

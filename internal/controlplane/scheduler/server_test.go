@@ -158,11 +158,11 @@ func TestPendingPodsAreExplainedAndRetried(t *testing.T) {
 	})
 	c.addNode("tainted", "4", func(n *v1.Node) { n.Spec.Taints = []v1.Taint{{Key: "own", Effect: v1.TaintEffectNoSchedule}} })
 	c.eventually("every node says why", func() bool {
-		return fmt.Sprint(c.scheduler.Refusals(t.Context(), c.pod("p"))) == "[{small [Insufficient cpu]} {tainted [node(s) had untolerated taint(s)]}]"
+		return fmt.Sprint(c.scheduler.Rejections(t.Context(), c.pod("p"))) == "[{small [Insufficient cpu]} {tainted [node(s) had untolerated taint(s)]}]"
 	})
 	c.addNode("large", "4")
 	c.eventuallyOn("p", "large")
-	if got := c.scheduler.Refusals(t.Context(), c.pod("p")); len(got) != 0 {
+	if got := c.scheduler.Rejections(t.Context(), c.pod("p")); len(got) != 0 {
 		t.Errorf("it has a node, and %v", got)
 	}
 

@@ -75,11 +75,11 @@ func TestAssumedPodsHoldTheirVolumes(t *testing.T) {
 				c.addPod(fmt.Sprint("p", i), "1m", mounting(claim))
 			}
 			c.eventually("one pod is refused", func() bool {
-				refused := 0
+				rejected := 0
 				for i := range conflict.claims {
-					refused += strings.Count(c.condition(fmt.Sprint("p", i)).Message, reason)
+					rejected += strings.Count(c.condition(fmt.Sprint("p", i)).Message, reason)
 				}
-				return refused == 1
+				return rejected == 1
 			})
 		})
 	}
@@ -118,7 +118,7 @@ func TestAPodDoesNotConflictWithItself(t *testing.T) {
 		claim, err := c.Client.CoreV1().PersistentVolumeClaims(ns).Get(t.Context(), "a", metav1.GetOptions{})
 		return err == nil && claim.Annotations[storagehelpers.AnnSelectedNode] == "n"
 	})
-	if got := c.scheduler.Refusals(t.Context(), c.pod("p")); len(got) > 0 {
+	if got := c.scheduler.Rejections(t.Context(), c.pod("p")); len(got) > 0 {
 		t.Errorf("a node has taken it, and %v", got)
 	}
 }

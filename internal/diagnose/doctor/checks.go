@@ -91,7 +91,7 @@ func namespaces() error {
 // overlay test-mounts overlayfs in the data directory, or its nearest existing parent, because support depends on the
 // underlying file system.
 func overlay(dataDir string) (err error) {
-	dir, err := os.MkdirTemp(nearestFolder(dataDir), ".proa-doctor-")
+	dir, err := os.MkdirTemp(nearestDir(dataDir), ".proa-doctor-")
 	defer func() {
 		if errors.Is(err, syscall.ENOSPC) {
 			err = nil // reported by the disk space check
@@ -217,7 +217,7 @@ func diskSpace(c Config) Check {
 
 func space(dataDir string, minFree uint64) error {
 	var fs unix.Statfs_t
-	dir := nearestFolder(dataDir)
+	dir := nearestDir(dataDir)
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
@@ -244,8 +244,8 @@ func portFree(port int) error {
 	}
 }
 
-// nearestFolder returns path or its nearest existing parent.
-func nearestFolder(path string) string {
+// nearestDir returns path or its nearest existing parent.
+func nearestDir(path string) string {
 	for path != "/" {
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			return path

@@ -12,7 +12,7 @@ import (
 // RootlessChecks returns the host checks for a rootless cluster. An apiPort of 0 skips the port check.
 func RootlessChecks(apiPort int) []Check {
 	checks := []Check{
-		{Name: "tools for rootless mode", Remedy: "Install the packages uidmap and passt, or run proa with sudo", Try: rootless.CheckPrograms},
+		{Name: "tools for rootless mode", Remedy: "Install the packages uidmap and passt, or run proa with sudo", Try: rootless.CheckBinaries},
 		{Name: "subordinate IDs", Remedy: "As root, assign the user a range that no other user has: `usermod --add-subuids 100000-165535 --add-subgids 100000-165535 USER`", Try: rootless.CheckIDs},
 		{Name: "user namespaces", Remedy: namespacesRemedy(), Try: rootless.CheckNamespaces},
 		{Name: "tun device", Remedy: "Load it with `modprobe tun`, and let all users open it: `chmod 666 /dev/net/tun`", Try: rootless.CheckTunDevice},

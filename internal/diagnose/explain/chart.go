@@ -56,7 +56,7 @@ var (
 const SpansShown = 24
 
 // Timeline writes the pod's history as a chart and a list of at most limit spans.
-func (a *Answer) Timeline(w io.Writer, s Style, now time.Time, limit int) {
+func (a *Report) Timeline(w io.Writer, s Style, now time.Time, limit int) {
 	head := printable.Line(a.headline(now))
 	fmt.Fprintln(w, s.paint(bold, head))
 	spans := sorted(a.Explanation.Spans)

@@ -12,7 +12,7 @@ import (
 
 func TestNoTextOfAPodControlsTheTerminal(t *testing.T) {
 	const text = "\x1b[2J\r\nforged\u009b"
-	a := Answer{
+	a := Report{
 		Pod:      &v1.Pod{Status: v1.PodStatus{Phase: text}},
 		Findings: []Finding{{Subject: text, What: text, Because: text, Remedy: text}},
 		Explanation: &control.Explanation{

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-// Answer holds everything that is known about one pod.
-type Answer struct {
+// Report holds everything that is known about one pod.
+type Report struct {
 	Pod         *v1.Pod              `json:"pod,omitempty"`         // nil if the pod was deleted
 	Explanation *control.Explanation `json:"explanation,omitempty"` // from the node agent; nil if there is none
 	Nodes       []Node               `json:"nodes,omitempty"`       // nodes on which an unscheduled pod does not fit
@@ -35,7 +35,7 @@ type Finding struct {
 }
 
 // Find sets Findings, the most important first.
-func (a *Answer) Find() {
+func (a *Report) Find() {
 	a.Findings = []Finding{}
 	if a.Pod != nil {
 		a.add(unscheduled(a.Pod, a.Nodes)...)
@@ -54,7 +54,7 @@ func (a *Answer) Find() {
 	}
 }
 
-func (a *Answer) add(list ...Finding) {
+func (a *Report) add(list ...Finding) {
 	for _, f := range list {
 		if f.Remedy == "" {
 			f.Remedy = advice(a.Pod, f)
@@ -65,7 +65,7 @@ func (a *Answer) add(list ...Finding) {
 	}
 }
 
-func (a *Answer) has(f Finding) bool {
+func (a *Report) has(f Finding) bool {
 	for _, old := range a.Findings {
 		if old.Subject == f.Subject && old.What == f.What {
 			return true

@@ -14,7 +14,7 @@ import (
 )
 
 // Why writes the answer as text, including at most the last limit decisions.
-func (a *Answer) Why(w io.Writer, s Style, now time.Time, limit int) {
+func (a *Report) Why(w io.Writer, s Style, now time.Time, limit int) {
 	fmt.Fprintln(w, s.paint(bold, printable.Line(a.headline(now))))
 	for _, f := range a.Findings {
 		f.write(w, s, now)
@@ -30,7 +30,7 @@ func (a *Answer) Why(w io.Writer, s Style, now time.Time, limit int) {
 	writeLog(w, s, e.Log, limit)
 }
 
-func (a *Answer) headline(now time.Time) string {
+func (a *Report) headline(now time.Time) string {
 	e := a.Explanation
 	if a.Pod == nil {
 		head := fmt.Sprintf("%s/%s is gone", e.Namespace, e.Name)
@@ -111,7 +111,7 @@ func indented(message string) string {
 	return strings.ReplaceAll(printable.Block(strings.TrimRight(message, "\r\n")), "\n", "\n    ")
 }
 
-func (a *Answer) writeDoing(w io.Writer, s Style, now time.Time) {
+func (a *Report) writeDoing(w io.Writer, s Style, now time.Time) {
 	for _, i := range a.Explanation.InFlight {
 		action := printable.Line(strings.TrimSpace(i.Kind + " " + i.Container))
 		fmt.Fprintf(w, "  %s %s: %s\n", s.paint(blue, "now"), action+s.paint(dim, " (for "+Duration(now.Sub(i.Since))+")"), printable.Line(i.Why))

@@ -42,18 +42,18 @@ func (g *guard) admit(w http.ResponseWriter, r *http.Request) bool {
 	switch {
 	case !loopbackHost(r.Host):
 		// Rejecting other host names prevents DNS rebinding.
-		refuse(w, "This page is served at 127.0.0.1 and localhost only.")
+		reject(w, "This page is served at 127.0.0.1 and localhost only.")
 	case !g.sameOrigin(r):
-		refuse(w, "Cross-origin requests are not allowed.")
+		reject(w, "Cross-origin requests are not allowed.")
 	case g.knows(r):
 		if !r.URL.Query().Has("token") {
 			return true
 		}
 		g.enter(w)
 	case !r.URL.Query().Has("token"):
-		refuse(w, "Open the URL that `proa ui` printed.")
+		reject(w, "Open the URL that `proa ui` printed.")
 	case !g.redeem(r.URL.Query().Get("token")):
-		refuse(w, "This URL works only once, and has been used or is from an earlier run. Run `proa ui` again for a new one.")
+		reject(w, "This URL works only once, and has been used or is from an earlier run. Run `proa ui` again for a new one.")
 	default:
 		http.SetCookie(w, &http.Cookie{Name: cookieName, Value: g.cookie, Path: g.path, HttpOnly: true, SameSite: http.SameSiteStrictMode})
 		g.enter(w)
@@ -115,7 +115,7 @@ func (g *guard) enter(w http.ResponseWriter) {
 	fmt.Fprintf(w, "<!doctype html><link rel=icon href=icon.svg><meta http-equiv=refresh content=\"0;url=%s\"><title>proa</title>", g.path)
 }
 
-func refuse(w http.ResponseWriter, why string) {
+func reject(w http.ResponseWriter, why string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(http.StatusForbidden)
 	fmt.Fprintln(w, why)

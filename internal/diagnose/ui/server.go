@@ -99,13 +99,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func explainer(explain func(ctx context.Context, namespace, name string) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		answer, err := explain(r.Context(), q.Get("namespace"), q.Get("name"))
+		report, err := explain(r.Context(), q.Get("namespace"), q.Get("name"))
 		if err != nil {
 			writeError(w, err)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(answer)
+		_ = json.NewEncoder(w).Encode(report)
 	})
 }
 

@@ -187,8 +187,8 @@ func TestWhatIsForwarded(t *testing.T) {
 func TestErrorsAreMessages(t *testing.T) {
 	s, page, _ := start(t)
 	code, headers, text := ask(t, "GET", page.URL+s.guard.path+"why?namespace=a&name=b", withCookie(s))
-	var answer struct{ Message string }
-	if err := json.Unmarshal([]byte(text), &answer); err != nil || code != http.StatusBadGateway || answer.Message != "a/b: <b>unknown</b>" || headers.Get("Content-Type") != "application/json" {
+	var report struct{ Message string }
+	if err := json.Unmarshal([]byte(text), &report); err != nil || code != http.StatusBadGateway || report.Message != "a/b: <b>unknown</b>" || headers.Get("Content-Type") != "application/json" {
 		t.Errorf("%d %s", code, text)
 	}
 }

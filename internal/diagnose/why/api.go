@@ -15,20 +15,20 @@ import (
 
 // PodFromAPI is like Pod, for a user who may lack permission to query the nodes.
 func PodFromAPI(ctx context.Context, cluster *connect.Cluster, namespace, name string) (any, error) {
-	answers, err := collect(ctx, cluster, namespace, name)
+	reports, err := collect(ctx, cluster, namespace, name)
 	if err != nil {
 		return nil, err
 	}
-	if len(answers) == 0 {
+	if len(reports) == 0 {
 		return nil, apierrors.NewNotFound(schema.GroupResource{Resource: "pods"}, name)
 	}
-	if a := answers[0]; a.Explanation == nil && a.Pod.Status.StartTime != nil {
+	if a := reports[0]; a.Explanation == nil && a.Pod.Status.StartTime != nil {
 		a.Explanation = fromStatus(a.Pod)
 	}
-	for _, a := range answers {
+	for _, a := range reports {
 		a.Find()
 	}
-	return answers, nil
+	return reports, nil
 }
 
 // fromStatus derives an explanation from a pod's container statuses. It is the fallback for users who may not query the

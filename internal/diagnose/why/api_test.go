@@ -16,7 +16,7 @@ func TestWhyWithoutTheNode(t *testing.T) {
 		Phase: v1.PodPending, StartTime: &metav1.Time{Time: time.Now()},
 		ContainerStatuses: []v1.ContainerStatus{{Name: "app", State: v1.ContainerState{Waiting: &v1.ContainerStateWaiting{Reason: "ErrImagePull", Message: "no such tag"}}}},
 	}}
-	a := explain.Answer{Pod: pod, Explanation: fromStatus(pod)}
+	a := explain.Report{Pod: pod, Explanation: fromStatus(pod)}
 	a.Find()
 	if len(a.Findings) != 1 || a.Findings[0].Subject != "app" || a.Findings[0].Because != "ErrImagePull: no such tag" {
 		t.Errorf("findings: %+v", a.Findings)

@@ -18,27 +18,27 @@ import (
 const schedulerLease = "kube-scheduler"
 
 // Pod returns the findings for the pods that a command's argument names, or an error if there are none.
-func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*explain.Answer, error) {
+func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*explain.Report, error) {
 	namespace, name := ParsePodName(namespace, arg)
-	answers, err := collect(ctx, a, namespace, name)
+	reports, err := collect(ctx, a, namespace, name)
 	if err != nil {
 		return nil, err
 	}
-	if len(answers) == 0 {
+	if len(reports) == 0 {
 		if err := a.RequireAPI(); err != nil {
 			return nil, fmt.Errorf("pod %s/%s is not on this node; %w", namespace, name, err)
 		}
 		return nil, fmt.Errorf("pod %s/%s not found; the history of a deleted pod is kept for an hour", namespace, name)
 	}
-	for _, answer := range answers {
-		answer.Find()
+	for _, report := range reports {
+		report.Find()
 	}
-	return answers, nil
+	return reports, nil
 }
 
 // collect gathers what the API, the scheduler and the nodes know about the pods with a name: the existing one, and
 // deleted ones of the last hour. Other nodes that don't respond, or that the user may not query, are skipped.
-func collect(ctx context.Context, a *connect.Cluster, namespace, name string) ([]*explain.Answer, error) {
+func collect(ctx context.Context, a *connect.Cluster, namespace, name string) ([]*explain.Report, error) {
 	pod, err := getPod(ctx, a, namespace, name)
 	if err != nil {
 		return nil, err
@@ -52,11 +52,11 @@ func collect(ctx context.Context, a *connect.Cluster, namespace, name string) ([
 	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
 	defer cancel()
 	others, _ := connect.OnNodes(otherNodes(ctx, a, pod), func(node string) ([]control.Explanation, error) { return a.Node(node).Why(ctx, namespace, name) })
-	answers := matchObject(pod, append(found, slices.Concat(others...)...))
+	reports := matchObject(pod, append(found, slices.Concat(others...)...))
 	if pod != nil && pod.Spec.NodeName == "" {
-		answers[0].Nodes = rejectingNodes(ctx, a, namespace, name)
+		reports[0].Nodes = rejectingNodes(ctx, a, namespace, name)
 	}
-	return answers, nil
+	return reports, nil
 }
 
 // getPod returns the pod from the API server or, if that is unavailable, from the local node. It returns nil if the pod
@@ -98,8 +98,8 @@ func rejectingNodes(ctx context.Context, a *connect.Cluster, namespace, name str
 	if err != nil || lease.Spec.HolderIdentity == nil || *lease.Spec.HolderIdentity == "" {
 		return nil
 	}
-	refusals, _ := a.Node(*lease.Spec.HolderIdentity).Refusals(ctx, namespace, name)
-	for _, r := range refusals {
+	rejections, _ := a.Node(*lease.Spec.HolderIdentity).Rejections(ctx, namespace, name)
+	for _, r := range rejections {
 		nodes = append(nodes, explain.Node{Name: r.Node, Reasons: r.Reasons})
 	}
 	return nodes
@@ -107,19 +107,19 @@ func rejectingNodes(ctx context.Context, a *connect.Cluster, namespace, name str
 
 // matchObject joins the pod's API object with the nodes' explanations, by UID. A mirror pod is matched by the static
 // pod's UID in its annotation.
-func matchObject(pod *v1.Pod, found []control.Explanation) []*explain.Answer {
-	var answers []*explain.Answer
+func matchObject(pod *v1.Pod, found []control.Explanation) []*explain.Report {
+	var reports []*explain.Report
 	if pod != nil {
 		pod.ManagedFields = nil
-		answers = append(answers, &explain.Answer{Pod: pod})
+		reports = append(reports, &explain.Report{Pod: pod})
 	}
 	for i := range found {
 		e := &found[i]
 		if pod != nil && e.GoneAt.IsZero() && (e.UID == string(pod.UID) || e.UID == pod.Annotations[v1.MirrorPodAnnotationKey]) {
-			answers[0].Explanation = e
+			reports[0].Explanation = e
 			continue
 		}
-		answers = append(answers, &explain.Answer{Explanation: e})
+		reports = append(reports, &explain.Report{Explanation: e})
 	}
-	return answers
+	return reports
 }

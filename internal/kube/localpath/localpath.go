@@ -32,10 +32,10 @@ func StorageClass() *storagev1.StorageClass {
 	}
 }
 
-// Folder returns the directory under root of a volume that this class provisioned, or "" for any other volume. The path
+// Directory returns the directory under root of a volume that this class provisioned, or "" for any other volume. The path
 // in the volume's spec is used only to recognize the volume: it is immutable, so it is stale once the data directory
 // has been moved.
-func Folder(volume *v1.PersistentVolume, root string) string {
+func Directory(volume *v1.PersistentVolume, root string) string {
 	local := volume.Spec.Local
 	if local == nil || volume.Annotations[storagehelpers.AnnDynamicallyProvisioned] != Provisioner ||
 		filepath.Base(local.Path) != volume.Name || filepath.Base(filepath.Dir(local.Path)) != filepath.Base(root) {

@@ -49,7 +49,7 @@ func MissingFromPod(p *v1.Pod, limited []v1.ResourceName) map[v1.ResourceName][]
 		}
 		for _, containers := range [][]v1.Container{p.Spec.Containers, p.Spec.InitContainers} {
 			for i := range containers {
-				if _, tells := list(&containers[i])[key]; !tells {
+				if _, specified := list(&containers[i])[key]; !specified {
 					missing[name] = append(missing[name], containers[i].Name)
 				}
 			}

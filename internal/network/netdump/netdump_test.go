@@ -10,9 +10,9 @@ import (
 func TestConsistent(t *testing.T) {
 	other := errors.New("other")
 	for _, c := range []struct {
-		answers []error // the last one repeats
-		want    error
-		reads   int
+		responses []error // the last one repeats
+		want      error
+		reads     int
 	}{
 		{[]error{nil}, nil, 1},
 		{[]error{netlink.ErrDumpInterrupted, netlink.ErrDumpInterrupted, nil}, nil, 3},
@@ -22,10 +22,10 @@ func TestConsistent(t *testing.T) {
 		reads := 0
 		list, err := Consistent(func() ([]int, error) {
 			reads++
-			return []int{reads}, c.answers[min(reads, len(c.answers))-1]
+			return []int{reads}, c.responses[min(reads, len(c.responses))-1]
 		})
 		if !errors.Is(err, c.want) || reads != c.reads || list[0] != reads {
-			t.Errorf("%v: %v, %v after %d reads", c.answers, list, err, reads)
+			t.Errorf("%v: %v, %v after %d reads", c.responses, list, err, reads)
 		}
 	}
 }

@@ -174,7 +174,7 @@ func (n *Node) Within(path string, do func() error) {
 // client's address.
 func (n *Node) Serve(path, name, addr string) {
 	n.Helper()
-	answer := func(from net.Addr) string {
+	resp := func(from net.Addr) string {
 		host, _, _ := net.SplitHostPort(from.String())
 		return name + " " + host
 	}
@@ -190,7 +190,7 @@ func (n *Node) Serve(path, name, addr string) {
 				if err != nil {
 					return
 				}
-				_, _ = io.WriteString(c, answer(c.RemoteAddr()))
+				_, _ = io.WriteString(c, resp(c.RemoteAddr()))
 				c.Close()
 			}
 		}()
@@ -206,7 +206,7 @@ func (n *Node) Serve(path, name, addr string) {
 				if err != nil {
 					return
 				}
-				_, _ = u.WriteTo([]byte(answer(from)), from)
+				_, _ = u.WriteTo([]byte(resp(from)), from)
 			}
 		}()
 		return nil

@@ -14,8 +14,8 @@ import (
 // legacyFilter is the legacy ip_tables packet filter for one IP family, which is invisible to nftables. Older firewalls
 // manage it with the binary named by program.
 type legacyFilter struct {
-	program string
-	tables  string // the file that lists the tables in use
+	executable string
+	tables     string // the file that lists the tables in use
 }
 
 var legacyFilters = []legacyFilter{
@@ -23,8 +23,8 @@ var legacyFilters = []legacyFilter{
 	{"ip6tables-legacy", "/proc/thread-self/net/ip6_tables_names"},
 }
 
-// errNoLegacyProgram means that the machine has no program that can change the rules of ip_tables.
-var errNoLegacyProgram = errors.New("the kernel also filters packets with ip_tables, and iptables-legacy, which is needed to accept pod traffic there, is not installed: install the iptables package")
+// errNoLegacyBinary means that the machine has no program that can change the rules of ip_tables.
+var errNoLegacyBinary = errors.New("the kernel also filters packets with ip_tables, and iptables-legacy, which is needed to accept pod traffic there, is not installed: install the iptables package")
 
 // inUse reports whether anybody has made it filter packets.
 func (l legacyFilter) inUse() (bool, error) {
@@ -36,10 +36,10 @@ func (l legacyFilter) inUse() (bool, error) {
 }
 
 func (l legacyFilter) run(args ...string) (string, error) {
-	cmd := exec.Command(l.program, append([]string{"--wait", "5"}, args...)...)
+	cmd := exec.Command(l.executable, append([]string{"--wait", "5"}, args...)...)
 	out, err := cmd.CombinedOutput()
 	if errors.Is(err, exec.ErrNotFound) {
-		return "", errNoLegacyProgram
+		return "", errNoLegacyBinary
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %s", cmd, err, strings.TrimSpace(string(out)))
@@ -100,7 +100,7 @@ func (l legacyFilter) close(mark string) error {
 		return err
 	}
 	rules, err := l.run("-S")
-	if errors.Is(err, errNoLegacyProgram) {
+	if errors.Is(err, errNoLegacyBinary) {
 		return nil // so none of our rules are installed
 	}
 	for _, chain := range legacyChains {
@@ -128,8 +128,8 @@ func LegacyProblem() error {
 		if err != nil {
 			return err
 		}
-		if _, err := exec.LookPath(l.program); inUse && err != nil {
-			return errNoLegacyProgram
+		if _, err := exec.LookPath(l.executable); inUse && err != nil {
+			return errNoLegacyBinary
 		}
 	}
 	return nil

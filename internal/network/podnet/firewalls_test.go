@@ -65,9 +65,9 @@ func TestPodsBesideOtherFirewalls(t *testing.T) {
 					sync()
 				}
 				for _, addr := range []string{podB[0].String() + ":80", "192.0.2.2:80", node + ":6443"} {
-					answers(t, nsA, addr)
+					responses(t, nsA, addr)
 				}
-				answers(t, a.path, podB[0].String()+":80")
+				responses(t, a.path, podB[0].String()+":80")
 				if err := netnstest.Inside(nsB, func() error { _, err := greetWithin(node+":23", 300*time.Millisecond); return err }); (err != nil) != f.input {
 					t.Errorf("a port of the node that the firewall protects: %v", err)
 				}
@@ -116,7 +116,7 @@ func greetWithin(addr string, timeout time.Duration) (string, error) {
 	return string(data), err
 }
 
-func answers(t *testing.T, from, addr string) {
+func responses(t *testing.T, from, addr string) {
 	t.Helper()
 	if err := netnstest.Inside(from, func() error { _, err := greetWithin(addr, 5*time.Second); return err }); err != nil {
 		t.Errorf("%s: %v", addr, err)

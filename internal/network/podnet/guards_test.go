@@ -147,7 +147,7 @@ func exchangeKeys(t *testing.T, a, b *machine) {
 		a.sync(t, b.peer)
 		b.sync(t, a.peer)
 		a.peer.Key, b.peer.Key = a.tunnel.Encryption().Key, b.tunnel.Encryption().Key
-		if len(a.tunnel.wireguard.answering) > 0 && len(b.tunnel.wireguard.answering) > 0 {
+		if len(a.tunnel.wireguard.responsive) > 0 && len(b.tunnel.wireguard.responsive) > 0 {
 			return
 		}
 		if time.Now().After(deadline) {

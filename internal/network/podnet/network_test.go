@@ -217,18 +217,18 @@ func TestUDPHostPortFollowsItsPod(t *testing.T) {
 	defer client.Close()
 	asked := 0
 	ask := func() string {
-		answer := make([]byte, 16)
+		resp := make([]byte, 16)
 		for range 5 { // "connection refused" is the response to an earlier request
 			asked++
 			question := strconv.Itoa(asked)
 			_, _ = client.Write([]byte(question))
 			_ = client.SetReadDeadline(time.Now().Add(time.Second))
 			for {
-				n, err := client.Read(answer)
+				n, err := client.Read(resp)
 				if err != nil {
 					break
 				}
-				if name, ok := strings.CutSuffix(string(answer[:n]), " "+question); ok { // otherwise it is a late response
+				if name, ok := strings.CutSuffix(string(resp[:n]), " "+question); ok { // otherwise it is a late response
 					return name
 				}
 			}

@@ -25,11 +25,11 @@ const MachineAnnotation = "proa.dev/machine-address"
 // KeyAnnotation of a Node is the public key by which other nodes encrypt packets to its pods.
 const KeyAnnotation = nodemeta.WireGuardKey
 
-// answerPeriod is how soon it is seen that a peer answers by the encrypted link. After answerChecks it
+// responsePeriod is how soon it is seen that a peer answers by the encrypted link. After responseChecks it
 // is looked at every addressPeriod.
 const (
-	answerPeriod = 500 * time.Millisecond
-	answerChecks = 40
+	responsePeriod = 500 * time.Millisecond
+	responseChecks = 40
 )
 
 // addressPeriod is how soon a machine notices that its address, or the server's, has
@@ -133,14 +133,14 @@ func (p *Peers) Run(ctx context.Context) error {
 			return nil
 		case <-time.After(time.Duration(len(nodes)) * restForEach):
 		}
-		var answer <-chan time.Time
-		if p.announceKey() && checks < answerChecks {
-			answer = time.After(answerPeriod)
+		var resp <-chan time.Time
+		if p.announceKey() && checks < responseChecks {
+			resp = time.After(responsePeriod)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-answer:
+		case <-resp:
 		case <-p.changed:
 			checks = 0
 		case links, ok := <-removals:

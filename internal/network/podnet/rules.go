@@ -45,7 +45,7 @@ func compileTable(c Config, s Subnet, pods map[string]attachment) (*nft.Table, e
 	change.PutSet(nft.Set{Name: hostPorts, Key: []nftables.SetDatatype{protocol, port}, Value: target})
 	change.PutSet(nft.Set{Name: hostPortsByIP, Key: []nftables.SetDatatype{address, protocol, port}, Value: target})
 	change.PutSet(nft.Set{Name: hairpin, Key: []nftables.SetDatatype{address, address}})
-	for _, chain := range slices.Concat(guardChains(c, s), natChains(c, s), clampChains(s), acceptChains(c, s), refuseChains(c, s)) {
+	for _, chain := range slices.Concat(guardChains(c, s), natChains(c, s), clampChains(s), acceptChains(c, s), rejectChains(c, s)) {
 		change.PutChain(chain)
 	}
 	for _, a := range pods {
@@ -115,8 +115,8 @@ func acceptChains(c Config, s Subnet) []nft.Chain {
 	}
 }
 
-// refuseChains reject packets to unassigned cluster addresses, which are routed to the node link.
-func refuseChains(c Config, s Subnet) (chains []nft.Chain) {
+// rejectChains reject packets to unassigned cluster addresses, which are routed to the node link.
+func rejectChains(c Config, s Subnet) (chains []nft.Chain) {
 	f, unused := s.family(), nft.ToLink(nodeLinkName(c.ClusterID))
 	// In the output hook, a local packet that was DNATed to a pod still shows its original output link.
 	rules := []nft.Rule{{nft.DestinationTranslated(), nft.Accept.Do()}}

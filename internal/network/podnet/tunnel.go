@@ -177,7 +177,7 @@ func (t *Tunnel) Encryption() Encryption {
 func (t *Tunnel) Problem() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch silent := len(t.peers) - len(t.wireguard.answering); {
+	switch silent := len(t.peers) - len(t.wireguard.responsive); {
 	case !t.RequireEncryption || silent == 0:
 		return nil
 	case t.wireguard.missing != nil:

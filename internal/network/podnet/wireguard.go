@@ -44,7 +44,7 @@ type wireguardLink struct {
 	key        wgtypes.Key        // public
 	missing    error              // why WireGuard is unavailable; never retried
 	configured []Peer             // as of the last sync
-	answering  []Peer             // those with routes over this link
+	responsive []Peer             // those with routes over this link
 	since      map[Peer]time.Time // when each of them got its routes
 	now        func() time.Time
 }
@@ -83,41 +83,41 @@ func (l *wireguardLink) sync(peers []Peer) error {
 			return fmt.Errorf("configure %s: %w", l.name, err)
 		}
 	}
-	answering := answeringOf(peers, device.Peers, l.now())
-	if !changed && slices.Equal(answering, l.answering) {
+	responsive := responsivePeers(peers, device.Peers, l.now())
+	if !changed && slices.Equal(responsive, l.responsive) {
 		return nil
 	}
-	if err := l.setRoutes(answering); err != nil {
+	if err := l.setRoutes(responsive); err != nil {
 		return err
 	}
-	since := make(map[Peer]time.Time, len(answering))
-	for _, p := range answering {
+	since := make(map[Peer]time.Time, len(responsive))
+	for _, p := range responsive {
 		since[p] = cmp.Or(l.since[p], l.now())
 	}
-	l.configured, l.answering, l.since = peers, answering, since
+	l.configured, l.responsive, l.since = peers, responsive, since
 	return nil
 }
 
-// answeringOf returns the peers with a session. Keepalives renew it every two minutes.
-func answeringOf(peers []Peer, sessions []wgtypes.Peer, now time.Time) (answering []Peer) {
+// responsivePeers returns the peers with a session. Keepalives renew it every two minutes.
+func responsivePeers(peers []Peer, sessions []wgtypes.Peer, now time.Time) (responsive []Peer) {
 	for _, p := range peers {
 		if slices.ContainsFunc(sessions, func(s wgtypes.Peer) bool {
 			return s.PublicKey == p.Key && now.Sub(s.LastHandshakeTime) < sessionTimeout
 		}) {
-			answering = append(answering, p)
+			responsive = append(responsive, p)
 		}
 	}
-	return answering
+	return responsive
 }
 
 // waiting reports whether any peer with a key has no session yet.
 func (l *wireguardLink) waiting(peers []Peer) bool {
-	return l.missing == nil && slices.ContainsFunc(peers, func(p Peer) bool { return p.Key != wgtypes.Key{} && !slices.Contains(l.answering, p) })
+	return l.missing == nil && slices.ContainsFunc(peers, func(p Peer) bool { return p.Key != wgtypes.Key{} && !slices.Contains(l.responsive, p) })
 }
 
 // remove deletes the link with its private key.
 func (l *wireguardLink) remove() error {
-	l.key, l.configured, l.answering, l.since = wgtypes.Key{}, nil, nil, nil
+	l.key, l.configured, l.responsive, l.since = wgtypes.Key{}, nil, nil, nil
 	return removeLink(l.name)
 }
 
@@ -208,14 +208,14 @@ func halves(p netip.Prefix) []netip.Prefix {
 }
 
 // setRoutes replaces the routes over this link by those to these peers.
-func (l *wireguardLink) setRoutes(answering []Peer) error {
+func (l *wireguardLink) setRoutes(responsive []Peer) error {
 	link, err := netlink.LinkByName(l.name)
 	if err != nil {
 		return err
 	}
 	var failed []error
 	wanted := map[string]bool{}
-	for _, p := range answering {
+	for _, p := range responsive {
 		for _, r := range l.routes(link, p) {
 			wanted[r.Dst.String()] = true
 			failed = append(failed, netlink.RouteReplace(r))

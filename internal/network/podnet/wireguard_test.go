@@ -22,11 +22,11 @@ func (m *machine) giveWireGuard(t *testing.T) {
 	if kernel {
 		return
 	}
-	program, err := exec.LookPath("wireguard-go")
+	executable, err := exec.LookPath("wireguard-go")
 	if err != nil {
 		t.Fatal("the kernel has no WireGuard and wireguard-go is missing; hack/setup.sh test installs it")
 	}
-	cmd := exec.Command("nsenter", "--net="+m.path, program, "-f", name)
+	cmd := exec.Command("nsenter", "--net="+m.path, executable, "-f", name)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

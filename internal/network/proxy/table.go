@@ -18,7 +18,7 @@ func tableID(f *nft.Family, clusterID string) nft.TableID {
 const (
 	clusterIPs    = "cluster_ips"
 	hairpin       = "hairpin" // local endpoints: one may reach itself by its service
-	refuseChain   = "refuse"  // rejects connections to services without endpoints
+	rejectChain   = "refuse"  // rejects connections to services without endpoints
 	affinityLimit = 65535     // clients that are remembered for one endpoint
 )
 
@@ -46,7 +46,7 @@ func (a Action) traffic() nft.VerdictTarget {
 func (a Action) fallback() nft.VerdictTarget {
 	switch a.Fallback {
 	case Refuse:
-		return nft.Goto(refuseChain)
+		return nft.Goto(rejectChain)
 	case Drop:
 		return nft.Drop
 	}
@@ -91,7 +91,7 @@ func (m *model) addBase() {
 			m.change.PutSet(nft.Set{Name: l.name + suffix, Key: key, Verdicts: true})
 		}
 	}
-	m.change.PutChain(nft.Chain{Name: refuseChain, Rules: []nft.Rule{
+	m.change.PutChain(nft.Chain{Name: rejectChain, Rules: []nft.Rule{
 		{nft.Protocol.Is(unix.IPPROTO_TCP), nft.ResetTCP()},
 		{f.Reject(nft.PortUnreachable)},
 	}})

@@ -106,15 +106,15 @@ func sticky(s *v1.Service)    { s.Spec.SessionAffinity = v1.ServiceAffinityClien
 // seen counts which servers answer a client that asks n times.
 func (t *tables) seen(n int, from, addr string) map[string]int {
 	t.Helper()
-	answers := map[string]int{}
+	responses := map[string]int{}
 	for range n {
 		server, _, err := netnstest.Ask(from, addr)
 		if err != nil {
 			t.Fatal(err)
 		}
-		answers[server]++
+		responses[server]++
 	}
-	return answers
+	return responses
 }
 
 func (t *tables) sees(from, addr, want string) {

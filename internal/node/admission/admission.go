@@ -24,7 +24,7 @@ type Node struct {
 // Check returns why the node rejects the pod, or nil if it accepts it.
 func Check(n Node, pod *v1.Pod) *podlife.Admission {
 	if n.ShuttingDown {
-		return &podlife.Admission{Reason: shutdown.RefusedReason, Message: shutdown.RefusedMessage}
+		return &podlife.Admission{Reason: shutdown.RejectedReason, Message: shutdown.RejectedMessage}
 	}
 	if message := n.Sysctls.Refuse(pod); message != "" {
 		return &podlife.Admission{Reason: sysctl.Reason, Message: message}

@@ -19,8 +19,8 @@ func TestRefuse(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		change  func(*v1.Pod)
-		refused bool
+		change   func(*v1.Pod)
+		rejected bool
 	}{
 		"nothing asked": {func(*v1.Pod) {}, false},
 		"the pod":       {ofPod(v1.AppArmorProfileTypeRuntimeDefault), true},
@@ -37,7 +37,7 @@ func TestRefuse(t *testing.T) {
 	} {
 		pod := &v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{{Name: "c"}}}}
 		c.change(pod)
-		if got := Refuse(false, pod); (got != "") != c.refused {
+		if got := Refuse(false, pod); (got != "") != c.rejected {
 			t.Errorf("%s: %q", name, got)
 		}
 		if got := Refuse(true, pod); got != "" {

@@ -111,7 +111,7 @@ func TestEnvironment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, told := env.Map()["CART_DB_SERVICE_HOST"]; told || env.Map()["KUBERNETES_SERVICE_HOST"] == "" {
+	if _, reported := env.Map()["CART_DB_SERVICE_HOST"]; reported || env.Map()["KUBERNETES_SERVICE_HOST"] == "" {
 		t.Error("without service links a pod is told of the API server alone")
 	}
 }

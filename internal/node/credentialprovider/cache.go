@@ -52,7 +52,7 @@ func (c *cache) get(p provider, image reference.Named, ask func() (*credentialpr
 	}
 	key, known := keys[response.CacheKeyType]
 	if !known {
-		return nil, fmt.Errorf("%s returned the unknown cacheKeyType %q", p.program, response.CacheKeyType)
+		return nil, fmt.Errorf("%s returned the unknown cacheKeyType %q", p.binary, response.CacheKeyType)
 	}
 	duration := p.DefaultCacheDuration.Duration
 	if response.CacheDuration != nil {

@@ -31,7 +31,7 @@ func Load(file, binDir string, log *slog.Logger) (*Providers, error) {
 		return nil, fmt.Errorf("credential providers of %s: %w", file, err)
 	}
 	for _, provider := range p.all {
-		if _, err := os.Stat(provider.program); err != nil {
+		if _, err := os.Stat(provider.binary); err != nil {
 			log.Warn("Credential provider binary not found", "provider", provider.Name, "config", file, "err", err)
 		}
 	}
@@ -61,28 +61,28 @@ func parse(data []byte, binDir string) (*Providers, error) {
 			errs = append(errs, fmt.Errorf("providers[%d].name: duplicate name %q", i, c.Name))
 		}
 		names[c.Name] = true
-		p.all = append(p.all, provider{CredentialProvider: c, program: filepath.Join(binDir, c.Name), cache: newCache()})
+		p.all = append(p.all, provider{CredentialProvider: c, binary: filepath.Join(binDir, c.Name), cache: newCache()})
 	}
 	return p, errors.Join(errs...)
 }
 
 func check(c kubelet.CredentialProvider) error {
 	var errs []error
-	refuse := func(is bool, message string) {
+	reject := func(is bool, message string) {
 		if is {
 			errs = append(errs, errors.New(message))
 		}
 	}
-	refuse(c.Name == "" || c.Name == "." || c.Name == ".." || strings.ContainsAny(c.Name, "/ "), fmt.Sprintf("name %q is not a valid binary name", c.Name))
-	refuse(c.APIVersion != credentialprovider.SchemeGroupVersion.String(), fmt.Sprintf("apiVersion %q is not supported, but %s is", c.APIVersion, credentialprovider.SchemeGroupVersion))
-	refuse(len(c.MatchImages) == 0, "matchImages: at least one is required")
+	reject(c.Name == "" || c.Name == "." || c.Name == ".." || strings.ContainsAny(c.Name, "/ "), fmt.Sprintf("name %q is not a valid binary name", c.Name))
+	reject(c.APIVersion != credentialprovider.SchemeGroupVersion.String(), fmt.Sprintf("apiVersion %q is not supported, but %s is", c.APIVersion, credentialprovider.SchemeGroupVersion))
+	reject(len(c.MatchImages) == 0, "matchImages: at least one is required")
 	for _, pattern := range c.MatchImages {
 		host, _, _ := strings.Cut(pattern, "/")
 		_, err := path.Match(host, "")
-		refuse(host == "" || strings.Contains(pattern, "://") || err != nil, fmt.Sprintf("matchImages: %q must have the form registry.example:5000/path", pattern))
+		reject(host == "" || strings.Contains(pattern, "://") || err != nil, fmt.Sprintf("matchImages: %q must have the form registry.example:5000/path", pattern))
 	}
-	refuse(c.DefaultCacheDuration == nil, "defaultCacheDuration is required")
-	refuse(c.DefaultCacheDuration != nil && c.DefaultCacheDuration.Duration < 0, "defaultCacheDuration must not be negative")
-	refuse(c.TokenAttributes != nil, "tokenAttributes are not supported: the plugin receives no service account token")
+	reject(c.DefaultCacheDuration == nil, "defaultCacheDuration is required")
+	reject(c.DefaultCacheDuration != nil && c.DefaultCacheDuration.Duration < 0, "defaultCacheDuration must not be negative")
+	reject(c.TokenAttributes != nil, "tokenAttributes are not supported: the plugin receives no service account token")
 	return errors.Join(errs...)
 }

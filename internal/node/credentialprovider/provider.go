@@ -30,8 +30,8 @@ type Providers struct {
 
 type provider struct {
 	kubelet.CredentialProvider
-	program string // its path
-	cache   *cache
+	binary string // its path
+	cache  *cache
 }
 
 // Credential holds credentials and the registry pattern that they apply to (see Matches).
@@ -74,7 +74,7 @@ func (p provider) run(ctx context.Context, image string) (*credentialprovider.Cr
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, p.program, p.Args...)
+	cmd := exec.CommandContext(ctx, p.binary, p.Args...)
 	cmd.Env = os.Environ()
 	for _, e := range p.Env {
 		cmd.Env = append(cmd.Env, e.Name+"="+e.Value)
@@ -85,18 +85,18 @@ func (p provider) run(ctx context.Context, image string) (*credentialprovider.Cr
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return nil, fmt.Errorf("%s: %w", p.program, ctx.Err())
+		return nil, fmt.Errorf("%s: %w", p.binary, ctx.Err())
 	case errors.As(err, &exit):
-		return nil, fmt.Errorf("%s: %w: %s", p.program, err, strings.TrimSpace(string(exit.Stderr)))
+		return nil, fmt.Errorf("%s: %w: %s", p.binary, err, strings.TrimSpace(string(exit.Stderr)))
 	case err != nil:
 		return nil, err
 	}
 	var response credentialprovider.CredentialProviderResponse
 	if err := json.Unmarshal(out, &response); err != nil {
-		return nil, fmt.Errorf("%s: its response is not JSON: %w", p.program, err)
+		return nil, fmt.Errorf("%s: its response is not JSON: %w", p.binary, err)
 	}
 	if response.APIVersion != p.APIVersion || response.Kind != "CredentialProviderResponse" {
-		return nil, fmt.Errorf("%s returned a %q of %q, not a CredentialProviderResponse of %s", p.program, response.Kind, response.APIVersion, p.APIVersion)
+		return nil, fmt.Errorf("%s returned a %q of %q, not a CredentialProviderResponse of %s", p.binary, response.Kind, response.APIVersion, p.APIVersion)
 	}
 	return &response, nil
 }

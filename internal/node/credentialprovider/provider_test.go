@@ -22,8 +22,8 @@ providers:
   env: [{name: PASSWORD, value: secret}]
 `
 
-// program writes a provider that counts its runs and answers with the given cache fields.
-func program(t *testing.T, cacheFields string) (config, binDir string, runs func() int) {
+// binary writes a provider that counts its runs and answers with the given cache fields.
+func binary(t *testing.T, cacheFields string) (config, binDir string, runs func() int) {
 	t.Helper()
 	dir := t.TempDir()
 	log := filepath.Join(dir, "runs")
@@ -57,7 +57,7 @@ func TestCredentials(t *testing.T) {
 		{`"cacheKeyType":"Global"`, []string{"a.registry.example/x:1", "b.registry.example/x:1"}, 1},
 		{`"cacheKeyType":"Global","cacheDuration":"0s"`, []string{"a.registry.example/x:1", "a.registry.example/x:1"}, 2},
 	} {
-		config, binDir, runs := program(t, c.cache)
+		config, binDir, runs := binary(t, c.cache)
 		p, err := Load(config, binDir, slog.Default())
 		if err != nil {
 			t.Fatal(err)
@@ -84,7 +84,7 @@ func TestCredentials(t *testing.T) {
 
 func TestFailingProvider(t *testing.T) {
 	for _, fields := range []string{`"cacheKeyType":"Moon"`, `nonsense`} {
-		config, binDir, runs := program(t, fields)
+		config, binDir, runs := binary(t, fields)
 		p, err := Load(config, binDir, slog.Default())
 		if err != nil {
 			t.Fatal(err)

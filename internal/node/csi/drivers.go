@@ -33,12 +33,12 @@ func connect(name, endpoint string) (*driver, error) {
 
 // loadCapabilities asks the driver what it supports.
 func (d *driver) loadCapabilities(ctx context.Context) error {
-	answer, err := d.node.NodeGetCapabilities(ctx, &pb.NodeGetCapabilitiesRequest{})
+	resp, err := d.node.NodeGetCapabilities(ctx, &pb.NodeGetCapabilitiesRequest{})
 	if err != nil {
 		return fmt.Errorf("capabilities of %s: %w", d.name, err)
 	}
 	d.capabilities = map[pb.NodeServiceCapability_RPC_Type]bool{}
-	for _, c := range answer.GetCapabilities() {
+	for _, c := range resp.GetCapabilities() {
 		d.capabilities[c.GetRpc().GetType()] = true
 	}
 	return nil

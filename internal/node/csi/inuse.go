@@ -17,7 +17,7 @@ import (
 func (m *Manager) reportInUse(ctx context.Context) error {
 	m.reporting.Lock()
 	defer m.reporting.Unlock()
-	all, err := records(filepath.Join(m.cfg.Pods, "*", "volumes", PluginFolder, "*"))
+	all, err := records(filepath.Join(m.cfg.Pods, "*", "volumes", PluginDir, "*"))
 	if err != nil {
 		return err
 	}

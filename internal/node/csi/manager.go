@@ -17,11 +17,11 @@ import (
 
 // Path components that match the kubelet's.
 const (
-	PluginFolder = "kubernetes.io~csi" // below a pod's volumes
-	pluginName   = "kubernetes.io/csi" // below Plugins
-	globalMount  = "globalmount"
-	mountFolder  = "mount"
-	deviceFile   = "dev"
+	PluginDir   = "kubernetes.io~csi" // below a pod's volumes
+	pluginName  = "kubernetes.io/csi" // below Plugins
+	globalMount = "globalmount"
+	mountDir    = "mount"
+	deviceFile  = "dev"
 )
 
 // Config configures a Manager. Log may be nil.
@@ -90,7 +90,7 @@ func (m *Manager) lockVolume(v volumeID) (release func()) {
 
 // publishedDirs lists the directories, one per pod, in which the volume is published.
 func (m *Manager) publishedDirs(v volumeID) ([]string, error) {
-	all, err := records(filepath.Join(m.cfg.Pods, "*", "volumes", PluginFolder, "*"))
+	all, err := records(filepath.Join(m.cfg.Pods, "*", "volumes", PluginDir, "*"))
 	var dirs []string
 	for dir, r := range all {
 		if r.volumeID() == v {

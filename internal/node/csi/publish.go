@@ -154,11 +154,11 @@ func (m *Manager) tokens(ctx context.Context, pod *v1.Pod, wanted []storagev1.To
 		if want.Audience != "" {
 			request.Spec.Audiences = []string{want.Audience}
 		}
-		answer, err := m.cfg.Client.CoreV1().ServiceAccounts(pod.Namespace).CreateToken(ctx, pod.Spec.ServiceAccountName, request, metav1.CreateOptions{})
+		resp, err := m.cfg.Client.CoreV1().ServiceAccounts(pod.Namespace).CreateToken(ctx, pod.Spec.ServiceAccountName, request, metav1.CreateOptions{})
 		if err != nil {
 			return nil, err
 		}
-		issued[want.Audience] = answer.Status
+		issued[want.Audience] = resp.Status
 	}
 	text, err := json.Marshal(issued)
 	return map[string]string{"csi.storage.k8s.io/serviceAccount.tokens": string(text)}, err
@@ -215,7 +215,7 @@ func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	}
 	release := m.lockVolume(r.volumeID())
 	defer release()
-	for _, name := range []string{mountFolder, deviceFile} {
+	for _, name := range []string{mountDir, deviceFile} {
 		if err := m.unpublish(ctx, d, r, filepath.Join(dir, name)); err != nil {
 			return err
 		}

@@ -68,14 +68,14 @@ func supported(versions []string) error {
 
 // reportDriver writes the driver's node info to the Node and the CSINode.
 func (m *Manager) reportDriver(ctx context.Context, d *driver) error {
-	answer, err := d.node.NodeGetInfo(ctx, &pb.NodeGetInfoRequest{})
+	resp, err := d.node.NodeGetInfo(ctx, &pb.NodeGetInfoRequest{})
 	if err != nil {
 		return fmt.Errorf("node info of %s: %w", d.name, err)
 	}
-	if answer.GetNodeId() == "" {
+	if resp.GetNodeId() == "" {
 		return errors.New("error adding CSI driver node info: driverNodeID must not be empty")
 	}
-	f := driverInfo{driver: d.name, nodeID: answer.GetNodeId(), maxVolumes: answer.GetMaxVolumesPerNode(), topology: answer.GetAccessibleTopology().GetSegments()}
+	f := driverInfo{driver: d.name, nodeID: resp.GetNodeId(), maxVolumes: resp.GetMaxVolumesPerNode(), topology: resp.GetAccessibleTopology().GetSegments()}
 	if err := m.changeNode(ctx, f); err != nil {
 		return err
 	}

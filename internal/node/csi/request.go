@@ -54,7 +54,7 @@ func (v *Volume) path(dir string) string {
 	if v.block() {
 		return filepath.Join(dir, deviceFile)
 	}
-	return filepath.Join(dir, mountFolder)
+	return filepath.Join(dir, mountDir)
 }
 
 func (v *Volume) fsType() string {

@@ -54,7 +54,7 @@ func (m *Manager) stage(ctx context.Context, d *driver, object *storagev1.CSIDri
 		VolumeId: v.handle(), PublishContext: attached, StagingTargetPath: m.pathFor(d, path), VolumeCapability: v.capability(d.capabilities, groupOf(v.Pod)),
 		Secrets: secrets, VolumeContext: v.attributes(),
 	}); err != nil {
-		if before == nil && !expansion.MayBeAtWork(err) { // there is nothing to unstage
+		if before == nil && !expansion.MayBeActive(err) { // there is nothing to unstage
 			err = errors.Join(err, removeStaging(dir))
 		}
 		return nil, "", err

@@ -119,14 +119,14 @@ func (m *Manager) allocate(ctx context.Context, earlier podDevices, resource str
 	if err != nil {
 		return nil, err
 	}
-	answer, err := client.Allocate(ctx, &pb.AllocateRequest{ContainerRequests: []*pb.ContainerAllocateRequest{{DevicesIds: ids}}})
+	resp, err := client.Allocate(ctx, &pb.AllocateRequest{ContainerRequests: []*pb.ContainerAllocateRequest{{DevicesIds: ids}}})
 	if err != nil {
 		return nil, err
 	}
-	if len(answer.GetContainerResponses()) == 0 {
-		return nil, fmt.Errorf("no containers return in allocation response %v", answer)
+	if len(resp.GetContainerResponses()) == 0 {
+		return nil, fmt.Errorf("no containers return in allocation response %v", resp)
 	}
-	return newAllocation(ids, answer.GetContainerResponses()[0]), nil
+	return newAllocation(ids, resp.GetContainerResponses()[0]), nil
 }
 
 // preferred returns the devices that the plugin would choose, or nil if it has no preference or
@@ -139,11 +139,11 @@ func (p *plugin) preferred(ctx context.Context, c candidates, n int) []string {
 	if err != nil {
 		return nil
 	}
-	answer, err := client.GetPreferredAllocation(ctx, &pb.PreferredAllocationRequest{ContainerRequests: []*pb.ContainerPreferredAllocationRequest{{
+	resp, err := client.GetPreferredAllocation(ctx, &pb.PreferredAllocationRequest{ContainerRequests: []*pb.ContainerPreferredAllocationRequest{{
 		AvailableDeviceIDs: slices.Concat(c.reusable, c.free), MustIncludeDeviceIDs: c.reusable[:min(n, len(c.reusable))], AllocationSize: int32(n),
 	}}})
-	if err != nil || len(answer.GetContainerResponses()) == 0 {
+	if err != nil || len(resp.GetContainerResponses()) == 0 {
 		return nil
 	}
-	return answer.GetContainerResponses()[0].GetDeviceIDs()
+	return resp.GetContainerResponses()[0].GetDeviceIDs()
 }

@@ -63,12 +63,12 @@ func (p *plugin) watch(ctx context.Context, changed func(map[string]bool)) error
 		return err
 	}
 	for {
-		answer, err := stream.Recv()
+		resp, err := stream.Recv()
 		if err != nil {
 			return err
 		}
-		devices := make(map[string]bool, len(answer.GetDevices()))
-		for _, d := range answer.GetDevices() {
+		devices := make(map[string]bool, len(resp.GetDevices()))
+		for _, d := range resp.GetDevices() {
 			devices[d.GetID()] = d.GetHealth() == pb.Healthy
 		}
 		changed(devices)

@@ -73,15 +73,15 @@ func (d *driver) watch(ctx context.Context, changed func(connected bool)) {
 func (d *driver) prepare(ctx context.Context, claims []*pb.Claim) (map[string][]device, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := d.client.NodePrepareResources(ctx, &pb.NodePrepareResourcesRequest{Claims: claims})
+	resp, err := d.client.NodePrepareResources(ctx, &pb.NodePrepareResourcesRequest{Claims: claims})
 	if err != nil {
 		return nil, callError("NodePrepareResources", err)
 	}
-	if err := checkAnswer("NodePrepareResources", claims, answer.GetClaims()); err != nil {
+	if err := checkResponse("NodePrepareResources", claims, resp.GetClaims()); err != nil {
 		return nil, err
 	}
 	out := map[string][]device{}
-	for uid, prepared := range answer.GetClaims() {
+	for uid, prepared := range resp.GetClaims() {
 		for _, p := range prepared.GetDevices() {
 			out[uid] = append(out[uid], device{
 				Requests: p.GetRequestNames(), Pool: p.GetPoolName(), Name: p.GetDeviceName(), ShareID: p.ShareId, CDI: p.GetCdiDeviceIds(),
@@ -95,11 +95,11 @@ func (d *driver) prepare(ctx context.Context, claims []*pb.Claim) (map[string][]
 func (d *driver) unprepare(ctx context.Context, claims []*pb.Claim) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := d.client.NodeUnprepareResources(ctx, &pb.NodeUnprepareResourcesRequest{Claims: claims})
+	resp, err := d.client.NodeUnprepareResources(ctx, &pb.NodeUnprepareResourcesRequest{Claims: claims})
 	if err != nil {
 		return callError("NodeUnprepareResources", err)
 	}
-	return checkAnswer("NodeUnprepareResources", claims, answer.GetClaims())
+	return checkResponse("NodeUnprepareResources", claims, resp.GetClaims())
 }
 
 // callError returns the driver's error message prefixed with the name of the call, which a gRPC error would hide.
@@ -107,11 +107,11 @@ func callError(call string, err error) error {
 	return fmt.Errorf("%s: %s", call, status.Convert(err).Message())
 }
 
-// checkAnswer returns the first per-claim error in a response. A claim missing from the response is an error too.
-func checkAnswer[T interface{ GetError() string }](call string, claims []*pb.Claim, answer map[string]T) error {
+// checkResponse returns the first per-claim error in a response. A claim missing from the response is an error too.
+func checkResponse[T interface{ GetError() string }](call string, claims []*pb.Claim, resp map[string]T) error {
 	missing := 0
 	for _, c := range claims {
-		result, ok := answer[c.GetUid()]
+		result, ok := resp[c.GetUid()]
 		if !ok {
 			missing++
 		} else if text := result.GetError(); text != "" {

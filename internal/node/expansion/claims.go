@@ -99,16 +99,16 @@ var (
 	infeasible = []codes.Code{codes.InvalidArgument, codes.OutOfRange, codes.NotFound}
 )
 
-// MayBeAtWork reports whether a CSI operation may still be in progress after this error. Any other error means that the
+// MayBeActive reports whether a CSI operation may still be in progress after this error. Any other error means that the
 // operation did not take effect.
-func MayBeAtWork(err error) bool { return slices.Contains(unfinished, status.Code(err)) }
+func MayBeActive(err error) bool { return slices.Contains(unfinished, status.Code(err)) }
 
 // failed returns the claim status patch that reports why the driver did not expand the volume. If the error is
 // permanent, or if the expansion failed before and the user has since requested another size, the node gives up and the
 // controller takes over with the requested size.
 func failed(claim *v1.PersistentVolumeClaim, size resource.Quantity, cause error) map[string]any {
 	code := status.Code(cause)
-	if MayBeAtWork(cause) {
+	if MayBeActive(cause) {
 		return nil
 	}
 	others := withoutConditions(claim, v1.PersistentVolumeClaimNodeResizeError)

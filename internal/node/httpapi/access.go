@@ -116,13 +116,13 @@ func TokenReviews(client kubernetes.Interface) Authenticate {
 			return user, nil
 		}
 		review := &authenticationv1.TokenReview{Spec: authenticationv1.TokenReviewSpec{Token: token}}
-		answer, err := client.AuthenticationV1().TokenReviews().Create(r.Context(), review, metav1.CreateOptions{})
+		resp, err := client.AuthenticationV1().TokenReviews().Create(r.Context(), review, metav1.CreateOptions{})
 		if err != nil {
 			return nil, fmt.Errorf("review token: %w", err)
 		}
 		var user *User
-		if answer.Status.Authenticated {
-			u := answer.Status.User
+		if resp.Status.Authenticated {
+			u := resp.Status.User
 			user = &User{Name: u.Username, UID: u.UID, Groups: u.Groups, Extra: map[string][]string{}}
 			for key, values := range u.Extra {
 				user.Extra[key] = values
@@ -135,11 +135,11 @@ func TokenReviews(client kubernetes.Interface) Authenticate {
 
 // SubjectAccessReviews returns an Authorize that delegates to the API server with SubjectAccessReviews.
 func SubjectAccessReviews(client kubernetes.Interface) Authorize {
-	type answer struct {
+	type resp struct {
 		allowed bool
 		reason  string
 	}
-	known := newReviewCache[answer]()
+	known := newReviewCache[resp]()
 	return func(ctx context.Context, user User, a Attributes) (bool, string, error) {
 		key := fmt.Sprintf("%q", []any{user, a})
 		if have, hit := known.get(key); hit {
@@ -156,7 +156,7 @@ func SubjectAccessReviews(client kubernetes.Interface) Authorize {
 		if err != nil {
 			return false, "", fmt.Errorf("review access: %w", err)
 		}
-		have, ttl := answer{got.Status.Allowed, got.Status.Reason}, deniedFor
+		have, ttl := resp{got.Status.Allowed, got.Status.Reason}, deniedFor
 		if have.allowed {
 			ttl = allowedFor
 		}

@@ -19,9 +19,9 @@ import (
 // logFile returns the path of a container's log. The runtime knows it, unless it has lost the container: after a reboot or
 // `proa down` only the pod's status has it, and its log files are still there.
 func (s *Server) logFile(ctx context.Context, pod *v1.Pod, name, id string, previous bool) (string, error) {
-	answer, err := s.cfg.Runtime.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: id})
+	resp, err := s.cfg.Runtime.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: id})
 	if err == nil {
-		return answer.GetStatus().GetLogPath(), nil
+		return resp.GetStatus().GetLogPath(), nil
 	}
 	if status.Code(err) == codes.NotFound && s.cfg.PodLogs != "" {
 		if found := lostLogFile(filepath.Join(container.PodLogDir(s.cfg.PodLogs, pod), name), containerStatus(pod, name), previous); found != "" {

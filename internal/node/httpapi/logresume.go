@@ -26,8 +26,8 @@ type logReads struct {
 type containerKey struct{ podUID, container string }
 
 type logRead struct {
-	at            time.Time
-	attachRefused bool // an attach after the read failed because the container had exited
+	at             time.Time
+	attachRejected bool // an attach after the read failed because the container had exited
 }
 
 // started records that a client reads the whole log.
@@ -45,12 +45,12 @@ func (l *logReads) started(key containerKey, now time.Time) {
 	l.reads[key] = logRead{at: now}
 }
 
-// attachRefused records that the container had exited when a client tried to attach to it.
-func (l *logReads) attachRefused(key containerKey) {
+// attachRejected records that the container had exited when a client tried to attach to it.
+func (l *logReads) attachRejected(key containerKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if r, ok := l.reads[key]; ok {
-		r.attachRefused = true
+		r.attachRejected = true
 		l.reads[key] = r
 	}
 }
@@ -61,7 +61,7 @@ func (l *logReads) resume(key containerKey, since, now time.Time) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r, ok := l.reads[key]
-	if !ok || !r.attachRefused || now.Sub(r.at) > resumeWindow || since.IsZero() || since.Nanosecond() != 0 ||
+	if !ok || !r.attachRejected || now.Sub(r.at) > resumeWindow || since.IsZero() || since.Nanosecond() != 0 ||
 		since.After(r.at) || r.at.Sub(since) >= time.Second {
 		return since
 	}

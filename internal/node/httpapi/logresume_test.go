@@ -37,7 +37,7 @@ func TestLogReads(t *testing.T) {
 	key, second := containerKey{"uid", "c"}, time.Unix(1000, 0)
 	first := second.Add(300 * time.Millisecond)
 	for name, c := range map[string]struct {
-		refused    bool
+		rejected   bool
 		since, now time.Time
 		want       time.Time
 	}{
@@ -50,8 +50,8 @@ func TestLogReads(t *testing.T) {
 	} {
 		var reads logReads
 		reads.started(key, first)
-		if c.refused {
-			reads.attachRefused(key)
+		if c.rejected {
+			reads.attachRejected(key)
 		}
 		if got := reads.resume(key, c.since, c.now); !got.Equal(c.want) {
 			t.Errorf("%s: %s, want %s", name, got, c.want)

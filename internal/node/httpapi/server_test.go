@@ -102,7 +102,7 @@ type rig struct {
 	asked  []string
 }
 
-func newRig(t *testing.T, program crifake.Program) *rig {
+func newRig(t *testing.T, binary crifake.Program) *rig {
 	t.Helper()
 	r := &rig{t: t, runtime: crifake.New(crifake.Config{}), podLogs: t.TempDir(), nodeLogs: t.TempDir(), denied: map[string]bool{}}
 	stop, err := r.runtime.ServeStreams(func(_ context.Context, _ string, port int32, conn io.ReadWriteCloser) error {
@@ -113,7 +113,7 @@ func newRig(t *testing.T, program crifake.Program) *rig {
 		t.Fatal(err)
 	}
 	t.Cleanup(stop)
-	r.startPod(program)
+	r.startPod(binary)
 	server, err := New(Config{
 		NodeName: "n1", ServingCert: func() (*tls.Certificate, error) { return &identities.server, nil }, ClientCA: identities.pool,
 		Pods: podList{r.pod}, Runtime: r.runtime, PodLogs: r.podLogs, NodeLogs: r.nodeLogs, LogQueries: true,
@@ -138,11 +138,11 @@ func newRig(t *testing.T, program crifake.Program) *rig {
 	return r
 }
 
-func (r *rig) startPod(program crifake.Program) {
+func (r *rig) startPod(binary crifake.Program) {
 	r.t.Helper()
 	ctx := context.Background()
 	r.runtime.AddImage("busybox", crifake.Image{})
-	r.runtime.Script("c", program)
+	r.runtime.Script("c", binary)
 	logs := r.t.TempDir()
 	config := &runtimeapi.PodSandboxConfig{Metadata: &runtimeapi.PodSandboxMetadata{Name: "p", Namespace: "ns", Uid: "u"}, LogDirectory: logs, Labels: map[string]string{labelPodUID: "u"}}
 	sandbox, err := r.runtime.RunPodSandbox(ctx, &runtimeapi.RunPodSandboxRequest{Config: config})
@@ -173,27 +173,27 @@ func (r *rig) client(certs ...tls.Certificate) *http.Client {
 
 func (r *rig) get(path string) (int, string) {
 	r.t.Helper()
-	answer, err := r.client(identities.client).Get(r.base + path)
+	resp, err := r.client(identities.client).Get(r.base + path)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	return answer.StatusCode, strings.TrimSpace(string(body))
+	return resp.StatusCode, strings.TrimSpace(string(body))
 }
 
 func TestAccess(t *testing.T) {
 	r := newRig(t, crifake.Program{})
-	answer, err := r.client().Get(r.base + "/pods")
+	resp, err := r.client().Get(r.base + "/pods")
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer.Body.Close()
-	if answer.StatusCode != http.StatusUnauthorized {
-		t.Errorf("without a certificate: %s", answer.Status)
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusUnauthorized {
+		t.Errorf("without a certificate: %s", resp.Status)
 	}
 	r.denied["pods"] = true
 	if code, _ := r.get("/pods"); code != http.StatusOK {
@@ -249,13 +249,13 @@ func TestContainerLogs(t *testing.T) {
 			t.Errorf("%s: %d %s", path, code, body)
 		}
 	}
-	answer, err := r.client(identities.client).Get(r.base + "/containerLogs/ns/p/c?follow=true")
+	resp, err := r.client(identities.client).Get(r.base + "/containerLogs/ns/p/c?follow=true")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 	r.runtime.Exit(r.id, 0)
-	if body, err := io.ReadAll(answer.Body); err != nil || string(body) != "one\ntwo\nthree\n" {
+	if body, err := io.ReadAll(resp.Body); err != nil || string(body) != "one\ntwo\nthree\n" {
 		t.Errorf("followed to the end: %q %v", body, err)
 	}
 }
@@ -360,12 +360,12 @@ func TestRun(t *testing.T) {
 	r := newRig(t, crifake.Program{Exec: func(_ context.Context, cmd []string) crifake.ExecResult {
 		return crifake.ExecResult{Stdout: strings.Join(cmd, "+")}
 	}})
-	answer, err := r.client(identities.client).Post(r.base+"/run/ns/p/c?cmd=echo+hi", "", nil)
+	resp, err := r.client(identities.client).Post(r.base+"/run/ns/p/c?cmd=echo+hi", "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	if body, err := io.ReadAll(answer.Body); err != nil || string(body) != "echo+hi" {
+	defer resp.Body.Close()
+	if body, err := io.ReadAll(resp.Body); err != nil || string(body) != "echo+hi" {
 		t.Errorf("%q %v", body, err)
 	}
 }

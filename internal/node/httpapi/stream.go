@@ -42,10 +42,10 @@ func (s *Server) exec(w http.ResponseWriter, r *http.Request) {
 		writeStreamError(w, err)
 		return
 	}
-	answer, err := s.cfg.Runtime.Exec(r.Context(), &runtimeapi.ExecRequest{
+	resp, err := s.cfg.Runtime.Exec(r.Context(), &runtimeapi.ExecRequest{
 		ContainerId: id, Cmd: r.URL.Query()["command"], Tty: opts.TTY, Stdin: opts.Stdin, Stdout: opts.Stdout, Stderr: opts.Stderr,
 	})
-	s.proxyStream(w, r, opts, answer.GetUrl(), err)
+	s.proxyStream(w, r, opts, resp.GetUrl(), err)
 }
 
 func (s *Server) attach(w http.ResponseWriter, r *http.Request) {
@@ -61,7 +61,7 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("container")
 	id, err := s.runningContainer(r.Context(), pod, name)
 	if err != nil {
-		s.reads.attachRefused(containerKey{string(pod.UID), name})
+		s.reads.attachRejected(containerKey{string(pod.UID), name})
 		writeStreamError(w, fmt.Errorf("container %s not found in pod %s_%s", name, pod.Name, pod.Namespace))
 		return
 	}
@@ -70,10 +70,10 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request) {
 	if spec := containerSpec(pod, name); spec != nil {
 		tty = spec.TTY
 	}
-	answer, err := s.cfg.Runtime.Attach(r.Context(), &runtimeapi.AttachRequest{
+	resp, err := s.cfg.Runtime.Attach(r.Context(), &runtimeapi.AttachRequest{
 		ContainerId: id, Tty: tty, Stdin: opts.Stdin, Stdout: opts.Stdout, Stderr: opts.Stderr && !tty,
 	})
-	s.proxyStream(w, r, opts, answer.GetUrl(), err)
+	s.proxyStream(w, r, opts, resp.GetUrl(), err)
 }
 
 // proxyStream passes an exec or attach request on to the address at which the runtime serves it. Version 5 of the
@@ -109,8 +109,8 @@ func (s *Server) portForward(w http.ResponseWriter, r *http.Request) {
 		writeStreamError(w, err)
 		return
 	}
-	answer, err := s.cfg.Runtime.PortForward(r.Context(), &runtimeapi.PortForwardRequest{PodSandboxId: id, Port: opts.Ports})
-	target, ok := s.streamURL(w, answer.GetUrl(), err)
+	resp, err := s.cfg.Runtime.PortForward(r.Context(), &runtimeapi.PortForwardRequest{PodSandboxId: id, Port: opts.Ports})
+	target, ok := s.streamURL(w, resp.GetUrl(), err)
 	if !ok {
 		return
 	}
@@ -132,15 +132,15 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	answer, err := s.cfg.Runtime.ExecSync(r.Context(), &runtimeapi.ExecSyncRequest{ContainerId: id, Cmd: strings.Split(r.FormValue("cmd"), " ")})
+	resp, err := s.cfg.Runtime.ExecSync(r.Context(), &runtimeapi.ExecSyncRequest{ContainerId: id, Cmd: strings.Split(r.FormValue("cmd"), " ")})
 	switch {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
-	case answer.GetExitCode() != 0:
-		http.Error(w, fmt.Sprintf("command terminated with exit code %d: %s%s", answer.GetExitCode(), answer.GetStdout(), answer.GetStderr()), http.StatusInternalServerError)
+	case resp.GetExitCode() != 0:
+		http.Error(w, fmt.Sprintf("command terminated with exit code %d: %s%s", resp.GetExitCode(), resp.GetStdout(), resp.GetStderr()), http.StatusInternalServerError)
 	default:
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(append(answer.GetStdout(), answer.GetStderr()...))
+		_, _ = w.Write(append(resp.GetStdout(), resp.GetStderr()...))
 	}
 }
 
@@ -160,14 +160,14 @@ func (s *Server) podOfRequest(w http.ResponseWriter, r *http.Request) (*v1.Pod, 
 
 // runningContainer returns the ID of a running container. It queries the runtime, since the pod's status may be stale.
 func (s *Server) runningContainer(ctx context.Context, pod *v1.Pod, name string) (string, error) {
-	answer, err := s.cfg.Runtime.ListContainers(ctx, &runtimeapi.ListContainersRequest{Filter: &runtimeapi.ContainerFilter{
+	resp, err := s.cfg.Runtime.ListContainers(ctx, &runtimeapi.ListContainersRequest{Filter: &runtimeapi.ContainerFilter{
 		State:         &runtimeapi.ContainerStateValue{State: runtimeapi.ContainerState_CONTAINER_RUNNING},
 		LabelSelector: map[string]string{labelPodUID: string(pod.UID), labelContainerName: name},
 	}})
 	if err != nil {
 		return "", err
 	}
-	id, ok := newestID(answer.GetContainers())
+	id, ok := newestID(resp.GetContainers())
 	if !ok {
 		return "", fmt.Errorf("container not found (%q)", name)
 	}
@@ -175,14 +175,14 @@ func (s *Server) runningContainer(ctx context.Context, pod *v1.Pod, name string)
 }
 
 func (s *Server) runningSandbox(ctx context.Context, pod *v1.Pod) (string, error) {
-	answer, err := s.cfg.Runtime.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{Filter: &runtimeapi.PodSandboxFilter{
+	resp, err := s.cfg.Runtime.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{Filter: &runtimeapi.PodSandboxFilter{
 		State:         &runtimeapi.PodSandboxStateValue{State: runtimeapi.PodSandboxState_SANDBOX_READY},
 		LabelSelector: map[string]string{labelPodUID: string(pod.UID)},
 	}})
 	if err != nil {
 		return "", err
 	}
-	id, ok := newestID(answer.GetItems())
+	id, ok := newestID(resp.GetItems())
 	if !ok {
 		return "", fmt.Errorf("pod not found (%q)", pod.Name+"_"+pod.Namespace)
 	}

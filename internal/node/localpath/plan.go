@@ -31,7 +31,7 @@ func unsupported(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass)
 }
 
 // newVolume returns a PersistentVolume for the folder, bound to the claim.
-func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, node *v1.Node, folder string) *v1.PersistentVolume {
+func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, node *v1.Node, dir string) *v1.PersistentVolume {
 	mode, policy := v1.PersistentVolumeFilesystem, v1.PersistentVolumeReclaimDelete
 	if class.ReclaimPolicy != nil {
 		policy = *class.ReclaimPolicy
@@ -48,7 +48,7 @@ func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 			StorageClassName:              class.Name,
 			VolumeAttributesClassName:     claim.Spec.VolumeAttributesClassName,
 			VolumeMode:                    &mode,
-			PersistentVolumeSource:        v1.PersistentVolumeSource{Local: &v1.LocalVolumeSource{Path: folder}},
+			PersistentVolumeSource:        v1.PersistentVolumeSource{Local: &v1.LocalVolumeSource{Path: dir}},
 			NodeAffinity:                  localpath.Affinity(node),
 			ClaimRef: &v1.ObjectReference{
 				APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID, ResourceVersion: claim.ResourceVersion,
@@ -58,13 +58,13 @@ func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 	return withFinalizer(volume)
 }
 
-// folderOf returns the folder of a volume that the node has provisioned, or "" for all others, also
+// dirOf returns the folder of a volume that the node has provisioned, or "" for all others, also
 // for those of other nodes. root is the folder in which the node keeps them.
-func folderOf(volume *v1.PersistentVolume, node *v1.Node, root string) string {
+func dirOf(volume *v1.PersistentVolume, node *v1.Node, root string) string {
 	if !localpath.IsOnNode(volume, node) {
 		return ""
 	}
-	return localpath.Folder(volume, root)
+	return localpath.Directory(volume, root)
 }
 
 // withFinalizer returns the volume with the finalizer if its reclaim policy is Delete, so that it

@@ -21,7 +21,7 @@ func TestFolderOf(t *testing.T) {
 			if node == other {
 				want = "/data/storage/pvc-1"
 			}
-			if got := folderOf(volume, other, "/data/storage"); got != want {
+			if got := dirOf(volume, other, "/data/storage"); got != want {
 				t.Errorf("volume of %s on %s: folder %q, want %q", node.Name, other.Name, got, want)
 			}
 		}

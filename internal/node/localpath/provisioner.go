@@ -35,7 +35,7 @@ const (
 
 // Permissions: any user of a pod may write to the folder of its volume, but nobody else reaches it, since the root is
 // closed.
-const folderMode = 0o777
+const dirMode = 0o777
 
 // volumePrefix marks the keys of volumes in the queue. Those of claims are namespace/name.
 const volumePrefix = "volume|"
@@ -181,11 +181,11 @@ func (p *Provisioner) provision(ctx context.Context, claim *v1.PersistentVolumeC
 		return nil
 	}
 	p.Recorder.Eventf(claim, v1.EventTypeNormal, "Provisioning", "External provisioner is provisioning volume for claim %q", claim.Namespace+"/"+claim.Name)
-	folder := filepath.Join(p.Root, name)
-	if err := makeFolder(p.Root, folder); err != nil {
+	dir := filepath.Join(p.Root, name)
+	if err := makeDir(p.Root, dir); err != nil {
 		return p.reportFailure(ctx, claim, fmt.Errorf("failed to provision volume with StorageClass %q: %w", class.Name, err))
 	}
-	_, err = p.Client.CoreV1().PersistentVolumes().Create(ctx, newVolume(claim, class, node, folder), metav1.CreateOptions{})
+	_, err = p.Client.CoreV1().PersistentVolumes().Create(ctx, newVolume(claim, class, node, dir), metav1.CreateOptions{})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("create volume %s: %w", name, err)
 	}
@@ -203,18 +203,18 @@ func (p *Provisioner) reportFailure(ctx context.Context, claim *v1.PersistentVol
 	return err
 }
 
-func makeFolder(root, folder string) error {
+func makeDir(root, dir string) error {
 	if err := tree.MakePrivate(root); err != nil {
 		return err
 	}
-	err := os.Mkdir(folder, folderMode)
+	err := os.Mkdir(dir, dirMode)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return os.Chmod(folder, folderMode) // whatever the umask is
+	return os.Chmod(dir, dirMode) // whatever the umask is
 }
 
 // resize updates the capacity of a bound claim and of its volume when the claim asks for more.
@@ -226,7 +226,7 @@ func (p *Provisioner) resize(ctx context.Context, claim *v1.PersistentVolumeClai
 	if err != nil {
 		return err
 	}
-	if folder, err := p.folder(volume); err != nil || folder == "" {
+	if dir, err := p.dir(volume); err != nil || dir == "" {
 		return err
 	}
 	if larger := resized(volume, claim); larger != nil {
@@ -247,12 +247,12 @@ func (p *Provisioner) resize(ctx context.Context, claim *v1.PersistentVolumeClai
 	return nil
 }
 
-func (p *Provisioner) folder(volume *v1.PersistentVolume) (string, error) {
+func (p *Provisioner) dir(volume *v1.PersistentVolume) (string, error) {
 	node, err := p.nodes.Get(p.Node)
 	if err != nil {
 		return "", err
 	}
-	return folderOf(volume, node, p.Root), nil
+	return dirOf(volume, node, p.Root), nil
 }
 
 // errInUse makes next try again without a warning.
@@ -260,8 +260,8 @@ var errInUse = errors.New("a pod on this node still uses the volume")
 
 // reconcileVolume updates the finalizer, and removes a released volume with its data.
 func (p *Provisioner) reconcileVolume(ctx context.Context, volume *v1.PersistentVolume) error {
-	folder, err := p.folder(volume)
-	if err != nil || folder == "" {
+	dir, err := p.dir(volume)
+	if err != nil || dir == "" {
 		return err
 	}
 	volumes := p.Client.CoreV1().PersistentVolumes()
@@ -276,7 +276,7 @@ func (p *Provisioner) reconcileVolume(ctx context.Context, volume *v1.Persistent
 	if used, err := p.InUse(volume.Name); err != nil || used {
 		return errors.Join(err, errInUse)
 	}
-	if err := tree.Remove(folder); err != nil {
+	if err := tree.Remove(dir); err != nil {
 		p.Recorder.Event(volume, v1.EventTypeWarning, "VolumeFailedDelete", err.Error())
 		return err
 	}

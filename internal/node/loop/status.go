@@ -191,17 +191,17 @@ func (s *StatusManager) send(p *pendingStatus) {
 		object, status := p.object, p.status
 		p.unsent = false
 		s.mu.Unlock()
-		var answer *v1.Pod
+		var resp *v1.Pod
 		err := contain.Run(component, nameOf(object).String(), func() (err error) {
-			answer, err = s.write(object, status)
+			resp, err = s.write(object, status)
 			return err
 		})
 		s.mu.Lock()
-		if err == nil && answer != nil {
+		if err == nil && resp != nil {
 			p.lastSent, wait = s.clock.Now(), retryInitial
-			p.sent, p.sentVersion = status, answer.ResourceVersion
-			if newer(answer, p.object) {
-				p.object = answer
+			p.sent, p.sentVersion = status, resp.ResourceVersion
+			if newer(resp, p.object) {
+				p.object = resp
 			}
 		}
 		if err != nil && !isPermanent(err) {
@@ -239,19 +239,19 @@ func isPermanent(err error) bool { return apierrors.IsNotFound(err) || apierrors
 func (s *StatusManager) write(object *v1.Pod, status v1.PodStatus) (*v1.Pod, error) {
 	if s.Update != nil && !sameStatus(&object.Status, &status) {
 		// On error, fall back to a patch, which preserves concurrent changes and reports any other error again.
-		if answer, err := s.Update(s.ctx, object, &status); err == nil {
-			return answer, nil
+		if resp, err := s.Update(s.ctx, object, &status); err == nil {
+			return resp, nil
 		}
 	}
 	body, err := statusPatch(object, status)
 	if err != nil || body == nil {
 		return nil, err
 	}
-	answer, err := s.client.CoreV1().Pods(object.Namespace).Patch(s.ctx, object.Name, types.StrategicMergePatchType, body, metav1.PatchOptions{}, "status")
+	resp, err := s.client.CoreV1().Pods(object.Namespace).Patch(s.ctx, object.Name, types.StrategicMergePatchType, body, metav1.PatchOptions{}, "status")
 	if err != nil {
 		return nil, fmt.Errorf("patch status of pod %s/%s: %w", object.Namespace, object.Name, err)
 	}
-	return answer, nil
+	return resp, nil
 }
 
 // newer reports whether a is a later version of the object than b.

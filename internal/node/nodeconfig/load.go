@@ -33,7 +33,7 @@ func CredentialProviders(c config.Node, l layout.Layout, log *slog.Logger) (exec
 			return nil, nil
 		}
 	}
-	p, err := credentialprovider.Load(path, cmp.Or(c.CredentialProviderDir, l.CredentialProviderPrograms()), log)
+	p, err := credentialprovider.Load(path, cmp.Or(c.CredentialProviderDir, l.CredentialProviderBinDir()), log)
 	if err != nil {
 		return nil, err // returning p would produce a non-nil interface
 	}

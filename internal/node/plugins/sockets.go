@@ -59,7 +59,7 @@ func watchSockets(ctx context.Context, dir string, seen func(map[string]time.Tim
 func followSockets(ctx context.Context, dir string, watcher *fsnotify.Watcher, seen func(map[string]time.Time)) error {
 	for {
 		var poll <-chan time.Time
-		if watcher.Events == nil || watchFolders(watcher, dir) != nil {
+		if watcher.Events == nil || watchDirs(watcher, dir) != nil {
 			poll = time.After(pollInterval)
 		}
 		now, err := sockets(dir)
@@ -94,7 +94,7 @@ func drain(ctx context.Context, watcher *fsnotify.Watcher) {
 	}
 }
 
-func watchFolders(watcher *fsnotify.Watcher, dir string) error {
+func watchDirs(watcher *fsnotify.Watcher, dir string) error {
 	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil

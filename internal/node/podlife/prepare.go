@@ -80,7 +80,7 @@ func (d *decision) killInSandbox(sandbox string) bool {
 	for _, v := range d.containers {
 		if v.alive() && v.inst.SandboxID == sandbox {
 			busy = true
-			e := killForGood(v, "its sandbox is gone", d.in.Now.Add(d.gracePeriod()))
+			e := killPermanently(v, "its sandbox is gone", d.in.Now.Add(d.gracePeriod()))
 			e.replace = v.role == Main && d.mayRestart(v)
 			d.requestKill(v, e)
 			d.continueKill(v, true)

@@ -15,7 +15,7 @@ func (d *decision) stopContainers() {
 	turn := true
 	for _, v := range d.withRole(Main, Init, Ephemeral) {
 		if v.alive() {
-			d.requestKill(v, killForGood(v, why, s.Deadline))
+			d.requestKill(v, killPermanently(v, why, s.Deadline))
 			d.continueKill(v, true)
 		}
 		// Sidecars don't wait for ephemeral containers, which do not depend on them.
@@ -27,7 +27,7 @@ func (d *decision) stopContainers() {
 	for i := len(sidecars) - 1; i >= 0; i-- {
 		v := sidecars[i]
 		if v.alive() {
-			d.requestKill(v, killForGood(v, why, s.Deadline))
+			d.requestKill(v, killPermanently(v, why, s.Deadline))
 			d.continueKill(v, turn)
 		}
 		if v.alive() || d.inProgress(StartContainer, v.spec.Name) {
@@ -44,8 +44,8 @@ func (d *decision) stopContainers() {
 	}
 }
 
-// killForGood returns a kill request for an instance that is not replaced.
-func killForGood(v *containerState, why string, deadline time.Time) killRequest {
+// killPermanently returns a kill request for an instance that is not replaced.
+func killPermanently(v *containerState, why string, deadline time.Time) killRequest {
 	return killRequest{message: "Stopping container " + v.spec.Name, why: why, deadline: deadline}
 }
 

@@ -78,13 +78,13 @@ func containPanics(ctx context.Context, request any, info *grpc.UnaryServerInfo,
 
 // List returns the devices of all pods that have not terminated.
 func (s *Server) List(context.Context, *pb.ListPodResourcesRequest) (*pb.ListPodResourcesResponse, error) {
-	answer := &pb.ListPodResourcesResponse{}
+	resp := &pb.ListPodResourcesResponse{}
 	for _, pod := range s.cfg.Pods() {
 		if pod.Status.Phase != v1.PodSucceeded && pod.Status.Phase != v1.PodFailed {
-			answer.PodResources = append(answer.PodResources, s.resourcesOf(pod))
+			resp.PodResources = append(resp.PodResources, s.resourcesOf(pod))
 		}
 	}
-	return answer, nil
+	return resp, nil
 }
 
 // Get returns the devices of one pod.
@@ -144,7 +144,7 @@ func (a alphaServer) List(ctx context.Context, _ *v1alpha1.ListPodResourcesReque
 	if err != nil {
 		return nil, err
 	}
-	answer := &v1alpha1.ListPodResourcesResponse{}
+	resp := &v1alpha1.ListPodResourcesResponse{}
 	for _, pod := range current.GetPodResources() {
 		old := &v1alpha1.PodResources{Name: pod.GetName(), Namespace: pod.GetNamespace()}
 		for _, c := range pod.GetContainers() {
@@ -154,7 +154,7 @@ func (a alphaServer) List(ctx context.Context, _ *v1alpha1.ListPodResourcesReque
 			}
 			old.Containers = append(old.Containers, container)
 		}
-		answer.PodResources = append(answer.PodResources, old)
+		resp.PodResources = append(resp.PodResources, old)
 	}
-	return answer, nil
+	return resp, nil
 }

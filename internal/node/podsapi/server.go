@@ -74,9 +74,9 @@ func (s *Server) Run(ctx context.Context) error {
 			if !limiter.TryAccept() {
 				return nil, status.Error(codes.ResourceExhausted, "rejected by rate limit")
 			}
-			answer, err := handle(ctx, r)
+			resp, err := handle(ctx, r)
 			s.count(info.FullMethod, err)
-			return answer, err
+			return resp, err
 		}),
 		grpc.StreamInterceptor(func(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 			err := handle(service, stream)
@@ -97,15 +97,15 @@ func (s *Server) ListPods(context.Context, *pb.ListPodsRequest) (*pb.ListPodsRes
 	if err := s.checkReady(); err != nil {
 		return nil, err
 	}
-	answer := &pb.ListPodsResponse{}
+	resp := &pb.ListPodsResponse{}
 	for _, pod := range sorted(s.cfg.Pods.Pods()) {
 		data, err := marshal(pod)
 		if err != nil {
 			return nil, err
 		}
-		answer.Pods = append(answer.Pods, data)
+		resp.Pods = append(resp.Pods, data)
 	}
-	return answer, nil
+	return resp, nil
 }
 
 // GetPod returns the pod with a UID.

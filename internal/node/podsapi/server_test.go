@@ -169,23 +169,23 @@ func TestWatch(t *testing.T) {
 
 func TestRateLimit(t *testing.T) {
 	client := serve(t, &node{})
-	refused := make(chan bool, 500)
+	rejected := make(chan bool, 500)
 	var wg sync.WaitGroup
-	for range cap(refused) {
+	for range cap(rejected) {
 		wg.Go(func() {
 			_, err := client.ListPods(context.Background(), &pb.ListPodsRequest{})
-			refused <- status.Code(err) == codes.ResourceExhausted
+			rejected <- status.Code(err) == codes.ResourceExhausted
 		})
 	}
 	wg.Wait()
-	close(refused)
+	close(rejected)
 	count := 0
-	for r := range refused {
+	for r := range rejected {
 		if r {
 			count++
 		}
 	}
-	if count == 0 || count > cap(refused)-requestBurst {
-		t.Errorf("%d of %d requests at once were refused", count, cap(refused))
+	if count == 0 || count > cap(rejected)-requestBurst {
+		t.Errorf("%d of %d requests at once were refused", count, cap(rejected))
 	}
 }

@@ -137,9 +137,9 @@ func TestGRPCProbe(t *testing.T) {
 
 func TestExecProbe(t *testing.T) {
 	for name, tc := range map[string]struct {
-		answer *runtimeapi.ExecSyncResponse
-		err    error
-		want   string
+		resp *runtimeapi.ExecSyncResponse
+		err  error
+		want string
 	}{
 		"passes":    {&runtimeapi.ExecSyncResponse{Stdout: []byte("out"), Stderr: []byte("err")}, nil, "Success outerr <nil>"},
 		"fails":     {&runtimeapi.ExecSyncResponse{ExitCode: 1, Stderr: []byte("no such file")}, nil, "Failure no such file <nil>"},
@@ -150,7 +150,7 @@ func TestExecProbe(t *testing.T) {
 			if r.Timeout != 3 || r.ContainerId != "id" {
 				t.Errorf("asked %v", r)
 			}
-			return tc.answer, tc.err
+			return tc.resp, tc.err
 		})
 		a, err := execProbe(context.Background(), run, "id", []string{"cat"}, 3*time.Second)
 		if got := fmt.Sprintf("%s %s %v", a.verdict, a.output, err); got != tc.want {

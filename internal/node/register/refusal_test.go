@@ -12,7 +12,7 @@ func TestRefusalsThatLast(t *testing.T) {
 	start := time.Unix(1_800_000_000, 0)
 	webhook := apierrors.NewInternalError(errors.New(`failed calling webhook "all.example.com"`))
 	slow := apierrors.NewInternalError(errors.New("etcdserver: request timed out"))
-	var f refusal
+	var f rejection
 	for _, step := range []struct {
 		after time.Duration
 		err   error

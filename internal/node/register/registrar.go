@@ -84,11 +84,11 @@ type Registrar struct {
 	ready chan struct{}
 	once  sync.Once
 
-	mu      sync.Mutex
-	state   State
-	node    *v1.Node
-	machine Machine
-	refusal refusal
+	mu        sync.Mutex
+	state     State
+	node      *v1.Node
+	machine   Machine
+	rejection rejection
 
 	// Only Run's goroutine accesses these fields.
 	reported, imagesAt  time.Time
@@ -229,7 +229,7 @@ func (r *Registrar) Run(ctx context.Context) error {
 	for {
 		r.checkRuntime(ctx)
 		err := r.sync(ctx)
-		r.noteRefusal(err)
+		r.noteRejection(err)
 		wait := checkEvery
 		if err == nil {
 			r.startLease(ctx)

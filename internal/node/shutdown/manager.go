@@ -20,9 +20,9 @@ const (
 	// Reason and Message are set on a pod that the shutdown terminated.
 	Reason  = "Terminated"
 	Message = "Pod was terminated in response to imminent node shutdown."
-	// RefusedReason and RefusedMessage are set on a pod that is rejected during the shutdown.
-	RefusedReason  = "NodeShutdown"
-	RefusedMessage = "Pod was rejected as the node is shutting down."
+	// RejectedReason and RejectedMessage are set on a pod that is rejected during the shutdown.
+	RejectedReason  = "NodeShutdown"
+	RejectedMessage = "Pod was rejected as the node is shutting down."
 )
 
 // errShuttingDown is why the node is not Ready.

@@ -106,17 +106,17 @@ func (p *urlSource) get(ctx context.Context) ([]byte, error) {
 	for name, values := range p.header {
 		request.Header[name] = values
 	}
-	answer, err := p.client.Do(request)
+	resp, err := p.client.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(answer.Body, maxManifestBytes))
+	defer resp.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxManifestBytes))
 	if err != nil {
 		return nil, err
 	}
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("status %s", answer.Status)
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("status %s", resp.Status)
 	}
 	return data, nil
 }

@@ -31,7 +31,7 @@ const (
 //	dir/..2026_11_22_22_52_43.123456789/{key,sub/file}
 //
 // A crash at any point leaves a directory that the next call completes or cleans.
-func writeAtomic(dir string, payload Payload, own func(folder string) error) (changed bool, err error) {
+func writeAtomic(dir string, payload Payload, own func(directory string) error) (changed bool, err error) {
 	if err := payload.validate(); err != nil {
 		return false, err
 	}
@@ -42,7 +42,7 @@ func writeAtomic(dir string, payload Payload, own func(folder string) error) (ch
 	if old != "" && holds(filepath.Join(dir, old), payload) {
 		return false, linkNames(dir, payload)
 	}
-	fresh, err := writeFolder(dir, payload)
+	fresh, err := writeDir(dir, payload)
 	if err != nil {
 		return false, err
 	}
@@ -52,7 +52,7 @@ func writeAtomic(dir string, payload Payload, own func(folder string) error) (ch
 	if err := swapLink(dir, fresh); err != nil {
 		return false, errors.Join(err, tree.Remove(filepath.Join(dir, fresh)))
 	}
-	return true, errors.Join(linkNames(dir, payload), removeOldFolders(dir, fresh))
+	return true, errors.Join(linkNames(dir, payload), removeOldDirs(dir, fresh))
 }
 
 // written reports whether a payload was ever completed in dir.
@@ -63,13 +63,13 @@ func written(dir string) bool {
 
 // holds reports whether the directory has the files of the payload. Modes are not compared: fsGroup changes them after
 // the writing.
-func holds(folder string, payload Payload) bool {
+func holds(directory string, payload Payload) bool {
 	files := 0
-	err := filepath.WalkDir(folder, func(name string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(directory, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		rel, err := filepath.Rel(folder, name)
+		rel, err := filepath.Rel(directory, name)
 		if err != nil {
 			return err
 		}
@@ -90,21 +90,21 @@ func holds(folder string, payload Payload) bool {
 	return err == nil && files == len(payload)
 }
 
-func writeFolder(dir string, payload Payload) (string, error) {
-	folder, err := os.MkdirTemp(dir, time.Now().UTC().Format(stampLayout))
+func writeDir(dir string, payload Payload) (string, error) {
+	directory, err := os.MkdirTemp(dir, time.Now().UTC().Format(stampLayout))
 	if err != nil {
 		return "", err
 	}
 	// MkdirTemp makes it 0700; users other than root read these files too.
-	if err := os.Chmod(folder, 0o755); err != nil {
-		return "", errors.Join(err, tree.Remove(folder))
+	if err := os.Chmod(directory, 0o755); err != nil {
+		return "", errors.Join(err, tree.Remove(directory))
 	}
 	for name, file := range payload {
-		if err := writeFile(filepath.Join(folder, name), file); err != nil {
-			return "", errors.Join(err, tree.Remove(folder))
+		if err := writeFile(filepath.Join(directory, name), file); err != nil {
+			return "", errors.Join(err, tree.Remove(directory))
 		}
 	}
-	return filepath.Base(folder), nil
+	return filepath.Base(directory), nil
 }
 
 func writeFile(name string, file File) error {
@@ -124,12 +124,12 @@ func writeFile(name string, file File) error {
 	return os.Chmod(name, mode)
 }
 
-func swapLink(dir, folder string) error {
+func swapLink(dir, directory string) error {
 	temporary := filepath.Join(dir, newDataLink)
 	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := os.Symlink(folder, temporary); err != nil {
+	if err := os.Symlink(directory, temporary); err != nil {
 		return err
 	}
 	return os.Rename(temporary, filepath.Join(dir, dataLink))
@@ -162,8 +162,8 @@ func linkNames(dir string, payload Payload) error {
 	return errors.Join(errs...)
 }
 
-// removeOldFolders removes all data directories but one, also those that a crash left incomplete.
-func removeOldFolders(dir, keep string) error {
+// removeOldDirs removes all data directories but one, also those that a crash left incomplete.
+func removeOldDirs(dir, keep string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err

@@ -35,9 +35,9 @@ var errNotIssued = errors.New("credential bundle is not issued yet")
 //	(none) ──request──▶ pending ──issued──▶ current ──refreshAt──▶ current and pending ──issued──▶ current
 //	                       └──denied or failed──▶ refused, for good
 type credential struct {
-	current *certificate
-	pending *pendingRequest
-	refused error
+	current  *certificate
+	pending  *pendingRequest
+	rejected error
 }
 
 // certificate is a certificate in use. key and chain are PEM-encoded.
@@ -57,13 +57,13 @@ type pendingRequest struct {
 // without one returns the error.
 func (m *Manager) currentCredential(ctx context.Context, pod *v1.Pod, want *v1.PodCertificateProjection, c credential) (credential, error) {
 	switch {
-	case c.refused != nil:
-		return c, c.refused
+	case c.rejected != nil:
+		return c, c.rejected
 	case c.current != nil && c.pending == nil && m.cfg.Now().Before(c.current.refreshAt):
 		return c, nil
 	}
 	err := m.requestCertificate(ctx, pod, want, &c)
-	if c.current != nil && c.refused == nil {
+	if c.current != nil && c.rejected == nil {
 		return c, nil
 	}
 	return c, err
@@ -87,7 +87,7 @@ func (m *Manager) requestCertificate(ctx context.Context, pod *v1.Pod, want *v1.
 		if err != nil {
 			return err
 		}
-		if answered, err := c.update(request); answered {
+		if responded, err := c.update(request); responded {
 			return err
 		}
 		select {
@@ -100,7 +100,7 @@ func (m *Manager) requestCertificate(ctx context.Context, pod *v1.Pod, want *v1.
 }
 
 // update applies the signer's response, if there is one.
-func (c *credential) update(request *certificatesv1.PodCertificateRequest) (answered bool, err error) {
+func (c *credential) update(request *certificatesv1.PodCertificateRequest) (responded bool, err error) {
 	for _, condition := range request.Status.Conditions {
 		switch condition.Type {
 		case certificatesv1.PodCertificateRequestConditionTypeIssued:
@@ -111,11 +111,11 @@ func (c *credential) update(request *certificatesv1.PodCertificateRequest) (answ
 			c.pending = nil
 			return true, nil
 		case certificatesv1.PodCertificateRequestConditionTypeDenied:
-			c.refused = fmt.Errorf("PodCertificateRequest was permanently denied: reason=%q message=%q", condition.Reason, condition.Message)
-			return true, c.refused
+			c.rejected = fmt.Errorf("PodCertificateRequest was permanently denied: reason=%q message=%q", condition.Reason, condition.Message)
+			return true, c.rejected
 		case certificatesv1.PodCertificateRequestConditionTypeFailed:
-			c.refused = fmt.Errorf("PodCertificateRequest was permanently failed: reason=%q message=%q", condition.Reason, condition.Message)
-			return true, c.refused
+			c.rejected = fmt.Errorf("PodCertificateRequest was permanently failed: reason=%q message=%q", condition.Reason, condition.Message)
+			return true, c.rejected
 		}
 	}
 	return false, nil

@@ -124,7 +124,7 @@ var errInUse = errors.New("volume uses the ReadWriteOncePod access mode and is a
 
 // InUse reports whether a pod on this node uses the local PersistentVolume, even a pod already deleted from the API.
 func (m *Manager) InUse(volume string) (bool, error) {
-	return m.usedByOthers(filepath.Join(m.podDir("none"), volumesFolder, localPlugin, volume))
+	return m.usedByOthers(filepath.Join(m.podDir("none"), volumesDir, localPlugin, volume))
 }
 
 // usedByOthers reports whether another pod has a directory for the same volume as dir.

@@ -58,7 +58,7 @@ func (c contentVolume) write(v *podVolume, payload Payload) error {
 	if err := os.MkdirAll(filepath.Dir(v.dir), volumeDirMode); err != nil {
 		return err
 	}
-	fresh, err := makeFolder(v.dir, 0o777)
+	fresh, err := makeDir(v.dir, 0o777)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (c contentVolume) write(v *podVolume, payload Payload) error {
 		}
 	}
 	group := fsGroup(v.pod)
-	if _, err := writeAtomic(v.dir, payload, func(folder string) error { return setGroup(folder, group, true, nil) }); err != nil {
+	if _, err := writeAtomic(v.dir, payload, func(directory string) error { return setGroup(directory, group, true, nil) }); err != nil {
 		return err
 	}
 	if !fresh || group == nil {

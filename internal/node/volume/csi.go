@@ -42,7 +42,7 @@ var (
 	_ expandable = (*csiVolume)(nil)
 )
 
-func (*csiVolume) plugin() string                        { return csi.PluginFolder }
+func (*csiVolume) plugin() string                        { return csi.PluginDir }
 func (c *csiVolume) hostPath(*podVolume) (string, error) { return c.mounted.Path, nil }
 
 func (c *csiVolume) request(v *podVolume) *csi.Volume {
@@ -153,14 +153,14 @@ func (s *podState) republishes() bool {
 // unmountCSI unpublishes the CSI volumes in a pod's directory. It unmounts subPaths first, because they would keep the
 // drivers' mounts busy.
 func (m *Manager) unmountCSI(ctx context.Context, podDir string) error {
-	published, err := filepath.Glob(filepath.Join(podDir, volumesFolder, csi.PluginFolder, "*"))
+	published, err := filepath.Glob(filepath.Join(podDir, volumesDir, csi.PluginDir, "*"))
 	if err != nil || len(published) == 0 {
 		return err
 	}
 	if m.cfg.CSI == nil {
 		return errNoCSI
 	}
-	if err := unmountBelow(filepath.Join(podDir, subPathsFolder)); err != nil {
+	if err := unmountBelow(filepath.Join(podDir, subPathsDir)); err != nil {
 		return err
 	}
 	var errs []error

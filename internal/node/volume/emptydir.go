@@ -46,7 +46,7 @@ func setupEmptyDir(pod *v1.Pod, source *v1.EmptyDirVolumeSource, dir string, mem
 	if source.Mode != nil {
 		mode = unixMode(*source.Mode)
 	}
-	isNew, err := makeFolder(dir, mode)
+	isNew, err := makeDir(dir, mode)
 	if err != nil {
 		return err
 	}
@@ -88,8 +88,8 @@ func unixMode(bits int32) fs.FileMode {
 	return mode
 }
 
-// makeFolder makes dir with exactly this mode, whatever the umask is. isNew is false when dir was there.
-func makeFolder(dir string, mode fs.FileMode) (isNew bool, err error) {
+// makeDir makes dir with exactly this mode, whatever the umask is. isNew is false when dir was there.
+func makeDir(dir string, mode fs.FileMode) (isNew bool, err error) {
 	err = os.Mkdir(dir, mode)
 	if errors.Is(err, fs.ErrExist) {
 		return false, nil

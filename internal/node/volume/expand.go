@@ -44,7 +44,7 @@ func (m *Manager) expandVolumes(ctx context.Context) {
 func (m *Manager) expand(ctx context.Context, state *podState) {
 	for _, v := range state.volumes {
 		kind, is := v.kind.(expandable)
-		if !is || m.cfg.Now().Unix() < v.refused.Load()+int64(expandAgain.Seconds()) {
+		if !is || m.cfg.Now().Unix() < v.rejected.Load()+int64(expandAgain.Seconds()) {
 			continue
 		}
 		enlarge := kind.expander(m, v)
@@ -54,7 +54,7 @@ func (m *Manager) expand(ctx context.Context, state *podState) {
 		m.tasks.Go(func() {
 			defer v.expanding.Store(false)
 			if err := enlarge(ctx); err != nil && ctx.Err() == nil {
-				v.refused.Store(m.cfg.Now().Unix())
+				v.rejected.Store(m.cfg.Now().Unix())
 				m.cfg.Log.Warn("Failed to expand a volume, will retry", pods.LogAttr(state.pod), "volume", v.name, "err", err)
 			}
 		})

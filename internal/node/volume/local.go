@@ -70,11 +70,11 @@ func (l local) setUp(_ context.Context, _ *Manager, v *podVolume, _ *inputs) err
 		if v.shared || v.readOnly {
 			return nil
 		}
-		folder, err := filepath.EvalSymlinks(root) // the path may be a link to it
+		directory, err := filepath.EvalSymlinks(root) // the path may be a link to it
 		if err != nil {
 			return err
 		}
-		return setGroup(folder, fsGroup(v.pod), false, changePolicy(v.pod))
+		return setGroup(directory, fsGroup(v.pod), false, changePolicy(v.pod))
 	})
 }
 
@@ -100,7 +100,7 @@ func (l local) mountDevice(v *podVolume, target string) error {
 // expander expands the file system on a device that has grown. Directories and raw devices need no resizing, but their
 // claims also wait for node expansion.
 func (l local) expander(m *Manager, v *podVolume) func(context.Context) error {
-	if m.cfg.Claims == nil || v.readOnly || localpath.Folder(v.persistent, m.cfg.Storage) != "" {
+	if m.cfg.Claims == nil || v.readOnly || localpath.Directory(v.persistent, m.cfg.Storage) != "" {
 		return nil
 	}
 	pod, name, block, target := v.pod, v.persistent.Name, v.block(), l.mountPoint(v)

@@ -25,8 +25,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// volumesFolder holds the volumes of a pod, as <plugin>/<volume>.
-const volumesFolder = "volumes"
+// volumesDir holds the volumes of a pod, as <plugin>/<volume>.
+const volumesDir = "volumes"
 
 const (
 	// retryToken is the least time between two attempts to rotate a token.
@@ -295,7 +295,7 @@ func (m *Manager) scheduleRotation(state *podState) {
 		}
 	}
 	for _, c := range state.credentials {
-		if c.current != nil && c.refused == nil && (due.IsZero() || c.current.refreshAt.Before(due)) {
+		if c.current != nil && c.rejected == nil && (due.IsZero() || c.current.refreshAt.Before(due)) {
 			due = c.current.refreshAt
 		}
 	}
@@ -346,8 +346,8 @@ func (m *Manager) forget(uid types.UID, state *podState) {
 // Present lists the pods that have something to tear down, by what is on disk and in the mount table.
 func (m *Manager) Present() ([]types.UID, error) {
 	found := map[types.UID]bool{}
-	for _, folder := range []string{volumesFolder, subPathsFolder} {
-		names, err := filepath.Glob(filepath.Join(m.cfg.Root, "*", folder))
+	for _, directory := range []string{volumesDir, subPathsDir} {
+		names, err := filepath.Glob(filepath.Join(m.cfg.Root, "*", directory))
 		if err != nil {
 			return nil, err
 		}

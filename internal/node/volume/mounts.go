@@ -17,8 +17,8 @@ import (
 	"github.com/proa-project/proa/internal/node/hostdirs"
 )
 
-// subPathsFolder holds the bind mounts of a pod's subPaths, as <volume>/<container>/<index of the volumeMount>.
-const subPathsFolder = hostdirs.SubPaths
+// subPathsDir holds the bind mounts of a pod's subPaths, as <volume>/<container>/<index of the volumeMount>.
+const subPathsDir = hostdirs.SubPaths
 
 // Mounts returns the CRI mounts for the container's volumeMounts. env is the container's environment, for subPathExpr.
 func (m *Manager) Mounts(ctx context.Context, pod *v1.Pod, c *v1.Container, env map[string]string) ([]*runtimeapi.Mount, error) {
@@ -76,7 +76,7 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 	if out.HostPath, err = v.kind.hostPath(v); err != nil || subPath == "" {
 		return out, err
 	}
-	podDir, target := m.podDir(pod.UID), filepath.Join(subPathsFolder, vol.Name, c.Name, strconv.Itoa(index))
+	podDir, target := m.podDir(pod.UID), filepath.Join(subPathsDir, vol.Name, c.Name, strconv.Itoa(index))
 	if err := pinSubPath(out.HostPath, subPath, podDir, target, propagation); err != nil {
 		return nil, fmt.Errorf("failed to prepare subPath for volumeMount %q of container %q: %w", want.Name, c.Name, err)
 	}

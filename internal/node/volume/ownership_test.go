@@ -113,7 +113,7 @@ func TestOwnershipIsAppliedOnce(t *testing.T) {
 				r.setup(relabeled)
 				stays("after a restart")
 				if name == "csi" { // a reboot ends mounts; the pod goes on
-					if err := os.Remove(filepath.Join(r.root, string(pod.UID), "volumes", csi.PluginFolder, volume.Name, "mount")); err != nil {
+					if err := os.Remove(filepath.Join(r.root, string(pod.UID), "volumes", csi.PluginDir, volume.Name, "mount")); err != nil {
 						t.Fatal(err)
 					}
 				}

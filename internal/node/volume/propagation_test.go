@@ -30,7 +30,7 @@ func mustMount(t *testing.T, dir string, propagation uintptr) {
 	}
 }
 
-const pinned = subPathsFolder + "/host/c/0"
+const pinned = subPathsDir + "/host/c/0"
 
 // sharedHost is a host whose mounts are shared, as systemd makes them, with one pod.
 type sharedHost struct {
@@ -97,7 +97,7 @@ var removals = map[string]func(sharedHost) error{
 	"cluster down":   func(h sharedHost) error { return h.dirs.Remove() },
 	"source changed": func(h sharedHost) error { return h.pin("other", runtimeapi.MountPropagation_PROPAGATION_PRIVATE) },
 	"pod with a CSI volume deleted": func(h sharedHost) error {
-		h.must(os.MkdirAll(filepath.Join(h.at("pods/uid"), volumesFolder, csi.PluginFolder, "data"), 0o700))
+		h.must(os.MkdirAll(filepath.Join(h.at("pods/uid"), volumesDir, csi.PluginDir, "data"), 0o700))
 		m := &Manager{cfg: Config{CSI: idleCSI{}}}
 		return m.unmountCSI(context.Background(), h.at("pods/uid"))
 	},
@@ -145,7 +145,7 @@ func TestMountsInABidirectionalSubPathReachTheHost(t *testing.T) {
 }
 
 func TestRemovingAVolumeKeepsTheHostsMountsThatAreBoundIntoIt(t *testing.T) {
-	const volume = "pods/uid/" + volumesFolder + "/plugin/scratch"
+	const volume = "pods/uid/" + volumesDir + "/plugin/scratch"
 	for _, removal := range []string{"pod deleted", "cluster down"} {
 		for _, medium := range []string{"disk", "memory"} {
 			t.Run(removal+"/"+medium, func(t *testing.T) {

@@ -45,7 +45,7 @@ func openSubPath(volume, subPath string) (*os.File, error) {
 	}
 	defer root.Close()
 	if len(missing) > 0 {
-		if err := makeFolders(root, exists, missing); err != nil {
+		if err := makeDirs(root, exists, missing); err != nil {
 			return nil, fmt.Errorf("create subPath %s: %w", subPath, err)
 		}
 	}
@@ -85,9 +85,9 @@ func openBeneath(root *os.File, rel string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), filepath.Join(root.Name(), rel)), nil
 }
 
-// makeFolders creates the missing directories one by one, each relative to its parent's descriptor, with the
+// makeDirs creates the missing directories one by one, each relative to its parent's descriptor, with the
 // permissions of the volume.
-func makeFolders(root *os.File, exists string, missing []string) error {
+func makeDirs(root *os.File, exists string, missing []string) error {
 	info, err := root.Stat()
 	if err != nil {
 		return err

@@ -15,12 +15,12 @@ import (
 // removeVolumes unmounts and removes the volumes in a pod's directory. It reads the mount table, which grows with the
 // pods of the node, only if there are subPaths or mounts within volumes: tree.Remove stops at them.
 func removeVolumes(podDir string) error {
-	if _, err := os.Stat(filepath.Join(podDir, subPathsFolder)); err == nil {
-		if err := hostdirs.UnmountBinds(podDir, subPathsFolder); err != nil {
+	if _, err := os.Stat(filepath.Join(podDir, subPathsDir)); err == nil {
+		if err := hostdirs.UnmountBinds(podDir, subPathsDir); err != nil {
 			return err
 		}
 	}
-	volumes, err := filepath.Glob(filepath.Join(podDir, volumesFolder, "*", "*"))
+	volumes, err := filepath.Glob(filepath.Join(podDir, volumesDir, "*", "*"))
 	if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func removeVolumes(podDir string) error {
 		_ = unix.Unmount(v, unix.UMOUNT_NOFOLLOW)
 	}
 	remove := func() error {
-		return errors.Join(tree.Remove(filepath.Join(podDir, subPathsFolder)), tree.Remove(filepath.Join(podDir, volumesFolder)))
+		return errors.Join(tree.Remove(filepath.Join(podDir, subPathsDir)), tree.Remove(filepath.Join(podDir, volumesDir)))
 	}
 	err = remove()
 	if !errors.Is(err, unix.EXDEV) && !errors.Is(err, unix.EBUSY) {

@@ -72,9 +72,9 @@ func requestToken(ctx context.Context, client kubernetes.Interface, pod *v1.Pod,
 	if account == "" {
 		account = "default"
 	}
-	answer, err := client.CoreV1().ServiceAccounts(pod.Namespace).CreateToken(ctx, account, request, metav1.CreateOptions{})
+	resp, err := client.CoreV1().ServiceAccounts(pod.Namespace).CreateToken(ctx, account, request, metav1.CreateOptions{})
 	if err != nil {
 		return token{}, fmt.Errorf("failed to fetch token: %w", err)
 	}
-	return token{value: answer.Status.Token, issued: now.Round(0), expires: answer.Status.ExpirationTimestamp.Time}, nil
+	return token{value: resp.Status.Token, issued: now.Round(0), expires: resp.Status.ExpirationTimestamp.Time}, nil
 }

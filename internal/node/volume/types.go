@@ -52,8 +52,8 @@ type podVolume struct {
 type growth struct {
 	// expanding is true while the volume is being expanded, which may take long.
 	expanding atomic.Bool
-	// refused is the time of the last failed expansion, in Unix seconds.
-	refused atomic.Int64
+	// rejected is the time of the last failed expansion, in Unix seconds.
+	rejected atomic.Int64
 }
 
 // expandable is a volumeType whose volumes may be expanded while pods use them.
@@ -95,7 +95,7 @@ func persistentVolumeType(volume *v1.PersistentVolume, storage string) (kind vol
 	case s.HostPath != nil:
 		return hostPath{s.HostPath}, false, nil
 	case s.Local != nil:
-		return local{cmp.Or(localpath.Folder(volume, storage), s.Local.Path), ptr.Deref(s.Local.FSType, "")}, false, nil
+		return local{cmp.Or(localpath.Directory(volume, storage), s.Local.Path), ptr.Deref(s.Local.FSType, "")}, false, nil
 	case s.NFS != nil:
 		return nfs{s.NFS}, s.NFS.ReadOnly, nil
 	case s.CSI != nil:
@@ -130,7 +130,7 @@ func (m *Manager) newPodVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume)
 	if err != nil {
 		return nil, err
 	}
-	v.dir = filepath.Join(m.podDir(pod.UID), volumesFolder, v.kind.plugin(), v.name)
+	v.dir = filepath.Join(m.podDir(pod.UID), volumesDir, v.kind.plugin(), v.name)
 	return v, nil
 }
 

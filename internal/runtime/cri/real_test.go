@@ -193,13 +193,13 @@ func openImages(t testing.TB) *images.Store {
 
 // testerImage is busybox with a user of its own.
 func testerImage() (*imagetest.Built, error) {
-	program, err := os.ReadFile("/bin/busybox")
+	binary, err := os.ReadFile("/bin/busybox")
 	if err != nil {
 		return nil, err
 	}
 	layer := imagetest.Layer{
 		{Path: "bin/"}, {Path: "etc/"}, {Path: "proc/"}, {Path: "dev/"}, {Path: "sys/"}, {Path: "tmp/", Mode: 0o1777},
-		{Path: "bin/busybox", Body: program, Mode: 0o755},
+		{Path: "bin/busybox", Body: binary, Mode: 0o755},
 		{Path: "data/", UID: 1000, GID: 1001, Mode: 0o700}, {Path: "data/seed", UID: 1000, Body: []byte("seed\n")},
 		{Path: "etc/passwd", Body: []byte("root:x:0:0:root:/:/bin/sh\ntester:x:1000:1001::/tmp:/bin/sh\n")},
 		{Path: "etc/group", Body: []byte("root:x:0:\nusers:x:1001:\nextra:x:1002:tester\n")},

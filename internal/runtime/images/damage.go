@@ -22,15 +22,15 @@ func (s *Store) contentPath() string  { return filepath.Join(s.config.Root, "con
 // setAsidePath is the directory with the files of a store whose metadata was corrupt.
 func (s *Store) setAsidePath() string { return filepath.Join(s.config.Root, "damaged") }
 
-// setDamageAside resets the store to empty if its metadata is corrupt; images can be pulled or imported again. It moves
+// quarantineCorrupt resets the store to empty if its metadata is corrupt; images can be pulled or imported again. It moves
 // the layers aside instead of removing them, because running containers may use them.
-func (s *Store) setDamageAside() error {
-	if err := s.removeOldDamage(); err != nil {
+func (s *Store) quarantineCorrupt() error {
+	if err := s.removeOldCorruption(); err != nil {
 		return err
 	}
-	damage := s.findDamage()
-	if damage == nil || errors.Is(damage, ErrInUse) {
-		return damage
+	corruption := s.findCorruption()
+	if corruption == nil || errors.Is(corruption, ErrInUse) {
+		return corruption
 	}
 	if err := os.MkdirAll(s.setAsidePath(), 0o700); err != nil {
 		return err
@@ -41,12 +41,12 @@ func (s *Store) setDamageAside() error {
 			return err
 		}
 	}
-	s.config.Log.Warn("The image store was corrupt and has been reset: images are pulled again when pods need them, and imported ones must be imported again", "err", damage)
+	s.config.Log.Warn("The image store was corrupt and has been reset: images are pulled again when pods need them, and imported ones must be imported again", "err", corruption)
 	return nil
 }
 
-// findDamage returns what is wrong with the metadata.
-func (s *Store) findDamage() error {
+// findCorruption returns what is wrong with the metadata.
+func (s *Store) findCorruption() error {
 	databases := []string{s.metadataPath(), filepath.Join(s.layersPath(), "metadata.db")}
 	layers, err := filepath.Glob(filepath.Join(s.layersPath(), "snapshots", "*"))
 	if err != nil {
@@ -100,9 +100,9 @@ func readBucket(b *bolt.Bucket) error {
 	})
 }
 
-// removeOldDamage removes the files that setDamageAside has moved, unless a container is older than they are: it may
+// removeOldCorruption removes the files that quarantineCorrupt has moved, unless a container is older than they are: it may
 // still use them.
-func (s *Store) removeOldDamage() error {
+func (s *Store) removeOldCorruption() error {
 	moved, err := os.Stat(s.setAsidePath())
 	if err != nil {
 		return nil // nothing is there

@@ -17,7 +17,7 @@ func TestDamagedStoreIsEmptied(t *testing.T) {
 	b := build(t, imagetest.Image{Layers: []imagetest.Layer{{{Path: "a", Body: []byte("lower")}}, {{Path: "b", Body: []byte("upper")}}}})
 	archive := ociArchive(t, b, "app:1")
 	emptied := func(path string) error { return os.Truncate(path, 0) }
-	for name, damage := range map[string]struct {
+	for name, corruption := range map[string]struct {
 		file string
 		do   func(path string) error
 	}{
@@ -37,7 +37,7 @@ func TestDamagedStoreIsEmptied(t *testing.T) {
 			}
 			container := mounted(t, s, "c", b.ID())
 			s.Close()
-			if err := damage.do(filepath.Join(root, damage.file)); err != nil {
+			if err := corruption.do(filepath.Join(root, corruption.file)); err != nil {
 				t.Fatal(err)
 			}
 			for range 2 { // the second start finds nothing wrong, and the container still there

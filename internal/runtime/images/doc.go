@@ -10,7 +10,7 @@
 //	snapshots/        one directory for each layer, shared by all images that have it
 //	containers/<key>/ writable layer of a container (fs, work) and the ID of its image
 //	corrupt/          layers of a store whose metadata was lost, while containers run on them
-//	archives.json     archives that ImportFolder has imported
+//	archives.json     archives that ImportDir has imported
 //	ballast           disk space that is freed so that a full disk can be cleaned up
 //
 // The content store, the metadata with its garbage collection, the snapshotter and the registry client are containerd's

@@ -111,7 +111,7 @@ func big(t *testing.T, size int) *imagetest.Built {
 // TestPullFailures checks that every failure is reported by its kind and leaves nothing behind, and that the same pull succeeds
 // once the registry answers correctly.
 func TestPullFailures(t *testing.T) {
-	refuse := func(code int) func(http.ResponseWriter, *http.Request) bool {
+	reject := func(code int) func(http.ResponseWriter, *http.Request) bool {
 		return func(w http.ResponseWriter, _ *http.Request) bool { w.WriteHeader(code); return true }
 	}
 	for name, c := range map[string]struct {
@@ -120,11 +120,11 @@ func TestPullFailures(t *testing.T) {
 		kind     error
 		keeps    bool // what was downloaded, for the next try
 	}{
-		"manifest 401":          {manifest: refuse(401), kind: images.ErrUnauthorized},
-		"manifest 403":          {manifest: refuse(403), kind: images.ErrUnauthorized},
-		"manifest 404":          {manifest: refuse(404), kind: images.ErrNotFound},
-		"manifest 500":          {manifest: refuse(500), kind: images.ErrUnreachable, keeps: true},
-		"manifest 429":          {manifest: refuse(429), kind: images.ErrUnreachable, keeps: true},
+		"manifest 401":          {manifest: reject(401), kind: images.ErrUnauthorized},
+		"manifest 403":          {manifest: reject(403), kind: images.ErrUnauthorized},
+		"manifest 404":          {manifest: reject(404), kind: images.ErrNotFound},
+		"manifest 500":          {manifest: reject(500), kind: images.ErrUnreachable, keeps: true},
+		"manifest 429":          {manifest: reject(429), kind: images.ErrUnreachable, keeps: true},
 		"manifest wrong digest": {manifest: wrongManifest, kind: images.ErrCorrupt},
 		"blob 404": {blob: func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
 			w.WriteHeader(http.StatusNotFound)

@@ -16,17 +16,17 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// importedArchive is the record of an archive that ImportFolder has imported.
+// importedArchive is the record of an archive that ImportDir has imported.
 type importedArchive struct {
 	Size     int64     `json:"size"`
 	Modified time.Time `json:"modified"`
 	Images   []string  `json:"images"` // IDs
 }
 
-// ImportFolder imports all archives in dir, and calls report before each. Unchanged archives whose images are still
+// ImportDir imports all archives in dir, and calls report before each. Unchanged archives whose images are still
 // here are skipped. Their images are exempt from the garbage collection of the node. An archive that fails does not
 // stop the others; the errors name the files. A missing dir is not an error.
-func (s *Store) ImportFolder(ctx context.Context, dir string, report func(name string)) error {
+func (s *Store) ImportDir(ctx context.Context, dir string, report func(name string)) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

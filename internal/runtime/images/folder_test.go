@@ -15,7 +15,7 @@ import (
 func TestImportFolder(t *testing.T) {
 	s, dir := open(t), filepath.Join(t.TempDir(), "archives")
 	imported := func() (names []string, err error) {
-		err = s.ImportFolder(t.Context(), dir, func(name string) { names = append(names, name) })
+		err = s.ImportDir(t.Context(), dir, func(name string) { names = append(names, name) })
 		return names, err
 	}
 	if names, err := imported(); err != nil || names != nil {

@@ -113,11 +113,11 @@ func NewHandler(s *Store) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /images", func(w http.ResponseWriter, r *http.Request) {
 		imgs, err := s.List(r.Context())
-		answer(w, imgs, err)
+		respond(w, imgs, err)
 	})
 	mux.HandleFunc("DELETE /images", func(w http.ResponseWriter, r *http.Request) {
 		gone, err := s.Untag(r.Context(), r.URL.Query().Get("ref"))
-		answer(w, gone, err)
+		respond(w, gone, err)
 	})
 	mux.HandleFunc("POST /pull", func(w http.ResponseWriter, r *http.Request) {
 		var req pullRequest
@@ -144,7 +144,7 @@ func NewHandler(s *Store) http.Handler {
 	return mux
 }
 
-func answer(w http.ResponseWriter, v any, err error) {
+func respond(w http.ResponseWriter, v any, err error) {
 	if err != nil {
 		w.WriteHeader(http.StatusInternalServerError)
 		v = toWire(err)

@@ -135,7 +135,7 @@ func (s *Store) open() error {
 			return err
 		}
 	}
-	if err := s.setDamageAside(); err != nil {
+	if err := s.quarantineCorrupt(); err != nil {
 		return err
 	}
 	db, err := bolt.Open(s.metadataPath(), 0o600, &bolt.Options{Timeout: lockTimeout, FreelistType: bolt.FreelistMapType})

@@ -165,8 +165,8 @@ func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile 
 }
 
 // comm returns the name that the kernel gives a process that runs the program: at most 15 bytes.
-func comm(program string) string {
-	name := filepath.Base(program)
+func comm(binary string) string {
+	name := filepath.Base(binary)
 	return name[:min(len(name), 15)]
 }
 

@@ -110,11 +110,11 @@ var clients = map[string]func(address string) (remotecommand.Executor, error){
 
 func (r rig) exec(client, command string, tty bool, o remotecommand.StreamOptions) error {
 	r.Helper()
-	answer, err := r.GetExec(&runtimeapi.ExecRequest{ContainerId: "c", Cmd: []string{command}, Tty: tty, Stdin: o.Stdin != nil, Stdout: o.Stdout != nil, Stderr: o.Stderr != nil})
+	reply, err := r.GetExec(&runtimeapi.ExecRequest{ContainerId: "c", Cmd: []string{command}, Tty: tty, Stdin: o.Stdin != nil, Stdout: o.Stdout != nil, Stderr: o.Stderr != nil})
 	if err != nil {
 		r.Fatal(err)
 	}
-	executor, err := clients[client](answer.Url)
+	executor, err := clients[client](reply.Url)
 	if err != nil {
 		r.Fatal(err)
 	}
@@ -313,11 +313,11 @@ func TestClientGoes(t *testing.T) {
 
 func TestAddresses(t *testing.T) {
 	r := start(t, programs{"true": func(context.Context, io.Reader, io.Writer, io.Writer, <-chan server.TerminalSize) error { return nil }})
-	answer, err := r.GetExec(&runtimeapi.ExecRequest{Cmd: []string{"true"}, Stdout: true})
+	reply, err := r.GetExec(&runtimeapi.ExecRequest{Cmd: []string{"true"}, Stdout: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	executor, err := clients["SPDY"](answer.Url)
+	executor, err := clients["SPDY"](reply.Url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -362,7 +362,7 @@ func forward(conn httpstream.Connection, id int, port string) (data, failure htt
 
 func TestPortForward(t *testing.T) {
 	r := start(t, nil)
-	answer, err := r.GetPortForward(&runtimeapi.PortForwardRequest{PodSandboxId: "s"})
+	reply, err := r.GetPortForward(&runtimeapi.PortForwardRequest{PodSandboxId: "s"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -370,7 +370,7 @@ func TestPortForward(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, answer.Url, nil)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, reply.Url, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,9 +61,9 @@ type streams struct {
 
 // connect runs the session and sends the client its result.
 func (s session) connect(ctx context.Context, c streams) {
-	answer, err := json.Marshal(s.status(s.run(ctx, c.in, c.out, c.errOut, c.sizes)))
+	reply, err := json.Marshal(s.status(s.run(ctx, c.in, c.out, c.errOut, c.sizes)))
 	if err == nil {
-		_, _ = c.result.Write(answer) // the client may have disconnected
+		_, _ = c.result.Write(reply) // the client may have disconnected
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 func TestDecide(t *testing.T) {
-	p := Policy{IdleBytes: 2, HeapBytes: 10, ProgramBytes: 30, ProgramIdle: time.Minute}
+	p := Policy{IdleBytes: 2, HeapBytes: 10, BinaryBytes: 30, BinaryIdle: time.Minute}
 	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	var s state
 	for i, step := range []struct {
@@ -22,18 +22,18 @@ func TestDecide(t *testing.T) {
 		allocated uint64
 		want      action
 	}{
-		{0, 5, action{}},                              // busy
-		{5 * time.Second, 6, action{}},                // idle, but little garbage
-		{10 * time.Second, 50, action{}},              // busy
-		{15 * time.Second, 51, action{heap: true}},    // idle again
-		{20 * time.Second, 52, action{}},              // little allocated since
-		{70 * time.Second, 53, action{}},              // idle for 55 s
-		{75 * time.Second, 54, action{program: true}}, // and for 60 s
-		{80 * time.Second, 56, action{}},              // little allocated since
-		{85 * time.Second, 100, action{}},             // busy
-		{90 * time.Second, 101, action{heap: true}},   // the idle minute begins again
+		{0, 5, action{}},                             // busy
+		{5 * time.Second, 6, action{}},               // idle, but little garbage
+		{10 * time.Second, 50, action{}},             // busy
+		{15 * time.Second, 51, action{heap: true}},   // idle again
+		{20 * time.Second, 52, action{}},             // little allocated since
+		{70 * time.Second, 53, action{}},             // idle for 55 s
+		{75 * time.Second, 54, action{binary: true}}, // and for 60 s
+		{80 * time.Second, 56, action{}},             // little allocated since
+		{85 * time.Second, 100, action{}},            // busy
+		{90 * time.Second, 101, action{heap: true}},  // the idle minute begins again
 		{149 * time.Second, 102, action{}},
-		{150 * time.Second, 103, action{program: true}},
+		{150 * time.Second, 103, action{binary: true}},
 	} {
 		var got action
 		if s, got = decide(p, s, step.allocated, began.Add(step.at)); got != step.want {
@@ -46,7 +46,7 @@ func TestDecide(t *testing.T) {
 // time, and an idle process has no more garbage than HeapBytes.
 func TestDecideProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p := Policy{IdleBytes: 10, HeapBytes: rapid.Uint64Range(1, 100).Draw(t, "heap"), ProgramBytes: rapid.Uint64Range(1, 500).Draw(t, "program"), ProgramIdle: time.Minute}
+		p := Policy{IdleBytes: 10, HeapBytes: rapid.Uint64Range(1, 100).Draw(t, "heap"), BinaryBytes: rapid.Uint64Range(1, 500).Draw(t, "program"), BinaryIdle: time.Minute}
 		var s state
 		var allocated, sinceHeap, sinceProgram uint64
 		at := time.Unix(0, 0)
@@ -59,7 +59,7 @@ func TestDecideProperties(t *testing.T) {
 			if a != (action{}) && more > p.IdleBytes {
 				t.Fatalf("reclaimed while busy: %+v", a)
 			}
-			if a.heap && sinceHeap < p.HeapBytes || a.program && sinceProgram < p.ProgramBytes {
+			if a.heap && sinceHeap < p.HeapBytes || a.binary && sinceProgram < p.BinaryBytes {
 				t.Fatalf("reclaimed too soon: %+v", a)
 			}
 			if !a.heap && more <= p.IdleBytes && sinceHeap >= p.HeapBytes {
@@ -68,7 +68,7 @@ func TestDecideProperties(t *testing.T) {
 			if a.heap {
 				sinceHeap = 0
 			}
-			if a.program {
+			if a.binary {
 				sinceProgram = 0
 			}
 		}
@@ -157,7 +157,7 @@ func programResident(t *testing.T) (kib int) {
 
 func TestReleaseProgram(t *testing.T) {
 	before := programResident(t)
-	if err := ReleaseProgram(); err != nil {
+	if err := ReleaseBinary(); err != nil {
 		t.Fatal(err)
 	}
 	if after := programResident(t); before == 0 || after >= before {

@@ -11,10 +11,10 @@ type Policy struct {
 	IdleBytes uint64
 	// HeapBytes must have been allocated since the last reclaim of the heap.
 	HeapBytes uint64
-	// ProgramBytes must have been allocated since the program's pages were released, and
-	// the process must have been idle for ProgramIdle, before they are released again.
-	ProgramBytes uint64
-	ProgramIdle  time.Duration
+	// BinaryBytes must have been allocated since the program's pages were released, and
+	// the process must have been idle for BinaryIdle, before they are released again.
+	BinaryBytes uint64
+	BinaryIdle  time.Duration
 	// Headroom is the garbage that a small heap may gather before a collection. Without
 	// it a small heap is collected many times a second. More of it fragments the heap:
 	// pages that hold one live object each can't be returned.
@@ -25,7 +25,7 @@ type Policy struct {
 
 // DefaultPolicy suits observations every few seconds.
 func DefaultPolicy() Policy {
-	return Policy{IdleBytes: 2 << 20, HeapBytes: 8 << 20, ProgramBytes: 64 << 20, ProgramIdle: time.Minute, Headroom: 32 << 20, LargeHeap: 128 << 20}
+	return Policy{IdleBytes: 2 << 20, HeapBytes: 8 << 20, BinaryBytes: 64 << 20, BinaryIdle: time.Minute, Headroom: 32 << 20, LargeHeap: 128 << 20}
 }
 
 // scaled returns the policy for a process with so many live bytes. A large one has more
@@ -39,14 +39,14 @@ func (p Policy) scaled(live uint64) Policy {
 // state is what decide remembers between observations. All sizes are total bytes
 // allocated since the process started. The zero value is that of a new process.
 type state struct {
-	allocated       uint64    // at the last observation
-	heapReclaimed   uint64    // when the heap was last reclaimed
-	programReleased uint64    // when the program's pages were last released
-	idleSince       time.Time // zero while the process is busy
+	allocated      uint64    // at the last observation
+	heapReclaimed  uint64    // when the heap was last reclaimed
+	binaryReleased uint64    // when the program's pages were last released
+	idleSince      time.Time // zero while the process is busy
 }
 
 // action says what to reclaim.
-type action struct{ heap, program bool }
+type action struct{ heap, binary bool }
 
 // decide returns what to reclaim now. allocated is the total of bytes allocated since the
 // process started.
@@ -64,8 +64,8 @@ func decide(p Policy, s state, allocated uint64, now time.Time) (state, action) 
 	if allocated-s.heapReclaimed >= p.HeapBytes {
 		a.heap, s.heapReclaimed = true, allocated
 	}
-	if allocated-s.programReleased >= p.ProgramBytes && now.Sub(s.idleSince) >= p.ProgramIdle {
-		a.program, s.programReleased = true, allocated
+	if allocated-s.binaryReleased >= p.BinaryBytes && now.Sub(s.idleSince) >= p.BinaryIdle {
+		a.binary, s.binaryReleased = true, allocated
 	}
 	return s, a
 }

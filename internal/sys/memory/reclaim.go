@@ -14,8 +14,8 @@ const interval = 5 * time.Second
 // ends. Call it when the start is over.
 func Run(ctx context.Context, p Policy) error {
 	allocated, _ := readHeap()
-	s := state{allocated: allocated, heapReclaimed: allocated, programReleased: allocated}
-	if err := reclaim(action{heap: true, program: true}); err != nil {
+	s := state{allocated: allocated, heapReclaimed: allocated, binaryReleased: allocated}
+	if err := reclaim(action{heap: true, binary: true}); err != nil {
 		return err
 	}
 	ticks := time.NewTicker(interval)
@@ -50,8 +50,8 @@ func reclaim(a action) error {
 			return err
 		}
 	}
-	if a.program {
-		return ReleaseProgram()
+	if a.binary {
+		return ReleaseBinary()
 	}
 	return nil
 }

@@ -25,11 +25,11 @@ func ReleaseHeap() error {
 	return err
 }
 
-// ReleaseProgram removes the program's code and constants from this process's resident
+// ReleaseBinary removes the program's code and constants from this process's resident
 // memory. They stay in the page cache, and the kernel maps a page again when it is used.
 // Huge pages are switched off for them: those make the start quick, but hold mostly code
 // that never runs.
-func ReleaseProgram() error {
+func ReleaseBinary() error {
 	path, err := os.Readlink("/proc/self/exe")
 	if err != nil {
 		return err

@@ -112,8 +112,8 @@ func Quote(argument string) string {
 }
 
 // Command returns a command line for ExecStart=, with variable expansion escaped.
-func Command(program string, args ...string) string {
-	words := []string{Quote(program)}
+func Command(binary string, args ...string) string {
+	words := []string{Quote(binary)}
 	for _, a := range args {
 		words = append(words, strings.ReplaceAll(Quote(a), "$", "$$"))
 	}

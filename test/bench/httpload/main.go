@@ -52,14 +52,14 @@ func run(args []string) error {
 // await asks every half a millisecond. The time that it prints is in nanoseconds since 1970.
 func await(address, port string) error {
 	const period, patience = 500 * time.Microsecond, time.Minute
-	answered := false
+	responded := false
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(period) {
-		answer, err := request(address)
-		if err == nil && !answered {
-			answered = true
+		respond, err := request(address)
+		if err == nil && !responded {
+			responded = true
 			fmt.Println("ready")
 		}
-		if err == nil && answer == port {
+		if err == nil && respond == port {
 			fmt.Println(time.Now().UnixNano())
 			return nil
 		}

@@ -29,8 +29,8 @@ func accept(l net.Listener) error {
 		return err
 	}
 	response := fmt.Appendf(nil, "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s", len(port), port)
-	var answering sync.WaitGroup
-	defer answering.Wait()
+	var responsive sync.WaitGroup
+	defer responsive.Wait()
 	for {
 		conn, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -38,12 +38,12 @@ func accept(l net.Listener) error {
 		} else if err != nil {
 			return err
 		}
-		answering.Go(func() { answer(conn, response) })
+		responsive.Go(func() { respond(conn, response) })
 	}
 }
 
-// answer a request without a body, and wait until the client has closed the connection.
-func answer(conn net.Conn, response []byte) {
+// respond a request without a body, and wait until the client has closed the connection.
+func respond(conn net.Conn, response []byte) {
 	defer conn.Close()
 	buffer := make([]byte, 1024)
 	for n := 0; n < len(buffer); {

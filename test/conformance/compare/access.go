@@ -108,7 +108,7 @@ func compareRequests(ctx context.Context, official, own *stage, requests []acces
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", what, err)
 		}
-		here, err := own.dryRun(ctx, r, func(a answer) bool { return a.Code == there.Code })
+		here, err := own.dryRun(ctx, r, func(a resp) bool { return a.Code == there.Code })
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", what, err)
 		}
@@ -124,9 +124,9 @@ func compareRequests(ctx context.Context, official, own *stage, requests []acces
 	return lenient, problems, nil
 }
 
-func isSuccess(a answer) bool { return a.Code/100 == 2 }
+func isSuccess(a resp) bool { return a.Code/100 == 2 }
 
-func (r accessRequest) isExpected(a answer) bool {
+func (r accessRequest) isExpected(a resp) bool {
 	return isSuccess(a) == (r.Denied == "") && strings.Contains(text(message(a)), r.Denied)
 }
 
@@ -155,7 +155,7 @@ func prepare(ctx context.Context, server *server, s scenario) (*stage, error) {
 }
 
 // dryRun repeats a request for a while until its response is settled, because authorizers and admission read caches.
-func (st *stage) dryRun(ctx context.Context, r accessRequest, settled func(answer) bool) (answer, error) {
+func (st *stage) dryRun(ctx context.Context, r accessRequest, settled func(resp) bool) (resp, error) {
 	for deadline := time.Now().Add(3 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		a, err := st.send(ctx, r, "?dryRun=All")
 		if err != nil || settled(a) || time.Now().After(deadline) {
@@ -164,10 +164,10 @@ func (st *stage) dryRun(ctx context.Context, r accessRequest, settled func(answe
 	}
 }
 
-func (st *stage) send(ctx context.Context, r accessRequest, writeQuery string) (answer, error) {
+func (st *stage) send(ctx context.Context, r accessRequest, writeQuery string) (resp, error) {
 	client := *st.server
 	if client.as = st.identities[r.As]; r.As != "" && client.as.User == "" {
-		return answer{}, fmt.Errorf("unknown identity %q", r.As)
+		return resp{}, fmt.Errorf("unknown identity %q", r.As)
 	}
 	method, path, _ := strings.Cut(r.Send, " ")
 	if method != http.MethodGet {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// answer is what a server returned.
-type answer struct {
+// resp is what a server returned.
+type resp struct {
 	Code     int
 	Warnings []string
 	Body     any // decoded JSON, or text
@@ -24,7 +24,7 @@ type difference struct {
 }
 
 // differences returns in which values two answers differ.
-func differences(official, own answer) []difference {
+func differences(official, own resp) []difference {
 	if official.Code != own.Code {
 		return []difference{{"code", official.Code, own.Code}, {"message", message(official), message(own)}}
 	}
@@ -35,7 +35,7 @@ func differences(official, own answer) []difference {
 }
 
 // message returns the text of an error.
-func message(a answer) any {
+func message(a resp) any {
 	if body, ok := a.Body.(map[string]any); ok {
 		return body["message"]
 	}

@@ -81,7 +81,7 @@ func compareKind(ctx context.Context, servers pair, object map[string]any, r *re
 
 // both sends a request to both servers at once and adds to the report how the answers differ.
 func both(ctx context.Context, servers pair, method, path string, c change, r *report) error {
-	var official, own answer
+	var official, own resp
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() (err error) { official, err = servers.official.send(ctx, method, path, c.Object); return err })
 	g.Go(func() (err error) { own, err = servers.own.send(ctx, method, path, c.Object); return err })

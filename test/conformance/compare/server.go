@@ -58,8 +58,8 @@ func start(ctx context.Context, programs assets.APIServer, proa string) (_ pair,
 			stop()
 		}
 	}()
-	launch := func(program string, args ...string) error {
-		cmd := exec.CommandContext(ctx, program, args...)
+	launch := func(binary string, args ...string) error {
+		cmd := exec.CommandContext(ctx, binary, args...)
 		cmd.Dir = dir
 		if err := cmd.Start(); err != nil {
 			return err
@@ -156,17 +156,17 @@ func connect(ctx context.Context, config *rest.Config) (*server, error) {
 }
 
 // send sends an object as JSON, which for PATCH is a merge patch. body may be nil.
-func (s *server) send(ctx context.Context, method, path string, body any) (answer, error) {
+func (s *server) send(ctx context.Context, method, path string, body any) (resp, error) {
 	data, err := json.Marshal(body)
 	if err != nil {
-		return answer{}, err
+		return resp{}, err
 	}
 	if body == nil {
 		data = nil
 	}
 	request, err := http.NewRequestWithContext(ctx, method, s.url+path, bytes.NewReader(data))
 	if err != nil {
-		return answer{}, err
+		return resp{}, err
 	}
 	request.Header.Set("Accept", "application/json")
 	request.Header.Set("Content-Type", "application/json")
@@ -178,14 +178,14 @@ func (s *server) send(ctx context.Context, method, path string, body any) (answe
 	}
 	response, err := s.client.Do(request)
 	if err != nil {
-		return answer{}, err
+		return resp{}, err
 	}
 	defer response.Body.Close()
 	raw, err := io.ReadAll(response.Body)
 	if err != nil {
-		return answer{}, err
+		return resp{}, err
 	}
-	a := answer{Code: response.StatusCode, Warnings: response.Header.Values("Warning")}
+	a := resp{Code: response.StatusCode, Warnings: response.Header.Values("Warning")}
 	if json.Unmarshal(raw, &a.Body) != nil {
 		a.Body = string(raw)
 	}

@@ -24,7 +24,7 @@ import (
 var script string
 
 // The folders of k8s.io/kubernetes that the tests use.
-var folders = []string{"hack", "test/cmd", "test/fixtures", "test/e2e/testing-manifests", "third_party/forked/shell2junit"}
+var dirs = []string{"hack", "test/cmd", "test/fixtures", "test/e2e/testing-manifests", "third_party/forked/shell2junit"}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -58,8 +58,8 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	for _, folder := range folders {
-		if err := os.CopyFS(filepath.Join(dir, folder), os.DirFS(filepath.Join(kubectl.Source, folder))); err != nil {
+	for _, directory := range dirs {
+		if err := os.CopyFS(filepath.Join(dir, directory), os.DirFS(filepath.Join(kubectl.Source, directory))); err != nil {
 			return err
 		}
 	}

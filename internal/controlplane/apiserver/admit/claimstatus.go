@@ -28,11 +28,11 @@ func ClaimStatus(a authorizer.UnconditionalAuthorizer) admission.Interface {
 			if r.GetSubresource() != "status" || r.Old == nil || r.Object == nil {
 				return nil
 			}
-			refused := append(mayBind(ctx, a, &r.Object.Status, &r.Old.Status), mayReport(ctx, a, &r.Object.Status, &r.Old.Status)...)
-			if len(refused) == 0 {
+			rejected := append(mayBind(ctx, a, &r.Object.Status, &r.Old.Status), mayReport(ctx, a, &r.Object.Status, &r.Old.Status)...)
+			if len(rejected) == 0 {
 				return nil
 			}
-			return apierrors.NewInvalid(schema.GroupKind{Group: resourceapi.GroupName, Kind: r.GetKind().Kind}, r.GetName(), refused)
+			return apierrors.NewInvalid(schema.GroupKind{Group: resourceapi.GroupName, Kind: r.GetKind().Kind}, r.GetName(), rejected)
 		}}
 }
 
@@ -52,7 +52,7 @@ func mayBind(ctx context.Context, a authorizer.UnconditionalAuthorizer, now, old
 	return nil
 }
 
-func mayReport(ctx context.Context, a authorizer.UnconditionalAuthorizer, now, old *resourceapi.ResourceClaimStatus) (refused field.ErrorList) {
+func mayReport(ctx context.Context, a authorizer.UnconditionalAuthorizer, now, old *resourceapi.ResourceClaimStatus) (rejected field.ErrorList) {
 	drivers := changedDrivers(now.Devices, old.Devices)
 	if now.Allocation == nil || len(drivers) == 0 {
 		return nil // device statuses are removed together with their allocation
@@ -69,10 +69,10 @@ func mayReport(ctx context.Context, a authorizer.UnconditionalAuthorizer, now, o
 	for _, driver := range drivers {
 		err := authorizeAny(ctx, a, verbs, part{request, "", resourceapi.SubresourceDriver, request.GetNamespace(), driver})
 		if err != nil {
-			refused = append(refused, field.Forbidden(at, fmt.Sprintf(`changing status.devices requires resource="resourceclaims/driver", verb="%s" permission: %s`, verbs, err)))
+			rejected = append(rejected, field.Forbidden(at, fmt.Sprintf(`changing status.devices requires resource="resourceclaims/driver", verb="%s" permission: %s`, verbs, err)))
 		}
 	}
-	return refused
+	return rejected
 }
 
 // changedDrivers returns the sorted names of the drivers whose devices were added, changed or removed.

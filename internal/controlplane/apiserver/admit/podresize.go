@@ -35,10 +35,10 @@ func PodResize(node func(context.Context, string) (*corev1.Node, error)) admissi
 			case err != nil:
 				return admission.NewForbidden(r, fmt.Errorf("failed to get node %q: %w", r.Object.Spec.NodeName, err))
 			}
-			if os, told := n.Labels[corev1.LabelOSStable]; told && os != string(corev1.Linux) {
-				return refuseResize(r, causePlatform, fmt.Errorf("pod resize is only supported on linux nodes, node %q is %q", n.Name, os))
+			if os, reported := n.Labels[corev1.LabelOSStable]; reported && os != string(corev1.Linux) {
+				return rejectResize(r, causePlatform, fmt.Errorf("pod resize is only supported on linux nodes, node %q is %q", n.Name, os))
 			}
-			return refuseResize(r, causeCapacity, fitsNode(r.Object, n.Status.Allocatable))
+			return rejectResize(r, causeCapacity, fitsNode(r.Object, n.Status.Allocatable))
 		},
 	}
 }
@@ -59,8 +59,8 @@ func fitsNode(pod *corev1.Pod, node corev1.ResourceList) error {
 	return fmt.Errorf("node didn't have enough allocatable resources: %s", strings.Join(lacks, "; "))
 }
 
-// refuseResize returns err as an API error with the given cause; nil for a nil err.
-func refuseResize(r admission.Attributes, cause metav1.CauseType, err error) error {
+// rejectResize returns err as an API error with the given cause; nil for a nil err.
+func rejectResize(r admission.Attributes, cause metav1.CauseType, err error) error {
 	if err == nil {
 		return nil
 	}

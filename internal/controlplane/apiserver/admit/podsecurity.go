@@ -81,10 +81,10 @@ func (p PodSecurity) Validate(ctx context.Context, a admission.Attributes, _ adm
 	if response.Allowed {
 		return nil
 	}
-	return refusal(a, response)
+	return rejection(a, response)
 }
 
-func refusal(a admission.Attributes, r *admissionv1.AdmissionResponse) error {
+func rejection(a admission.Attributes, r *admissionv1.AdmissionResponse) error {
 	err := admission.NewForbidden(a, errors.New("Not allowed by PodSecurity")) //nolint:staticcheck // the API's wording
 	status := (*apierrors.StatusError)(nil)
 	if !errors.As(err, &status) || r.Result == nil {

@@ -206,7 +206,7 @@ func checkMountable(account *corev1.ServiceAccount, pod *corev1.Pod, ephemeral b
 	for _, s := range account.Secrets {
 		allowed[s.Name] = true
 	}
-	refused := func(what string, env []corev1.EnvVar, from []corev1.EnvFromSource, name string) error {
+	rejected := func(what string, env []corev1.EnvVar, from []corev1.EnvFromSource, name string) error {
 		for _, ref := range secretsOf(env, from) {
 			if allowed[ref.secret] {
 				continue
@@ -220,7 +220,7 @@ func checkMountable(account *corev1.ServiceAccount, pod *corev1.Pod, ephemeral b
 	}
 	if ephemeral {
 		for _, c := range pod.Spec.EphemeralContainers {
-			if err := refused("ephemeral container", c.Env, c.EnvFrom, c.Name); err != nil {
+			if err := rejected("ephemeral container", c.Env, c.EnvFrom, c.Name); err != nil {
 				return err
 			}
 		}
@@ -232,12 +232,12 @@ func checkMountable(account *corev1.ServiceAccount, pod *corev1.Pod, ephemeral b
 		}
 	}
 	for _, c := range pod.Spec.InitContainers {
-		if err := refused("init container", c.Env, c.EnvFrom, c.Name); err != nil {
+		if err := rejected("init container", c.Env, c.EnvFrom, c.Name); err != nil {
 			return err
 		}
 	}
 	for _, c := range pod.Spec.Containers {
-		if err := refused("container", c.Env, c.EnvFrom, c.Name); err != nil {
+		if err := rejected("container", c.Env, c.EnvFrom, c.Name); err != nil {
 			return err
 		}
 	}

@@ -97,7 +97,7 @@ func (k *monitor) configure(s *registrationv1.APIService) {
 // probe checks the other server and updates route, discovery and status. It reports
 // whether the server is available.
 func (k *monitor) probe(ctx context.Context) bool {
-	answer, found := k.checkAvailability(ctx)
+	resp, found := k.checkAvailability(ctx)
 	if ctx.Err() != nil {
 		return false
 	}
@@ -105,7 +105,7 @@ func (k *monitor) probe(ctx context.Context) bool {
 	k.aggregator.updateRoutes(func(r routes) routes {
 		return r.with(k.gv, target{service: *k.service.Spec.Service, transport: k.transport, available: serves && k.transport != nil})
 	})
-	k.publish(answer, serves)
+	k.publish(resp, serves)
 	err := k.aggregator.config.SetStatus(ctx, k.service.Name, func(s *registrationv1.APIServiceStatus) bool {
 		found.LastTransitionTime = now()
 		return setCondition(s, found)
@@ -132,11 +132,11 @@ func (k *monitor) checkAvailability(ctx context.Context) ([]byte, registrationv1
 	if no := unreachableCondition(ref, service, slices); no != nil {
 		return nil, *no
 	}
-	answer, err := k.fetchResources(ctx)
+	resp, err := k.fetchResources(ctx)
 	if err != nil {
 		return nil, condition(registrationv1.ConditionFalse, "FailedDiscoveryCheck", err.Error())
 	}
-	return answer, availableCondition
+	return resp, availableCondition
 }
 
 func (k *monitor) fetchResources(ctx context.Context) ([]byte, error) {
@@ -170,7 +170,7 @@ func (k *monitor) fetchResources(ctx context.Context) ([]byte, error) {
 }
 
 // publish updates the discovery entry if the server's list of resources has changed.
-func (k *monitor) publish(answer []byte, serves bool) {
+func (k *monitor) publish(resp []byte, serves bool) {
 	d, spec := k.aggregator.config.Discovery, k.service.Spec
 	if !serves {
 		if !k.stale {
@@ -179,21 +179,21 @@ func (k *monitor) publish(answer []byte, serves bool) {
 		k.discovery, k.stale = nil, true
 		return
 	}
-	if bytes.Equal(answer, k.discovery) {
+	if bytes.Equal(resp, k.discovery) {
 		return
 	}
-	found, err := resourcesOf(answer)
+	found, err := resourcesOf(resp)
 	if err != nil {
 		k.aggregator.config.Log.Warn("Failed to read an aggregated API's discovery document", "apiService", k.service.Name, "err", err)
 		return
 	}
-	k.discovery, k.stale = answer, false
+	k.discovery, k.stale = resp, false
 	d.Publish(k.gv, int(spec.GroupPriorityMinimum), int(spec.VersionPriority), found)
 }
 
-func resourcesOf(answer []byte) ([]apidiscoveryv2.APIResourceDiscovery, error) {
+func resourcesOf(resp []byte) ([]apidiscoveryv2.APIResourceDiscovery, error) {
 	var list metav1.APIResourceList
-	if err := json.Unmarshal(answer, &list); err != nil {
+	if err := json.Unmarshal(resp, &list); err != nil {
 		return nil, err
 	}
 	return endpoints.ConvertGroupVersionIntoToDiscovery(list.APIResources)

@@ -64,18 +64,18 @@ func brokenConditions(j *batchv1.Job) field.ErrorList {
 	var errs field.ErrorList
 	complete, failed := hasCondition(j, batchv1.JobComplete), hasCondition(j, batchv1.JobFailed)
 	failing, met := hasCondition(j, batchv1.JobFailureTarget), hasCondition(j, batchv1.JobSuccessCriteriaMet)
-	refuse := func(broken bool, message string) {
+	reject := func(broken bool, message string) {
 		if broken {
 			errs = append(errs, field.Invalid(field.NewPath("status", "conditions"), field.OmitValueType{}, message))
 		}
 	}
-	refuse(complete && failed, "cannot set Complete=True and Failed=true conditions")
-	refuse(complete && failing, "cannot set Complete=True and FailureTarget=true conditions")
-	refuse(failed && !failing, "cannot set Failed=True condition without the FailureTarget=true condition")
-	refuse(complete && !met, "cannot set Complete=True condition without the SuccessCriteriaMet=true condition")
-	refuse(met && failed, "cannot set SuccessCriteriaMet=True and Failed=true conditions")
-	refuse(met && failing, "cannot set SuccessCriteriaMet=True and FailureTarget=true conditions")
-	refuse(j.Spec.SuccessPolicy != nil && !met && complete, "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True")
+	reject(complete && failed, "cannot set Complete=True and Failed=true conditions")
+	reject(complete && failing, "cannot set Complete=True and FailureTarget=true conditions")
+	reject(failed && !failing, "cannot set Failed=True condition without the FailureTarget=true condition")
+	reject(complete && !met, "cannot set Complete=True condition without the SuccessCriteriaMet=true condition")
+	reject(met && failed, "cannot set SuccessCriteriaMet=True and Failed=true conditions")
+	reject(met && failing, "cannot set SuccessCriteriaMet=True and FailureTarget=true conditions")
+	reject(j.Spec.SuccessPolicy != nil && !met && complete, "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True")
 	return errs
 }
 

@@ -83,7 +83,7 @@ func checkAnchors(path *field.Path, bundle string) field.ErrorList {
 		return field.ErrorList{field.TooLong(path, "", largestBundle)}
 	}
 	var errs field.ErrorList
-	refuse := func(format string, args ...any) {
+	reject := func(format string, args ...any) {
 		errs = append(errs, field.Invalid(path, "<value omitted>", fmt.Sprintf(format, args...)))
 	}
 	var order []string
@@ -91,7 +91,7 @@ func checkAnchors(path *field.Path, bundle string) field.ErrorList {
 	block, rest := pem.Decode([]byte(bundle))
 	for i := 0; block != nil; i++ {
 		if wrong := wrongAnchor(block); wrong != "" {
-			refuse("entry %d %s", i, wrong)
+			reject("entry %d %s", i, wrong)
 		}
 		if entries[string(block.Bytes)] == nil {
 			order = append(order, string(block.Bytes))
@@ -103,11 +103,11 @@ func checkAnchors(path *field.Path, bundle string) field.ErrorList {
 		return errs
 	}
 	if len(order) == 0 {
-		refuse("at least one trust anchor must be provided")
+		reject("at least one trust anchor must be provided")
 	}
 	for _, anchor := range order {
 		if len(entries[anchor]) > 1 {
-			refuse("duplicate trust anchor (indices %v)", entries[anchor])
+			reject("duplicate trust anchor (indices %v)", entries[anchor])
 		}
 	}
 	return errs

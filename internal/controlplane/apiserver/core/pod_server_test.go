@@ -33,9 +33,9 @@ func TestPodOnServer(t *testing.T) {
 
 	twice := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x"}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "a", Image: "i"}, {Name: "a"}}}}
 	_, err := pods.Create(ctx, twice, metav1.CreateOptions{})
-	const refused = `Pod "x" is invalid: [spec.containers[1].image: Required value, spec.containers[1].name: Duplicate value: "a"]`
-	if !apierrors.IsInvalid(err) || err.Error() != refused {
-		t.Errorf("%v\nwant %s", err, refused)
+	const rejected = `Pod "x" is invalid: [spec.containers[1].image: Required value, spec.containers[1].name: Duplicate value: "a"]`
+	if !apierrors.IsInvalid(err) || err.Error() != rejected {
+		t.Errorf("%v\nwant %s", err, rejected)
 	}
 
 	for _, c := range []struct {

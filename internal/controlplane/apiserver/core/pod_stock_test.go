@@ -50,7 +50,7 @@ func TestStock(t *testing.T) {
 					t.Fatalf("%s: no answer recorded", head)
 				}
 				t.Run(strings.ReplaceAll(head, " ", "_"), func(t *testing.T) {
-					got := answer(t, strings.Fields(head)[1:], patch)
+					got := respond(t, strings.Fields(head)[1:], patch)
 					if diff := cmp.Diff(strings.TrimSpace(comparable(want)), strings.TrimSpace(comparable(got))); diff != "" {
 						t.Errorf("-stock +ours:\n%s", diff)
 					}
@@ -65,8 +65,8 @@ var structValue = regexp.MustCompile(`(?m)( value: )[\[{].*[\]}](: |$)`)
 
 // comparable elides struct values and the diff of a rejected update, where upstream prints Go field names and we print
 // API field names.
-func comparable(answer string) string {
-	lines := strings.Split(structValue.ReplaceAllString(answer, "$1…$2"), "\n")
+func comparable(respond string) string {
+	lines := strings.Split(structValue.ReplaceAllString(respond, "$1…$2"), "\n")
 	for i := range lines {
 		lines[i], _, _ = strings.Cut(lines[i], `\n@@`)
 	}
@@ -147,8 +147,8 @@ type warnings []string
 
 func (w *warnings) AddWarning(_, text string) { *w = append(*w, text) }
 
-// answer does what the server does with a request, and prints the outcome.
-func answer(t *testing.T, words []string, patch string) string {
+// respond does what the server does with a request, and prints the outcome.
+func respond(t *testing.T, words []string, patch string) string {
 	t.Helper()
 	op, kind := "create", "Pod"
 	for _, word := range words {

@@ -112,11 +112,11 @@ func TestStopSignal(t *testing.T) {
 		if c.os != "" {
 			patch += `, os: {name: ` + c.os + `}`
 		}
-		if got := answer(t, nil, patch+"}"); got != c.want {
+		if got := respond(t, nil, patch+"}"); got != c.want {
 			t.Errorf("%s on %q:\n got %s\nwant %s", c.signal, c.os, got, c.want)
 		}
 	}
-	signals := answer(t, nil, `spec: {os: {name: linux}, containers: [{name: a, image: i, lifecycle: {stopSignal: SIGFOO}}]}`)
+	signals := respond(t, nil, `spec: {os: {name: linux}, containers: [{name: a, image: i, lifecycle: {stopSignal: SIGFOO}}]}`)
 	if n := strings.Count(signals, `"SIG`); n != 66 { // 65 names, and the refused one
 		t.Errorf("%d signals: %s", n, signals)
 	}
@@ -124,7 +124,7 @@ func TestStopSignal(t *testing.T) {
 
 // TestRefusedUpdateShowsTheField: the message ends in a diff in the API's own names.
 func TestRefusedUpdateShowsTheField(t *testing.T) {
-	got := answer(t, []string{"update"}, "spec: {}\n@new\nspec: {hostNetwork: true}\n")
+	got := respond(t, []string{"update"}, "spec: {}\n@new\nspec: {hostNetwork: true}\n")
 	if !strings.Contains(got, `\n+ "hostNetwork": true`) {
 		t.Error(got)
 	}
@@ -223,7 +223,7 @@ func TestUpdateTouchesOnlyWhatItMay(t *testing.T) {
 		`spec: {tolerations: [{key: a, operator: Exists}]}`,
 		`status: {phase: Failed}`,
 	}
-	refused := []string{
+	rejected := []string{
 		`spec: {nodeName: n1}`,
 		`spec: {hostNetwork: true}`,
 		`spec: {priority: 7}`,
@@ -241,15 +241,15 @@ func TestUpdateTouchesOnlyWhatItMay(t *testing.T) {
 	}
 	r := Pods()
 	rapid.Check(t, func(rt *rapid.T) {
-		changes := rapid.SliceOfNDistinct(rapid.SampledFrom(append(slices.Clone(allowed), refused...)), 0, 4, rapid.ID).Draw(rt, "changes")
+		changes := rapid.SliceOfNDistinct(rapid.SampledFrom(append(slices.Clone(allowed), rejected...)), 0, 4, rapid.ID).Draw(rt, "changes")
 		raw := any(throughJSON[any](t, map[string]any(bases["Pod"])))
 		old, _ := patched(t, r, raw, "")
 		for _, change := range changes {
 			_, raw = patched(t, r, raw, change)
 		}
 		pod, _ := patched(t, r, raw, "")
-		wantRefused := slices.ContainsFunc(changes, func(c string) bool { return slices.Contains(refused, c) })
-		if errs := update(context.Background(), r, "update", pod, old); wantRefused != (len(errs) > 0) {
+		wantRejected := slices.ContainsFunc(changes, func(c string) bool { return slices.Contains(rejected, c) })
+		if errs := update(context.Background(), r, "update", pod, old); wantRejected != (len(errs) > 0) {
 			rt.Fatalf("%q: %v", changes, errs)
 		}
 		if pod.(*v1.Pod).Status.Phase != "" {

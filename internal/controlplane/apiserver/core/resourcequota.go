@@ -117,18 +117,18 @@ func conflicting(scopes sets.Set[corev1.ResourceQuotaScope]) int {
 
 func checkScopes(path *field.Path, spec *corev1.ResourceQuotaSpec) field.ErrorList {
 	var errs field.ErrorList
-	refuse := func(times int, message string) {
+	reject := func(times int, message string) {
 		for range times {
 			errs = append(errs, field.Invalid(path, spec.Scopes, message))
 		}
 	}
 	for _, scope := range spec.Scopes {
 		if _, known := scopedResources[scope]; !known {
-			refuse(1, "unsupported scope")
+			reject(1, "unsupported scope")
 		}
-		refuse(misfits(spec, scope), "unsupported scope applied to resource")
+		reject(misfits(spec, scope), "unsupported scope applied to resource")
 	}
-	refuse(conflicting(sets.New(spec.Scopes...)), "conflicting scopes")
+	reject(conflicting(sets.New(spec.Scopes...)), "conflicting scopes")
 	return errs
 }
 

@@ -48,7 +48,7 @@ func TestStock(t *testing.T) {
 				}
 				name, op, _ := strings.Cut(head, " ")
 				t.Run(name, func(t *testing.T) {
-					got := answer(t, base, op, patch+"\n")
+					got := respond(t, base, op, patch+"\n")
 					if diff := cmp.Diff(strings.TrimSpace(comparable(want)), strings.TrimSpace(comparable(got))); diff != "" {
 						t.Errorf("-stock +ours:\n%s", diff)
 					}
@@ -67,16 +67,16 @@ var (
 
 // comparable elides struct values, where upstream prints Go field names and we print API field names, and the values of
 // immutable fields, some of which upstream omits.
-func comparable(answer string) string {
-	answer = changedValue.ReplaceAllString(structValue.ReplaceAllString(answer, "$1…$2"), "$1…$2")
-	lines := strings.Split(answer, "\n")
+func comparable(respond string) string {
+	respond = changedValue.ReplaceAllString(structValue.ReplaceAllString(respond, "$1…$2"), "$1…$2")
+	lines := strings.Split(respond, "\n")
 	for i := range lines {
 		lines[i], _, _ = strings.Cut(lines[i], `\n@@`)
 	}
 	return strings.Join(lines, "\n")
 }
 
-func answer(t *testing.T, base, op, patch string) string {
+func respond(t *testing.T, base, op, patch string) string {
 	t.Helper()
 	raw := parse(t, base)
 	s := serverOf(t, raw)

@@ -29,14 +29,14 @@ func EndpointIP(path *field.Path, value string) field.ErrorList {
 		return field.ErrorList{field.Invalid(path, value, "must be a valid IP address")}
 	}
 	var errs field.ErrorList
-	refuse := func(is bool, message string) {
+	reject := func(is bool, message string) {
 		if is {
 			errs = append(errs, field.Invalid(path, value, message))
 		}
 	}
-	refuse(ip.IsUnspecified(), fmt.Sprintf("may not be unspecified (%v)", value))
-	refuse(ip.IsLoopback(), "may not be in the loopback range (127.0.0.0/8, ::1/128)")
-	refuse(ip.IsLinkLocalUnicast(), "may not be in the link-local range (169.254.0.0/16, fe80::/10)")
-	refuse(ip.IsLinkLocalMulticast(), "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)")
+	reject(ip.IsUnspecified(), fmt.Sprintf("may not be unspecified (%v)", value))
+	reject(ip.IsLoopback(), "may not be in the loopback range (127.0.0.0/8, ::1/128)")
+	reject(ip.IsLinkLocalUnicast(), "may not be in the link-local range (169.254.0.0/16, fe80::/10)")
+	reject(ip.IsLinkLocalMulticast(), "may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)")
 	return errs
 }

@@ -22,7 +22,7 @@ type reviewStorage[T runtime.Object] struct {
 	namespaced bool
 	empty      func() T
 	check      func(q T) error // before admission
-	answer     func(ctx context.Context, q T) error
+	resp       func(ctx context.Context, q T) error
 }
 
 var (
@@ -45,7 +45,7 @@ func (q reviewStorage[T]) Create(ctx context.Context, obj runtime.Object, check 
 			return nil, err
 		}
 	}
-	if err := q.answer(ctx, obj.(T)); err != nil {
+	if err := q.resp(ctx, obj.(T)); err != nil {
 		return nil, err
 	}
 	return obj, nil

@@ -74,15 +74,15 @@ func checkStorageVersionMigrationStatus(m, old *storagemigrationv1.StorageVersio
 	if old.Status.ResourceVersion != "" && old.Status.ResourceVersion != version {
 		errs = append(errs, field.Invalid(path.Child("resourceVersion"), version, meta.Immutable))
 	}
-	refuse := func(is bool, message string) {
+	reject := func(is bool, message string) {
 		if is {
 			errs = append(errs, field.Invalid(path.Child("conditions"), m.Status.Conditions, message))
 		}
 	}
 	done, failed := hasCondition(m, storagemigrationv1.MigrationSucceeded), hasCondition(m, storagemigrationv1.MigrationFailed)
-	refuse(done && failed, "Both success and failed conditions cannot be true at the same time")
-	refuse(hasCondition(old, storagemigrationv1.MigrationSucceeded) && !done, "Success condition cannot be set to false once it is true")
-	refuse(hasCondition(old, storagemigrationv1.MigrationFailed) && !failed, "Failed condition cannot be set to false once it is true")
+	reject(done && failed, "Both success and failed conditions cannot be true at the same time")
+	reject(hasCondition(old, storagemigrationv1.MigrationSucceeded) && !done, "Success condition cannot be set to false once it is true")
+	reject(hasCondition(old, storagemigrationv1.MigrationFailed) && !failed, "Failed condition cannot be set to false once it is true")
 	return errs
 }
 

@@ -38,19 +38,19 @@ func (c connection) session(w http.ResponseWriter, r *http.Request) {
 		c.pass(w, r)
 		return
 	}
-	refused := &refusedSession{ResponseWriter: w, header: http.Header{}}
+	rejected := &rejectedSession{ResponseWriter: w, header: http.Header{}}
 	if c.local != nil {
-		c.pass(refused, r)
+		c.pass(rejected, r)
 	} else {
-		c.passWebSocket(refused, r)
+		c.passWebSocket(rejected, r)
 	}
 	switch {
-	case refused.hijacked:
-	case refused.status == http.StatusForbidden && c.local == nil:
+	case rejected.hijacked:
+	case rejected.status == http.StatusForbidden && c.local == nil:
 		// A node agent rejects a protocol version that it does not support, but all of them support SPDY.
 		translator.NewStreamTranslatorHandler(c.location, c.kubelet, 0, c.streams).ServeHTTP(w, r)
 	default:
-		refused.sendReason(r)
+		rejected.sendReason(r)
 	}
 }
 
@@ -84,9 +84,9 @@ func (c connection) passWebSocket(w http.ResponseWriter, r *http.Request) {
 	}).ServeHTTP(idlecopy.Hijacker(w), r)
 }
 
-// refusedSession captures the response of a node that rejects a session. Clients of protocol version 5 expect the
+// rejectedSession captures the response of a node that rejects a session. Clients of protocol version 5 expect the
 // reason inside the session, not in an HTTP response.
-type refusedSession struct {
+type rejectedSession struct {
 	http.ResponseWriter
 	header   http.Header
 	status   int
@@ -94,25 +94,25 @@ type refusedSession struct {
 	hijacked bool
 }
 
-func (r *refusedSession) Header() http.Header    { return r.header }
-func (r *refusedSession) WriteHeader(status int) { r.status = status }
+func (r *rejectedSession) Header() http.Header    { return r.header }
+func (r *rejectedSession) WriteHeader(status int) { r.status = status }
 
 // maxReason limits how much of a node's response is kept.
 const maxReason = 32 << 10
 
-func (r *refusedSession) Write(p []byte) (int, error) {
+func (r *rejectedSession) Write(p []byte) (int, error) {
 	r.text.Write(p[:min(len(p), maxReason-r.text.Len())])
 	return len(p), nil
 }
 
-func (r *refusedSession) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+func (r *rejectedSession) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, buffered, err := http.NewResponseController(r.ResponseWriter).Hijack()
 	r.hijacked = err == nil
 	return conn, buffered, err
 }
 
 // sendReason opens a session, sends the node's reason for the refusal as its result, and closes it.
-func (r *refusedSession) sendReason(req *http.Request) {
+func (r *rejectedSession) sendReason(req *http.Request) {
 	channels := make([]wsstream.ChannelType, remotecommand.StreamResize+1) // the zero value ignores client input
 	channels[remotecommand.StreamErr] = wsstream.WriteChannel
 	conn := wsstream.NewConn(map[string]wsstream.ChannelProtocolConfig{remotecommand.StreamProtocolV5Name: {Binary: true, Channels: channels}})

@@ -39,7 +39,7 @@ func echo(w http.ResponseWriter, r *http.Request) {
 	_, _ = streams[constants.StreamErr].Write(status)
 }
 
-func refuse(w http.ResponseWriter, _ *http.Request) {
+func reject(w http.ResponseWriter, _ *http.Request) {
 	http.Error(w, "container not found", http.StatusInternalServerError)
 }
 
@@ -63,7 +63,7 @@ func TestSession(t *testing.T) {
 		want string // of the error; "" for none
 	}{
 		"echo":      {http.HandlerFunc(echo), ""},
-		"a refusal": {http.HandlerFunc(refuse), "Internal error occurred: unable to upgrade connection: container not found"},
+		"a refusal": {http.HandlerFunc(reject), "Internal error occurred: unable to upgrade connection: container not found"},
 		"older":     {older{}, ""},
 	} {
 		for _, inProcess := range []bool{true, false} {

@@ -167,7 +167,7 @@ func decrement(b *policyv1.PodDisruptionBudget, pod string, now metav1.Time) (*p
 		return nil, forbidden("DisruptedPods map too big - too many evictions not confirmed by PDB controller",
 			fmt.Sprintf("The disruption budget %s does not allow evicting pods currently: too many pending evictions not confirmed by PDB controller", b.Name))
 	case b.Status.DisruptionsAllowed == 0:
-		return nil, withCause(apierrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", 0), refusal(b))
+		return nil, withCause(apierrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", 0), rejection(b))
 	}
 	b = b.DeepCopy()
 	b.Status.DisruptionsAllowed--
@@ -184,7 +184,7 @@ func decrement(b *policyv1.PodDisruptionBudget, pod string, now metav1.Time) (*p
 	return b, nil
 }
 
-func refusal(b *policyv1.PodDisruptionBudget) string {
+func rejection(b *policyv1.PodDisruptionBudget) string {
 	c := meta.FindStatusCondition(b.Status.Conditions, policyv1.DisruptionAllowedCondition)
 	explained := c != nil && c.Status == metav1.ConditionFalse && c.Message != ""
 	switch {

@@ -27,15 +27,15 @@ type sampler struct {
 	mu     sync.Mutex
 	last   *statsapi.Summary
 	lastAt time.Time
-	answer Usage
+	resp   Usage
 }
 
 func (s *sampler) used(ctx context.Context) (Usage, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if now.Sub(s.answer.At) < freshFor {
-		return s.answer, nil
+	if now.Sub(s.resp.At) < freshFor {
+		return s.resp, nil
 	}
 	if s.last == nil || now.Sub(s.lastAt) > longest {
 		if err := s.sample(ctx); err != nil {
@@ -53,8 +53,8 @@ func (s *sampler) used(ctx context.Context) (Usage, error) {
 	if err := s.sample(ctx); err != nil {
 		return Usage{}, err
 	}
-	s.answer = Between(first, s.last, s.lastAt.Sub(firstAt), s.lastAt)
-	return s.answer, nil
+	s.resp = Between(first, s.last, s.lastAt.Sub(firstAt), s.lastAt)
+	return s.resp, nil
 }
 
 func (s *sampler) sample(ctx context.Context) error {

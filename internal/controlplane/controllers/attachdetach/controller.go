@@ -140,7 +140,7 @@ func (c *controller) reconcile(ctx context.Context, name string) error {
 			failed = append(failed, fmt.Errorf("detach from %s: %w", name, err))
 		}
 	}
-	for _, r := range d.refused {
+	for _, r := range d.rejected {
 		d.recheck = retryDelay
 		for _, p := range r.pods {
 			c.recorder.Event(p, v1.EventTypeWarning, "FailedAttachVolume", r.message)

@@ -38,17 +38,17 @@ type view struct {
 	now         time.Time
 }
 
-// refusal explains why a volume cannot be attached. It is recorded as an event on the waiting pods.
-type refusal struct {
+// rejection explains why a volume cannot be attached. It is recorded as an event on the waiting pods.
+type rejection struct {
 	pods    []*v1.Pod
 	message string
 }
 
 // decision is what to do for a node.
 type decision struct {
-	attach  []*storagev1.VolumeAttachment
-	detach  []*storagev1.VolumeAttachment
-	refused []refusal
+	attach   []*storagev1.VolumeAttachment
+	detach   []*storagev1.VolumeAttachment
+	rejected []rejection
 	// attached is the node's new status.volumesAttached.
 	attached []v1.AttachedVolume
 	// recheck is the requeue delay; 0 means no requeue.
@@ -67,7 +67,7 @@ func plan(v view, all []*storagev1.VolumeAttachment) (d decision) {
 			continue
 		}
 		if elsewhere := isAttachedElsewhere(w.volume, v.name, all); elsewhere {
-			d.refused = append(d.refused, refusal{w.pods, fmt.Sprintf(
+			d.rejected = append(d.rejected, rejection{w.pods, fmt.Sprintf(
 				"Multi-Attach error for volume %q Volume is already exclusively attached to one node and can't be attached to another", w.volume.Name)})
 			continue
 		}

@@ -44,7 +44,7 @@ func TestPlanGivesAVolumeToOneNode(t *testing.T) {
 	volume := csiVolume("v")
 	elsewhere := newAttachment(attachmentName(volume, "other"), volume, "other")
 	d := plan(view{name: "n", node: &v1.Node{}, wanted: map[string]wantedVolume{attachmentName(volume, "n"): {volume: volume}}}, []*storagev1.VolumeAttachment{elsewhere})
-	if len(d.attach) != 0 || len(d.refused) != 1 {
-		t.Errorf("attached elsewhere: attaches %v, refuses %d, want one refusal", names(d.attach), len(d.refused))
+	if len(d.attach) != 0 || len(d.rejected) != 1 {
+		t.Errorf("attached elsewhere: attaches %v, refuses %d, want one refusal", names(d.attach), len(d.rejected))
 	}
 }

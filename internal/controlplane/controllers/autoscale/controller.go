@@ -156,12 +156,12 @@ func (c *controller) readMetrics(ctx context.Context, key string, in *Input) {
 func (c *controller) selectPods(key string, in *Input) (labels.Selector, error) {
 	text := in.Scale.Status.Selector
 	if text == "" {
-		return nil, &Refusal{"SelectorRequired", "InvalidSelector", "selector is required", "the HPA target's scale is missing a selector"}
+		return nil, &Rejection{"SelectorRequired", "InvalidSelector", "selector is required", "the HPA target's scale is missing a selector"}
 	}
 	selector, err := labels.Parse(text)
 	if err != nil {
 		message := fmt.Sprintf("couldn't convert selector into a corresponding internal selector object: %v", err)
-		return nil, &Refusal{"InvalidSelector", "InvalidSelector", message, message}
+		return nil, &Rejection{"InvalidSelector", "InvalidSelector", message, message}
 	}
 	in.Pods = c.podsOf(in.Autoscaler.Namespace, selector)
 	c.mu.Lock()
@@ -169,7 +169,7 @@ func (c *controller) selectPods(key string, in *Input) (labels.Selector, error) 
 	c.selectors[key] = selector
 	if rivals := c.overlapping(in.Autoscaler.Namespace, in.Pods); len(rivals) > 1 {
 		message := fmt.Sprintf("pods by selector %v are controlled by more than one HPA (e.g. %v)", text, rivals)
-		return nil, &Refusal{"AmbiguousSelector", "AmbiguousSelector", message, message}
+		return nil, &Rejection{"AmbiguousSelector", "AmbiguousSelector", message, message}
 	}
 	return selector, nil
 }

@@ -23,13 +23,13 @@ type Input struct {
 	Now          time.Time
 }
 
-// Refusal is a reason not to scale that the user has to resolve.
-type Refusal struct {
+// Rejection is a reason not to scale that the user has to resolve.
+type Rejection struct {
 	Event, Reason             string // reasons of the event and of the ScalingActive condition
 	Message, ConditionMessage string // messages of the event and of the condition
 }
 
-func (r *Refusal) Error() string { return r.Message }
+func (r *Rejection) Error() string { return r.Message }
 
 // Output is the result of a decision.
 type Output struct {
@@ -154,10 +154,10 @@ func (d *decision) byMetrics() (n int32, statuses []v2.MetricStatus, ok bool) {
 // propose evaluates all metrics. It returns -1 if too many have failed for a decision.
 func (d *decision) propose() (most int32, metric string, statuses []v2.MetricStatus, err error) {
 	if d.in.SelectionErr != nil {
-		var refusal *Refusal
-		if errors.As(d.in.SelectionErr, &refusal) {
-			d.addEvent(refusal.Event, refusal.Message)
-			d.setCondition(v2.ScalingActive, false, refusal.Reason, refusal.ConditionMessage)
+		var rejection *Rejection
+		if errors.As(d.in.SelectionErr, &rejection) {
+			d.addEvent(rejection.Event, rejection.Message)
+			d.setCondition(v2.ScalingActive, false, rejection.Reason, rejection.ConditionMessage)
 		}
 		return -1, "", nil, d.in.SelectionErr
 	}

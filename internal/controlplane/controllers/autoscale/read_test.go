@@ -14,7 +14,7 @@ import (
 
 // An adapter that serves only v1beta1 of the custom metrics API, such as prometheus-adapter, is read in that version.
 func TestCustomMetricsOfAnOlderAdapter(t *testing.T) {
-	answers := map[string]string{
+	responses := map[string]string{
 		"/apis/custom.metrics.k8s.io": `{"kind":"APIGroup","apiVersion":"v1","name":"custom.metrics.k8s.io",
 			"versions":[{"groupVersion":"custom.metrics.k8s.io/v1beta1","version":"v1beta1"}],
 			"preferredVersion":{"groupVersion":"custom.metrics.k8s.io/v1beta1","version":"v1beta1"}}`,
@@ -22,7 +22,7 @@ func TestCustomMetricsOfAnOlderAdapter(t *testing.T) {
 			"items":[{"describedObject":{"kind":"Pod","name":"p"},"metricName":"requests","timestamp":"2026-01-01T00:00:00Z","window":30,"value":"1500m"}]}`,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, ok := answers[r.URL.Path]
+		body, ok := responses[r.URL.Path]
 		if !ok {
 			http.NotFound(w, r)
 			return

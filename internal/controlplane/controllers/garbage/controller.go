@@ -268,7 +268,7 @@ func (c *collector) collect(ctx context.Context, uid types.UID) error {
 
 // evaluate decides what to do with an object based on the state of its owners, and does it.
 func (c *collector) evaluate(ctx context.Context, v view) error {
-	if !c.graph.isDoubtful(v.object) {
+	if !c.graph.isUnverified(v.object) {
 		return nil // its owners have been found since
 	}
 	live, err := c.get(ctx, v.object.identity)

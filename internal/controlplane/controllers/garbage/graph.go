@@ -97,7 +97,7 @@ func (g *graph) observe(now object) (look []types.UID) {
 	if before == nil {
 		look = append(look, g.misled(&now)...)
 	}
-	if now.phase == alive && g.hasDoubtfulOwner(&now) {
+	if now.phase == alive && g.hasUnverifiedOwner(&now) {
 		look = append(look, now.uid)
 	}
 	return look
@@ -153,19 +153,19 @@ func (g *graph) misled(owner *object) (look []types.UID) {
 	return look
 }
 
-// hasDoubtfulOwner reports whether an owner of the object is missing or being deleted. The caller holds g.mu.
-func (g *graph) hasDoubtfulOwner(o *object) bool {
+// hasUnverifiedOwner reports whether an owner of the object is missing or being deleted. The caller holds g.mu.
+func (g *graph) hasUnverifiedOwner(o *object) bool {
 	return slices.ContainsFunc(o.owners, func(r metav1.OwnerReference) bool {
 		owner := g.objects[r.UID]
 		return owner == nil || owner.phase == emptying || !owner.isOwner(r, o.namespace)
 	})
 }
 
-// isDoubtful is hasDoubtfulOwner for callers that do not hold g.mu.
-func (g *graph) isDoubtful(o object) bool {
+// isUnverified is hasUnverifiedOwner for callers that do not hold g.mu.
+func (g *graph) isUnverified(o object) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.hasDoubtfulOwner(&o)
+	return g.hasUnverifiedOwner(&o)
 }
 
 // deleted removes an object. wasOwner reports whether others refer to it.

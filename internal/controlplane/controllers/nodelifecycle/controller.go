@@ -28,7 +28,7 @@ type controller struct {
 	clock  clock.PassiveClock
 	loop   *reconcile.Loop
 	known  *registry
-	heard  *heartbeats
+	seen   *heartbeats
 	zones  *zones
 	marked *lru.Cache // the versions of pods that markNotReady has changed
 }
@@ -39,7 +39,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	if err != nil {
 		return nil, err
 	}
-	c := &controller{client: client, podsOn: podsOn, clock: clock, heard: &heartbeats{clock: clock, last: map[string]heartbeat{}}, marked: lru.New(markedVersions)}
+	c := &controller{client: client, podsOn: podsOn, clock: clock, seen: &heartbeats{clock: clock, last: map[string]heartbeat{}}, marked: lru.New(markedVersions)}
 	c.known = &registry{recorder: recorder, nodes: map[string]types.UID{}}
 	c.zones = &zones{byName: map[string]zone{}, notReady: map[string]bool{}}
 	nodes := informer.Nodes(factory)
@@ -47,7 +47,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		node, err := nodes.Lister().Get(key)
 		if apierrors.IsNotFound(err) {
 			c.known.remove(key)
-			c.heard.forget(key)
+			c.seen.forget(key)
 			return nil
 		}
 		if err != nil {
@@ -56,14 +56,14 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 		c.known.add(node)
 		return c.reconcile(ctx, node.DeepCopy())
 	})
-	return c.loop, errors.Join(c.loop.WatchChanges(nodes.Informer(), c.zones.observe), c.loop.WatchChanges(informer.Leases(factory).Informer(), c.heard.observeLease))
+	return c.loop, errors.Join(c.loop.WatchChanges(nodes.Informer(), c.zones.observe), c.loop.WatchChanges(informer.Leases(factory).Informer(), c.seen.observeLease))
 }
 
 func (c *controller) reconcile(ctx context.Context, node *v1.Node) error {
 	now := c.clock.Now()
-	heard := c.heard.lastHeard(node)
-	c.loop.AddAfter(node.Name, max(heard.Add(gracePeriod).Sub(now), monitorPeriod))
-	if now.Sub(heard) >= gracePeriod {
+	seen := c.seen.lastSeen(node)
+	c.loop.AddAfter(node.Name, max(seen.Add(gracePeriod).Sub(now), monitorPeriod))
+	if now.Sub(seen) >= gracePeriod {
 		if conditions := unknownConditions(node, now); !equality.Semantic.DeepEqual(conditions, node.Status.Conditions) {
 			wasReady := isReady(node)
 			node.Status.Conditions = conditions

@@ -20,7 +20,7 @@ type heartbeats struct {
 
 type heartbeat struct {
 	renewed, updated time.Time // last lease renewal and status update, by the node's clock
-	heard            time.Time
+	seen             time.Time
 }
 
 // observeLease records the renewal of a node's lease. current is nil if the lease was deleted.
@@ -31,9 +31,9 @@ func (h *heartbeats) observeLease(_, current any) []string {
 	return nil // nodes are requeued when their grace period expires
 }
 
-// lastHeard returns when the node last renewed its lease or updated its status. For a node not seen before, it returns
+// lastSeen returns when the node last renewed its lease or updated its status. For a node not seen before, it returns
 // the current time.
-func (h *heartbeats) lastHeard(node *v1.Node) time.Time {
+func (h *heartbeats) lastSeen(node *v1.Node) time.Time {
 	return h.note(node.Name, func(b *heartbeat) *time.Time { return &b.updated }, lastUpdate(node))
 }
 
@@ -44,10 +44,10 @@ func (h *heartbeats) note(node string, field func(*heartbeat) *time.Time, report
 	defer h.mu.Unlock()
 	b, known := h.last[node]
 	if previous := field(&b); !known || !previous.Equal(reported) {
-		*previous, b.heard = reported, h.clock.Now()
+		*previous, b.seen = reported, h.clock.Now()
 		h.last[node] = b
 	}
-	return b.heard
+	return b.seen
 }
 
 func (h *heartbeats) forget(node string) {

@@ -35,12 +35,12 @@ type Control struct {
 	recorder record.EventRecorder
 	pods     Controlled[*v1.Pod]
 	recent   *reconcile.RecentWrites[*v1.Pod]
-	refused  *utilcache.LRUExpireCache // UIDs of owners whose namespace is terminating
+	rejected *utilcache.LRUExpireCache // UIDs of owners whose namespace is terminating
 }
 
 // A terminating namespace's pods are deleted before their owners, which would try to recreate all of them after every
-// deletion. A rejected create is therefore cached for refusalPeriod, for at most maxRefusals owners.
-const refusalPeriod, maxRefusals = time.Second, 1024
+// deletion. A rejected create is therefore cached for rejectionPeriod, for at most maxRejections owners.
+const rejectionPeriod, maxRejections = time.Second, 1024
 
 // New returns a Control for owners of the given kind.
 func New(client kubernetes.Interface, pods cache.SharedIndexInformer, recorder record.EventRecorder, kind schema.GroupVersionKind, c clock.PassiveClock) (*Control, error) {
@@ -48,7 +48,7 @@ func New(client kubernetes.Interface, pods cache.SharedIndexInformer, recorder r
 	if err != nil {
 		return nil, err
 	}
-	control := &Control{Kind: kind, client: client, recorder: recorder, pods: controlled, refused: utilcache.NewLRUExpireCacheWithClock(maxRefusals, c)}
+	control := &Control{Kind: kind, client: client, recorder: recorder, pods: controlled, rejected: utilcache.NewLRUExpireCacheWithClock(maxRejections, c)}
 	control.recent = reconcile.NewRecentWrites(pods.GetIndexer().LastStoreSyncResourceVersion, func(p *v1.Pod) *v1.Pod {
 		leaving := *p
 		leaving.DeletionTimestamp = &metav1.Time{Time: c.Now()}
@@ -90,12 +90,12 @@ func (c *Control) Create(ctx context.Context, owner Owner, pod *v1.Pod) error {
 
 // CreateWithoutEvent creates a pod without recording an event. It returns nil, nil if the namespace is terminating.
 func (c *Control) CreateWithoutEvent(ctx context.Context, owner Owner, pod *v1.Pod) (*v1.Pod, error) {
-	if _, refused := c.refused.Get(owner.GetUID()); refused {
+	if _, rejected := c.rejected.Get(owner.GetUID()); rejected {
 		return nil, nil
 	}
 	made, err := c.client.CoreV1().Pods(owner.GetNamespace()).Create(ctx, pod, metav1.CreateOptions{})
 	if apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) {
-		c.refused.Add(owner.GetUID(), nil, refusalPeriod)
+		c.rejected.Add(owner.GetUID(), nil, rejectionPeriod)
 		return nil, nil
 	}
 	if err != nil {

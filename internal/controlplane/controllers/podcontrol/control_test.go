@@ -32,7 +32,7 @@ func TestFewCreationsInATerminatingNamespace(t *testing.T) {
 		after    time.Duration
 		owner    types.UID
 		requests int
-	}{{0, "a", 1}, {0, "a", 1}, {0, "b", 2}, {2 * refusalPeriod, "a", 3}} {
+	}{{0, "a", 1}, {0, "a", 1}, {0, "b", 2}, {2 * rejectionPeriod, "a", 3}} {
 		clock.Step(step.after)
 		owner := &v1.ReplicationController{ObjectMeta: metav1.ObjectMeta{UID: step.owner}}
 		_, err := SlowStart(500, func(int) error { return control.Create(t.Context(), owner, pod) })

@@ -55,7 +55,7 @@ func (a Applicant) OpenState(ctx context.Context) (*etcd.Store, error) {
 	if err == nil {
 		store, err = a.startUnlessSuperseded(ctx)
 	}
-	lost := errors.Is(err, etcd.ErrNoState) || errors.Is(err, etcd.ErrDamaged)
+	lost := errors.Is(err, etcd.ErrNoState) || errors.Is(err, etcd.ErrCorrupt)
 	outside := errors.Is(err, etcd.ErrSuperseded) || errors.Is(err, etcd.ErrRemoved)
 	ready := slices.IndexFunc(seen, func(s join.Sighting) bool { return s.Ready })
 	switch {
@@ -68,7 +68,7 @@ func (a Applicant) OpenState(ctx context.Context) (*etcd.Store, error) {
 	case ready < 0:
 		return nil, fmt.Errorf("%w\nThe cluster's other servers have no quorum. Start them and run `proa up` here again; if too few are left, run `proa recover` on one of them first. "+
 			"Only if none of them has the state any more, `proa restore latest` goes back to the latest snapshot", err)
-	case errors.Is(err, etcd.ErrDamaged):
+	case errors.Is(err, etcd.ErrCorrupt):
 		return nil, fmt.Errorf("%w\nThe other servers have the state. %s", err, rejoinAdvice)
 	}
 	store, rejoinErr := a.rejoin(ctx, "https://"+seen[ready].Addr, etcdmember.DefaultEtcdPort)

@@ -26,7 +26,7 @@ func Identify(ctx context.Context, store *etcd.Store, l layout.Layout, saved *co
 // Explain adds the next step for the user to an error from the etcd of a cluster's only server.
 func Explain(err error, l layout.Layout, saved config.Cluster) error {
 	switch {
-	case errors.Is(err, etcd.ErrDamaged):
+	case errors.Is(err, etcd.ErrCorrupt):
 		return fmt.Errorf("%w\nThe cluster's state can't be read. `proa restore latest` goes back to the latest snapshot, and `proa restore` lists all of them", err)
 	case errors.Is(err, etcd.ErrOtherCluster):
 		return fmt.Errorf("%w\nName the etcd cluster that %s was used with, in --etcd-servers", err, l.Data)

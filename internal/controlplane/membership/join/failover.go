@@ -11,22 +11,22 @@ import (
 )
 
 const (
-	// slowAnswer is the time without an answer after which the server is checked. The node's heartbeats make sure that there is
+	// slowResponse is the time without an answer after which the server is checked. The node's heartbeats make sure that there is
 	// a request every 10 s, so it has another server long before it counts as lost.
-	slowAnswer = 3 * time.Second
+	slowResponse = 3 * time.Second
 	// readyTimeout bounds a check, which takes a server without a majority 2 s.
 	readyTimeout = 3 * time.Second
 	// checkPause is the least time between two checks, so that nodes add little to the load of servers that are all slow.
 	checkPause = 5 * time.Second
 )
 
-// doubt is a reason to check the server in use.
-type doubt int
+// suspicion is a reason to check the server in use.
+type suspicion int
 
 const (
-	failed   doubt = iota // a request got an error of the server, or no answer in time
-	diskFull              // the server refuses writes, although it is ready
-	outdated              // the server is in an earlier incarnation
+	failed   suspicion = iota // a request got an error of the server, or no answer in time
+	diskFull                  // the server refuses writes, although it is ready
+	outdated                  // the server is in an earlier incarnation
 )
 
 var (
@@ -47,7 +47,7 @@ type observedTransport struct {
 func (t observedTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 func (t observedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	slow := time.AfterFunc(slowAnswer, func() { t.servers.report(failed) })
+	slow := time.AfterFunc(slowResponse, func() { t.servers.report(failed) })
 	defer slow.Stop()
 	resp, err := t.next.RoundTrip(req)
 	if err != nil { // the connection is lost, and the next one goes to a server that accepts it
@@ -67,9 +67,9 @@ func (t observedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	return resp, nil
 }
 
-func (s *servers) report(d doubt) {
+func (s *servers) report(d suspicion) {
 	select {
-	case s.doubts <- d:
+	case s.suspicions <- d:
 	default:
 	}
 }
@@ -80,11 +80,11 @@ func (s *servers) supervise(ctx context.Context, ready func(ctx context.Context,
 		select {
 		case <-ctx.Done():
 			return
-		case d := <-s.doubts:
+		case d := <-s.suspicions:
 			s.leaveIfFailing(ctx, d, ready, log)
 		}
 		select {
-		case <-s.doubts: // it is about the server that was just checked
+		case <-s.suspicions: // it is about the server that was just checked
 		default:
 		}
 		select {
@@ -96,7 +96,7 @@ func (s *servers) supervise(ctx context.Context, ready func(ctx context.Context,
 }
 
 // leaveIfFailing closes the connections to a server that can't serve if another one can, and makes that one the first.
-func (s *servers) leaveIfFailing(ctx context.Context, d doubt, ready func(context.Context, string) error, log *slog.Logger) {
+func (s *servers) leaveIfFailing(ctx context.Context, d suspicion, ready func(context.Context, string) error, log *slog.Logger) {
 	addrs := s.list()
 	if len(addrs) < 2 {
 		return

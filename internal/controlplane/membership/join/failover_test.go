@@ -11,31 +11,31 @@ import (
 	"time"
 )
 
-// answering is a server that answers every request with a status, after some time.
-type answering struct {
+// responsive is a server that answers every request with a status, after some time.
+type responsive struct {
 	status int
 	after  time.Duration
 }
 
-func (a answering) RoundTrip(*http.Request) (*http.Response, error) {
+func (a responsive) RoundTrip(*http.Request) (*http.Response, error) {
 	time.Sleep(a.after)
 	return &http.Response{StatusCode: a.status}, nil
 }
 
 func TestAFailingServerIsLeft(t *testing.T) {
 	for name, c := range map[string]struct {
-		answer  answering
+		resp    responsive
 		unready []string
 		want    string
 	}{
-		"it is cut off":            {answering{status: 503}, []string{"a"}, "c"},
-		"it hangs":                 {answering{200, time.Minute}, []string{"a"}, "c"},
-		"its disk is full":         {answering{status: 507}, nil, "c"},
-		"another one is down too":  {answering{status: 503}, []string{"a", "c"}, "b"},
-		"all are failing":          {answering{status: 503}, []string{"a", "b", "c"}, "a"},
-		"a webhook is failing":     {answering{status: 500}, nil, "a"},
-		"no request is its fault":  {answering{status: 409}, []string{"a"}, "a"},
-		"it is slow, but is ready": {answering{200, time.Minute}, nil, "a"},
+		"it is cut off":            {responsive{status: 503}, []string{"a"}, "c"},
+		"it hangs":                 {responsive{200, time.Minute}, []string{"a"}, "c"},
+		"its disk is full":         {responsive{status: 507}, nil, "c"},
+		"another one is down too":  {responsive{status: 503}, []string{"a", "c"}, "b"},
+		"all are failing":          {responsive{status: 503}, []string{"a", "b", "c"}, "a"},
+		"a webhook is failing":     {responsive{status: 500}, nil, "a"},
+		"no request is its fault":  {responsive{status: 409}, []string{"a"}, "a"},
+		"it is slow, but is ready": {responsive{200, time.Minute}, nil, "a"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := openServers(t.TempDir(), "a")
@@ -46,7 +46,7 @@ func TestAFailingServerIsLeft(t *testing.T) {
 				}
 				return nil
 			}, slog.New(slog.DiscardHandler))
-			if _, err := s.observe(c.answer).RoundTrip(&http.Request{}); err != nil {
+			if _, err := s.observe(c.resp).RoundTrip(&http.Request{}); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()

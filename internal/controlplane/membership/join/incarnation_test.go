@@ -27,7 +27,7 @@ func TestANodeNeverReturnsToAnEarlierIncarnation(t *testing.T) {
 		if err == nil {
 			resp.Body.Close()
 		}
-		if leaves := len(s.doubts) > 0; (err == nil) != step.admitted || leaves == step.admitted {
+		if leaves := len(s.suspicions) > 0; (err == nil) != step.admitted || leaves == step.admitted {
 			t.Errorf("step %d: %v; looks for another server: %v", i, err, leaves)
 		}
 	}

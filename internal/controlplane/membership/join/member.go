@@ -210,7 +210,7 @@ func (m *Member) Reachable(ctx context.Context) error {
 		return err
 	}
 	err = client.Discovery().RESTClient().Get().AbsPath("/version").Do(ctx).Error()
-	if _, answered := errors.AsType[*apierrors.StatusError](err); err == nil || answered {
+	if _, responded := errors.AsType[*apierrors.StatusError](err); err == nil || responded {
 		return nil
 	}
 	return fmt.Errorf("no server of its cluster responds: %w", err)

@@ -33,7 +33,7 @@ type servers struct {
 	given string
 
 	connections *connrotation.ConnectionTracker // of dial
-	doubts      chan doubt                      // holds one, until supervise looks into it
+	suspicions  chan suspicion                  // holds one, until supervise looks into it
 	latest      *latestIncarnation
 
 	mu    sync.Mutex
@@ -61,7 +61,7 @@ func ReachableServer(ctx context.Context, dir string) string {
 
 // openServers returns the kept servers and the given one, if that is not "".
 func openServers(dir, given string) *servers {
-	s := &servers{path: filepath.Join(dir, "servers.json"), given: given, connections: connrotation.NewConnectionTracker(), doubts: make(chan doubt, 1)}
+	s := &servers{path: filepath.Join(dir, "servers.json"), given: given, connections: connrotation.NewConnectionTracker(), suspicions: make(chan suspicion, 1)}
 	s.latest = openLatestIncarnation(filepath.Join(dir, "incarnation"))
 	if data, err := os.ReadFile(s.path); err == nil {
 		_ = json.Unmarshal(data, &s.addrs) // without it there is the given one

@@ -92,7 +92,7 @@ func (p *podClaims) prepare() error {
 	return err
 }
 
-func refuse(reason string) []scheduler.Reason {
+func reject(reason string) []scheduler.Reason {
 	return []scheduler.Reason{{Text: reason, Filter: scheduler.DynamicResources}}
 }
 
@@ -101,7 +101,7 @@ func (p *podClaims) Filter(node *v1.Node) []scheduler.Reason {
 	for claim, nodes := range p.reachable {
 		if !nodes.Match(node) {
 			p.unreachable[claim] = true
-			return refuse("resourceclaim not available on the node")
+			return reject("resourceclaim not available on the node")
 		}
 	}
 	if p.allocator == nil {
@@ -116,10 +116,10 @@ func (p *podClaims) Filter(node *v1.Node) []scheduler.Reason {
 		return nil
 	}
 	if errors.Is(p.allocationErr, errTimeout) {
-		return refuse(errTimeout.Error())
+		return reject(errTimeout.Error())
 	}
 	if slices.ContainsFunc(wanted, exceedsDeviceLimit) {
-		return refuse(fmt.Sprintf("a claim requests more than the limit of %d devices", resourceapi.AllocationResultsMaxSize))
+		return reject(fmt.Sprintf("a claim requests more than the limit of %d devices", resourceapi.AllocationResultsMaxSize))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), allocationTimeout)
 	defer cancel()
@@ -131,10 +131,10 @@ func (p *podClaims) Filter(node *v1.Node) []scheduler.Reason {
 		p.allocationErr = err
 	}
 	if err != nil {
-		return refuse(err.Error())
+		return reject(err.Error())
 	}
 	if len(allocations) != len(wanted) {
-		return refuse("cannot allocate all claims")
+		return reject("cannot allocate all claims")
 	}
 	p.results[node.Name] = result{allocations, extended}
 	return nil

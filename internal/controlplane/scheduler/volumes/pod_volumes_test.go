@@ -36,11 +36,11 @@ func TestScoreFollowsFilter(t *testing.T) {
 	}
 	factory.Start(t.Context().Done())
 	factory.WaitForCacheSync(t.Context().Done())
-	claims, refusal, err := binder.PodClaims(&v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p"}, Spec: v1.PodSpec{Volumes: []v1.Volume{{
+	claims, rejection, err := binder.PodClaims(&v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "p"}, Spec: v1.PodSpec{Volumes: []v1.Volume{{
 		Name: "data", VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}},
 	}}}})
-	if err != nil || refusal != "" {
-		t.Fatal(refusal, err)
+	if err != nil || rejection != "" {
+		t.Fatal(rejection, err)
 	}
 	for node, want := range map[string]int64{"small": 50, "large": 95} {
 		object := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: node, Labels: map[string]string{"host": node}}}

@@ -125,7 +125,7 @@ func (r *reader) drain(ctx context.Context, log *logFile, skip int64) error {
 
 // follow waits for changes in the directory and reads new entries.
 func (r *reader) follow(ctx context.Context, ended <-chan struct{}) error {
-	changes, stop := watchFolder(filepath.Dir(r.path))
+	changes, stop := watchDir(filepath.Dir(r.path))
 	defer stop()
 	last := false
 	for {

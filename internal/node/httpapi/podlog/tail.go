@@ -52,15 +52,15 @@ func lineStarts(scans []segmentScan, offset int) (starts []lineStart, certain in
 	for j := range scans {
 		s := &scans[j]
 		for _, start := range s.starts {
-			doubtful := false
+			uncertain := false
 			if stream := slices.Index(s.first[:], start); stream >= 0 {
 				if known[stream] && partial[stream] {
 					continue
 				}
-				doubtful = !known[stream]
+				uncertain = !known[stream]
 			}
 			starts = append(starts, lineStart{offset + j, start})
-			if doubtful {
+			if uncertain {
 				certain = int64(len(starts))
 			}
 		}

@@ -11,9 +11,9 @@ import (
 // pollInterval is how often a follower looks for changes where no inotify watch is possible.
 const pollInterval = 250 * time.Millisecond
 
-// watchFolder signals changes in a directory. If it cannot be watched (it does not exist yet, or the inotify limit is
+// watchDir signals changes in a directory. If it cannot be watched (it does not exist yet, or the inotify limit is
 // reached), it falls back to polling.
-func watchFolder(dir string) (changes <-chan struct{}, stop func()) {
+func watchDir(dir string) (changes <-chan struct{}, stop func()) {
 	out := make(chan struct{}, 1)
 	signal := func() {
 		select {

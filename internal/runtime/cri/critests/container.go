@@ -54,7 +54,7 @@ func testContainerLifecycle(t *testing.T, s *suite) {
 	}
 }
 
-func testContainerRefused(t *testing.T, s *suite) {
+func testContainerRejected(t *testing.T, s *suite) {
 	p := s.pod(t)
 	config := p.containerConfig("app", idle)
 	config.Image = &runtimeapi.ImageSpec{Image: "registry.invalid/no/such:image"}

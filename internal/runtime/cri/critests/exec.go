@@ -42,7 +42,7 @@ func testExecSyncTimeout(t *testing.T, s *suite) {
 	}
 }
 
-func testExecSyncRefused(t *testing.T, s *suite) {
+func testExecSyncRejected(t *testing.T, s *suite) {
 	p := s.pod(t)
 	id, err := p.create(p.containerConfig("app", idle))
 	if err != nil {

@@ -62,7 +62,7 @@ func testMounts(t *testing.T, s *suite) {
 	}
 }
 
-func testMountRefused(t *testing.T, s *suite) {
+func testMountRejected(t *testing.T, s *suite) {
 	p := s.pod(t)
 	for name, m := range map[string]*runtimeapi.Mount{
 		"absent":    {HostPath: "/no/such/path", ContainerPath: "/data"},

@@ -75,7 +75,7 @@ func testSandboxNames(t *testing.T, s *suite) {
 	must(s.rt.RemovePodSandbox(within(t), &runtimeapi.RemovePodSandboxRequest{PodSandboxId: again.PodSandboxId}))(t)
 }
 
-func testSandboxRefused(t *testing.T, s *suite) {
+func testSandboxRejected(t *testing.T, s *suite) {
 	_, err := s.rt.RunPodSandbox(within(t), &runtimeapi.RunPodSandboxRequest{Config: &runtimeapi.PodSandboxConfig{}})
 	wantCode(t, err, codes.InvalidArgument, "a pod without a name")
 	if _, err = s.rt.RunPodSandbox(within(t), &runtimeapi.RunPodSandboxRequest{Config: s.podConfig(t), RuntimeHandler: "no-such-handler"}); err == nil {

@@ -355,11 +355,11 @@ func testUserNamespace(t *testing.T, s *suite) {
 		t.Errorf("inside: %q", got)
 	}
 	info := must(s.rt.ContainerStatus(within(t), &runtimeapi.ContainerStatusRequest{ContainerId: id, Verbose: true}))(t).Info["info"]
-	var told struct{ PID int }
-	if err := json.Unmarshal([]byte(info), &told); err != nil || told.PID == 0 {
+	var reported struct{ PID int }
+	if err := json.Unmarshal([]byte(info), &reported); err != nil || reported.PID == 0 {
 		t.Fatalf("no pid in %s: %v", info, err)
 	}
-	if fi, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", told.PID)); err != nil || !regexp.MustCompile(`(?m)^Uid:\s+1048576\s`).Match(fi) {
+	if fi, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", reported.PID)); err != nil || !regexp.MustCompile(`(?m)^Uid:\s+1048576\s`).Match(fi) {
 		t.Errorf("on the host it is not 1048576: %v\n%s", err, fi)
 	}
 }

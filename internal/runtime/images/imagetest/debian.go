@@ -42,7 +42,7 @@ func Busybox() (*Built, error) {
 // BusyboxLayer is what [Busybox] consists of, as a base of other images.
 func BusyboxLayer() (Layer, error) {
 	const path = "/bin/busybox"
-	program, err := os.ReadFile(path)
+	binary, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("busybox image: install busybox-static: %w", err)
 	}
@@ -53,7 +53,7 @@ func BusyboxLayer() (Layer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("busybox image: %w", err)
 	}
-	layer := append(base(), File{Path: "bin/busybox", Body: program, Mode: 0o755})
+	layer := append(base(), File{Path: "bin/busybox", Body: binary, Mode: 0o755})
 	for _, applet := range strings.Fields(string(applets)) {
 		if applet != "busybox" {
 			layer = append(layer, File{Path: "bin/" + applet, Type: tar.TypeLink, Link: "bin/busybox", Mode: 0o755})

@@ -23,9 +23,9 @@ import (
 // Programs are a keeper and a pause built from this tree.
 type Programs struct{ Keeper, Pause string }
 
-// programsEnv names a directory with a proa-keeper and a pause to test instead of building them, for example a build
+// binariesEnv names a directory with a proa-keeper and a pause to test instead of building them, for example a build
 // with the race detector.
-const programsEnv = "PROA_KEEPER_PROGRAMS"
+const binariesEnv = "PROA_KEEPER_PROGRAMS"
 
 // LibcontainerEnv, if set, makes tests start all containers with libcontainer unless they choose themselves.
 const LibcontainerEnv = "PROA_TEST_LIBCONTAINER"
@@ -34,7 +34,7 @@ const LibcontainerEnv = "PROA_TEST_LIBCONTAINER"
 func Libcontainer() bool { return os.Getenv(LibcontainerEnv) != "" }
 
 var build = sync.OnceValues(func() (Programs, error) {
-	if dir := os.Getenv(programsEnv); dir != "" {
+	if dir := os.Getenv(binariesEnv); dir != "" {
 		return Programs{filepath.Join(dir, "proa-keeper"), filepath.Join(dir, "pause")}, nil
 	}
 	root, err := checkout.Root()

@@ -97,7 +97,7 @@ func (p *Pause) Close() error {
 // Start starts a pause process in new namespaces and returns when it has dropped its privileges. In a shared PID namespace
 // it runs as user, unless that is nil.
 func (p *Program) Start(ns Namespaces, user *keeper.User) (_ *Pause, err error) {
-	program, opts := p.file, options{}
+	executable, opts := p.file, options{}
 	if ns.PID {
 		opts.SharedPIDNamespace = 1
 		// Containers can open /proc/1/exe, so it must not be the host's file. Where vm.memfd_noexec forbids a copy, pause
@@ -105,13 +105,13 @@ func (p *Program) Start(ns Namespaces, user *keeper.User) (_ *Pause, err error) 
 		private, err := memfile.Executable("pause", p.content)
 		if err == nil {
 			defer private.Close()
-			program = private
+			executable = private
 			opts.setUser(user)
 		} else if !errors.Is(err, unix.EACCES) {
 			return nil, fmt.Errorf("start pause: %w", err)
 		}
 	}
-	return start(program, ns, opts)
+	return start(executable, ns, opts)
 }
 
 // options is struct options of pause.c.
@@ -123,7 +123,7 @@ func (o *options) setUser(user *keeper.User) {
 	}
 }
 
-func start(program *os.File, ns Namespaces, opts options) (_ *Pause, err error) {
+func start(executable *os.File, ns Namespaces, opts options) (_ *Pause, err error) {
 	fds, err := newFDStore()
 	if err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func start(program *os.File, ns Namespaces, opts options) (_ *Pause, err error) 
 	}()
 	var process *os.Process
 	if err = binary.Write(recorded, binary.NativeEndian, opts); err == nil {
-		process, err = execute(program, ns, fds.send, fds.receive, report, wait)
+		process, err = execute(executable, ns, fds.send, fds.receive, report, wait)
 	}
 	_, _ = report.Close(), wait.Close()
 	if err != nil {
@@ -168,7 +168,7 @@ func start(program *os.File, ns Namespaces, opts options) (_ *Pause, err error) 
 
 // execute starts the process, with a mount namespace that it empties itself.
 // The files follow the standard streams, which are /dev/null.
-func execute(program *os.File, ns Namespaces, files ...*os.File) (process *os.Process, err error) {
+func execute(executable *os.File, ns Namespaces, files ...*os.File) (process *os.Process, err error) {
 	null, err := mountns.OpenNull()
 	if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func execute(program *os.File, ns Namespaces, files ...*os.File) (process *os.Pr
 		if err := mountns.JoinBare(); err != nil {
 			return err
 		}
-		process, err = os.StartProcess(fmt.Sprintf("/proc/self/fd/%d", program.Fd()), []string{"/pause"}, &os.ProcAttr{
+		process, err = os.StartProcess(fmt.Sprintf("/proc/self/fd/%d", executable.Fd()), []string{"/pause"}, &os.ProcAttr{
 			Env: []string{}, Dir: "/", Files: append([]*os.File{null, null, null}, files...), Sys: ns.attributes(),
 		})
 		return err

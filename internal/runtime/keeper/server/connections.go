@@ -150,11 +150,11 @@ func (cs *connections) request(c *connection, m keeper.Method, body []byte, file
 	}
 	wire.CloseAll(files)
 	// Do not use the client's context: a start or removal must run to completion even if the client disconnects.
-	answer, err := cs.s.call(context.Background(), m, body)
+	resp, err := cs.s.call(context.Background(), m, body)
 	if err != nil {
 		return c.conn.Send(keeper.EncodeError(err), nil) == nil
 	}
-	return c.conn.Send("", answer) == nil
+	return c.conn.Send("", resp) == nil
 }
 
 func decodeBody[T any](m keeper.Method, body []byte) (T, error) {

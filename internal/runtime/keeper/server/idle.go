@@ -32,7 +32,7 @@ func (c *idleCollector) activity() { c.timer.Reset(idleAfter) }
 // collect frees memory. The first call also releases the pages of the binary that only startup needed.
 func (c *idleCollector) collect() {
 	err := memory.ReleaseHeap()
-	c.first.Do(func() { err = errors.Join(err, memory.ReleaseProgram()) })
+	c.first.Do(func() { err = errors.Join(err, memory.ReleaseBinary()) })
 	if err != nil {
 		c.log.Warn("Failed to release memory", "err", err)
 	}

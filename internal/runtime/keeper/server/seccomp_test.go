@@ -14,9 +14,9 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/keepertest"
 )
 
-// noFolders is a profile that allows all but two things: to make a directory, and to
+// noDirs is a profile that allows all but two things: to make a directory, and to
 // give a file the mode 0700.
-func noFolders(errno unix.Errno) *specs.LinuxSeccomp {
+func noDirs(errno unix.Errno) *specs.LinuxSeccomp {
 	ret := uint(errno)
 	deny := func(names []string, args ...specs.LinuxSeccompArg) specs.LinuxSyscall {
 		return specs.LinuxSyscall{Names: names, Action: specs.ActErrno, ErrnoRet: &ret, Args: args}
@@ -56,7 +56,7 @@ func TestSeccompProfilesAreCompiledOnce(t *testing.T) {
 		return fmt.Sprintf("others work\nSeccomp:\t2\nmkdir: can't create directory '/tmp/d': %s\nchmod: /tmp/f: %s\n", says, says)
 	}
 	for i, errno := range []unix.Errno{unix.EXDEV, unix.ENOSPC} {
-		with := func(c *keeper.Container) { c.Spec.Linux.Seccomp = noFolders(errno) }
+		with := func(c *keeper.Container) { c.Spec.Linux.Seccomp = noDirs(errno) }
 		for _, when := range []string{"first", "later"} {
 			name := fmt.Sprint(when, i)
 			if got := output(t, k, sb, name, script, with); got != want(errno) {
@@ -74,7 +74,7 @@ func TestSeccompProfilesAreCompiledOnce(t *testing.T) {
 // TestSeccompProfileIsCompiledAhead checks that a container uses the program that was compiled before.
 func TestSeccompProfileIsCompiledAhead(t *testing.T) {
 	k := keepertest.Start(t)
-	profile := noFolders(unix.EXDEV)
+	profile := noDirs(unix.EXDEV)
 	if err := k.Client.PrepareSeccomp(bounded(t), profile); err != nil {
 		t.Fatal(err)
 	}

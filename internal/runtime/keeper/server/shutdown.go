@@ -48,12 +48,12 @@ func (s *Server) shutdown(force bool) error {
 		return err
 	}
 	s.pool.close()
-	s.removeEmptyFolders()
+	s.removeEmptyDirs()
 	return nil
 }
 
-// removeEmptyFolders removes the directories that the keeper made, unless something is in them.
-func (s *Server) removeEmptyFolders() {
+// removeEmptyDirs removes the directories that the keeper made, unless something is in them.
+func (s *Server) removeEmptyDirs() {
 	for _, dir := range []string{"netns", "ipcns", "utsns", "pidns", "userns", "shm",
 		"keeper/sandboxes", "keeper/containers", "keeper/exits",
 		"keeper/bundles/state", "keeper/bundles"} {

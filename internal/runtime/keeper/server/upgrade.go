@@ -53,7 +53,7 @@ func (h *Handover) files() map[string]int {
 // HandoverFlag is the flag with the number of the descriptor that the next binary reads the Handover from.
 const HandoverFlag = "-handover"
 
-// CheckFlag makes a keeper print CheckAnswer and exit. An upgrade rejects binaries that do not support it.
+// CheckFlag makes a keeper print CheckResponse and exit. An upgrade rejects binaries that do not support it.
 const CheckFlag = "-check"
 
 // ReadHandover reads the Handover of the binary that was replaced.
@@ -109,7 +109,7 @@ func (cs *connections) upgradeRequest(c *connection, body []byte) bool {
 
 // upgrade replaces the keeper's binary. It returns only if the upgrade was rejected.
 func (s *Server) upgrade(requester *connection, path string) error {
-	if err := checkProgram(path); err != nil {
+	if err := checkBinary(path); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
@@ -141,8 +141,8 @@ func (s *Server) abandon(err error) {
 	os.Exit(1)
 }
 
-// checkProgram runs the binary with CheckFlag to see that it is a keeper with this protocol or a newer one.
-func checkProgram(path string) error {
+// checkBinary runs the binary with CheckFlag to see that it is a keeper with this protocol or a newer one.
+func checkBinary(path string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, CheckFlag).Output()
@@ -153,15 +153,15 @@ func checkProgram(path string) error {
 	protocol, err := strconv.Atoi(strings.TrimPrefix(got, checkPrefix))
 	// A newer protocol is accepted: every keeper reads the records and the handover of older ones.
 	if err != nil || protocol < keeper.Protocol {
-		return fmt.Errorf("upgrade to %s: it reports %q instead of %q: %w", path, got, CheckAnswer(), keeper.ErrInvalid)
+		return fmt.Errorf("upgrade to %s: it reports %q instead of %q: %w", path, got, CheckResponse(), keeper.ErrInvalid)
 	}
 	return nil
 }
 
 const checkPrefix = "proa-keeper protocol "
 
-// CheckAnswer returns what a keeper prints with CheckFlag.
-func CheckAnswer() string { return checkPrefix + strconv.Itoa(keeper.Protocol) }
+// CheckResponse returns what a keeper prints with CheckFlag.
+func CheckResponse() string { return checkPrefix + strconv.Itoa(keeper.Protocol) }
 
 // stopWatching stops waiting for processes. Those that exit from now on stay zombies until the next binary reaps them.
 func (s *Server) stopWatching() {

@@ -68,7 +68,7 @@ func Make(ctx context.Context, c Config) (Assets, error) {
 		make func(context.Context, string) error
 	}{
 		{binary, func(ctx context.Context, out string) error { return b.makeSuite(ctx, out, pkg) }},
-		{filepath.Join(a.Programs, "pause"), b.makePrograms}, // the last one that it makes
+		{filepath.Join(a.Programs, "pause"), b.makeBinaries}, // the last one that it makes
 		{filepath.Join(a.Programs, "busybox"), b.makeBusybox},
 		{filepath.Join(a.Programs, "hostpathplugin"), b.makeProxy},
 		{a.Images, b.makeImages},
@@ -156,8 +156,8 @@ func (b *builder) lock() (func(), error) {
 }
 
 // command in a process group of its own: when ctx ends, what it has started ends too.
-func (b *builder) command(ctx context.Context, program string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, program, args...)
+func (b *builder) command(ctx context.Context, binary string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Dir = b.Module
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
@@ -165,14 +165,14 @@ func (b *builder) command(ctx context.Context, program string, args ...string) *
 }
 
 // run a program that makes what; its output is shown only when it fails.
-func (b *builder) run(ctx context.Context, what, program string, args ...string) error {
+func (b *builder) run(ctx context.Context, what, binary string, args ...string) error {
 	fmt.Fprintf(b.Log, "making %s …\n", what)
-	cmd := b.command(ctx, program, args...)
+	cmd := b.command(ctx, binary, args...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // static: they run in images without libraries
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("%s: %s: %w\n%s", what, program, err, out.String())
+		return fmt.Errorf("%s: %s: %w\n%s", what, binary, err, out.String())
 	}
 	return nil
 }

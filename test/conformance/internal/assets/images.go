@@ -81,12 +81,12 @@ func (b *builder) makeBases(ctx context.Context) (map[base]v1.Layer, error) {
 }
 
 func (b *builder) busyboxLayer(ctx context.Context) (v1.Layer, error) {
-	program := filepath.Join(b.programs(), "busybox")
-	applets, err := exec.CommandContext(ctx, program, "--list").Output()
+	binary := filepath.Join(b.programs(), "busybox")
+	applets, err := exec.CommandContext(ctx, binary, "--list").Output()
 	if err != nil {
 		return nil, err
 	}
-	return layer(busyboxFiles(program, strings.Fields(string(applets))))
+	return layer(busyboxFiles(binary, strings.Fields(string(applets))))
 }
 
 // release of Debian that the images are made of.

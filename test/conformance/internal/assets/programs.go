@@ -25,9 +25,9 @@ func (b *builder) makeSuite(ctx context.Context, out, pkg string) error {
 	return b.run(ctx, "the suite's test program (some minutes, once)", "go", append(args, "-o", out, pkg)...)
 }
 
-// makePrograms builds what go.mod names as tools: kubectl and the programs in the
+// makeBinaries builds what go.mod names as tools: kubectl and the programs in the
 // images; and pause, which is written in C.
-func (b *builder) makePrograms(ctx context.Context, pause string) error {
+func (b *builder) makeBinaries(ctx context.Context, pause string) error {
 	args := append([]string{"build"}, b.flags()...)
 	if err := b.run(ctx, "kubectl and the images' programs", "go", append(args, "-o", b.programs()+"/", "tool")...); err != nil {
 		return err

@@ -34,15 +34,15 @@ const defaultPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbi
 //
 // Two images are missing on purpose: the tests expect that they can't be pulled.
 func recipes(programs, source string) []recipe {
-	program := func(name, at string) file { return file{path: at, mode: 0o755, from: path.Join(programs, name)} }
+	binary := func(name, at string) file { return file{path: at, mode: 0o755, from: path.Join(programs, name)} }
 	ours := func(name, at string) file {
 		return file{path: at, mode: 0o644, from: path.Join(source, "test/images", name)}
 	}
 	agnhost := []file{
-		program("agnhost", "agnhost"), {path: "agnhost-2", link: "agnhost"}, {path: "uploads/"},
+		binary("agnhost", "agnhost"), {path: "agnhost-2", link: "agnhost"}, {path: "uploads/"},
 		ours("agnhost/porter/localhost.crt", "localhost.crt"), ours("agnhost/porter/localhost.key", "localhost.key"),
 		// Some tests call these by the options that they have on Alpine.
-		program("busybox", "usr/local/bin/busybox"), {path: "usr/local/bin/netstat", link: "busybox"}, {path: "usr/local/bin/wget", link: "busybox"},
+		binary("busybox", "usr/local/bin/busybox"), {path: "usr/local/bin/netstat", link: "busybox"}, {path: "usr/local/bin/wget", link: "busybox"},
 		{path: "usr/local/bin/nmeter", link: "busybox"}, // for the timestamps of the node suite's lifecycle specs
 		{path: "usr/local/bin/[[", link: "busybox"},     // Debian's sh hasn't got it built in
 	}
@@ -75,13 +75,13 @@ func recipes(programs, source string) []recipe {
 		{imageutils.NginxNew, debian, nginxFiles, runsNginx},
 		{imageutils.Nonewprivs, busybox, []file{{path: "usr/local/bin/nnp", mode: 0o4755, from: path.Join(programs, "nonewprivs")}},
 			v1.Config{Cmd: []string{"nnp"}, Env: []string{defaultPath}}},
-		{imageutils.Pause, scratch, []file{program("pause", "pause")}, v1.Config{Entrypoint: []string{"/pause"}, User: "65535:65535", Env: []string{defaultPath}}},
-		{imageutils.Etcd, busybox, []file{program("etcd", "usr/local/bin/etcd")}, v1.Config{Env: []string{defaultPath}}},
-		{imageutils.APIServer, busybox, []file{program("sample-apiserver", "sample-apiserver")}, runs("/sample-apiserver")},
-		{imageutils.SampleDevicePlugin, busybox, []file{program("sample-device-plugin", "sampledeviceplugin")}, runs("/sampledeviceplugin", "-alsologtostderr")},
-		{imageutils.RegressionIssue74839, busybox, []file{program("regression-issue-74839", "regression-issue-74839")}, runs("/regression-issue-74839")},
-		{proxy, busybox, []file{program("hostpathplugin", "hostpathplugin")}, runs("/hostpathplugin")},
-		{imageutils.ResourceConsumer, debian, []file{program("resource-consumer", "consumer"), program("consume-cpu", "consume-cpu")}, runs("/consumer")},
+		{imageutils.Pause, scratch, []file{binary("pause", "pause")}, v1.Config{Entrypoint: []string{"/pause"}, User: "65535:65535", Env: []string{defaultPath}}},
+		{imageutils.Etcd, busybox, []file{binary("etcd", "usr/local/bin/etcd")}, v1.Config{Env: []string{defaultPath}}},
+		{imageutils.APIServer, busybox, []file{binary("sample-apiserver", "sample-apiserver")}, runs("/sample-apiserver")},
+		{imageutils.SampleDevicePlugin, busybox, []file{binary("sample-device-plugin", "sampledeviceplugin")}, runs("/sampledeviceplugin", "-alsologtostderr")},
+		{imageutils.RegressionIssue74839, busybox, []file{binary("regression-issue-74839", "regression-issue-74839")}, runs("/regression-issue-74839")},
+		{proxy, busybox, []file{binary("hostpathplugin", "hostpathplugin")}, runs("/hostpathplugin")},
+		{imageutils.ResourceConsumer, debian, []file{binary("resource-consumer", "consumer"), binary("consume-cpu", "consume-cpu")}, runs("/consumer")},
 	}
 }
 
@@ -113,14 +113,14 @@ var (
 )
 
 // busyboxFiles is a root file system of busybox alone, with its applets.
-func busyboxFiles(program string, applets []string) []file {
+func busyboxFiles(binary string, applets []string) []file {
 	files := []file{
 		{path: "dev/"}, {path: "etc/"}, {path: "home/"}, {path: "proc/"}, {path: "root/", mode: 0o700}, {path: "sys/"},
 		{path: "tmp/", mode: 0o1777}, {path: "usr/"}, {path: "usr/bin/"}, {path: "usr/local/"}, {path: "usr/local/bin/"},
 		{path: "usr/sbin/"}, {path: "sbin/"}, {path: "var/"}, {path: "var/tmp/", mode: 0o1777},
 		{path: "etc/passwd", mode: 0o644, body: "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/home:/bin/false\n"},
 		{path: "etc/group", mode: 0o644, body: "root:x:0:\nnogroup:x:65534:\n"},
-		{path: "bin/busybox", mode: 0o755, from: program},
+		{path: "bin/busybox", mode: 0o755, from: binary},
 	}
 	for _, applet := range applets {
 		if applet != "busybox" {

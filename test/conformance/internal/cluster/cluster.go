@@ -178,8 +178,8 @@ func (c Cluster) outdated() bool { return c.stamped("binary") != c.identity() }
 
 func (c Cluster) identity() string {
 	var id []string
-	for _, program := range []string{c.Binary, c.Binary + "-keeper"} {
-		if info, err := os.Stat(program); err == nil {
+	for _, binary := range []string{c.Binary, c.Binary + "-keeper"} {
+		if info, err := os.Stat(binary); err == nil {
 			id = append(id, fmt.Sprint(info.Size(), info.ModTime().UnixNano()))
 		}
 	}

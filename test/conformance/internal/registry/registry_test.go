@@ -55,19 +55,19 @@ func TestPull(t *testing.T) {
 		"some/app/manifests/" + manifest.Layers[0].Digest.String(): {code: 404},
 		"some/app/blobs/sha256:../../index.json":                   {code: 404},
 	} {
-		answer, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/v2/%s", r.Port, path))
+		resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/v2/%s", r.Port, path))
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, err := io.ReadAll(answer.Body)
-		answer.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if answer.StatusCode != want.code || want.code == 200 && int64(len(body)) != want.length {
-			t.Errorf("%s: %s, %d bytes; want %+v", path, answer.Status, len(body), want)
+		if resp.StatusCode != want.code || want.code == 200 && int64(len(body)) != want.length {
+			t.Errorf("%s: %s, %d bytes; want %+v", path, resp.Status, len(body), want)
 		}
-		if got := answer.Header.Get("Content-Type"); want.mediaType != "" && got != want.mediaType {
+		if got := resp.Header.Get("Content-Type"); want.mediaType != "" && got != want.mediaType {
 			t.Errorf("%s: %s, want %s", path, got, want.mediaType)
 		}
 	}

@@ -15,19 +15,19 @@ import (
 
 // List all tests of the program. It takes some seconds, so the answer is kept
 // beside the program.
-func List(ctx context.Context, program string, args ...string) ([]Spec, error) {
-	kept := program + ".specs.json"
+func List(ctx context.Context, binary string, args ...string) ([]Spec, error) {
+	kept := binary + ".specs.json"
 	var specs []Spec
 	if data, err := os.ReadFile(kept); err == nil && json.Unmarshal(data, &specs) == nil {
 		return specs, nil
 	}
-	dir, err := os.MkdirTemp(filepath.Dir(program), "list-")
+	dir, err := os.MkdirTemp(filepath.Dir(binary), "list-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
 	file := filepath.Join(dir, "report.json")
-	cmd := exec.CommandContext(ctx, program, append(args, "--ginkgo.dry-run", "--ginkgo.json-report="+file)...)
+	cmd := exec.CommandContext(ctx, binary, append(args, "--ginkgo.dry-run", "--ginkgo.json-report="+file)...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("list the tests: %w\n%s", err, out)

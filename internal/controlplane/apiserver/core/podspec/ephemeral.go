@@ -9,7 +9,7 @@ import (
 // checkEphemeralContainers validates the containers for debugging. The pod must not
 // depend on them, so they have no ports, probes, lifecycle hooks or resources.
 func (s *scope) checkEphemeralContainers() field.ErrorList {
-	const refusal = "cannot be set for an Ephemeral Container"
+	const rejection = "cannot be set for an Ephemeral Container"
 	var errs field.ErrorList
 	others, names := sets.Set[string]{}, sets.Set[string]{}
 	for _, list := range [][]v1.Container{s.spec.Containers, s.spec.InitContainers} {
@@ -29,15 +29,15 @@ func (s *scope) checkEphemeralContainers() field.ErrorList {
 		if e.TargetContainerName != "" && !others.Has(e.TargetContainerName) {
 			errs = append(errs, field.NotFound(at.Child("targetContainerName"), e.TargetContainerName))
 		}
-		errs = append(errs, onlyFields(e.EphemeralContainerCommon, at, refusal,
+		errs = append(errs, onlyFields(e.EphemeralContainerCommon, at, rejection,
 			"Name", "Image", "Command", "Args", "WorkingDir", "EnvFrom", "Env", "VolumeMounts", "VolumeDevices",
 			"TerminationMessagePath", "TerminationMessagePolicy", "ImagePullPolicy", "SecurityContext", "Stdin", "StdinOnce", "TTY")...)
 		for j, m := range e.VolumeMounts { // the bind mount of a subpath can't be removed while the pod runs
 			if m.SubPath != "" {
-				errs = append(errs, field.Forbidden(at.Child("volumeMounts").Index(j).Child("subPath"), refusal))
+				errs = append(errs, field.Forbidden(at.Child("volumeMounts").Index(j).Child("subPath"), rejection))
 			}
 			if m.SubPathExpr != "" {
-				errs = append(errs, field.Forbidden(at.Child("volumeMounts").Index(j).Child("subPathExpr"), refusal))
+				errs = append(errs, field.Forbidden(at.Child("volumeMounts").Index(j).Child("subPathExpr"), rejection))
 			}
 		}
 	}

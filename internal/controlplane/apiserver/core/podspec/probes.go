@@ -72,7 +72,7 @@ type handler struct {
 }
 
 func (s *scope) checkHandler(h handler, at *field.Path) field.ErrorList {
-	one := exactlyOne{path: at, refusal: "may not specify more than 1 handler type"}
+	one := exactlyOne{path: at, rejection: "may not specify more than 1 handler type"}
 	pick(&one, "exec", h.exec, checkExec)
 	pick(&one, "httpGet", h.httpGet, checkHTTPGet)
 	pick(&one, "tcpSocket", h.tcpSocket, checkTCPSocket)
@@ -121,17 +121,17 @@ func (s *scope) checkSleep(a *v1.SleepAction, at *field.Path) field.ErrorList {
 
 // exactlyOne validates a union: it validates the first member that is set and rejects further ones.
 type exactlyOne struct {
-	path    *field.Path
-	refusal string
-	found   bool
-	errs    field.ErrorList
+	path      *field.Path
+	rejection string
+	found     bool
+	errs      field.ErrorList
 }
 
 func pick[T any](u *exactlyOne, name string, member *T, check func(*T, *field.Path) field.ErrorList) {
 	switch {
 	case member == nil:
 	case u.found:
-		u.errs = append(u.errs, field.Forbidden(u.path.Child(name), u.refusal))
+		u.errs = append(u.errs, field.Forbidden(u.path.Child(name), u.rejection))
 	default:
 		u.found = true
 		u.errs = append(u.errs, check(member, u.path.Child(name))...)

@@ -216,14 +216,14 @@ func (s *scope) checkUserNamespace() field.ErrorList {
 	if !s.userNamespace() {
 		return nil
 	}
-	const refusal = "when `hostUsers` is false"
+	const rejection = "when `hostUsers` is false"
 	var errs field.ErrorList
 	for _, f := range []struct {
 		name string // as upstream reports it
 		set  bool
 	}{{"hostNetwork", s.spec.HostNetwork}, {"HostPID", s.spec.HostPID}, {"HostIPC", s.spec.HostIPC}} {
 		if f.set {
-			errs = append(errs, field.Forbidden(s.path.Child(f.name), refusal))
+			errs = append(errs, field.Forbidden(s.path.Child(f.name), rejection))
 		}
 	}
 	if s.AllowBlockWithUserNamespace {
@@ -231,7 +231,7 @@ func (s *scope) checkUserNamespace() field.ErrorList {
 	}
 	for c, at := range AllAt(s.spec, s.path) {
 		if len(c.VolumeDevices) > 0 { // the ownership of block devices can't be mapped
-			errs = append(errs, field.Forbidden(at.Child("volumeDevices"), refusal))
+			errs = append(errs, field.Forbidden(at.Child("volumeDevices"), rejection))
 		}
 	}
 	return errs

@@ -58,7 +58,7 @@ func (s *scope) createdClaims() sets.Set[string] {
 
 // checkVolume validates that a volume has exactly one source, and the source itself.
 func (s *scope) checkVolume(v *v1.Volume, at *field.Path) field.ErrorList {
-	one := exactlyOne{path: at, refusal: "may not specify more than 1 volume type"}
+	one := exactlyOne{path: at, rejection: "may not specify more than 1 volume type"}
 	pick(&one, "emptyDir", v.EmptyDir, checkEmptyDir)
 	pick(&one, "hostPath", v.HostPath, CheckHostPath)
 	pick(&one, "gitRepo", v.GitRepo, checkGitRepo)

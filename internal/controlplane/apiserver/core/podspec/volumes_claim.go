@@ -28,13 +28,13 @@ func checkTemplateMeta(m *metav1.ObjectMeta, at *field.Path) field.ErrorList {
 
 // onlyFields rejects every field of a struct that is set and not among allowed. It uses reflection, so that fields that
 // are added to the API later are rejected too.
-func onlyFields(v any, at *field.Path, refusal string, allowed ...string) field.ErrorList {
+func onlyFields(v any, at *field.Path, rejection string, allowed ...string) field.ErrorList {
 	var errs field.ErrorList
 	value := reflect.ValueOf(v)
 	for i := range value.NumField() {
 		name := value.Type().Field(i).Name
 		if !slices.Contains(allowed, name) && !value.Field(i).IsZero() {
-			errs = append(errs, field.Forbidden(at.Child(lower(name[:1])+name[1:]), refusal))
+			errs = append(errs, field.Forbidden(at.Child(lower(name[:1])+name[1:]), rejection))
 		}
 	}
 	return errs

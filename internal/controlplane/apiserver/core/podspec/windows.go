@@ -31,14 +31,14 @@ func (s *scope) checkOS() field.ErrorList {
 }
 
 func (s *scope) checkLinux() field.ErrorList {
-	const refusal = "windows options cannot be set for a linux pod"
+	const rejection = "windows options cannot be set for a linux pod"
 	var errs field.ErrorList
 	if c := s.spec.SecurityContext; c != nil && c.WindowsOptions != nil {
-		errs = append(errs, field.Forbidden(s.path.Child("securityContext", "windowsOptions"), refusal))
+		errs = append(errs, field.Forbidden(s.path.Child("securityContext", "windowsOptions"), rejection))
 	}
 	for c, at := range AllAt(s.spec, s.path) {
 		if c.SecurityContext != nil && c.SecurityContext.WindowsOptions != nil {
-			errs = append(errs, field.Forbidden(at.Child("securityContext", "windowsOptions"), refusal))
+			errs = append(errs, field.Forbidden(at.Child("securityContext", "windowsOptions"), rejection))
 		}
 	}
 	return errs
@@ -50,7 +50,7 @@ type linuxOnly struct {
 	set  bool
 }
 
-func refuseOnWindows(at *field.Path, fields ...linuxOnly) field.ErrorList {
+func rejectOnWindows(at *field.Path, fields ...linuxOnly) field.ErrorList {
 	var errs field.ErrorList
 	for _, f := range fields {
 		if f.set {
@@ -63,7 +63,7 @@ func refuseOnWindows(at *field.Path, fields ...linuxOnly) field.ErrorList {
 func (s *scope) checkWindows() field.ErrorList {
 	var errs field.ErrorList
 	if c := s.spec.SecurityContext; c != nil {
-		errs = refuseOnWindows(s.path.Child("securityContext"),
+		errs = rejectOnWindows(s.path.Child("securityContext"),
 			linuxOnly{"appArmorProfile", c.AppArmorProfile != nil},
 			linuxOnly{"seLinuxOptions", c.SELinuxOptions != nil},
 			linuxOnly{"seccompProfile", c.SeccompProfile != nil},
@@ -77,7 +77,7 @@ func (s *scope) checkWindows() field.ErrorList {
 			linuxOnly{"seLinuxChangePolicy", c.SELinuxChangePolicy != nil},
 		)
 	}
-	errs = append(errs, refuseOnWindows(s.path,
+	errs = append(errs, rejectOnWindows(s.path,
 		linuxOnly{"hostUsers", s.spec.HostUsers != nil},
 		linuxOnly{"hostPID", s.spec.HostPID},
 		linuxOnly{"hostIPC", s.spec.HostIPC},
@@ -85,7 +85,7 @@ func (s *scope) checkWindows() field.ErrorList {
 	)...)
 	for c, at := range AllAt(s.spec, s.path) {
 		if c := c.SecurityContext; c != nil {
-			errs = append(errs, refuseOnWindows(at.Child("securityContext"),
+			errs = append(errs, rejectOnWindows(at.Child("securityContext"),
 				linuxOnly{"appArmorProfile", c.AppArmorProfile != nil},
 				linuxOnly{"seLinuxOptions", c.SELinuxOptions != nil},
 				linuxOnly{"seccompProfile", c.SeccompProfile != nil},
@@ -149,7 +149,7 @@ var (
 	controlCharacters = regexp.MustCompile(`[[:cntrl:]]+`)
 	netBIOSName       = regexp.MustCompile(`^[^\\/:\*\?"<>|\.][^\\/:\*\?"<>|]{0,14}$`)
 	accountDomain     = regexp.MustCompile(`^` + accountLabel + `(?:\.` + accountLabel + `)*$`)
-	userNameRefused   = regexp.MustCompile(`["/\\:;|=,\+\*\?<>@\[\]]`)
+	userNameRejected  = regexp.MustCompile(`["/\\:;|=,\+\*\?<>@\[\]]`)
 	dotsAndSpaces     = regexp.MustCompile(`^[\. ]+$`)
 )
 
@@ -205,7 +205,7 @@ func badAccount(name string) []string {
 	if dotsAndSpaces.MatchString(user) {
 		msgs = append(msgs, "runAsUserName's User cannot contain only periods or spaces")
 	}
-	if userNameRefused.MatchString(user) {
+	if userNameRejected.MatchString(user) {
 		msgs = append(msgs, `runAsUserName's User cannot contain the following characters: "/\:;|=,+*?<>@[]`)
 	}
 	return msgs
