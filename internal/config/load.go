@@ -60,11 +60,11 @@ func (c Cluster) apply(path string, want Config) (Cluster, error) {
 	switch {
 	case want.Join.Server != "" && (c.Joined != "" || c.EtcdPort != 0): // it rejoins, or its service still has the flags with which it joined
 	case want.Join.Server != "" && c.Server == "":
-		return Cluster{}, errors.New("the folder holds a cluster of its own: name another with --data-dir, or remove this one with `proa down --purge`")
+		return Cluster{}, errors.New("the directory holds a cluster of its own: choose another with --data-dir, or remove this one with `proa down --purge`")
 	case want.Join.Server != "":
 		c.Server = want.Join.Server
 	case want.APIPort != 0 && c.Server != "":
-		return Cluster{}, fmt.Errorf("the folder is a node's of the cluster at %s and has no API server: leave out --api-port", c.Server)
+		return Cluster{}, fmt.Errorf("the directory belongs to a node of the cluster at %s and has no API server: leave out --api-port", c.Server)
 	case want.APIPort != 0:
 		c.APIPort = want.APIPort
 	}
@@ -109,7 +109,7 @@ func createCluster(path string, want Config, network Network, others []podnet.Ra
 }
 
 // errCorrupt means that a file in the data directory is corrupt or missing.
-var errCorrupt = errors.New("the data folder is damaged")
+var errCorrupt = errors.New("the data directory is corrupt")
 
 const restoreSettings = "It has the cluster's settings; the state is not affected. `proa restore --settings` brings the settings back from the latest snapshot"
 
@@ -120,5 +120,5 @@ func checkNoCluster(l layout.Layout) error {
 	if !l.HoldsCluster() {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is missing, though the folder holds a cluster. %s", errCorrupt, l.Cluster(), restoreSettings)
+	return fmt.Errorf("%w: %s is missing, though the directory holds a cluster. %s", errCorrupt, l.Cluster(), restoreSettings)
 }

@@ -146,7 +146,7 @@ func (a *Agent) podsOnDisk() []types.UID {
 	for _, d := range dirs {
 		uids = append(uids, types.UID(d.Name()))
 	}
-	add("folders", uids, err)
+	add("directories", uids, err)
 	return out
 }
 

@@ -58,7 +58,7 @@ func testEphemeral(t *testing.T, start string) {
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatalf("data folder: %v; left behind: %s", err, left)
+			t.Fatalf("data directory: %v; left behind: %s", err, left)
 		}
 	}
 }

@@ -100,7 +100,7 @@ func fits(info Info, l layout.Layout) error {
 	if err != nil || json.Unmarshal(data, &have) != nil || have.ID == "" || have.ID == info.Cluster {
 		return nil // nothing there, or damaged
 	}
-	return fmt.Errorf("%s holds another cluster: name another folder with --data-dir, or remove that cluster with `proa down --purge`", l.Data)
+	return fmt.Errorf("%s holds another cluster: choose another directory with --data-dir, or remove that cluster with `proa down --purge`", l.Data)
 }
 
 // removeUnwanted removes from the staging folder what a restore of the settings does not replace.

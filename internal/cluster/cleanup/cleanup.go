@@ -60,7 +60,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 		return err // never delete files below a remaining mount
 	}
 	if err := os.RemoveAll(l.Run); err != nil {
-		return fmt.Errorf("remove run folder: %w", err)
+		return fmt.Errorf("remove run directory: %w", err)
 	}
 	_ = os.Remove(filepath.Dir(l.Run)) // succeeds for the last cluster of the host
 	if purge {
@@ -77,7 +77,7 @@ func removeData(l layout.Layout) error {
 		return err
 	}
 	if len(unknown) > 0 {
-		return fmt.Errorf("%s is no cluster's folder (it holds %s): nothing of it is removed", l.Data, strings.Join(unknown, ", "))
+		return fmt.Errorf("%s is not a cluster's data directory (it contains %s): nothing was removed", l.Data, strings.Join(unknown, ", "))
 	}
 	left, err := mountsBelow(l.Data, ownMountDepth)
 	if err != nil {

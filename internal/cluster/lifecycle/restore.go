@@ -60,7 +60,7 @@ func FindBackup(l layout.Layout, name string) (string, error) {
 func Restore(ctx context.Context, c RestoreConfig) (Restored, error) {
 	unknown, err := c.Layout.UnknownFiles()
 	if err == nil && len(unknown) > 0 {
-		err = fmt.Errorf("%s holds no cluster, but %v: name an empty folder with --data-dir", c.Layout.Data, unknown)
+		err = fmt.Errorf("%s holds no cluster, but %v: choose an empty directory with --data-dir", c.Layout.Data, unknown)
 	}
 	if err != nil {
 		return Restored{}, err

@@ -50,7 +50,7 @@ func startOnce(ctx context.Context, progress io.Writer, c config.Config, args []
 			"For another cluster, name another directory with --data-dir, or run `proa down --purge` first", c.Layout.Data, stopCommand(ctx, c.Layout, status.PID))
 	case err == nil && c.Join.Server != "" && status.APIServer != c.Join.Server:
 		return control.Status{}, fmt.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods go on). "+
-			"For another cluster, name another folder with --data-dir, or run `proa down --purge` first",
+			"For another cluster, choose another directory with --data-dir, or run `proa down --purge` first",
 			status.APIServer, c.Layout.Data, c.Join.Server, stopCommand(ctx, c.Layout, status.PID))
 	case err == nil && c.APIPort != 0 && !strings.HasSuffix(status.APIServer, fmt.Sprintf(":%d", c.APIPort)):
 		return control.Status{}, fmt.Errorf("the cluster in %s runs already, with its API server at %s; run `proa down` first to change --api-port", c.Layout.Data, status.APIServer)
@@ -100,7 +100,7 @@ func checkHost(w io.Writer, c config.Config) error {
 	}
 	unknown, err := c.Layout.UnknownFiles()
 	if err == nil && len(unknown) > 0 {
-		err = fmt.Errorf("%s holds no cluster, but %s; name an empty folder, or one that is not there yet", c.Layout.Data, strings.Join(unknown, ", "))
+		err = fmt.Errorf("%s holds no cluster, but %s; choose an empty or new directory", c.Layout.Data, strings.Join(unknown, ", "))
 	}
 	return err
 }

@@ -37,7 +37,7 @@ func For(data string) (Layout, error) {
 	}
 	abs, err := filepath.Abs(data)
 	if err != nil {
-		return Layout{}, fmt.Errorf("data folder %s: %w", data, err)
+		return Layout{}, fmt.Errorf("data directory %s: %w", data, err)
 	}
 	abs = resolve(abs) // every path to a folder must give the same ID
 	sum := sha256.Sum256([]byte(abs))
@@ -91,7 +91,7 @@ func (l Layout) UnknownFiles() ([]string, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("data folder: %w", err)
+		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	var unknown []string
 	for _, e := range found {
@@ -112,7 +112,7 @@ func DataDirs(runDir string) ([]string, error) {
 	for _, link := range links {
 		dir, err := os.Readlink(link)
 		if err != nil {
-			return nil, fmt.Errorf("find data folder: %w", err)
+			return nil, fmt.Errorf("find data directory: %w", err)
 		}
 		dirs = append(dirs, dir)
 	}
@@ -123,14 +123,14 @@ func DataDirs(runDir string) ([]string, error) {
 func (l Layout) Make() error {
 	for _, dir := range []string{l.Data, l.Run, l.Logs(), l.Pods(), l.Node()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return fmt.Errorf("make folder: %w", err)
+			return fmt.Errorf("create directory: %w", err)
 		}
 	}
 	// Containers in user namespaces run as unprivileged users, and their root file systems
 	// are below Run: they must be able to pass through.
 	for _, dir := range []string{filepath.Dir(l.Run), l.Run} {
 		if err := os.Chmod(dir, 0o711); err != nil {
-			return fmt.Errorf("open folder: %w", err)
+			return fmt.Errorf("open directory: %w", err)
 		}
 	}
 	return errors.Join(makeLink(filepath.Join(l.Data, "run"), l.Run), makeLink(filepath.Join(l.Run, "data"), l.Data))

@@ -410,7 +410,7 @@ func (m *Manager) podDir(uid types.UID) string { return filepath.Join(m.cfg.Root
 // checkUID rejects a UID that would escape Root when used as a path.
 func checkUID(uid types.UID) error {
 	if s := string(uid); s == "" || s == "." || s == ".." || strings.ContainsAny(s, "/\x00") {
-		return fmt.Errorf("pod UID %q is no folder name", uid)
+		return fmt.Errorf("pod UID %q is not a valid directory name", uid)
 	}
 	return nil
 }

@@ -36,6 +36,6 @@ func Explain(err error, l layout.Layout, saved config.Cluster) error {
 		return fmt.Errorf("%w: etcd at %v is empty\nAn empty cluster would remove the data of all pods. Restore etcd from a snapshot, then run `proa up` again; "+
 			"to give up the cluster with all its data, run `proa down --purge`", etcd.ErrNoState, saved.Etcd.Endpoints)
 	}
-	return fmt.Errorf("%w\nAn empty cluster would remove the data of all pods. If that folder is on another disk, mount it and run `proa up` again. "+
+	return fmt.Errorf("%w\nAn empty cluster would remove the data of all pods. If that directory is on another disk, mount it and run `proa up` again. "+
 		"If it is lost, `proa restore latest` goes back to the latest snapshot; to give up the cluster with all its data, run `proa down --purge`", err)
 }

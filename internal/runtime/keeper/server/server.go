@@ -114,7 +114,7 @@ func New(cfg Config) (*Server, error) {
 	s.conns = newConnections(s)
 	for _, dir := range []string{"sandboxes", "containers"} {
 		if err := os.MkdirAll(filepath.Join(s.store.dir, dir), 0o700); err != nil {
-			return nil, fmt.Errorf("run folder: %w", err)
+			return nil, fmt.Errorf("run directory: %w", err)
 		}
 	}
 	err := sandbox.ProtectShm(cfg.Run)
