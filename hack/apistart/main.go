@@ -1,5 +1,5 @@
-// Command apistart runs etcd and the API server alone and tells how long they
-// took and what they hold, for measurements and for trying things by hand.
+// Command apistart runs etcd and the API server alone and reports their startup time and memory usage, for benchmarks
+// and manual testing.
 //
 //	apistart DIR   # state, and a kubeconfig of an administrator, in DIR
 package main
@@ -33,7 +33,7 @@ import (
 )
 
 func main() {
-	// Collecting garbage while everything is being built is a quarter of the start.
+	// Garbage collection during initialization would take a quarter of the startup time.
 	debug.SetGCPercent(400)
 	klog.LogToStderr(false)
 	klog.SetLogger(klog.Logger{})

@@ -40,7 +40,7 @@ func (s *system) startAPIOnly(ctx context.Context, components *errgroup.Group) e
 	return nil
 }
 
-// disabledAdmission names the admission plugins that need a controller which does not run.
+// disabledAdmission returns the admission plugins that depend on a controller that is not running.
 func (s *system) disabledAdmission() []string {
 	if s.role == RoleAPIOnly && !controllers.Selected(s.config.Controllers, "serviceaccount-controller") {
 		return []string{"ServiceAccount"}

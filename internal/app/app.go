@@ -87,7 +87,7 @@ func (s *system) run(ctx context.Context) error {
 	return err
 }
 
-// startGC is the GC percentage during the start.
+// startGC is the GC percentage during startup.
 const startGC = 400
 
 // start starts the components of the role and returns when they are ready.
@@ -149,8 +149,7 @@ func (s *system) close() {
 	}
 }
 
-// settleTime is how long the components still work after the node is Ready: caches fill
-// and the first garbage is made.
+// settleTime is how long the components stay busy after the node is Ready, filling caches and producing garbage.
 const settleTime = 3 * time.Second
 
 // reclaimMemory returns unused memory to the kernel, immediately after the start and then

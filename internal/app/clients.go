@@ -37,20 +37,20 @@ type kubeClients struct {
 	updateStatus loop.UpdateStatus // if nil, pod statuses are sent through the client
 }
 
-// The names of the upstream components. Ours write under the same names, which show in managedFields
-// and in the audit log.
+// The names of the upstream components. proa's components write under the same names, which appear in managedFields and
+// in the audit log.
 const (
 	kubeletName           = "kubelet"
 	schedulerName         = "kube-scheduler"
 	controllerManagerName = "kube-controller-manager"
 )
 
-// newKubeClients returns clients that write in the name of a component. Its events are sent
-// until ctx is cancelled; createEvent may be nil.
+// newKubeClients returns clients that identify as the given component. Its events are sent until ctx is cancelled;
+// createEvent may be nil.
 func newKubeClients(ctx context.Context, component string, config *rest.Config, shared informer.Factory, createEvent eventsink.Create) (*kubeClients, error) {
 	config = rest.CopyConfig(config)
 	config.UserAgent = component + "/" + version.Kubernetes
-	config.WarningHandler = rest.NoWarnings{} // they are for people, such as "v1 Endpoints is deprecated"
+	config.WarningHandler = rest.NoWarnings{} // warnings such as "v1 Endpoints is deprecated" are meant for users
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, err

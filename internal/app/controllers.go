@@ -18,8 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/network/podrange"
 )
 
-// elect runs a component while this server holds the Lease of that name. start creates the
-// component on informers of its own and starts it in the group.
+// elect runs a component while this server holds the named Lease. start creates the component with dedicated informers
+// and starts it in the group.
 func (s *system) elect(ctx context.Context, components *errgroup.Group, lease string, start election.StartFunc) error {
 	client, err := kubernetes.NewForConfig(s.controlPlane.api.get().LoopbackConfig())
 	if err != nil {

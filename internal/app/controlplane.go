@@ -110,7 +110,7 @@ func (s *system) auditConfig() apiserver.Audit {
 	return a
 }
 
-// openServers reads which servers the cluster has, and keeps this one's entry until ctx is cancelled.
+// openServers opens the registry of the cluster's servers, and maintains this server's entry until ctx is cancelled.
 func (s *system) openServers(ctx context.Context, components *errgroup.Group, encryptionFile string) (err error) {
 	own := servers.Server{Node: s.cluster.Node, Address: s.cluster.AdvertisedAddr()}
 	if own.Encryption, err = servers.EncryptionDigest(encryptionFile); err != nil {

@@ -20,8 +20,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podsapi"
 )
 
-// makeHostDirs provides these directories if this is the host's primary cluster, and creates the
-// managers of device plugins and DRA drivers, whose sockets are in them.
+// makeHostDirs provides the kubelet's well-known directories if this is the host's primary cluster, and creates the
+// device plugin and DRA managers, whose sockets are in those directories.
 func (p *nodeAgent) makeHostDirs() (err error) {
 	dirs := host.Dirs(p.layout)
 	provide := dirs.Share

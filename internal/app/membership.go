@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
-// joinAndStartServer makes this host a server of an existing cluster, and rolls that back unless the whole start succeeds.
+// joinAndStartServer joins this host to an existing cluster as a server, and rolls the join back if startup fails.
 func (s *system) joinAndStartServer(ctx context.Context, components *errgroup.Group, began time.Time) error {
 	attempt, err := s.applicant().JoinAsServer(ctx)
 	if err != nil {
@@ -32,7 +32,8 @@ func (s *system) joinAndStartServer(ctx context.Context, components *errgroup.Gr
 	return err
 }
 
-// openSharedState opens the embedded etcd of a server that may have peers, and stops the server when a later incarnation appears.
+// openSharedState opens the embedded etcd of a server that may have peers, and stops the server when a later
+// incarnation appears.
 func (s *system) openSharedState(ctx context.Context, components *errgroup.Group) error {
 	if s.cluster.Etcd != nil {
 		return nil
@@ -56,7 +57,7 @@ func (s *system) allServersAlive() bool {
 	return len(alive) >= len(store.Members()) && store.Connected().Err() == nil
 }
 
-// takePart makes a server that works a voting member, which the others reach at its current address.
+// takePart promotes a healthy server to a voting etcd member, and keeps its peer address up to date.
 func (s *system) takePart(ctx context.Context, components *errgroup.Group) error {
 	store := s.controlPlane.etcd.get()
 	if err := store.Promote(ctx); err != nil {

@@ -45,7 +45,8 @@ func (s *system) servingExpires() time.Time {
 	return leaf.NotAfter
 }
 
-// clientExpires returns when the node can no longer log in to the API server. On a server's node that never happens.
+// clientExpires returns when the node's client certificate expires. It returns the zero time on a server, whose node
+// does not use one.
 func (s *system) clientExpires() time.Time {
 	if s.role != RoleAgent {
 		return time.Time{}
@@ -61,7 +62,7 @@ func (p *nodeAgent) metricsPages() map[string]http.Handler {
 	}
 }
 
-// probeResults are the names that a kubelet's metrics give to verdicts.
+// probeResults maps probe verdicts to the label values in the kubelet's metrics.
 var probeResults = map[probe.Verdict]string{probe.Success: "successful", probe.Failure: "failed", probe.Unknown: "unknown"}
 
 func (p *nodeAgent) probeAttempted(a probe.Attempt) {

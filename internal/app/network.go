@@ -59,8 +59,8 @@ func (s *system) openNetwork() (err error) {
 	return err
 }
 
-// reservedPorts returns this host's TCP ports that no Service or pod may take over. That of etcd is reserved before a
-// second server joins, when it starts to listen.
+// reservedPorts returns this host's TCP ports that no Service or pod may take over. The etcd port is reserved in
+// advance, although etcd only listens on it once a second server joins.
 func (s *system) reservedPorts() (ports []uint16) {
 	if s.role.hasNode() {
 		ports = append(ports, uint16(s.kubeletPort()))
@@ -95,7 +95,7 @@ func (s *system) externalEtcd(ctx context.Context) []netip.AddrPort {
 	return proxy.ResolveEndpoints(ctx, s.cluster.Etcd.Endpoints)
 }
 
-// networkProblem returns what on this host keeps pods from using the network, with the remedy.
+// networkProblem returns an error that describes why pod networking is broken on this host and how to fix it, or nil.
 func (s *system) networkProblem() error {
 	if s.network.pods.get() == nil {
 		return nil
@@ -132,9 +132,8 @@ func (p *nodeAgent) startPeers(ctx context.Context, components *errgroup.Group) 
 	return nil
 }
 
-// hostAddrs returns the current addresses of this host and the control plane's. The
-// control plane's own host is reached at the address that joined nodes know, unless the
-// user names another.
+// hostAddrs returns the current addresses of this host and of the control plane. A control plane host uses the address
+// that joined nodes know it by, unless --node-ip overrides it.
 func (s *system) hostAddrs(ctx context.Context) (m podnet.MachineAddrs) {
 	if s.role == RoleAgent {
 		var err error
@@ -151,8 +150,8 @@ func (s *system) hostAddrs(ctx context.Context) (m podnet.MachineAddrs) {
 	return m
 }
 
-// growPodRanges takes over larger ranges of pod addresses. The plugins of a CNI network, some of which have put
-// the old one into the kernel, keep it.
+// growPodRanges applies enlarged pod CIDRs. Without the built-in IPAM it does nothing: CNI plugins keep the old CIDR,
+// which some of them have programmed into the kernel.
 func (p *nodeAgent) growPodRanges(ranges []netip.Prefix) error {
 	if !p.podRange().BuiltInIPAM {
 		return nil

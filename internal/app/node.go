@@ -42,7 +42,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/sysctl"
 )
 
-// nodeAgent has the parts of the node agent and of what runs alongside it.
+// nodeAgent holds the node agent and the components that run alongside it.
 type nodeAgent struct {
 	*system
 	kube      *kubeClients
@@ -232,7 +232,7 @@ func (p *nodeAgent) clusterDNS() []string {
 	return toStrings(p.cluster.DNSAddrs()[:1]) // it knows the addresses of both IP families
 }
 
-// staticPodConfig says where static pods come from.
+// staticPodConfig returns the configuration of the static pod sources.
 func (p *nodeAgent) staticPodConfig() static.Config {
 	c := p.node.settings.Static
 	c.NodeName, c.Rules, c.Log = p.cluster.Node, adapter.StaticPodRules(), p.log

@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/node/register"
 )
 
-// startReclaim starts what limits the node's use of disk and memory: image garbage
-// collection, log rotation and eviction.
+// startReclaim starts the loops that limit the node's use of disk and memory: image garbage collection, log rotation
+// and eviction.
 func (p *nodeAgent) startReclaim(ctx context.Context, components *errgroup.Group) error {
 	collector, err := imagegc.New(imagegc.Config{
 		Images: p.images, Runtime: p.runtime, Dir: p.layout.Images(), Policy: p.node.settings.Images, Log: p.log,

@@ -17,14 +17,14 @@ import (
 	"github.com/proa-project/proa/internal/runtime/cri"
 )
 
-// makePolicies creates the component that enforces NetworkPolicies. With an external runtime there
-// is none: the pods' network is that of its CNI plugins, and so are the policies.
+// makePolicies creates the NetworkPolicy controller. With an external runtime it does nothing, because that runtime's
+// CNI plugins own the pod network and its policies.
 func (s *system) makePolicies(ctx context.Context, clients *kubeClients, components *errgroup.Group) (err error) {
 	if !s.builtInRuntime() {
 		return nil
 	}
 	pods := informer.Pods(clients.informers).Informer()
-	if s.role == RoleAgent { // that one has only the pods of this node
+	if s.role == RoleAgent { // an agent's shared informer has only this node's pods
 		pods = coreinformers.NewPodInformer(clients.services, metav1.NamespaceAll, 0, cache.Indexers{})
 		if err := pods.SetTransform(contain.Transform("informer", policy.TrimPod)); err != nil {
 			return err
@@ -49,7 +49,7 @@ func (s *system) resolvers() (all []policy.Resolver) {
 	return all
 }
 
-// startPolicies enforces the policies, for the pods that run already too.
+// startPolicies starts enforcing NetworkPolicies, including for pods that are already running.
 func (s *system) startPolicies(ctx context.Context, runtime *cri.Service, components *errgroup.Group) error {
 	attached, err := adapter.AttachedPods(ctx, runtime)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// pluginTimeout limits the time in which CNI plugins say whether they can work.
+// pluginTimeout bounds the status check of the CNI plugins.
 const pluginTimeout = 5 * time.Second
 
 // await waits until done is closed, or until there is a problem that the user must fix, such as a

@@ -36,8 +36,8 @@ func (s *system) startRuntimeAlone(ctx context.Context, components *errgroup.Gro
 	return nil
 }
 
-// serveRuntime makes proa's container runtime from what openRuntime and openNetwork have opened, and serves it on its
-// sockets. It calls listening, which may be nil, when clients can connect.
+// serveRuntime creates the built-in container runtime and serves it on its sockets. openRuntime and openNetwork must
+// have run. It calls listening, which may be nil, when clients can connect.
 func (s *system) serveRuntime(ctx context.Context, components *errgroup.Group, listening func()) (*cri.Service, *images.CRIServer, error) {
 	handlers, err := config.RuntimeHandlers(s.layout.Runtimes())
 	if err != nil {

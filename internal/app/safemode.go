@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// openSafeMode evaluates how the previous run ended, and protects the host from this one.
+// openSafeMode checks whether the previous run crashed, and starts enforcing this run's memory limit.
 func (s *system) openSafeMode() error {
 	limit, err := memory.ProcessLimit()
 	if err != nil {
@@ -30,14 +30,15 @@ func (s *system) openSafeMode() error {
 	return nil
 }
 
-// runPausable starts parts of a component in the group, or has them wait there while safe mode pauses it.
+// runPausable runs the parts of a component in the errgroup. While safe mode pauses the component, they wait.
 func (s *system) runPausable(ctx context.Context, components *errgroup.Group, component string, parts ...func(context.Context) error) {
 	for _, run := range parts {
 		components.Go(func() error { return s.safeMode.Run(ctx, component, run) })
 	}
 }
 
-// pausableInformers is for a component that works in its event handlers: they get no events while it is paused.
+// pausableInformers returns informers that deliver no events while the component is paused. It is for components that
+// do their work in event handlers.
 func (s *system) pausableInformers(ctx context.Context, component string, shared informer.Factory) informer.Factory {
 	if !s.safeMode.State().Pauses(component) {
 		return shared
@@ -48,9 +49,9 @@ func (s *system) pausableInformers(ctx context.Context, component string, shared
 // electionHeadStart is the time in which another server takes over a Lease, with a wide margin.
 const electionHeadStart = 15 * time.Second
 
-// awaitCandidacy returns when this server may stand for the Lease, or ctx is cancelled. A server that could do none of the
-// Lease's work does not stand. One with a paused controller lets the other servers go first, since the cause may be local;
-// if they crash too, it runs the remaining controllers.
+// awaitCandidacy blocks until this server may compete for the Lease, or ctx is cancelled. A server that has paused all
+// of the Lease's work does not compete. A server with one paused controller gives the other servers a head start, since
+// the cause may be local; if they crash too, it runs the remaining controllers.
 func (s *system) awaitCandidacy(ctx context.Context, lease string) {
 	var headStart <-chan time.Time // nil: wait for the end of safe mode
 	switch state := s.safeMode.State(); {

@@ -95,7 +95,7 @@ func (s *system) startComponents(ctx context.Context, components *errgroup.Group
 	return s.startNodeComponents(ctx, clients, components)
 }
 
-// addons returns the directory of addons in the data directory.
+// addons returns the component that applies the manifests in the addons directory.
 func (s *system) addons() (*addons.Directory, error) {
 	applier, err := addons.NewApplier(s.controlPlane.api.get().LoopbackConfig())
 	if err != nil {

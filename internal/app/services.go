@@ -11,8 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/network/proxy"
 )
 
-// startServices makes the addresses and names of services work on this node, and prepares the
-// policies for its pods.
+// startServices starts the service proxy and the DNS server on this node, and creates the NetworkPolicy controller.
 func (s *system) startServices(ctx context.Context, clients *kubeClients, components *errgroup.Group) error {
 	services, err := proxy.New(proxy.Config{
 		ClusterID: s.layout.ID, Node: s.cluster.Node, Pods: s.cluster.Ranges.Clusters(), Services: s.cluster.Ranges.Services(),

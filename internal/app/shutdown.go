@@ -45,7 +45,7 @@ func (p *nodeAgent) makeShutdown() error {
 	return err
 }
 
-// watchShutdown delays the host's shutdown until the pods have ended, if the settings say so.
+// watchShutdown delays host shutdown until the pods have terminated, if graceful node shutdown is configured.
 func (p *nodeAgent) watchShutdown(ctx context.Context, components *errgroup.Group) {
 	needs := shutdown.Total(p.node.settings.Shutdown)
 	if needs == 0 {
@@ -61,7 +61,7 @@ func (p *nodeAgent) watchShutdown(ctx context.Context, components *errgroup.Grou
 	})
 }
 
-// shutdownNode ends the node's pods at a user's request.
+// shutdownNode terminates the node's pods at a user's request.
 func (s *system) shutdownNode(ctx context.Context, asked control.Shutdown) error {
 	m := s.node.shutdown.get()
 	if m == nil {
@@ -80,13 +80,13 @@ func (s *system) shutdownNode(ctx context.Context, asked control.Shutdown) error
 	return m.Shutdown(ctx, steps...)
 }
 
-// keeperShutdownTimeout bounds the wait for the keeper to end what is left.
+// keeperShutdownTimeout bounds the wait for the keeper to stop the remaining containers.
 const keeperShutdownTimeout = 10 * time.Second
 
-// stopPods ends the node's containers if proa ends because the host does: the least
-// important pods first, each with its grace period, as far as the shutdown's time allows.
-// Without it systemd would wait 90 s for the processes of the pods. The pods stay in the
-// API as they are and run again after the boot. All components have returned.
+// stopPods stops the node's containers if proa is exiting because the host is shutting down. Pods stop in order of
+// increasing priority, each with its grace period, capped by the shutdown's time limit. Otherwise systemd would wait 90
+// s for their processes. The Pod objects are unchanged, so the pods run again after the boot. All components must have
+// returned.
 func (s *system) stopPods(ctx context.Context) {
 	if !systemd.Stopping(ctx) {
 		return

@@ -61,7 +61,7 @@ func (s *system) statusWithoutProblem() control.Status {
 	return st
 }
 
-// expiry returns when the certificates expire that this node uses.
+// expiry returns the expiry times of this node's certificates.
 func (s *system) expiry() control.Expiry {
 	switch {
 	case s.node.member.get() != nil:

@@ -72,7 +72,7 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 // progressInterval is the time between two lines about the progress of a backup.
 const progressInterval = 2 * time.Second
 
-// byteProgress reports now and then how much was written.
+// byteProgress periodically reports how many bytes were written.
 type byteProgress struct {
 	w, out io.Writer
 	total  int64

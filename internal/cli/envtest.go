@@ -122,7 +122,7 @@ func newEnvtestAPIServer(run func(context.Context, config.APIServer) error) *cob
 	return cmd
 }
 
-// withCaller runs a server that also ends when the calling process does.
+// withCaller runs a server and cancels it when the parent process exits.
 func withCaller(ctx context.Context, run func(context.Context) error) error {
 	ctx, cancel, err := process.UntilExit(ctx, os.Getppid())
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// parentFlag tells a server of `proa up --ephemeral` which process it ends with.
+// parentFlag passes the server of `proa up --ephemeral` the PID of the process whose exit stops it.
 const parentFlag = "ephemeral-parent"
 
 var errAPIOnly = errors.New("--api-only works with --ephemeral")

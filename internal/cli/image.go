@@ -45,8 +45,8 @@ func withImages(ctx context.Context, findCluster clusterFinder, fn func(images.M
 	return withStore(ctx, l, l.Images(), fn)
 }
 
-// withPresentImages is withImages for commands that only need what is there: they do not create the data directory,
-// which would make it a cluster's.
+// withPresentImages is like withImages, for commands that only use existing images. It does not create the data
+// directory, which would then look like a cluster's.
 func withPresentImages(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error {
 	l, err := findCluster()
 	if err != nil {
@@ -232,7 +232,8 @@ func printImages(w io.Writer, all []listedImage, now time.Time) error {
 	return t.Flush()
 }
 
-// splitTag cuts a full name into its repository and its tag; a digest is no tag.
+// splitTag splits an image reference into repository and tag. The tag is "<none>" for a digest or an untagged
+// reference.
 func splitTag(name string) (repo, tag string) {
 	if repo, _, digested := strings.Cut(name, "@"); digested {
 		return repo, "<none>"

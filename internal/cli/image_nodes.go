@@ -32,7 +32,8 @@ func newImageStores(cmd *cobra.Command, findCluster clusterFinder) *imageStores 
 // localStore calls fn with this host's store: withImages or withPresentImages.
 type localStore func(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error
 
-// inStores returns what do returns for all stores, also with an error of some. The node of this host's store is "".
+// inStores calls do for every selected store and returns the partial results and joined errors. For this host's store,
+// node is "".
 func inStores[T any](ctx context.Context, s *imageStores, local localStore, do func(node string, m images.Manager) ([]T, error)) (all []T, err error) {
 	if !s.given() {
 		err = local(ctx, s.findCluster, func(m images.Manager) (err error) {
@@ -51,8 +52,8 @@ func inStores[T any](ctx context.Context, s *imageStores, local localStore, do f
 	return slices.Concat(results...), connect.JoinByNode(nodes, errs)
 }
 
-// run prints the lines that do returns for each store, after the name of its node. do gets a function that shows its progress,
-// if there is one store.
+// run prints the lines that do returns for each store, prefixed with the node name. The progress callback passed to do
+// only prints if there is a single store.
 func (s *imageStores) run(cmd *cobra.Command, local localStore, what string, do func(m images.Manager, progress func(images.Progress)) ([]string, error)) error {
 	line := newProgressLine(cmd.ErrOrStderr(), what)
 	line.live = line.live && !s.several()

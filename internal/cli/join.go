@@ -75,7 +75,7 @@ func joinFlags(f *pflag.FlagSet, c *config.Config) {
 	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "when joining as a server, kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)")
 	f.StringVar(&c.Join.CAHash, "ca-hash", "", "hash of the cluster's CA key, as sha256:HASH, used to verify the server")
 	nodeFlags(f, c)
-	// These are for a host that joins as a server. `proa up` has flags for them.
+	// These defaults apply to a host that joins as a server. Only `proa up` and `proa server` have flags for them.
 	c.SnapshotInterval, c.Audit.LogMiB = backup.Interval, auditLogMiB
 }
 

@@ -64,8 +64,7 @@ func newKubectl(findCluster clusterFinder) *cobra.Command {
 	}
 }
 
-// reachServer returns kubectl's arguments with another server of the cluster if this host's
-// own one is down.
+// reachServer returns kubectl's arguments, failing over to another server if the local one is down.
 func reachServer(ctx context.Context, l layout.Layout, args []string) []string {
 	port := config.APIPortOf(config.Config{Layout: l})
 	conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
@@ -75,7 +74,7 @@ func reachServer(ctx context.Context, l layout.Layout, args []string) []string {
 	}
 	other := join.ReachableServer(ctx, l.Node())
 	if other == "" {
-		return args // kubectl says what is wrong
+		return args // kubectl reports the error
 	}
 	fmt.Fprintf(os.Stderr, "The local server is down; using %s\n", other)
 	return append([]string{"--server=https://" + other, "--tls-server-name=" + join.ServerName}, args...)
@@ -113,12 +112,12 @@ func needsNoCluster(args []string) bool {
 
 // kubectl runs the built-in kubectl in this process and returns its exit code.
 func kubectl(args []string) int {
-	// Its commands end by the signals' defaults; port-forward, for one, never asks for a context.
+	// kubectl's commands rely on the default signal handling; port-forward, for example, ignores the context.
 	signal.Reset(os.Interrupt, syscall.SIGTERM)
 	os.Args = append([]string{"kubectl"}, args...)
 	if !strings.HasPrefix(componentversion.Get().GitVersion, version.Kubernetes) {
-		// Built without the Makefile's linker flags. `kubectl version` fails with the
-		// library's placeholder, which is no version; it takes this one instead.
+		// This binary was built without the Makefile's linker flags. `kubectl version` cannot parse the library's
+		// placeholder version, so set a valid one.
 		_ = componentversion.SetDynamicVersion("v0.0.0-master+proa")
 	}
 	command := kubectlcmd.NewDefaultKubectlCommand()

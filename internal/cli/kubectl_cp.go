@@ -10,9 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// checkCopies has kubectl's cp say which files it does not copy. It takes the names of
-// local files for patterns, so that it leaves out [slug].js, or copies s.js in its place,
-// without a word.
+// checkCopies makes `kubectl cp` warn about files that it will not copy. It treats local file names as glob patterns,
+// so it silently skips [slug].js, or copies s.js instead.
 func checkCopies(kubectl *cobra.Command, w io.Writer) {
 	cp, _, err := kubectl.Find([]string{"cp"})
 	if err != nil || cp.Run == nil {
@@ -30,11 +29,12 @@ func checkCopies(kubectl *cobra.Command, w io.Writer) {
 	}
 }
 
-// mistakenForPatterns returns the files and directories at path that stand for others, or for none, as patterns.
+// mistakenForPatterns returns the files and directories under path whose names, as glob patterns, match other files or
+// nothing.
 func mistakenForPatterns(path string) (names []string) {
 	_ = filepath.WalkDir(filepath.Clean(path), func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
-			return nil // cp says what is wrong
+			return nil // cp reports the error
 		}
 		if found, err := filepath.Glob(name); err == nil && len(found) > 0 && found[0] == name {
 			return nil

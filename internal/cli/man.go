@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/config/version"
 )
 
-// newMan makes the command by which a release gets its manual page.
+// newMan returns the hidden command that generates the man page for a release.
 func newMan() *cobra.Command {
 	return &cobra.Command{
 		Use: "man", Short: "Print the manual page in roff format", Hidden: true, Args: cobra.NoArgs,
@@ -26,7 +26,7 @@ func newMan() *cobra.Command {
 // roff escapes text for troff; a line that begins with a dot would be a request.
 var roff = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'")
 
-// writeManual writes proa(1): every command with its flags, from what --help says.
+// writeManual writes the proa(1) man page from the help texts of all commands and flags.
 func writeManual(w io.Writer, root *cobra.Command) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, ".TH PROA 1 \"\" \"proa %s\"\n.SH NAME\nproa \\- %s\n", roff.Replace(version.Proa), roff.Replace(root.Short))

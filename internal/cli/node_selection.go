@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/connect"
 )
 
-// nodeSelection has the flags by which a command works on other nodes than this host's.
+// nodeSelection holds the flags that point a command at other nodes.
 type nodeSelection struct {
 	names      []string
 	all        bool
@@ -32,7 +32,7 @@ func (s *nodeSelection) given() bool { return s.all || len(s.names) > 0 || s.kub
 // several reports whether the command may be for more than one node.
 func (s *nodeSelection) several() bool { return s.all || len(s.names) > 1 }
 
-// open returns the access to the selected nodes, and their sorted names.
+// open returns a connection to the cluster and the sorted names of the selected nodes.
 func (s *nodeSelection) open(ctx context.Context, findCluster clusterFinder) (*connect.Cluster, []string, error) {
 	if !s.all && len(s.names) == 0 {
 		return nil, nil, errors.New("--kubeconfig needs --node or --all-nodes")
@@ -60,8 +60,8 @@ func kubeconfigFlag(cmd *cobra.Command, file *string) {
 	cmd.Flags().StringVar(file, "kubeconfig", "", `kubeconfig file for use on a host that is not a server; see "proa kubeconfig"`)
 }
 
-// openAccess returns access by a kubeconfig file or, without one, by what runs on this host. While the host's own server
-// is down, it uses another one of its cluster.
+// openAccess connects with a kubeconfig file or, without one, through the process on this host. If the local server is
+// down, it fails over to another one.
 func openAccess(ctx context.Context, findCluster clusterFinder, kubeconfig string) (*connect.Cluster, error) {
 	if kubeconfig != "" {
 		return connect.FromKubeconfig(kubeconfig, "")

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// output is the value of --output: text for people, or JSON for binaries.
+// output is the value of --output: human-readable text or JSON.
 type output string
 
 const asJSON output = "json"

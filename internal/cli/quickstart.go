@@ -139,8 +139,7 @@ No kubectl here? "%[6]s kubectl" is upstream kubectl, built in.
 `, pod.Name, took.Seconds(), address, quickstart.Port, export, process.CommandName(), datadir.Flag(status.DataDir))
 }
 
-// explainFailure says why the first pod does not become Ready: what its node does with it,
-// and what proa needs of the host and does not have.
+// explainFailure prints why the quickstart pod is not Ready: the node's decisions about it, and the failed host checks.
 func explainFailure(ctx context.Context, w io.Writer, l layout.Layout) {
 	var reports []*explain.Report
 	access, err := connect.Local(ctx, l)

@@ -103,7 +103,8 @@ scheduler, controllers, node agent, container runtime and network.`,
 	return root
 }
 
-// rejectUnknownCommands makes the commands that only hold others fail for a name that they don't have. Cobra would print their help and succeed.
+// rejectUnknownCommands makes command groups fail on an unknown subcommand. By default, cobra prints the help and
+// succeeds.
 func rejectUnknownCommands(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		if cmd.HasSubCommands() && !cmd.Runnable() {

@@ -87,8 +87,8 @@ func newRootlessCommands() []*cobra.Command {
 	}
 }
 
-// imagesWithRootless has the image commands run in the user's namespaces if the caller is not root and no server
-// runs that could do their work.
+// imagesWithRootless runs the image commands in the rootless namespaces if the caller is not root and no server is
+// running.
 func imagesWithRootless(group *cobra.Command, findCluster clusterFinder) *cobra.Command {
 	for _, sub := range group.Commands() {
 		run := sub.RunE
@@ -110,8 +110,8 @@ func imagesWithRootless(group *cobra.Command, findCluster clusterFinder) *cobra.
 	return group
 }
 
-// doctorWithRootless prints the checks for an unprivileged user, and if they are passed those of a node, from
-// within the user's namespaces.
+// doctorWithRootless prints the rootless checks for an unprivileged user. If they pass, it runs the node checks inside
+// the user's namespaces.
 func doctorWithRootless(cmd *cobra.Command, findCluster clusterFinder) *cobra.Command {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -22,8 +22,8 @@ import (
 // serverTimeout bounds a request to one server.
 const serverTimeout = 5 * time.Second
 
-// currentServers returns the cluster's servers as HOST:PORT. The list on disk follows the Nodes, so after a restore or recovery
-// it also has former servers; it is used if the local server cannot tell them apart.
+// currentServers returns the cluster's servers as HOST:PORT. The list on disk mirrors the Nodes, so after a restore or
+// recovery it includes former servers. It is the fallback if the local server cannot filter those out.
 func currentServers(ctx context.Context, l layout.Layout) []string {
 	saved := join.Servers(l.Node())
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
@@ -49,8 +49,8 @@ func currentServers(ctx context.Context, l layout.Layout) []string {
 	return discovery.ServerAddrs(members, local.Port())
 }
 
-// prepareNodeDeletion returns a function that deletes the Node of a server that has left, through another server. The function
-// does not need the data directory.
+// prepareNodeDeletion returns a function that deletes the Node of a server that has left, through another server. The
+// function does not need the data directory.
 func prepareNodeDeletion(l layout.Layout, node string) func(ctx context.Context, progress io.Writer) {
 	var others []*connect.Cluster
 	for _, addr := range join.OtherServers(l.Node()) {

@@ -14,7 +14,7 @@ import (
 // defaultWidth is the width in columns of an output that is not a terminal.
 const defaultWidth = 100
 
-// terminalStyle returns the style for standard output. Colours are used only on a terminal,
+// terminalStyle returns the style for standard output. Colors are used only on a terminal,
 // and not if NO_COLOR is set (https://no-color.org).
 func terminalStyle() explain.Style {
 	s := explain.Style{Unicode: unicodeLocale(os.Getenv), Width: defaultWidth, Zone: time.Local}

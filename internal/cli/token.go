@@ -87,10 +87,11 @@ who has such a token can obtain the cluster's private keys.`,
 	return cmd
 }
 
-// asServer is the value of --server without one. No URL has spaces.
+// asServer is the value of --server when it is given without one. The space distinguishes it from any URL.
 const asServer = "another server"
 
-// createToken makes a node's token, or a server's if there are settings for one.
+// createToken creates a join token and prints the join command. The token is for a server if there are settings, and
+// otherwise for an agent.
 func createToken(ctx context.Context, out, notices io.Writer, config *rest.Config, server string, ttl time.Duration, settings []byte) error {
 	if ttl <= 0 {
 		return fmt.Errorf("--ttl %v: must be a positive duration, such as 24h", ttl)

@@ -61,8 +61,8 @@ func serviceFlag(f *pflag.FlagSet, c *config.Config) {
 	})
 }
 
-// up starts the server with the arguments if it does not run, waits until the node is
-// Ready, and gives the user's kubectl access.
+// up starts the server with args unless it is running, waits until the node is Ready, and updates the user's
+// kubeconfig.
 func up(ctx context.Context, out, progress io.Writer, c config.Config, args []string) error {
 	layout.ResetUmask()
 	began := time.Now()

@@ -39,7 +39,8 @@ func listVolumes(ctx context.Context, l layout.Layout) ([]v1.PersistentVolume, e
 	return list.Items, nil
 }
 
-// reportMissingVolumes names the volumes of the default storage class whose data is not below storage, and therefore in no backup of this node.
+// reportMissingVolumes prints the volumes of the default storage class whose data is not under storage, and therefore
+// not in this node's backup.
 func reportMissingVolumes(w io.Writer, volumes []v1.PersistentVolume, storage string) {
 	missing := 0
 	for _, volume := range volumes {

@@ -19,8 +19,8 @@ import (
 // created. Most can't change later, because objects in the API refer to them.
 type Cluster struct {
 	layout.Mark
-	// ID is also in the cluster's state. Empty until the first start has made the
-	// state, and in files written before clusters had IDs.
+	// ID identifies the cluster and is also stored in etcd. It is empty until the first start has created the state,
+	// and in files written before clusters had IDs.
 	ID      string        `json:"id,omitempty"`
 	Node    string        `json:"node"`
 	APIPort int           `json:"apiPort,omitempty"`
@@ -43,10 +43,9 @@ type Cluster struct {
 	Pods netip.Prefix `json:"pods,omitzero"`
 	// SecondPods is the node's pod CIDR of the second IP family, if the cluster has one.
 	SecondPods netip.Prefix `json:"secondPods,omitzero"`
-	// Joined is the URL of the server by which this one has joined the cluster as a server.
+	// Joined is the URL of the server through which this server joined the cluster.
 	Joined string `json:"joined,omitempty"`
-	// EtcdPort is where the embedded etcd listens for those of other servers; 0 until there may be
-	// others.
+	// EtcdPort is the peer port of the embedded etcd. It is 0 until other servers are allowed to join.
 	EtcdPort int `json:"etcdPort,omitempty"`
 }
 

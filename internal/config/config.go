@@ -29,8 +29,8 @@ type Config struct {
 	ClusterCIDRs []netip.Prefix
 	ServiceCIDRs []netip.Prefix
 	NoService    bool // do not run the server as a systemd service
-	// Ephemeral asks for a cluster that is kept in memory and ends with the calling process.
-	// Parent is that process once it is known; 0 = a persistent cluster.
+	// Ephemeral requests a cluster that is kept in memory and is deleted when the calling process exits. Parent is that
+	// process once it is known; 0 = a persistent cluster.
 	Ephemeral bool
 	Parent    int
 	APIOnly   bool // run etcd and the API server without a node
@@ -59,8 +59,8 @@ type CNI struct {
 	PluginDirs []string `json:"pluginDirs,omitempty"`
 }
 
-// Etcd names an external etcd cluster. Without endpoints the one used before is used
-// again, or else the embedded etcd. Paths are absolute.
+// Etcd specifies an external etcd cluster. Without endpoints, the previous setting applies, or else the embedded etcd.
+// Paths are absolute.
 type Etcd struct {
 	Endpoints []string `json:"endpoints"`
 	CAFile    string   `json:"caFile,omitempty"`
@@ -75,7 +75,7 @@ type Join struct {
 	CAHash string
 }
 
-// Audit says which API requests are audited, and where the events are written.
+// Audit specifies which API requests are audited, and where the events are written.
 type Audit struct {
 	PolicyFile                  string // "" = audit-policy.yaml in the data directory, if it exists
 	LogFile                     string // "" = audit.log among the logs, unless there is a webhook

@@ -20,9 +20,8 @@ func FileOrDefault(flag, inData string) string {
 	return inData
 }
 
-// EncryptionFile returns the path of the EncryptionConfiguration, "" if there is none. A
-// file that seems to be one under another name is an error: it would not be read, and
-// secrets would be stored as plain text.
+// EncryptionFile returns the path of the EncryptionConfiguration, or "" if there is none. A file that looks like a
+// misnamed one is an error, because ignoring it would store Secrets in plain text.
 func (c Config) EncryptionFile() (string, error) {
 	path := c.Layout.Encryption()
 	if file := FileOrDefault(c.Encryption, path); file != "" {

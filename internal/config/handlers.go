@@ -19,7 +19,7 @@ import (
 type handlersFile struct {
 	// Launcher selects what starts the containers of the built-in runtime: "fast", the default, or "libcontainer".
 	Launcher string `json:"launcher,omitempty"`
-	// Handlers by name, as RuntimeClasses have them in their field handler.
+	// Handlers is keyed by the handler field of a RuntimeClass.
 	Handlers map[string]struct {
 		// Path of an OCI runtime, like /usr/bin/crun.
 		Path string `json:"path"`

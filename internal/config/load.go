@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
-// LoadCluster reads cluster.json and applies the flags in want to it. For a new cluster it creates
-// the file, with address ranges that overlap none of others.
+// LoadCluster reads cluster.json and applies the flags in want to it. For a new cluster it creates the file, with
+// address ranges that do not overlap those in others.
 func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
 	network, err := Network{}.with(want.Network) // for a new cluster.json
 	if err != nil {
@@ -84,7 +84,7 @@ func (c Cluster) apply(path string, want Config) (Cluster, error) {
 	before.Version = c.Version
 	err = c.Save(path)
 	if errors.Is(err, syscall.ENOSPC) && reflect.DeepEqual(c, before) {
-		err = nil // only the release is new: a later start notes it
+		err = nil // only the version changed; a later start records it
 	}
 	return c, err
 }

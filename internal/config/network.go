@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// Network holds the node's network settings. They are saved, so that a start without flags does not lift them.
+// Network holds the node's network settings. They are saved, so that a start without flags does not reset them.
 type Network struct {
 	PodMTU            int  `json:"podMTU,omitempty"` // 0 = follow the host
 	RequireEncryption bool `json:"requireEncryption,omitempty"`
@@ -17,8 +17,8 @@ type NetworkFlags struct {
 	Encryption string // "required" or "auto"
 }
 
-// with returns the settings after the flags. It accepts only an MTU that works with every IP family, because a node that
-// joins does not know the cluster's yet.
+// with returns the settings with the flags applied. It only accepts an MTU that works for both IPv4 and IPv6, because a
+// joining node does not know the cluster's IP families yet.
 func (n Network) with(flags NetworkFlags) (Network, error) {
 	const auto, minMTU, maxMTU = "auto", 1280, 65535
 	switch mtu, err := strconv.Atoi(flags.PodMTU); {

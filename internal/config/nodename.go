@@ -34,7 +34,8 @@ func nodeName(wanted string) (string, error) {
 	return name, nil
 }
 
-// nodeNameOf returns the nearest name to the host's that a node can have, like my-server for My_Server; "" if there is none.
+// nodeNameOf converts a hostname to a valid node name, such as My_Server to my-server. It returns "" if that is
+// impossible.
 func nodeNameOf(host string) string {
 	valid := strings.Map(func(r rune) rune {
 		if r == '.' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' {

@@ -45,7 +45,8 @@ func labelOf(m *dto.Metric, name string) string {
 // durations has the cumulative number of requests by verb and upper bound of their duration in seconds.
 type durations map[string]map[float64]float64
 
-// requestDurations returns those of the API server since it started, without watches and other long requests.
+// requestDurations returns the API server's request duration histograms, excluding watches and other long-running
+// requests.
 func (b *bench) requestDurations(ctx context.Context) (durations, error) {
 	families, err := b.metrics(ctx)
 	all := durations{}

@@ -16,8 +16,8 @@ import (
 
 const attachRounds = 30
 
-// attachTimes returns the milliseconds in which a node's network gives pods their links, addresses and routes, one pod
-// after the other. The network belongs to no cluster, and everything in the kernel has names of its own.
+// attachTimes returns how many milliseconds it takes to set up each pod's link, addresses and routes, sequentially. It
+// uses a standalone network whose kernel objects have unique names.
 func attachTimes(ctx context.Context, dir string) (took []float64, err error) {
 	clusterID := fmt.Sprintf("%08x", os.Getpid())
 	ranges, err := podnet.ChooseRanges(podnet.Ranges{})

@@ -16,11 +16,11 @@ var comparedParts = []string{"start", "memory", "pods", "delete", "creates", "bu
 
 const (
 	compareRounds = 3
-	// noise is the ratio up to which a difference between two medians on a quiet machine says nothing.
+	// noise is the ratio below which a difference between two medians on a quiet host is insignificant.
 	noise = 1.15
 )
 
-// compare measures another release's program and this one in turns, and says what is slower now.
+// compare benchmarks another release's binary and this one alternately, and reports the regressions.
 func compare(ctx context.Context, o options, to io.Writer) error {
 	if len(o.only) == 0 {
 		o.only = comparedParts
@@ -60,7 +60,7 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 	return w.Flush()
 }
 
-// change says in a word how a figure compares with an earlier value.
+// change returns "better", "worse" or "" for a result compared with an earlier value.
 func (f Figure) change(before float64) string {
 	worse := f.Value / before
 	if strings.HasSuffix(f.Unit, "/s") { // more is better
@@ -75,7 +75,7 @@ func (f Figure) change(before float64) string {
 	return ""
 }
 
-// checkAgainst returns an error if there is no program to compare with.
+// checkAgainst returns an error if there is no binary to compare with.
 func (o *options) checkAgainst() error {
 	if o.against == "" {
 		return nil

@@ -17,12 +17,12 @@ import (
 
 const (
 	pauseImage = "proa.test/pause:bench"
-	// The pod addresses of the cluster with containerd, and of its node, are of the range for benchmarks (RFC 2544).
+	// The pod CIDRs of the containerd cluster and of its node are in the benchmarking range (RFC 2544).
 	containerdCluster, containerdNode = "198.19.128.0/17", "198.19.128.0/24"
 )
 
-// containerdConfig needs the folder of all files, that of the CNI plugins, and the pause image. Without CAP_SYS_RESOURCE
-// containerd can't lower an oom_score_adj.
+// containerdConfig is a format string that takes the base directory, the CNI plugin directory and the pause image.
+// Without CAP_SYS_RESOURCE, containerd cannot lower an oom_score_adj.
 const containerdConfig = `version = 2
 root = "%[1]s/root"
 state = "%[1]s/state"
@@ -38,7 +38,8 @@ bin_dir = %[2]q
 conf_dir = "%[1]s/cni"
 `
 
-// containerdNetwork is that of docs/guides/runtimes.md. It needs a folder for addresses in use, and the node's range.
+// containerdNetwork is the CNI configuration from docs/guides/runtimes.md. It takes the IPAM data directory and the
+// node's pod CIDR.
 const containerdNetwork = `{"cniVersion": "1.0.0", "name": "bench", "plugins": [{"type": "ptp", "ipam": {
   "type": "host-local", "dataDir": %q, "ranges": [[{"subnet": %q}]], "routes": [{"dst": "0.0.0.0/0"}]}}]}`
 

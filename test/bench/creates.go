@@ -13,13 +13,13 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// So many clients create objects, for so long.
+// The number of clients that create objects, and how long they run.
 const (
 	creators     = 32
 	createWindow = 3 * time.Second
 )
 
-// creates is how many ConfigMaps the clients make in a second.
+// creates measures how many ConfigMaps the clients create per second.
 func (b *bench) creates(ctx context.Context) ([]Figure, error) {
 	took, err := b.createLoad(ctx, b.client)
 	if err != nil {
@@ -50,7 +50,7 @@ func (b *bench) createLoad(ctx context.Context, client kubernetes.Interface) ([]
 	return slices.Concat(took[:]...), err
 }
 
-// besideOfficial puts the same load on the cluster and on kube-apiserver, in turns.
+// besideOfficial puts the same load on the cluster and on kube-apiserver, alternately.
 func (b *bench) besideOfficial(ctx context.Context) ([]Figure, error) {
 	official := officialServer{dir: filepath.Dir(b.cluster.Data)}
 	defer official.stop()

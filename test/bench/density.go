@@ -114,7 +114,7 @@ func (b *bench) awaitDense(ctx context.Context, want int) error {
 	})
 }
 
-// checkDense returns an error if the restart of the server has reached a pod.
+// checkDense returns an error if restarting the server disrupted a pod.
 func (b *bench) checkDense(ctx context.Context) error {
 	_, ready, err := b.densePods(ctx)
 	if err == nil && ready != density {

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// growthFactor is how much more there is of each thing in the second measurement than in the first.
+	// growthFactor is the ratio of the second measurement's size to the first's.
 	growthFactor = 10
-	// growthGoal is the most that the time or memory for it may grow. In proportion, it is growthFactor.
+	// growthGoal is the maximum allowed ratio of time or memory. Linear growth would be growthFactor.
 	growthGoal = 12
 
 	growthRounds   = 3
@@ -84,7 +84,7 @@ func (b *bench) objectCosts(ctx context.Context, namespace string, n int) (c obj
 	return c, errors.Join(err, b.client.CoreV1().Namespaces().Delete(ctx, namespace, metav1.DeleteOptions{}))
 }
 
-// logTime returns the seconds that reading a log with so many lines takes.
+// logTime returns the seconds that it takes to read a log with the given number of lines.
 func (b *bench) logTime(ctx context.Context, lines int) (float64, error) {
 	line := strings.Repeat("x", 99)
 	length := lines * (len(line) + 1)
@@ -115,7 +115,7 @@ func (b *bench) logTime(ctx context.Context, lines int) (float64, error) {
 	return took, errors.Join(err, deleteErr)
 }
 
-// watchMemory returns the MiB by which the server grows with so many watches.
+// watchMemory returns the MiB by which the server grows with n watches.
 func (b *bench) watchMemory(ctx context.Context, n int) (float64, error) {
 	time.Sleep(settle)
 	_, before := b.pss()
@@ -133,7 +133,7 @@ func (b *bench) watchMemory(ctx context.Context, n int) (float64, error) {
 	return after["proa"].anonymous - before["proa"].anonymous, nil
 }
 
-// median returns the median of the seconds that some calls take.
+// median returns the median duration of growthRounds calls, in seconds.
 func median(call func() error) (float64, error) {
 	var took []float64
 	for range growthRounds {

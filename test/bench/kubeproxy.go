@@ -14,15 +14,15 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// kubeProxy is the official program in its nftables mode. It reads the cluster's services and has a network namespace
-// of its own, a machine that routes between pods, so that packets pass either its rules or proa's.
+// kubeProxy is upstream kube-proxy in nftables mode. It watches the cluster's services and runs in a dedicated network
+// namespace that routes between pods, so that packets pass through either its rules or proa's.
 type kubeProxy struct {
 	machine *cluster.Machine
 	log     string // its file
 	stop    func()
 }
 
-// startKubeProxy starts it as if it ran on the node.
+// startKubeProxy starts kube-proxy as if it ran on the node.
 func startKubeProxy(ctx context.Context, c *cluster.Cluster, node, dir string) (*kubeProxy, error) {
 	executable := filepath.Join(dir, "kube-proxy")
 	if err := buildUpstream(ctx, "k8s.io/kubernetes/cmd/kube-proxy", executable); err != nil {
@@ -47,7 +47,7 @@ func (k *kubeProxy) start(ctx context.Context, c *cluster.Cluster, executable, n
 	if err := writeKubeconfig(c, k.machine.Host, kubeconfig); err != nil {
 		return err
 	}
-	// As kubeadm runs it, but for the machine's limits, which it leaves alone.
+	// Run it as kubeadm does, except that it leaves the host's limits unchanged.
 	cmd := k.machine.Command(ctx, executable, "--proxy-mode", "nftables", "--kubeconfig", kubeconfig, "--hostname-override", node,
 		"--detect-local-mode", "NodeCIDR", "--conntrack-max-per-core", "0", "--conntrack-min", "0", "--oom-score-adj", "0")
 	stop, err := startProcess(cmd, k.log)
@@ -58,7 +58,7 @@ func (k *kubeProxy) start(ctx context.Context, c *cluster.Cluster, executable, n
 	return nil
 }
 
-// writeKubeconfig writes the administrator's for a machine that reaches the server at the host's end of its link.
+// writeKubeconfig writes an admin kubeconfig for a namespace that reaches the server at the host's end of its link.
 func writeKubeconfig(c *cluster.Cluster, host netip.Addr, path string) error {
 	config, err := clientcmd.LoadFromFile(filepath.Join(c.Data, "kubeconfig"))
 	if err != nil {
@@ -71,7 +71,7 @@ func writeKubeconfig(c *cluster.Cluster, host netip.Addr, path string) error {
 	return clientcmd.WriteToFile(*config, path)
 }
 
-// logEnd returns the last lines that it has written.
+// logEnd returns the tail of kube-proxy's log.
 func (k *kubeProxy) logEnd() string {
 	text, _ := os.ReadFile(k.log)
 	return string(text[max(0, len(text)-2048):])
@@ -82,9 +82,8 @@ func (k *kubeProxy) close() error {
 	return k.machine.Remove()
 }
 
-// connect gives both pods a link to kube-proxy's machine beside the one that they have, so that the client reaches the
-// service by way of that machine. from is a second address of the client, among those of the node's pods, so that
-// kube-proxy does not take it for a client outside of the cluster.
+// connect gives both pods a second link, to kube-proxy's namespace, so that the client reaches the service through it.
+// from is a second client address within the node's pod CIDR, so that kube-proxy does not treat the client as external.
 func (k *kubeProxy) connect(ctx context.Context, client, server benchPod, from, service netip.Addr) error {
 	script := fmt.Sprintf(`set -e
 link() { # NAME POD: the same two links as a pod of proa has

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// processes of the cluster that are its own, not its pods': the server, the
-// keeper and what the keeper starts for itself (pause).
+// processes returns the PIDs of the cluster's own processes by name, excluding workloads: the server, the keeper and
+// the pause processes.
 func (b *bench) processes() map[string][]int {
 	found := map[string][]int{"proa": {b.status.PID}, "keeper": {b.status.KeeperPID}}
 	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
@@ -40,7 +40,7 @@ func between(s, open, shut string) string {
 // sizes of a process's resident memory, in MiB of PSS.
 type sizes struct{ all, anonymous, file float64 }
 
-// pssOf returns the sizes of a process; none if it has ended.
+// pssOf returns the PSS of a process, or zero if it has exited.
 func pssOf(pid string) (s sizes) {
 	data, _ := os.ReadFile(filepath.Join("/proc", pid, "smaps_rollup"))
 	for line := range strings.Lines(string(data)) {
@@ -54,7 +54,7 @@ func pssOf(pid string) (s sizes) {
 	return s
 }
 
-// pss of all the processes, in all and by name.
+// pss returns the PSS of the cluster's processes, in total and by name.
 func (b *bench) pss() (total float64, by map[string]sizes) {
 	by = map[string]sizes{}
 	for name, pids := range b.processes() {
@@ -69,8 +69,8 @@ func (b *bench) pss() (total float64, by map[string]sizes) {
 	return total, by
 }
 
-// pssOfRuntime returns the MiB of the processes that have a program and a folder in their command lines, and of their
-// children that hold the namespaces of pods, whose name is pause.
+// pssOfRuntime returns the PSS in MiB of the processes whose command lines contain executable and dir, plus that of
+// their children named pause, which hold the pods' namespaces.
 func pssOfRuntime(executable, dir, pause string) float64 {
 	monitors := map[string]bool{}
 	var total float64
@@ -93,8 +93,7 @@ func pssOfRuntime(executable, dir, pause string) float64 {
 	return total
 }
 
-// settle is how long after the last work memory is idle: what the work has left
-// behind is collected by then.
+// settle is how long memory usage takes to settle after the last work, until its garbage is collected.
 const settle = 15 * time.Second
 
 func (b *bench) memory(context.Context) ([]Figure, error) {
@@ -112,8 +111,8 @@ func (b *bench) memory(context.Context) ([]Figure, error) {
 	return figures, nil
 }
 
-// memoryPerPod compares with no pods, a moment after they are all Ready. It leaves out the pages of the program files, which
-// the server releases at times of its own.
+// memoryPerPod measures the memory per pod against a node without pods, shortly after all are Ready. It excludes the
+// binaries' pages, which the server releases on its own schedule.
 func (b *bench) memoryPerPod(ctx context.Context) ([]Figure, error) {
 	const pods = 30
 	anonymous := func() (total float64) {
@@ -175,8 +174,8 @@ func (s spent) since(before spent) spent {
 	return spent{s.server - before.server, s.keeper - before.keeper, s.children - before.children}
 }
 
-// cpu time of the server, the keeper, and of all that these have waited for: what
-// becomes a container, most of all.
+// cpu returns the CPU time of the server, the keeper and their reaped children, which are mostly the processes that
+// become containers.
 func (b *bench) cpu() (s spent) {
 	var children [2]time.Duration
 	s.server, children[0] = cpuOf(b.status.PID)
@@ -185,7 +184,7 @@ func (b *bench) cpu() (s spent) {
 	return s
 }
 
-// cpuOf a process, and of those that it has waited for (proc_pid_stat(5)).
+// cpuOf returns the CPU time of a process and of its reaped children (proc_pid_stat(5)).
 func cpuOf(pid int) (own, children time.Duration) {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -1,6 +1,5 @@
-// Command bench measures a cluster of the built binary and prints each figure
-// beside its goal and what upstream takes on the same machine: a table on standard
-// error, JSON on standard output.
+// Command bench measures a cluster of the built binary and prints each result alongside its goal and upstream's result
+// on the same host: a table on standard error, JSON on standard output.
 //
 //	go run ./test/bench [-rounds 30] [-bursts 30,100] [-only pods,memory] [-page docs/reference/benchmarks.md] [-profiles DIR] [-against PROGRAM]
 package main
@@ -29,10 +28,10 @@ type options struct {
 	bursts   []int
 	only     []string // names of parts; none = all
 	page     string   // file to write the report to, as Markdown
-	profiles string   // folder for CPU profiles of the server
+	profiles string   // directory for CPU profiles of the server
 	nodes    int      // simulated nodes
 	pods     int      // pods on them
-	against  string   // another release's program to compare with
+	against  string   // another release's binary to compare with
 }
 
 func main() {
@@ -63,13 +62,13 @@ func main() {
 	report := Report{Date: time.Now().UTC().Format(time.RFC3339), Commit: commit(ctx), Machine: machine()}
 	var err error
 	report.Figures, err = run(ctx, o)
-	// What was measured before a failure is shown all the same.
+	// Print the partial results even after a failure.
 	e := json.NewEncoder(os.Stdout)
 	e.SetIndent("", "  ")
 	_ = e.Encode(report)
 	report.table(os.Stderr)
 	if err == nil && o.page != "" {
-		old, _ := os.ReadFile(o.page) // a page that can't be read is written anew
+		old, _ := os.ReadFile(o.page) // an unreadable page is rewritten
 		err = os.WriteFile(o.page, report.update(old, strings.Join(o.only, ",")), 0o644)
 	}
 	if err != nil {
@@ -97,7 +96,7 @@ func (o *options) parse(bursts, only string) error {
 
 func isComma(r rune) bool { return r == ',' }
 
-// part is a group of figures that are measured together, in this order.
+// part is a group of benchmarks that run together, in order.
 type part struct {
 	name      string
 	measure   func(context.Context, *bench, options) ([]Figure, error)
@@ -182,8 +181,8 @@ func run(ctx context.Context, o options) (figures []Figure, err error) {
 	return figures, nil
 }
 
-// measureStarts leaves the cluster running. If figures are wanted, they are medians of the whole command's time, as a user
-// would take it.
+// measureStarts starts the cluster and leaves it running. If wanted, it returns the median wall times of the whole
+// `proa up` command.
 func measureStarts(ctx context.Context, c *cluster.Cluster, wanted bool) ([]Figure, error) {
 	if err := c.Up(ctx); err != nil || !wanted {
 		return nil, err

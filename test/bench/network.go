@@ -25,7 +25,7 @@ const (
 	networkClients = 16
 	networkRate    = 1000 // requests a second while latency is measured
 	manyServices   = 1000
-	// changePause is longer than the second for which kube-proxy by default collects changes after one that it applied.
+	// changePause exceeds kube-proxy's default minimum sync period of one second.
 	changePause = 1500 * time.Millisecond
 )
 
@@ -45,7 +45,7 @@ type route struct {
 
 func (r route) url(port uint16) string { return netip.AddrPortFrom(r.addr, port).String() }
 
-// Routes by their index in what is measured.
+// Indexes of the routes in the results.
 const (
 	byProa = iota
 	byKubeProxy
@@ -55,7 +55,7 @@ const (
 
 type networkBench struct {
 	*bench
-	dir      string // of programs and logs
+	dir      string // for binaries and logs
 	httpload string
 	node     *v1.Node
 	from, to benchPod // clients and servers run there
@@ -63,7 +63,8 @@ type networkBench struct {
 	closers  []func() error
 }
 
-// besideKubeProxy sends the same load through proa's services, through kube-proxy's, and to a server on the node, in turns.
+// besideKubeProxy sends the same load through proa's services, through kube-proxy's, and to a server on the node,
+// alternately.
 func (b *bench) besideKubeProxy(ctx context.Context) (figures []Figure, err error) {
 	n := &networkBench{bench: b, dir: filepath.Join(filepath.Dir(b.cluster.Data), "network")}
 	defer func() { err = errors.Join(err, n.close()) }()

@@ -16,7 +16,7 @@ import (
 // networkLaps has what was measured in each round, by route.
 type networkLaps struct{ throughput, rate, p50, p99, change [routeCount][]float64 }
 
-// figures returns all but the throughput; with is added to their names.
+// figures returns all results except the throughput, with the suffix with appended to their names.
 func (l networkLaps) figures(with string) []Figure {
 	return []Figure{
 		compared("new HTTP connections"+with, "1/s", l.rate),
@@ -26,7 +26,7 @@ func (l networkLaps) figures(with string) []Figure {
 	}
 }
 
-// measure takes all routes up to the last one in turns.
+// measure benchmarks the routes up to and including last, alternately.
 func (n *networkBench) measure(ctx context.Context, last int, throughput bool) (l networkLaps, err error) {
 	for range networkTurns {
 		for i, r := range n.routes[:last+1] {
@@ -113,8 +113,8 @@ func (n *networkBench) load(ctx context.Context, r route, clients, rate int) (re
 	return result, nil
 }
 
-// changeEndpoint lets the service's only endpoint have another port, and returns the milliseconds from the request to
-// the API server until a new connection reaches it.
+// changeEndpoint changes the port of the service's only endpoint, and returns the milliseconds from the API request
+// until a new connection reaches that port.
 func (n *networkBench) changeEndpoint(ctx context.Context, r route) (float64, error) {
 	time.Sleep(changePause)
 	slices := n.client.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault)

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// benchPod is a pod whose network namespace other programs run in, too.
+// benchPod is a pod in whose network namespace the benchmark runs its own processes.
 type benchPod struct {
 	*cluster.Machine
 	addr netip.Addr
@@ -54,7 +54,7 @@ func (n *networkBench) startPod(ctx context.Context, role string) (p benchPod, e
 	return p, nil
 }
 
-// processIn returns the ID of a process in a network namespace, which is named as /proc/PID/ns/net reads.
+// processIn returns the PID of a process in a network namespace, which is given as the target of /proc/PID/ns/net.
 func processIn(namespace string) (pid string, err error) {
 	links, _ := filepath.Glob("/proc/[0-9]*/ns/net")
 	for _, path := range links {

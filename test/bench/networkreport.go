@@ -39,7 +39,7 @@ func (f Figure) spread(rounds []float64) string {
 	return fmt.Sprintf("%s %s (%s–%s)", significant(quantile(rounds, 0.5)), f.Unit, significant(slices.Min(rounds)), significant(slices.Max(rounds)))
 }
 
-// significant returns a positive number with at least three digits, and no exponent.
+// significant formats a positive number with at least three significant digits and no exponent.
 func significant(v float64) string {
 	return strconv.FormatFloat(v, 'f', max(0, 2-int(math.Floor(math.Log10(v)))), 64)
 }

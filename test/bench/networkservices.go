@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// createService makes a service whose only endpoint is the pod that serves, and returns its address.
+// createService creates a service whose only endpoint is the server pod, and returns its address.
 func (n *networkBench) createService(ctx context.Context, name string, web int32) (netip.Addr, error) {
 	service, err := n.client.CoreV1().Services(metav1.NamespaceDefault).Create(ctx, &v1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -34,7 +34,7 @@ func (n *networkBench) createService(ctx context.Context, name string, web int32
 	return netip.ParseAddr(service.Spec.ClusterIP)
 }
 
-// createServices makes services that get no requests. Each leads to another port.
+// createServices creates idle services, each with a different target port.
 func (n *networkBench) createServices(ctx context.Context, count int) error {
 	const firstPort = 10_000
 	return inParallel(count, func(i int) error {

@@ -11,14 +11,15 @@ import (
 )
 
 const (
-	// failingLabel is the label of the node that fails and of the one that takes its pods over, and the annotation of the first.
+	// failingLabel labels both the failing node and the node that takes over its pods. It is also the failing node's
+	// annotation.
 	failingLabel = "bench.proa.dev/failing"
-	// movedPods are the pods on the node that fails.
+	// movedPods is the number of pods on the failing node.
 	movedPods = 100
 )
 
-// nodeFailure ends the heartbeat of a node with 100 pods, and measures the time from its NotReady until as many run on another node.
-// The pods tolerate a silent node for a second, not for the usual five minutes.
+// nodeFailure stops the heartbeat of a node with 100 pods, and measures the time from NotReady until their replacements
+// run on another node. The pods tolerate an unreachable node for one second instead of five minutes.
 func (b *bench) nodeFailure(ctx context.Context, _ options) ([]Figure, error) {
 	fail, err := b.startKwok(ctx, failingLabel)
 	if err != nil {
@@ -58,7 +59,7 @@ func (b *bench) nodeFailure(ctx context.Context, _ options) ([]Figure, error) {
 	return []Figure{{Name: fmt.Sprintf("%d pods rescheduled after their node is NotReady", movedPods), Value: time.Since(began).Seconds(), Unit: "s"}}, nil
 }
 
-// createFailingNodes returns when both nodes are Ready. The one that does not fail takes no pods yet.
+// createFailingNodes creates the failing node and a cordoned spare, and waits until both are Ready.
 func (b *bench) createFailingNodes(ctx context.Context) error {
 	failing, spare := simulatedNode("failing", failingLabel), simulatedNode("spare", simulatedLabel)
 	spare.Spec.Unschedulable = true
@@ -94,7 +95,7 @@ func (b *bench) awaitNode(ctx context.Context, name string, ready v1.ConditionSt
 	return nil
 }
 
-// awaitMovedPods returns when all pods of the Deployment are available, or when some are not.
+// awaitMovedPods waits until all pods of the Deployment are available or, if all is false, until some are not.
 func (b *bench) awaitMovedPods(ctx context.Context, all bool) error {
 	return poll(ctx, 100*time.Millisecond, func() (bool, error) {
 		d, err := b.client.AppsV1().Deployments(metav1.NamespaceDefault).Get(ctx, "moved", metav1.GetOptions{})

@@ -43,7 +43,7 @@ func (r Report) rows(b *bytes.Buffer) {
 	}
 }
 
-// ownSections are those of the parts that are measured alone, by the name of the part.
+// ownSections describes the page sections of the parts that run separately, by part name.
 var ownSections = map[string]struct{ title, method string }{
 	"churn":   {"Memory after pod churn", "Bursts of 100 pods are started and deleted. The API server frees their history once all watches have been restarted."},
 	"density": {"Many pods on one node", "Each pod has one container and a readiness probe every 10 s. All pods stay running and ready during the server's restart."},
@@ -53,8 +53,8 @@ var ownSections = map[string]struct{ title, method string }{
 
 func heading(title string) string { return "\n## " + title + "\n" }
 
-// update returns the page with these figures in place of the old ones: those of one of ownSections if
-// only that part was measured, and otherwise those above the first section. Ratios to peers and the network have sections of their own.
+// update returns the page with the old results replaced: a section in ownSections if only that part ran, and otherwise
+// the results above the first section. Peer comparisons and network results have dedicated sections.
 func (r Report) update(page []byte, only string) []byte {
 	general, sections := cutSection(page)
 	alone, network := r.split()
@@ -89,7 +89,7 @@ func cutSection(page []byte) (before, rest []byte) {
 	return page, nil
 }
 
-// sectionHead says when and how a part was measured.
+// sectionHead returns the paragraph that states when and how a part was measured.
 func (r Report) sectionHead(part, method string) []byte {
 	return fmt.Appendf(nil, "\nMeasured with `make bench ONLY=%s` at %s, commit %s, on %s.\n\n%s\n\n", part, r.Date, r.Commit, r.Machine, method)
 }

@@ -17,7 +17,7 @@ const (
 // peerScript prints a megabyte of lines, and then waits for TERM.
 var peerScript = fmt.Sprintf("trap 'exit 0' TERM; yes '%s' | head -n %d; sleep 3600 & wait", peerLine, peerLines)
 
-// side is what the same work is given to, in turns. The functions return when the work is done.
+// side is one of the systems under comparison. Its methods block until the work is done.
 type side interface {
 	start(ctx context.Context, pods int) error
 	exec(ctx context.Context) error        // `true`, in the first pod
@@ -26,7 +26,7 @@ type side interface {
 	memory() float64                       // MiB of PSS, without the containers' own processes
 }
 
-// ownSide is the cluster.
+// ownSide is the proa cluster as a side.
 type ownSide struct {
 	*bench
 	pods []string
@@ -102,8 +102,7 @@ func awaitLog(ctx context.Context, s side) error {
 	}
 }
 
-// inTurns gives the same work to the cluster and to a peer, in turns, so that a change of the machine's speed
-// concerns both.
+// inTurns runs the same workload alternately on the cluster and on a peer, so that changes in host speed affect both.
 func (b *bench) inTurns(ctx context.Context, p peer, other side) ([]Figure, error) {
 	sides := [2]side{&ownSide{bench: b}, other}
 	var times [2]laps

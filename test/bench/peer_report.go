@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 )
 
-// peer is another program that gets the same work as proa in the same minutes.
+// peer is another system that runs the same workload as proa, alternating with it.
 type peer struct {
 	name   string // also of its part
 	value  func(*Figure) *float64
@@ -38,7 +38,7 @@ func (p peer) figure(name, unit string, own, other []float64) Figure {
 	return f
 }
 
-// measured returns a row for each of the figures that were measured beside the peer: name, both values, and their ratio.
+// measured returns a row for each result that was also measured for the peer: name, both values, and their ratio.
 func (p peer) measured(figures []Figure) (rows [][]string) {
 	for _, f := range figures {
 		if other := *p.value(&f); other != 0 {

@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// podman runs pods by `podman play kube` with runc. Its storage and its network are of its own: nothing of it is seen by
-// the machine's other users of podman.
+// podman runs pods with `podman play kube` and runc. It has dedicated storage and networking, invisible to other podman
+// users on the host.
 type podman struct {
 	dir     string
 	machine *cluster.Machine
@@ -24,8 +24,8 @@ type podman struct {
 	file    string // manifest of the pods that run
 }
 
-// podmanConfig needs the folder for networks. Podman's default limits on files and processes need a privilege that root
-// does not have in a container.
+// podmanConfig takes the network configuration directory. Podman's default limits on files and processes need a
+// privilege that root does not have in a container.
 const podmanConfig = `[containers]
 default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]
 log_driver = "k8s-file"
@@ -136,6 +136,6 @@ func (p *podman) stop(ctx context.Context) error {
 	return err
 }
 
-// memory of the processes that stay beside those of the containers: a conmon for each container, and one process that
-// holds the namespaces of each pod.
+// memory returns the PSS of podman's helper processes: one conmon per container, and one process per pod that holds its
+// namespaces.
 func (p *podman) memory() float64 { return pssOfRuntime("conmon", p.dir, "catatonit") }

@@ -19,10 +19,10 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// patience bounds every wait of the benchmark.
+// patience is the timeout of every wait in the benchmark.
 const patience = 2 * time.Minute
 
-// bench drives one cluster; it hears of pods through a watch of its own.
+// bench drives one cluster and observes its pods through a dedicated watch.
 type bench struct {
 	cluster *cluster.Cluster
 	client  kubernetes.Interface
@@ -31,7 +31,7 @@ type bench struct {
 	mu    sync.Mutex
 	ready map[string]time.Time // by name
 	gone  map[string]time.Time
-	bell  chan struct{} // rung, without waiting, at each change
+	bell  chan struct{} // signaled without blocking on each change
 	next  atomic.Int64
 }
 
@@ -83,7 +83,7 @@ func (b *bench) note(in map[string]time.Time, name string) {
 	}
 }
 
-// await returns when the last of the pods was noted.
+// await waits until all the named pods appear in the map, and returns the latest of their times.
 func (b *bench) await(ctx context.Context, in map[string]time.Time, names ...string) (last time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -111,7 +111,7 @@ func (b *bench) await(ctx context.Context, in map[string]time.Time, names ...str
 	}
 }
 
-// create makes a pod that sleeps; a stubborn one does not end on TERM.
+// create creates a pod that sleeps. A stubborn one ignores SIGTERM.
 func (b *bench) create(ctx context.Context, stubborn bool) (name string, err error) {
 	if stubborn {
 		return b.createCommand(ctx, "sh", "-c", "trap '' TERM; while :; do sleep 3600; done")
@@ -237,7 +237,7 @@ func (b *bench) burst(ctx context.Context, n int) (Figure, error) {
 	return f, nil
 }
 
-// quantile of values, by nearest rank.
+// quantile returns the nearest-rank quantile q of values.
 func quantile(values []float64, q float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	return sorted[min(len(sorted)-1, int(q*float64(len(sorted))))]

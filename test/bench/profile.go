@@ -12,11 +12,11 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// profiled is how much of each part's beginning is in its profile, in seconds.
+// profiled is how many seconds at the start of each part are profiled.
 const profiled = 8
 
 // profile takes a CPU profile of the server into DIR/part.pprof while the part is
-// measured; wait returns when it is written. Without a folder nothing happens.
+// measured; wait returns when it is written. Without a directory nothing happens.
 func (b *bench) profile(ctx context.Context, dir, part string) (wait func() error, err error) {
 	if dir == "" {
 		return func() error { return nil }, nil

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/checkout"
 )
 
-// startProcess starts a command that ends with this process, or with stop. Outputs that are not set go to a log file.
+// startProcess starts a command that is killed by stop or when this process exits. Unset outputs go to logFile.
 func startProcess(cmd *exec.Cmd, logFile string) (stop func(), err error) {
 	log, err := os.Create(logFile)
 	if err != nil {
@@ -33,14 +33,14 @@ func startProcess(cmd *exec.Cmd, logFile string) (stop func(), err error) {
 	}, nil
 }
 
-// goCommand runs in dir, and installs programs there.
+// goCommand returns a go command that runs in dir and installs binaries there.
 func goCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOBIN="+dir, "CGO_ENABLED=0", "GOFLAGS=-trimpath")
 	return cmd
 }
 
-// build a program from the module in a folder.
+// build builds a binary from the module in a directory.
 func build(ctx context.Context, module, executable, to string, flags ...string) error {
 	args := slices.Concat([]string{"build", "-o", to}, flags, []string{executable})
 	if out, err := goCommand(ctx, module, args...).CombinedOutput(); err != nil {
@@ -49,8 +49,8 @@ func build(ctx context.Context, module, executable, to string, flags ...string) 
 	return nil
 }
 
-// buildUpstream builds a program of the version that test/conformance has: that module alone knows upstream's source.
-// It does not have the sums of all modules that the programs need: Go adds them to a copy of its go.sum.
+// buildUpstream builds an upstream binary at the version pinned by test/conformance, the only module that depends on
+// upstream's source. That module lacks some checksums that the binaries need, so Go adds them to a copy of its go.sum.
 func buildUpstream(ctx context.Context, source, executable string) error {
 	root, err := checkout.Root()
 	if err != nil {
@@ -69,7 +69,7 @@ func buildUpstream(ctx context.Context, source, executable string) error {
 	return build(ctx, module, source, executable, "-mod=mod", "-modfile", executable+".mod")
 }
 
-// untilStarted calls ask until a program that has just been started answers. An error has the end of its log.
+// untilStarted retries ask until a newly started process responds. An error includes the tail of its log.
 func untilStarted(ctx context.Context, logFile string, ask func() error) error {
 	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		err := ask()

@@ -25,7 +25,7 @@ type Figure struct {
 	// Upstream is what Kubernetes v1.37.2 with containerd 2.4 and runc 1.5 took on
 	// the same machine, with the same image and the same client; "" = not measured.
 	Upstream string `json:"upstream,omitempty"`
-	// Podman is what podman with runc took for the same work in the same minutes; 0 = not measured.
+	// Podman is the result of podman with runc for the same workload in the same run; 0 = not measured.
 	Podman float64 `json:"podman,omitempty"`
 	// Containerd and Official are the same for containerd with runc, and for kube-apiserver with etcd.
 	Containerd float64 `json:"containerd,omitempty"`
@@ -73,7 +73,7 @@ func (f Figure) met() string {
 	return "missed"
 }
 
-// Report is what a run of the benchmark says.
+// Report holds the results of a benchmark run.
 type Report struct {
 	Date    string   `json:"date"` // RFC 3339, UTC
 	Commit  string   `json:"commit"`
@@ -116,7 +116,7 @@ func (r Report) split() (alone, network []Figure) {
 	return alone, network
 }
 
-// commit that the working tree is at, "+" if it has changes.
+// commit returns the working tree's commit, with "+" appended if it is dirty.
 func commit(ctx context.Context) string {
 	out, err := exec.CommandContext(ctx, "git", "describe", "--always", "--dirty=+", "--abbrev=10").Output()
 	if err != nil {
@@ -125,7 +125,7 @@ func commit(ctx context.Context) string {
 	return strings.TrimSpace(string(out))
 }
 
-// machine in one line: CPUs, memory, kernel, cgroup version.
+// machine describes the host in one line: CPUs, memory, kernel and cgroup version.
 func machine() string {
 	var name unix.Utsname
 	_ = unix.Uname(&name)

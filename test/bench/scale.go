@@ -98,7 +98,7 @@ func (b *bench) scheduling(ctx context.Context, o options) ([]Figure, error) {
 			return nil, err
 		}
 	}
-	// Not more often, because all metrics take the server some 50 ms.
+	// Poll infrequently, because each scrape costs the server about 50 ms.
 	err = poll(ctx, 3*time.Second, func() (bool, error) {
 		n, err := b.scheduledPods(ctx)
 		return n-before >= float64(o.pods), err
@@ -126,7 +126,7 @@ func simulatedDeployment(name string, replicas int) *appsv1.Deployment {
 	return d
 }
 
-// deployment returns one whose pods tolerate simulated nodes.
+// deployment returns a Deployment whose pods tolerate simulated nodes.
 func deployment(name string, replicas int) *appsv1.Deployment {
 	size, selected := int32(replicas), map[string]string{"app": name}
 	return &appsv1.Deployment{
@@ -141,8 +141,9 @@ func deployment(name string, replicas int) *appsv1.Deployment {
 	}
 }
 
-// awaitDeployments returns when the selected Deployments run this number of pods of their newest templates and no others, and 99 %
-// of them are available. On a busy machine kwok may renew a lease too late, and does not set the pods of that node ready again.
+// awaitDeployments waits until the selected Deployments are fully rolled out with the given total of pods, and 99% of
+// those are available. On a busy host, kwok may renew a lease too late, and then never marks that node's pods ready
+// again.
 func (b *bench) awaitDeployments(ctx context.Context, pods int, selected metav1.ListOptions) error {
 	return poll(ctx, 500*time.Millisecond, func() (bool, error) {
 		list, err := b.client.AppsV1().Deployments(scaleNamespace).List(ctx, selected)
@@ -160,7 +161,7 @@ func (b *bench) awaitDeployments(ctx context.Context, pods int, selected metav1.
 	})
 }
 
-// listing measures what clients wait for that read all pods.
+// listing measures the latency of clients that list all pods.
 func (b *bench) listing(ctx context.Context, o options) ([]Figure, error) {
 	began := time.Now()
 	if _, err := b.cluster.Kubectl(ctx, "get", "pods", "-n", scaleNamespace, "-o", "name"); err != nil {

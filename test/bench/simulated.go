@@ -26,14 +26,14 @@ const kwokVersion = "v0.8.0"
 // and no other pods are scheduled there.
 const simulatedLabel = "kwok.x-k8s.io/node"
 
-// kwokStages are what kwok does with nodes and pods: nodes are Ready at once and renew their leases, pods run as soon as
-// they are bound.
+// kwokStages configure kwok so that nodes are Ready immediately and renew their leases, and pods run as soon as they
+// are bound.
 var kwokStages = []string{
 	"node/fast/node-initialize.yaml", "node/heartbeat-with-lease/node-heartbeat-with-lease.yaml",
 	"pod/fast/pod-ready.yaml", "pod/fast/pod-complete.yaml", "pod/fast/pod-delete.yaml",
 }
 
-// kwokConfig lets kwok do as much at once as a thousand real nodes would.
+// kwokConfig gives kwok the concurrency of a thousand real nodes.
 const kwokConfig = `apiVersion: config.kwok.x-k8s.io/v1alpha1
 kind: KwokConfiguration
 options:
@@ -42,7 +42,7 @@ options:
   nodeLeaseParallelism: 32
 `
 
-// startKwok starts a kwok for the nodes with an annotation. stop ends it.
+// startKwok starts a kwok that manages the nodes with the annotation. stop kills it.
 func (b *bench) startKwok(ctx context.Context, annotation string) (stop func(), err error) {
 	dir, err := os.MkdirTemp("", "proa-bench-kwok-")
 	if err != nil {
@@ -115,7 +115,7 @@ func (b *bench) createNodes(ctx context.Context, n int) error {
 	})
 }
 
-// simulatedNode returns a node for the kwok that has the nodes with this annotation.
+// simulatedNode returns a node for the kwok instance that manages nodes with this annotation.
 func simulatedNode(name, annotation string) *v1.Node {
 	capacity := v1.ResourceList{v1.ResourceCPU: resource.MustParse("32"), v1.ResourceMemory: resource.MustParse("256Gi"), v1.ResourcePods: resource.MustParse("110")}
 	return &v1.Node{
@@ -125,7 +125,7 @@ func simulatedNode(name, annotation string) *v1.Node {
 	}
 }
 
-// inParallel calls do for 0 to n-1, as 32 clients.
+// inParallel calls do for 0 to n-1 from 32 goroutines.
 func inParallel(n int, do func(i int) error) error {
 	const clients = 32
 	failed := make(chan error, clients)

@@ -25,8 +25,8 @@ type workload struct {
 	run        func(ctx context.Context, pods int) error
 }
 
-// workloads adds other kinds than large Deployments to the full namespace, and deletes that in the end. A cost that grows with
-// the cluster shows in the CPU time for each pod.
+// workloads adds other kinds of workloads to the populated namespace, and finally deletes it. Costs that grow with the
+// cluster show up in the CPU time per pod.
 func (b *bench) workloads(ctx context.Context, o options) (figures []Figure, err error) {
 	for _, w := range []workload{
 		{"daemonset", "a DaemonSet is available", o.nodes, b.runDaemonSet},
@@ -59,7 +59,7 @@ type resourceClient[T any] interface {
 	Get(context.Context, string, metav1.GetOptions) (T, error)
 }
 
-// createAndAwait returns when count has reached 99 % of the pods, for the reason that awaitDeployments gives.
+// createAndAwait creates object and waits until count reaches 99% of pods; see awaitDeployments for the reason.
 func createAndAwait[T metav1.Object](ctx context.Context, client resourceClient[T], object T, pods int, count func(T) int32) error {
 	if _, err := client.Create(ctx, object, metav1.CreateOptions{}); err != nil {
 		return err

@@ -1,9 +1,7 @@
-// Package cluster starts real clusters for tests and benchmarks: the built
-// bin/proa, in a temporary data folder, on free ports, with everything removed at
-// the end.
+// Package cluster starts real clusters for tests and benchmarks: the built bin/proa, in a temporary data directory, on
+// free ports, with everything removed at the end.
 //
-// A second node of a cluster runs on the same host in a network namespace of its
-// own, a Machine:
+// A second node of a cluster runs on the same host in a dedicated network namespace, a Machine:
 //
 //	machine, err := cluster.NewMachine("second") // and machine.Remove() after all
 //	second, err := cluster.New(dir)
@@ -33,19 +31,19 @@ import (
 	"github.com/proa-project/proa/internal/sys/checkout"
 )
 
-// Cluster is a proa of its own.
+// Cluster is a dedicated proa instance for a test.
 type Cluster struct {
 	Binary string // bin/proa
 	Data   string
 	Port   int
 	Args   []string // more flags of `proa up`
-	// Manifests is the folder of static pods, and not the machine's own one.
+	// Manifests is the static pod directory, used instead of the host's.
 	Manifests string
-	// Machine that it runs on; nil: the host itself.
+	// Machine is where the cluster runs; nil means the host itself.
 	Machine *Machine
 }
 
-// New settles on a data folder below dir and a free port; nothing runs yet.
+// New chooses a data directory under dir and a free port. It starts nothing.
 func New(dir string) (*Cluster, error) {
 	if os.Geteuid() != 0 {
 		return nil, fmt.Errorf("a cluster needs root: run with sudo")
@@ -84,7 +82,7 @@ func FreePorts(n int) ([]int, error) {
 	return append(others, l.Addr().(*net.TCPAddr).Port), err
 }
 
-// ID is in the name of everything that the kernel sees of the cluster.
+// ID returns the cluster ID, which is part of the names of all its kernel objects.
 func (c *Cluster) ID() string {
 	l, err := layout.For(c.Data)
 	if err != nil {
@@ -93,8 +91,7 @@ func (c *Cluster) ID() string {
 	return l.ID
 }
 
-// Proa runs a command of the binary against this cluster and returns what it
-// printed on both outputs.
+// Proa runs a command of the binary against this cluster and returns its combined output.
 func (c *Cluster) Proa(ctx context.Context, args ...string) (string, error) {
 	return c.command(ctx, nil, append(args, "--data-dir", c.Data)...)
 }
@@ -104,7 +101,7 @@ func (c *Cluster) Kubectl(ctx context.Context, args ...string) (string, error) {
 	return c.command(ctx, nil, append([]string{"kubectl", "--data-dir=" + c.Data}, args...)...)
 }
 
-// Apply gives kubectl a manifest.
+// Apply runs `kubectl apply` on a manifest.
 func (c *Cluster) Apply(ctx context.Context, manifest string) (string, error) {
 	return c.command(ctx, []byte(manifest), "kubectl", "--data-dir="+c.Data, "apply", "-f", "-")
 }
@@ -121,7 +118,7 @@ func (c *Cluster) command(ctx context.Context, stdin []byte, args ...string) (st
 	return out.String(), nil
 }
 
-// EvictForMemory are flags with which a node keeps its pods although the host's disk is nearly full.
+// EvictForMemory holds flags that limit eviction to memory pressure, so that pods survive a nearly full disk.
 var EvictForMemory = []string{"--eviction-hard", "memory.available<100Mi"}
 
 // flags returns Args, and EvictForMemory unless the node has settings of its own.
@@ -146,21 +143,20 @@ func (c *Cluster) Up(ctx context.Context) error {
 	return nil
 }
 
-// Join makes this a node of another cluster, by the command that its server prints,
-// and returns when it is Ready. It needs a Machine, whose link to the host is the
-// way to the server.
+// Join joins this node to server's cluster with the command that `proa token create` prints, and waits until it is
+// Ready. It needs a Machine, through whose link it reaches the server.
 func (c *Cluster) Join(ctx context.Context, server *Cluster, node string) error {
 	return c.join(ctx, server, node, "--server")
 }
 
-// JoinAsServer makes this another server of a cluster, as Join makes it a node.
+// JoinAsServer is like Join, but joins as an additional server.
 func (c *Cluster) JoinAsServer(ctx context.Context, server *Cluster, node string) error {
 	c.Port = server.Port
 	return c.join(ctx, server, node, "--server", "--url")
 }
 
 func (c *Cluster) join(ctx context.Context, server *Cluster, node string, url ...string) error {
-	at := c.Machine.Host // the host itself, or the way to another machine
+	at := c.Machine.Host // the host itself, or the gateway to another Machine
 	if server.Machine != nil {
 		at = server.Machine.Own
 	}
@@ -187,7 +183,7 @@ func (c *Cluster) Down(ctx context.Context, purge bool) error {
 	return err
 }
 
-// Status is what `proa status -o json` says; a cluster that is not ready is no error.
+// Status returns the output of `proa status -o json`. A cluster that is not ready is not an error.
 func (c *Cluster) Status(ctx context.Context) (control.Status, error) {
 	cmd := c.Machine.Command(ctx, c.Binary, "status", "-o", "json", "--data-dir", c.Data)
 	out, err := cmd.Output()
@@ -198,7 +194,7 @@ func (c *Cluster) Status(ctx context.Context) (control.Status, error) {
 	return s, nil
 }
 
-// Config is the administrator's.
+// Config returns an admin client configuration.
 func (c *Cluster) Config() (*rest.Config, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(c.Data, "kubeconfig"))
 	if err != nil {
@@ -212,7 +208,7 @@ func (c *Cluster) Config() (*rest.Config, error) {
 	return config, nil
 }
 
-// Client is the administrator's.
+// Client returns an admin client.
 func (c *Cluster) Client() (kubernetes.Interface, error) {
 	config, err := c.Config()
 	if err != nil {

@@ -10,25 +10,25 @@ import (
 	"strings"
 )
 
-// Machine is another machine as far as the network goes: a namespace with one
-// link, to the host. Its file systems and cgroups are the host's.
+// Machine simulates another host with a network namespace that has one link, to the real host. It shares the host's
+// file systems and cgroups.
 type Machine struct {
 	Name string     // of the namespace, as `ip netns` lists it
 	Host netip.Addr // the host's end of the link
 	Own  netip.Addr
 }
 
-// NewMachine makes it, with IPv4 addresses. The name must be the test's own.
+// NewMachine creates a Machine with IPv4 addresses. The name must be unique to the test.
 func NewMachine(name string) (*Machine, error) {
-	// 198.18.0.0/15 is for tests of networks (RFC 2544); four addresses a machine.
+	// 198.18.0.0/15 is reserved for benchmarking (RFC 2544). Each Machine gets four addresses.
 	sum := nameHash(name)
 	return newMachine(name, netip.AddrFrom4([4]byte{198, 18, byte(sum >> 8), byte(sum) &^ 3}), 30)
 }
 
-// NewMachineIPv6 makes one that the host reaches by IPv6 alone.
+// NewMachineIPv6 creates an IPv6-only Machine.
 func NewMachineIPv6(name string) (*Machine, error) {
 	sum := nameHash(name)
-	// 2001:2::/48 is for tests of networks (RFC 5180).
+	// 2001:2::/48 is reserved for benchmarking (RFC 5180).
 	return newMachine(name, netip.AddrFrom16([16]byte{0x20, 0x01, 0, 2, 6: byte(sum >> 24), byte(sum >> 16), byte(sum >> 8), byte(sum)}), 64)
 }
 
@@ -62,7 +62,7 @@ ip -n %[1]s route add default via %[3]s
 // link returns the name of the host's end of the link.
 func (m *Machine) link() string { return fmt.Sprintf("m%08x", nameHash(m.Name)) }
 
-// noDAD returns what makes an IPv6 address usable at once.
+// noDAD returns the flag that skips duplicate address detection, so that an IPv6 address is usable immediately.
 func noDAD(a netip.Addr) string {
 	if a.Is6() {
 		return "nodad"
@@ -70,7 +70,7 @@ func noDAD(a netip.Addr) string {
 	return ""
 }
 
-// Remove it. What still runs there keeps it alive, out of sight.
+// Remove deletes the Machine. Processes that still run in it keep the namespace alive, without a name.
 func (m *Machine) Remove() error {
 	// The kernel removes the links of a namespace in the background, and the next machine may have the same name.
 	_ = exec.Command("ip", "link", "del", m.link()).Run() // it may not exist
@@ -81,7 +81,7 @@ func (m *Machine) Remove() error {
 	return nil
 }
 
-// Cut drops all packets on the machine's link, without a word to either side, until Heal.
+// Cut silently drops all packets on the Machine's link, until Heal.
 func (m *Machine) Cut(ctx context.Context) error {
 	return m.filter(ctx, `add table netdev cut
 add chain netdev cut in { type filter hook ingress device eth0 priority 0; policy drop; }
@@ -97,7 +97,7 @@ add rule netdev cut in ip saddr %[1]s drop
 add rule netdev cut out ip daddr %[1]s drop`, other.Own))
 }
 
-// Heal ends Cut and CutFrom.
+// Heal undoes Cut and CutFrom.
 func (m *Machine) Heal(ctx context.Context) error { return m.filter(ctx, "delete table netdev cut") }
 
 func (m *Machine) filter(ctx context.Context, rules string) error {
@@ -107,8 +107,8 @@ func (m *Machine) filter(ctx context.Context, rules string) error {
 	return nil
 }
 
-// Command that runs on the machine; on the host itself where m is nil. It sees the
-// host's files: `ip netns exec` would hide the cgroups.
+// Command returns a command that runs on the Machine, or on the host if m is nil. It uses nsenter, because `ip netns
+// exec` would hide the cgroups.
 func (m *Machine) Command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	if m == nil {
 		return exec.CommandContext(ctx, name, args...)
@@ -116,7 +116,7 @@ func (m *Machine) Command(ctx context.Context, name string, args ...string) *exe
 	return exec.CommandContext(ctx, "nsenter", append([]string{"--net=/run/netns/" + m.Name, "--", name}, args...)...)
 }
 
-// Links of the machine, a line each, as /proc/net/dev has them.
+// Links returns the Machine's /proc/net/dev.
 func (m *Machine) Links(ctx context.Context) (string, error) {
 	if m == nil {
 		data, err := os.ReadFile("/proc/net/dev")

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/test/conformance/internal/suite"
 )
 
-// errFailed ends a run that has told by itself which tests failed.
+// errFailed is returned by a run that has already reported its failed tests.
 var errFailed = errors.New("not all tests passed")
 
 func main() {
@@ -38,8 +38,8 @@ func main() {
 // config of one invocation.
 type config struct {
 	selection suite.Selection
-	root      string // folder of proa's source
-	state     string // folder of the cluster and of the runs
+	root      string // directory of proa's source
+	state     string // directory of the cluster and of the runs
 	cache     string
 	drivers   string
 	parallel  int

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/test/conformance/internal/suite"
 )
 
-// queue runs tests, several at a time, and reports each when it has ended.
+// queue runs tests concurrently and reports each as it finishes.
 type queue struct {
 	runner  suite.Runner
 	version string // of proa

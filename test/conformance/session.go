@@ -22,7 +22,7 @@ import (
 	"github.com/proa-project/proa/test/conformance/internal/testnode"
 )
 
-// run does what the user asked for, from the first build to the report.
+// run builds the assets, runs the selected specs and publishes the report.
 func (c config) run(ctx context.Context) error {
 	made, err := assets.Make(ctx, assets.Config{Module: filepath.Join(c.root, "test", "conformance"), Cache: c.cache, Drivers: c.drivers, NodeSuite: c.node, Log: os.Stderr})
 	if err != nil {
@@ -79,7 +79,7 @@ func (c config) clusterSpecs(ctx context.Context, made assets.Assets) ([]suite.S
 	return suite.Select(all, c.selection)
 }
 
-// kept says which results of the last run stand; nil = the default.
+// kept returns the filter for the previous results to retain, or nil for the default.
 func (c config) kept() func(suite.Result) bool {
 	if !c.rerun {
 		return nil
@@ -87,8 +87,8 @@ func (c config) kept() func(suite.Result) bool {
 	return func(r suite.Result) bool { return r.State == suite.Passed || r.State == suite.Skipped }
 }
 
-// runDir is that of the runs of this selection, so that a look at one test
-// leaves a long run's results alone.
+// runDir returns the results directory for this selection, so that running a single test does not overwrite the results
+// of a long run.
 func (c config) runDir() string {
 	if c.selection == (suite.Selection{}) {
 		return filepath.Join(c.state, "all")
@@ -141,8 +141,7 @@ func (c config) judge(ctx context.Context, made assets.Assets, specs []suite.Spe
 	return q.runAll(ctx, specs, c.parallel)
 }
 
-// publish the report: on the terminal, as files beside the results, and, of a full
-// run, in the documentation.
+// publish writes the report to the terminal, to files next to the results and, for a full run, to the documentation.
 func (c config) publish(r report.Report, results *record.Run) error {
 	if err := r.Text(os.Stdout); err != nil {
 		return err

@@ -16,7 +16,7 @@ type benchmark struct {
 	Datapoints      []struct{ OperationsDurationsNs []time.Duration }
 }
 
-// printBenchmarks tells the median of every operation.
+// printBenchmarks prints the median of every operation.
 func printBenchmarks(w io.Writer, dir string) error {
 	files, err := filepath.Glob(filepath.Join(dir, "*_benchmark_data.json"))
 	if err != nil {

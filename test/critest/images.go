@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/registrytest"
 )
 
-// registries are those in the names that the suite uses; one of ours stands for all.
+// registries are the registries in the suite's image names. One local registry mirrors them all.
 var registries = []string{"registry.k8s.io", "k8s.gcr.io", "gcr.io", "public.ecr.aws"}
 
 // digestName is the image that the suite pulls by digest.
@@ -51,7 +51,7 @@ func suiteImages(ctx context.Context, out string) (map[string]*imagetest.Built, 
 	}
 	tools = append(tools, more...)
 	all := map[string]*imagetest.Built{}
-	// Each has a file of its own, so that no two are the same image.
+	// Each image gets a unique file, so that no two are identical.
 	busybox := func(name string, config ocispec.ImageConfig, more ...imagetest.File) {
 		if err != nil {
 			return
@@ -84,7 +84,7 @@ func suiteImages(ctx context.Context, out string) (map[string]*imagetest.Built, 
 	if err != nil {
 		return nil, err
 	}
-	// Names of one image.
+	// These tags refer to the same image.
 	all[repository+"test-image-tags:2"] = all[repository+"test-image-tags:1"]
 	all[repository+"test-image-tags:3"] = all[repository+"test-image-tags:1"]
 	if all["e2e-test-images/nonewprivs:1.3"], err = privilegesImage(ctx, out); err != nil {
@@ -100,7 +100,7 @@ func suiteImages(ctx context.Context, out string) (map[string]*imagetest.Built, 
 	return all, err
 }
 
-// privilegesImage holds a program that is setuid root.
+// privilegesImage returns an image with a setuid-root binary.
 func privilegesImage(ctx context.Context, out string) (*imagetest.Built, error) {
 	path := filepath.Join(out, "nonewprivs")
 	build := exec.CommandContext(ctx, "go", "build", "-o", path, "./test/critest/nonewprivs")
@@ -121,7 +121,7 @@ func privilegesImage(ctx context.Context, out string) (*imagetest.Built, error) 
 // hostNginxPort is the suite's webServerHostNetContainerPort.
 const hostNginxPort = 12003
 
-// pauseImage holds our own pause.
+// pauseImage returns an image with proa's pause binary.
 func pauseImage() (*imagetest.Built, error) {
 	binary, err := os.ReadFile(filepath.Join("bin", "pause"))
 	if err != nil {

@@ -1,12 +1,11 @@
-// Command critest runs critest, the official test program of container runtimes
-// (sigs.k8s.io/cri-tools), against `proa runtime` with images made here, and
-// prints what passed.
+// Command critest runs critest, the official test suite for container runtimes (sigs.k8s.io/cri-tools), against `proa
+// runtime` with images built locally, and prints what passed.
 //
 //	make critest [FOCUS=regexp] [SKIP=regexp]
 //	go run ./test/critest -benchmark
 //
-// The suite is a module of its own (suite/), so that its dependencies are not
-// proa's. Run from the source's folder, after `make build`.
+// The suite is a separate module (suite/), so that its dependencies are not proa's. Run from the repository root, after
+// `make build`.
 package main
 
 import (
@@ -98,10 +97,10 @@ func run(ctx context.Context, o options) error {
 	return failed
 }
 
-// rawReport is the suite's own, as JSON.
+// rawReport is the file name of the suite's JSON report.
 const rawReport = "report.json"
 
-// notHere are tests that our images can't serve, and why.
+// notHere lists the tests that cannot run with the locally built images, and why.
 var notHere = map[string]string{
 	"runtime should support MaskedPaths": "it needs a shell that executes /bin/ls, and Debian's busybox has ls built in; proa's own CRI tests cover the same case",
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// results of a run, as far as they are told on.
+// results holds the reportable results of a run.
 type results struct{ tests []test }
 
 type test struct {

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 
-// proaRuntime is a `proa runtime` with a data folder of its own.
+// proaRuntime is a `proa runtime` with a dedicated data directory.
 type proaRuntime struct {
 	endpoint string
 	binary   string
@@ -70,13 +70,13 @@ func (r *proaRuntime) start(ctx context.Context, registry string) error {
 	return nil
 }
 
-// stop ends the runtime and removes all that it made.
+// stop stops the runtime and removes everything that it created.
 func (r *proaRuntime) stop() {
 	out, err := exec.Command(r.binary, "down", "--purge", "--data-dir", r.data).CombinedOutput()
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "clean up: %v\n%s", err, out)
 	}
 	if r.cmd != nil && r.cmd.Process != nil {
-		_ = r.cmd.Wait() // it was told to end
+		_ = r.cmd.Wait() // `proa down` has stopped it
 	}
 }

@@ -28,7 +28,7 @@ func sameEvents(watches []Watch) error {
 	return nil
 }
 
-// listsAreSnapshots checks that each list has the objects that the events up to its revision leave.
+// listsAreSnapshots checks that each list equals the state obtained by replaying the events up to its revision.
 func listsAreSnapshots(lists []List, events []Event) error {
 	objects := map[string]State{}
 	for _, l := range slices.SortedFunc(slices.Values(lists), func(a, b List) int { return cmp.Compare(a.Revision, b.Revision) }) {
@@ -46,7 +46,7 @@ func listsAreSnapshots(lists []List, events []Event) error {
 	return nil
 }
 
-// readsOf returns the lists that must be up to date as a read of each key.
+// readsOf converts each consistent list into one read per key.
 func readsOf(lists []List, keys []string) (reads []Request) {
 	for _, l := range lists {
 		if l.MayBeOld {
@@ -90,8 +90,8 @@ func indexChanges(events []Event) map[change]int {
 	return positions
 }
 
-// resolve matches writes with events. It returns the requests that had an effect or a definite answer: one without an answer is
-// Done by the time at which the watcher saw it.
+// resolve matches writes with events. It returns the requests that took effect or got a definite response. A write
+// without a response counts as Done at the time when the watcher saw its event.
 func resolve(requests []Request, w Watch) (resolved []Request, err error) {
 	positions, explained := indexChanges(w.Events), make([]bool, len(w.Events))
 	var unanswered []Request
@@ -112,7 +112,7 @@ func resolve(requests []Request, w Watch) (resolved []Request, err error) {
 		}
 		explained[i] = true
 	}
-	// Of several deletions of one revision, the first one may have been done at any time at which the others may.
+	// If several requests delete the same revision, credit the earliest: its time window covers those of the others.
 	slices.SortFunc(unanswered, func(a, b Request) int { return cmp.Compare(a.Call, b.Call) })
 	for _, r := range unanswered {
 		if i, seen := positions[changeOf(r)]; seen && !explained[i] && r.Call <= w.SeenAt[i] {

@@ -3,11 +3,11 @@
 // Clients record their requests for a few objects, and watchers the events of these objects. Check then proves that
 //
 //   - all watchers saw the same events in the order of their revisions, and every acknowledged write among them,
-//   - no event comes from a write that was refused or never sent,
+//   - no event comes from a write that was rejected or never sent,
 //   - every list is the state at its revision, and
 //   - the requests for each object are linearizable: each took effect at one moment between its call and its return.
 //
-// Every write has a value of its own. So the events tell what has become of a write that got no answer.
+// Every write has a unique value, so the events reveal the outcome of a write that got no response.
 package history
 
 import "time"
@@ -24,10 +24,10 @@ const (
 	Delete Verb = "delete"
 )
 
-// Outcome is the server's answer to a request.
+// Outcome is the server's response to a request.
 type Outcome string
 
-// After Refused a request must have had no effect; after Unknown it may take effect at any later time.
+// After Rejected a request must have had no effect; after Unknown it may take effect at any later time.
 const (
 	Done     Outcome = "done"
 	NotFound Outcome = "not found"
@@ -55,7 +55,7 @@ type Request struct {
 	Result       State // if the outcome is Done; zero after Delete
 }
 
-// List is an answered request for all objects.
+// List is a completed list request for all objects.
 type List struct {
 	Client       int
 	Call, Return time.Duration

@@ -46,8 +46,8 @@ var model = porcupine.Model{
 	DescribeOperation: func(input, _ any) string { return fmt.Sprintf("%+v", input) },
 }
 
-// linearizable checks that there is an order of the requests that explains their outcomes. The error names a page that shows
-// where there is none.
+// linearizable checks that some order of the requests explains their outcomes. Otherwise, the error names an HTML page
+// that visualizes the violation.
 func linearizable(requests []Request) error {
 	operations := make([]porcupine.Operation, len(requests))
 	for i, r := range requests {

@@ -1,17 +1,15 @@
-// Command machine tries proa on a stock Debian: a machine in QEMU with systemd,
-// udev, AppArmor, cgroup v2 and the firewalls that people have, reached over SSH as
-// its user would reach it.
+// Command machine tests proa on an unmodified Debian: a QEMU VM with systemd, udev, AppArmor, cgroup v2 and common
+// firewalls, accessed over SSH as a user would.
 //
 //	make machine-test [SUITE=bookworm|trixie|bullseye] [PART=regexp] [KEEP=1]
 //	go run ./test/machine -proa dist/proa_0.2.0_amd64.deb
 //
-// What `make build` fills needs the C library of the machine that built it, or a newer one: bullseye takes a
-// released file or package.
+// The output of `make build` needs a C library at least as new as the build host's, so bullseye needs a released binary
+// or package.
 //
 //	image.sh ─▶ cached disk ─▶ QEMU ─▶ install ─▶ parts, in order ─▶ N passed, N failed
 //
-// Nothing in the machine reaches outside, and its disk is thrown away at the end.
-// Where there is no KVM the machine is emulated, 10 to 30 times slower than a real
-// one: waits follow progress, and a timeout that fails here would fail on a small
-// real machine as well.
+// The VM has no outbound network access, and its disk is discarded at the end. Without KVM the machine is emulated, 10
+// to 30 times slower than a real one: waits follow progress, and a timeout that fails here would fail on a small real
+// machine as well.
 package main

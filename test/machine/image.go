@@ -14,12 +14,11 @@ import (
 //go:embed image.sh
 var imageScript string
 
-// image is a folder with the files that QEMU boots from: vmlinuz, initrd, disk, and
+// image is a directory with the files that QEMU boots from: vmlinuz, initrd, disk, and
 // the SSH key of the machine's user.
 type image struct{ dir string }
 
-// openImage returns the cached image of a Debian release, and makes it first where
-// there is none of today's recipe.
+// openImage returns the cached image of a Debian release, and builds it first if none matches the current recipe.
 func openImage(ctx context.Context, suite string) (image, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

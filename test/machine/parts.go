@@ -53,7 +53,7 @@ func start(s *session) error {
 	return nil
 }
 
-// client has a command run in the pod of that name.
+// client returns a shell command that runs command in the pod named client.
 func client(command string) string {
 	return fmt.Sprintf("sudo proa kubectl exec client -- timeout 60 %s", command)
 }
@@ -61,11 +61,11 @@ func client(command string) string {
 const (
 	webByName = "wget -qO- http://web"
 	ready     = "sudo proa kubectl wait --for=condition=Ready pod/client pod/web --timeout=10m"
-	// sleeper is the client's process on the machine.
+	// sleeper is a command that finds the client pod's process in the VM.
 	sleeper = "pgrep -f '^sleep 100001'"
 )
 
-// runPods shows what only a machine with cgroup v2 and AppArmor can show.
+// runPods checks the pod features that need cgroup v2 and AppArmor.
 func runPods(s *session) error {
 	s.run(`sudo apparmor_parser -r <<<'profile no-write flags=(attach_disconnected) { file, network, capability, signal, deny /tmp/** w, }'`)
 	if err := s.apply(podsManifest); err != nil {
@@ -88,8 +88,7 @@ func kill(s *session) error {
 	return nil
 }
 
-// firewalls are docker's and ufw's, as they are on a machine whose owner has both.
-// All that follows happens beside them.
+// firewalls enables Docker's and ufw's firewall rules. They stay active for all later parts.
 func firewalls(s *session) error {
 	s.expect("docker and ufw drop what they don't know", "INPUT DROP\\s+.*FORWARD DROP",
 		`sudo systemctl enable --now docker >/dev/null 2>&1; sudo ufw allow OpenSSH >/dev/null; sudo ufw --force enable >/dev/null
@@ -97,7 +96,7 @@ func firewalls(s *session) error {
 	return nil
 }
 
-// upgrade installs the package again, which is for its scripts what a newer one is.
+// upgrade reinstalls the package, which runs its maintainer scripts as an upgrade would.
 func upgrade(s *session) error {
 	if s.debian == "" {
 		return nil
@@ -171,7 +170,7 @@ func reboot(s *session) error {
 		return err
 	}
 	s.expect("the cluster is back after a reboot, by itself", "ready", "for i in $(seq 300); do sudo proa status 2>&1 | grep -w ready && break; sleep 1; done")
-	// Until their containers run again, the API has the status of before.
+	// Until the containers run again, the API still shows the status from before the reboot.
 	s.expect("and its pods", "web condition met", "for pod in client web; do until sudo proa kubectl exec $pod -- true 2>/dev/null; do sleep 1; done; done; "+ready)
 	s.expect("and its services", "web", client(webByName))
 	return nil

@@ -9,7 +9,7 @@ import (
 // rootlessSleeper finds the process of the pod client on the machine.
 const rootlessSleeper = "pgrep -f '^sleep 100003'"
 
-// rootless is a first session of a user who does not use sudo, beside the machine's own cluster.
+// rootless is a first session of a user without sudo, alongside the VM's system-wide cluster.
 func rootless(s *session) error {
 	if strings.Contains(s.run("cat /etc/os-release"), "bullseye") {
 		fmt.Println("skipped: a cluster without root, for which Debian 11 lacks pasta and Linux 5.11")

@@ -22,10 +22,10 @@ type session struct {
 	passed, failed int
 }
 
-// command is the longest that one command may take on an emulated machine under load.
+// command is the timeout for one command, long enough for an emulated VM under load.
 const command = 15 * time.Minute
 
-// run has the user run a script and returns what it printed.
+// run runs a script as the VM's user and returns its output.
 func (s *session) run(script string) string {
 	ctx, cancel := context.WithTimeout(s.ctx, command)
 	defer cancel()
@@ -64,8 +64,7 @@ func lastLines(text string, n int) string {
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
 
-// install brings proa to the machine as its user has it: a package, one file, or the
-// folder that `make build` fills.
+// install installs proa in the VM from a package, a single binary, or the output directory of `make build`.
 func (s *session) install(proa string) error {
 	info, err := os.Stat(proa)
 	if err != nil {
@@ -98,7 +97,7 @@ func (s *session) install(proa string) error {
 	return nil
 }
 
-// built is what `make build` leaves in its folder.
+// built lists the files that `make build` produces.
 var built = []string{"proa", "proa-keeper", "pause", "quickstart.tar"}
 
 func (s *session) upload(path string) error {
@@ -122,7 +121,7 @@ func (s *session) uploadBusybox() error {
 	return s.vm.write(s.ctx, "busybox.tar", r)
 }
 
-// apply gives a manifest to the API server.
+// apply runs `kubectl apply` on a manifest.
 func (s *session) apply(manifest string) error {
 	if err := s.vm.write(s.ctx, "manifest.yaml", bytes.NewReader([]byte(manifest))); err != nil {
 		return err

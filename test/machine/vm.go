@@ -15,21 +15,20 @@ import (
 	"time"
 )
 
-// vm is a running machine. Its scratch folder holds its disk, the SSH settings and the
+// vm is a running machine. Its scratch directory holds its disk, the SSH settings and the
 // console's text.
 type vm struct {
 	image     image
 	memoryMiB int
 	scratch   string
 	qemu      *exec.Cmd
-	ended     chan struct{} // closed when QEMU has ended
+	ended     chan struct{} // closed when QEMU has exited
 }
 
 // powerTimeout is the longest that an emulated machine may take to boot, and to shut down.
 const powerTimeout = 6 * time.Minute
 
-// sshConfig has one connection serve all commands: a handshake takes seconds on an
-// emulated machine.
+// sshConfig multiplexes all commands over one connection, because a handshake takes seconds on an emulated VM.
 const sshConfig = `Host vm
   HostName 127.0.0.1
   Port %d
@@ -45,7 +44,7 @@ const sshConfig = `Host vm
   ControlPersist yes
 `
 
-// boot starts a machine with a copy of the image's disk, and returns once SSH answers.
+// boot starts a machine with a copy of the image's disk, and returns once SSH responds.
 func boot(ctx context.Context, i image, memoryMiB int) (*vm, error) {
 	scratch, err := os.MkdirTemp("", "proa-machine-")
 	if err != nil {
@@ -61,8 +60,9 @@ func boot(ctx context.Context, i image, memoryMiB int) (*vm, error) {
 	return m, nil
 }
 
-// powerOn boots the machine and returns once SSH answers. While the kernel patches its own code during the boot, an emulated
-// processor sometimes runs a breakpoint that the other one has already removed. After that panic the machine is booted again.
+// powerOn boots the machine and returns once SSH responds. While the kernel patches its own code during the boot, an
+// emulated processor sometimes runs a breakpoint that the other one has already removed. After that panic the machine
+// is booted again.
 func (m *vm) powerOn(ctx context.Context) error {
 	const attempts = 3
 	for attempt := 1; ; attempt++ {
@@ -76,7 +76,7 @@ func (m *vm) powerOn(ctx context.Context) error {
 
 var errEndedInBoot = errors.New("the machine ended while booting")
 
-// startQEMU returns once SSH answers. QEMU ends when the machine restarts, or its kernel panics.
+// startQEMU starts the VM and returns once SSH responds. QEMU exits when the VM reboots or its kernel panics.
 func (m *vm) startQEMU(ctx context.Context) error {
 	port, err := freePort()
 	if err != nil {
@@ -104,8 +104,8 @@ func (m *vm) startQEMU(ctx context.Context) error {
 	return m.awaitSSH(ctx)
 }
 
-// accelerator is KVM where the processor itself can run machines. Some clouds offer a
-// /dev/kvm that emulates that, and hangs with a kernel like Debian's.
+// accelerator returns KVM if the CPU supports hardware virtualization, and otherwise emulation. Some clouds offer an
+// emulated /dev/kvm, which hangs with kernels like Debian's.
 func accelerator() string {
 	const emulation = "tcg,thread=multi"
 	processor, err := os.ReadFile("/proc/cpuinfo")
@@ -133,7 +133,7 @@ func freePort() (int, error) {
 
 func (m *vm) file(name string) string { return filepath.Join(m.scratch, name) }
 
-// awaitSSH waits up to powerTimeout for the machine to boot; a machine that has ended is an error.
+// awaitSSH waits up to powerTimeout for the VM to boot. It fails if QEMU exits.
 func (m *vm) awaitSSH(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, powerTimeout)
 	defer cancel()
@@ -162,7 +162,7 @@ func (m *vm) withConsole(err error) error {
 	return fmt.Errorf("%w; its console said:\n%s", err, indent(lastLines(m.console(), 40)))
 }
 
-// run has the machine's user run a script, and returns what it printed on both outputs.
+// run runs a script as the VM's user and returns its combined output.
 func (m *vm) run(ctx context.Context, script string) (string, error) {
 	var out bytes.Buffer
 	cmd := m.ssh(ctx, "bash -c "+quote(script))
@@ -187,15 +187,15 @@ func (m *vm) ssh(ctx context.Context, command string) *exec.Cmd {
 	return cmd
 }
 
-// quote makes one word for a shell of any text.
+// quote quotes text as a single shell word.
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
-// reboot restarts the machine in order and returns once it is back. A new QEMU boots it: the old one would keep the code
-// that it has translated, which slows every write to those pages, so that the boot takes several times as long.
+// reboot reboots the VM gracefully and waits until it is back. It starts a new QEMU, because the old one would keep its
+// translated code, which slows every write to those pages and makes the boot several times slower.
 func (m *vm) reboot(ctx context.Context) error {
 	shutdown, cancel := context.WithTimeout(ctx, powerTimeout)
 	defer cancel()
-	_, _ = m.run(shutdown, "sudo systemctl reboot") // the connection may end before the answer
+	_, _ = m.run(shutdown, "sudo systemctl reboot") // the connection may close before the response
 	m.disconnect()
 	select {
 	case <-m.ended:
@@ -208,12 +208,12 @@ func (m *vm) reboot(ctx context.Context) error {
 	}
 }
 
-// disconnect ends the shared connection; the next command makes another.
+// disconnect closes the shared SSH connection; the next command opens a new one.
 func (m *vm) disconnect() {
 	_ = exec.Command("ssh", "-F", m.file("ssh"), "-O", "exit", "vm").Run()
 }
 
-// stop ends the machine and removes what it left.
+// stop kills the VM and removes its files.
 func (m *vm) stop() error {
 	if m.qemu != nil {
 		m.disconnect()

@@ -83,7 +83,7 @@ func (n PodNetwork) attachByPlugins(ctx context.Context, r cri.AttachRequest) ([
 	return n.Plugins.Attach(ctx, pod)
 }
 
-// Detach asks both networks, because the settings may have changed since the pod was attached.
+// Detach detaches the pod from both networks, because the settings may have changed since it was attached.
 func (n PodNetwork) Detach(ctx context.Context, sandboxID string) error {
 	if n.Policies != nil {
 		if err := n.Policies.Detach(sandboxID); err != nil {
@@ -105,7 +105,7 @@ func (n PodNetwork) Status(ctx context.Context) error {
 	return n.BuiltIn.Status(ctx)
 }
 
-// AttachedPods returns the pods to which an earlier run has given a network.
+// AttachedPods returns the pods that a previous run attached to the pod network.
 func AttachedPods(ctx context.Context, runtime *cri.Service) (all []policy.Attachment, err error) {
 	list, err := runtime.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
 	if err != nil {

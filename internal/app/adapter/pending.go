@@ -18,7 +18,7 @@ type PendingPods struct {
 	pods      corelisters.PodLister
 }
 
-// Set installs the scheduler of a term of leadership; nil removes it.
+// Set installs the scheduler for the current leadership term; nil removes it.
 func (p *PendingPods) Set(s *scheduler.Scheduler, pods corelisters.PodLister) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,10 +1,9 @@
-// Package language makes kubectl's packages start quickly. Their help texts are translated while
-// the program initialises its packages, so that every command of proa would read and parse a
-// catalogue first, which takes longer than all other packages together. The English one
-// translates each text to itself and is left out here.
+// Package language speeds up the initialization of kubectl's packages. They translate their help texts at init time, so
+// every proa command would first read and parse a message catalog, which takes longer than initializing all other
+// packages together. The English catalog maps each text to itself, so this package skips it.
 //
-// Package initialisation follows the import paths where dependencies leave a choice. This package
-// imports nothing of kubectl but its translations, and so comes before all packages with help texts.
+// Go initializes packages in import path order where dependencies leave a choice. This package imports only kubectl's
+// i18n package, and so is initialized before all packages with help texts.
 package language
 
 import (

@@ -2,7 +2,7 @@
 //
 // A backup is a tar file compressed by zstd:
 //
-//	backup.json     what the backup is of, see Info; always first
+//	backup.json     metadata, see Info; always first
 //	etcd.db         snapshot of etcd, as `etcdctl snapshot save` writes it
 //	cluster.json    identity and address ranges
 //	pki/            the CAs and the key of service account tokens
@@ -11,6 +11,6 @@
 //	storage/        volumes of the default storage class; only when asked for
 //	end             marks a complete backup
 //
-// Snapshots are backups without volumes that a running cluster writes to its data folder
-// every few hours (see Schedule). Restoring any of them is the job of Restore.
+// Snapshots are backups without volumes that a running cluster writes to its data directory every few hours (see
+// Schedule). Restore restores both kinds.
 package backup

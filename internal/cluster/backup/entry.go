@@ -19,8 +19,8 @@ const xattrRecord = "SCHILY.xattr."
 
 type inode struct{ dev, ino uint64 }
 
-// entry writes one file of a volume. One that is removed while it is read is left out, and
-// one that shrinks is filled up with zeros: the header has its size already.
+// entry archives one file of a volume. A file that is removed meanwhile is skipped. One that shrinks is padded with
+// zeros, because its header is already written.
 func (a *archive) entry(path, name string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

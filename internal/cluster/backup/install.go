@@ -13,18 +13,17 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// A restore writes its files to the folder stagingName. When all of them are there and on the
-// disk, that is renamed to readyName, and its files change places with the old ones. Whoever
-// finds a folder readyName goes on with that, so a restore happens as a whole or not at all.
+// A restore writes its files to the directory stagingName. Once they are complete and synced, it is renamed to
+// readyName, and its files are swapped with the old ones. Any process that finds readyName resumes the swap, so a
+// restore is atomic.
 const (
 	stagingName = "restore" + unfinished
 	readyName   = "restore.ready"
 )
 
-// Resume completes a restore that was interrupted while it exchanged files, and removes what
-// one has left that was interrupted earlier. It must be called before anything else uses the
-// data folder. If the folder was to get its first cluster, Resume returns an error: a server
-// would begin an empty one.
+// Resume completes a restore that was interrupted while swapping files, or cleans up after one that was interrupted
+// earlier. It must be called before anything else uses the data directory. If the interrupted restore was into a
+// directory without a cluster, Resume returns an error, because a server would create an empty cluster there.
 func Resume(l layout.Layout) error {
 	if err := resumeExchange(l); err != nil {
 		return err
@@ -52,8 +51,8 @@ func resumeExchange(l layout.Layout) error {
 	return nil
 }
 
-// install makes the files in the staging folder those of the cluster. It returns the folder
-// with the files that were there before, or "" if there were none.
+// install moves the staged files into the data directory. It returns the directory that holds the replaced files, or ""
+// if there were none.
 func install(l layout.Layout) (replaced string, err error) {
 	staging := filepath.Join(l.Data, stagingName)
 	if err := checkDisks(l, staging); err != nil {
@@ -73,8 +72,8 @@ func install(l layout.Layout) (replaced string, err error) {
 
 func replacedDir(l layout.Layout) string { return filepath.Join(l.Data, "replaced") }
 
-// exchange moves the files of the folder readyName into the data folder, and those that they
-// replace to the folder "replaced". It may be called again after an interruption.
+// exchange moves the files of the directory readyName into the data directory, and those that they
+// replace to the directory "replaced". It may be called again after an interruption.
 func exchange(l layout.Layout) (replaced string, err error) {
 	ready, old := filepath.Join(l.Data, readyName), replacedDir(l)
 	files, err := os.ReadDir(ready)
@@ -102,8 +101,7 @@ func exchange(l layout.Layout) (replaced string, err error) {
 	return old, nil
 }
 
-// checkDisks returns an error if a folder that the restore would replace is a disk of its own,
-// which can't be moved.
+// checkDisks returns an error if a directory that the restore would replace is a mount point, which cannot be renamed.
 func checkDisks(l layout.Layout, staging string) error {
 	files, err := os.ReadDir(staging)
 	if err != nil {
@@ -122,7 +120,7 @@ func checkDisks(l layout.Layout, staging string) error {
 	return nil
 }
 
-// syncDisk waits until everything on the file system of dir is on the disk.
+// syncDisk flushes the file system that contains dir.
 func syncDisk(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -132,7 +130,7 @@ func syncDisk(dir string) error {
 	return unix.Syncfs(int(d.Fd()))
 }
 
-// explain adds to an error of a restore what the user can do.
+// explain adds a suggested fix to a restore error.
 func explain(err error) error {
 	switch {
 	case errors.Is(err, ErrCorrupt):

@@ -14,10 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrCorrupt says that a file is no complete backup.
+// ErrCorrupt means that a file is not a complete backup.
 var ErrCorrupt = errors.New("not a complete backup")
 
-// Check reads a whole backup, which verifies its checksums, and returns what it is of.
+// Check reads a whole backup to verify its checksums, and returns its metadata.
 func Check(r io.Reader) (Info, error) {
 	return read(r, func(header *tar.Header, content io.Reader) error {
 		_, err := io.Copy(io.Discard, content)
@@ -72,7 +72,7 @@ func (e entries) info(into *Info) error {
 	return nil
 }
 
-// read calls each for all files after the info.
+// read calls each for every file that follows the metadata.
 func read(r io.Reader, each func(*tar.Header, io.Reader) error) (info Info, err error) {
 	entries, done, err := open(r)
 	if err != nil {
@@ -101,7 +101,7 @@ func read(r io.Reader, each func(*tar.Header, io.Reader) error) (info Info, err 
 	}
 }
 
-// content is the content of one file. Errors of reading are ErrCorrupt, unlike those of writing it elsewhere.
+// content reads one archived file. It wraps read errors in ErrCorrupt, to distinguish them from write errors.
 type content struct{ io.Reader }
 
 func (c content) Read(p []byte) (int, error) {
@@ -112,7 +112,7 @@ func (c content) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// extractor writes files below root. Folders get their times and modes at the end, when
+// extractor writes files below root. Directories get their times and modes at the end, when
 // nothing is written to them any more.
 type extractor struct {
 	root *os.Root
@@ -194,7 +194,7 @@ func (x *extractor) node(name string, header *tar.Header) error {
 	return unix.Mknodat(int(dir.Fd()), filepath.Base(name), kind|0o600, int(device))
 }
 
-// stamp sets mode and times, the mode after the owner: chown clears setuid bits.
+// stamp sets the mode and times. It must run after chown, which clears setuid bits.
 func (x *extractor) stamp(name string, header *tar.Header) error {
 	if err := x.root.Chmod(name, header.FileInfo().Mode()&(fs.ModePerm|fs.ModeSetuid|fs.ModeSetgid|fs.ModeSticky)); err != nil {
 		return err

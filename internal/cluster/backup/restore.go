@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// RestoreConfig says what to restore and where.
+// RestoreConfig specifies what to restore and where.
 type RestoreConfig struct {
 	Layout layout.Layout
 	File   string // the backup
@@ -29,13 +29,13 @@ type RestoreConfig struct {
 // Result of a restore.
 type Result struct {
 	Info Info
-	// Replaced is the folder with the files that were there before; "" if there were none.
+	// Replaced is the directory with the files that were there before; "" if there were none.
 	Replaced string
 }
 
-// Restore replaces the cluster in the data folder by that of a backup. Nothing is changed
-// before the whole backup has been read and checked. The replaced files are kept in the
-// folder "replaced", until the next restore. If Restore is interrupted, Resume goes on.
+// Restore replaces the cluster in the data directory by that of a backup. Nothing is changed before the whole backup
+// has been read and checked. The replaced files are kept in the directory "replaced", until the next restore. If
+// Restore is interrupted, Resume completes it or cleans up.
 func Restore(ctx context.Context, c RestoreConfig) (Result, error) {
 	if err := resumeExchange(c.Layout); err != nil {
 		return Result{}, err
@@ -52,7 +52,7 @@ func Restore(ctx context.Context, c RestoreConfig) (Result, error) {
 	return Result{Info: info, Replaced: replaced}, nil
 }
 
-// stage writes the files to restore to the staging folder.
+// stage writes the files to restore to the staging directory.
 func stage(ctx context.Context, c RestoreConfig) (Info, error) {
 	c.Progress("Reading and checking the backup")
 	staging := filepath.Join(c.Layout.Data, stagingName)
@@ -89,7 +89,7 @@ func stage(ctx context.Context, c RestoreConfig) (Info, error) {
 	return info, errors.Join(err, ctx.Err())
 }
 
-// fits returns an error if the backup is of a newer format, or if the folder holds another
+// fits returns an error if the backup is of a newer format, or if the directory holds another
 // cluster.
 func fits(info Info, l layout.Layout) error {
 	if err := (layout.Mark{Format: info.Format, Version: info.Version}).Check("the backup"); err != nil {
@@ -98,12 +98,12 @@ func fits(info Info, l layout.Layout) error {
 	var have struct{ ID string }
 	data, err := os.ReadFile(l.Cluster())
 	if err != nil || json.Unmarshal(data, &have) != nil || have.ID == "" || have.ID == info.Cluster {
-		return nil // nothing there, or damaged
+		return nil // nothing there, or corrupt
 	}
 	return fmt.Errorf("%s holds another cluster: choose another directory with --data-dir, or remove that cluster with `proa down --purge`", l.Data)
 }
 
-// removeUnwanted removes from the staging folder what a restore of the settings does not replace.
+// removeUnwanted removes from the staging directory what a restore of the settings does not replace.
 func removeUnwanted(l layout.Layout, staging string) error {
 	files, err := os.ReadDir(staging)
 	if err != nil {
@@ -120,8 +120,8 @@ func removeUnwanted(l layout.Layout, staging string) error {
 	return nil
 }
 
-// wanted reports whether a restore of the settings replaces path: cluster.json and the keys
-// always, and settings of the user that are missing or empty.
+// wanted reports whether a settings-only restore replaces path. It always replaces cluster.json and the keys, and the
+// user's configuration files only if they are missing or empty.
 func wanted(path string) bool {
 	if slices.Contains([]string{"cluster.json", "pki"}, filepath.Base(path)) {
 		return true

@@ -26,7 +26,7 @@ const (
 	unfinished = ".unfinished"
 )
 
-// Snapshot is a backup in the cluster's data folder.
+// Snapshot is a backup in the cluster's data directory.
 type Snapshot struct {
 	Path    string
 	Created time.Time
@@ -36,7 +36,7 @@ type Snapshot struct {
 // Name returns the snapshot's name as users give it to `proa restore`.
 func (s Snapshot) Name() string { return s.Created.Format(timeLayout) }
 
-// Snapshots returns the snapshots in dir, the latest first. A missing folder has none.
+// Snapshots returns the snapshots in dir, the latest first. A missing directory has none.
 func Snapshots(dir string) ([]Snapshot, error) {
 	files, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -61,7 +61,7 @@ func Snapshots(dir string) ([]Snapshot, error) {
 	return found, nil
 }
 
-// expired returns the snapshots that are not kept. all begins with the latest.
+// expired returns the snapshots that are past retention. all must be sorted newest first.
 func expired(all []Snapshot) []Snapshot {
 	var old []Snapshot
 	days := map[string]bool{}
@@ -88,8 +88,8 @@ type Schedule struct {
 	Log   *slog.Logger
 }
 
-// Run writes a snapshot whenever the latest one is older than s.Interval, and removes
-// those that are not kept, until ctx ends. It begins after firstDelay.
+// Run writes a snapshot whenever the latest one is older than s.Interval, and prunes expired ones, until ctx is
+// cancelled. It starts after firstDelay.
 func (s Schedule) Run(ctx context.Context) error {
 	timer := time.NewTimer(firstDelay)
 	defer timer.Stop()
@@ -112,7 +112,7 @@ const (
 	retryDelay = 10 * time.Minute
 )
 
-// step writes a snapshot if one is due, and returns when to look again.
+// step writes a snapshot if one is due, and returns the delay until the next check.
 func (s Schedule) step(ctx context.Context) (time.Duration, error) {
 	all, err := Snapshots(s.Dir)
 	if err != nil {
@@ -134,7 +134,7 @@ func (s Schedule) Take(ctx context.Context) error {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
-	left, _ := filepath.Glob(filepath.Join(s.Dir, "*"+unfinished)) // by a server that was killed; the pattern is good
+	left, _ := filepath.Glob(filepath.Join(s.Dir, "*"+unfinished)) // left by a killed server; the pattern is valid
 	for _, path := range left {
 		_ = os.Remove(path)
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// Info says what a backup is of.
+// Info is the metadata of a backup.
 type Info struct {
-	Format  int       `json:"format"`  // of the data folder, see layout.Format
+	Format  int       `json:"format"`  // of the data directory, see layout.Format
 	Version string    `json:"version"` // of the proa that wrote it
 	Cluster string    `json:"cluster"` // ID of the cluster
 	Node    string    `json:"node"`    // the node with the control plane
@@ -42,7 +42,7 @@ type Source struct {
 	Info     Info
 	Snapshot func() (Database, error)
 	// EncryptionFile is the EncryptionConfiguration in use, without which the secrets in
-	// the backup can't be read. It may lie outside of the data folder.
+	// the backup can't be read. It may lie outside of the data directory.
 	EncryptionFile string
 }
 
@@ -53,8 +53,8 @@ const (
 	volumesName  = "storage"
 )
 
-// Write writes a backup of the cluster to w. Volumes are read while pods may write to them,
-// like after a power failure.
+// Write writes a backup of the cluster to w. Pods may write to volumes while they are read, so their data may be
+// inconsistent, as after a power failure.
 func Write(ctx context.Context, w io.Writer, src Source) error {
 	compressor, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(true), zstd.WithWindowSize(1<<20))
 	if err != nil {
@@ -124,7 +124,7 @@ func (a *archive) database(open func() (Database, error)) error {
 	return err
 }
 
-// settings writes the files that make the cluster what it is, beside its state.
+// settings archives cluster.json, the keys and the configuration files.
 func (a *archive) settings(src Source) error {
 	l := src.Layout
 	files := []string{l.Cluster()}

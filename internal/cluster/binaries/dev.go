@@ -23,7 +23,7 @@ func Dir(layout.Layout) (string, error) {
 	return dir, nil
 }
 
-// Check returns an error if a binary is missing that proa starts to run pods.
+// Check returns an error if a binary that proa needs to run pods is missing.
 func Check() error {
 	_, err := Dir(layout.Layout{})
 	return err

@@ -41,6 +41,5 @@ func Dir(l layout.Layout) (string, error) {
 	return dir, nil
 }
 
-// Check returns an error if a binary is missing that proa starts to run pods. In
-// releases they are embedded.
+// Check always succeeds, because a release embeds the binaries that proa needs to run pods.
 func Check() error { return nil }

@@ -29,9 +29,9 @@ const cleanupGracePeriod = 2 * time.Second
 // directory and the directories in it may be mount points of the user.
 const ownMountDepth = 2
 
-// Run removes everything of a cluster that outlives its server: containers, keeper,
-// mounts, network links, nftables tables and cgroups; with purge also the data directory. It
-// finds them in the kernel, not in records of the server, so that it works after any crash.
+// Run removes all of a cluster's resources that outlive its server: containers, keeper, mounts, network links, nftables
+// tables and cgroups; with purge also the data directory. It finds them in the kernel, not in records of the server, so
+// that it works after any crash.
 func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	unlock, err := host.Lock(ctx, l)
 	if err != nil {

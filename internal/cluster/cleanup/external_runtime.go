@@ -18,9 +18,8 @@ import (
 // removePodsTimeout bounds the removal of a cluster's pods from an external runtime.
 const removePodsTimeout = time.Minute
 
-// removeExternalPods removes the cluster's pods from the external container runtime that
-// it used last. It does nothing if that was the built-in one. The runtime may have pods of
-// others: ours are those with a directory in the data directory.
+// removeExternalPods removes the cluster's pods from the external container runtime that it last used, if any. That
+// runtime may also run other pods; ours are those with a directory under the data directory.
 func removeExternalPods(ctx context.Context, l layout.Layout) error {
 	c, err := config.ReadCluster(l.Cluster())
 	if errors.Is(err, fs.ErrNotExist) || err == nil && c.Runtime == "" {

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/node/hostdirs"
 )
 
-// unmountBelow unmounts everything that is mounted at least depth directories below dir, in
-// reverse order of mounting, and none of the host's mounts of which they are copies.
+// unmountBelow unmounts everything at least depth levels below dir, in reverse mount order. The unmounts do not
+// propagate to the host mounts that these were bound from.
 func unmountBelow(dir string, depth int) error {
 	points, err := mountsBelow(dir, depth)
 	if err != nil {

@@ -56,7 +56,7 @@ func Local(ctx context.Context, l layout.Layout) (*Cluster, error) {
 	return a, nil
 }
 
-// FromKubeconfig returns access by the current context of a kubeconfig file. server, if not "", replaces its HOST:PORT.
+// FromKubeconfig connects with the current context of a kubeconfig file. A non-empty server overrides its HOST:PORT.
 func FromKubeconfig(kubeconfig, server string) (*Cluster, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {

@@ -26,7 +26,7 @@ func (a *Cluster) NodeNames(ctx context.Context) (names []string, err error) {
 // parallelNodes is how many nodes a command works on at a time.
 const parallelNodes = 32
 
-// OnNodes calls do for all nodes, also when some fail. It returns a result and an error for each, in the order of the nodes.
+// OnNodes calls do concurrently for all nodes, even if some fail. It returns a result and an error per node, in order.
 func OnNodes[T any](nodes []string, do func(node string) (T, error)) ([]T, []error) {
 	results, errs := make([]T, len(nodes)), make([]error, len(nodes))
 	var g errgroup.Group
@@ -35,7 +35,7 @@ func OnNodes[T any](nodes []string, do func(node string) (T, error)) ([]T, []err
 		g.Go(func() error {
 			results[i], errs[i] = do(node)
 			if request, ok := errors.AsType[*url.Error](errs[i]); ok {
-				errs[i] = request.Err // the URL is none that a user knows
+				errs[i] = request.Err // the proxy URL means nothing to the user
 			}
 			return nil
 		})

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// backupError is the trailer with the error of a backup that failed after its beginning.
+// backupError is the HTTP trailer that carries the error of a backup that failed mid-stream.
 const backupError = "Proa-Error"
 
 // HandleBackup adds the route GET /backup?volumes=. backup writes the archive to w.

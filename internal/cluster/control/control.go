@@ -1,16 +1,16 @@
-// Package control is the HTTP API by which commands talk to a running server, on a unix
-// socket in the run folder that only root may open.
+// Package control is the HTTP API by which commands talk to a running server, on a unix socket in the run directory
+// that only root may open.
 //
 //	GET  /status    Status as JSON
-//	POST /stop      answers at once; the server then stops in order
-//	POST /shutdown  Shutdown; answers when the node's pods have ended
+//	POST /stop      responds immediately; the server then stops gracefully
+//	POST /shutdown  Shutdown; responds when the node's pods have terminated
 //	POST /resume    ends safe mode; whether the server was in it, as JSON
 //	GET  /why       [Explanation] of ?namespace=&name=
 //	GET  /pod       the node's Pod of ?namespace=&name=, or null
-//	GET  /refusals  [Refusal] of ?namespace=&name=
+//	GET  /refusals  [Rejection] of ?namespace=&name=
 //	GET  /debug/pprof/…  Go's profiles, see HandleProfiles
 //
-// The node's HTTPS server has /status, /why and /refusals too, for commands on other machines.
+// The node's HTTPS server has /status, /why and /refusals too, for commands on other hosts.
 package control
 
 import (
@@ -33,14 +33,14 @@ import (
 type Status struct {
 	Running    bool   `json:"running"`
 	Ready      bool   `json:"ready"`           // the node is Ready
-	Stage      string `json:"stage,omitempty"` // of a start that is going on, in words
+	Stage      string `json:"stage,omitempty"` // the current startup stage
 	PID        int    `json:"pid,omitempty"`
 	KeeperPID  int    `json:"keeperPid,omitempty"`
 	Node       string `json:"node,omitempty"`
 	APIServer  string `json:"apiServer,omitempty"`  // URL
 	Kubeconfig string `json:"kubeconfig,omitempty"` // the administrator's; none on a node without the control plane
-	// Servers are the names of the cluster's servers, on one of them. The API needs at least
-	// Quorum of them.
+	// Servers lists the names of the cluster's servers; only a server reports it. The API needs at least Quorum of
+	// them.
 	Servers []string `json:"servers,omitempty"`
 	Quorum  int      `json:"quorum,omitempty"`
 	// Members has the health of each server, if there are several with embedded etcd.
@@ -55,13 +55,13 @@ type Status struct {
 	SafeMode *SafeMode `json:"safeMode,omitempty"` // Problem describes it too
 }
 
-// Expiry says until when certificates are valid.
+// Expiry holds the expiry times of certificates.
 type Expiry struct {
-	Certificate time.Time `json:"certificate"` // renewed by itself at half of its time
+	Certificate time.Time `json:"certificate"` // renewed automatically at half of its lifetime
 	Authority   time.Time `json:"authority"`   // the cluster's CA
 }
 
-// ErrNotRunning is returned when no server answers on the socket.
+// ErrNotRunning is returned when no server responds on the socket.
 var ErrNotRunning = errors.New("proa is not running")
 
 // ErrNotRoot is returned when the caller may not open the socket.
@@ -80,7 +80,7 @@ func writeJSON(w http.ResponseWriter, value any) {
 	_ = json.NewEncoder(w).Encode(value) // fails only if the client has disconnected
 }
 
-// Serve serves mux and the routes /status and /stop on the socket until ctx ends.
+// Serve serves mux and the routes /status and /stop on the socket until ctx is cancelled.
 func Serve(ctx context.Context, socket string, mux *http.ServeMux, status func() Status, stop func()) error {
 	l, err := unixsocket.Listen(socket)
 	if err != nil {
@@ -103,13 +103,13 @@ func Serve(ctx context.Context, socket string, mux *http.ServeMux, status func()
 	return nil
 }
 
-// Client talks to one server.
+// Client is a client of one server's control API.
 type Client struct {
 	http   *http.Client
 	remote bool // errors say nothing about whether the server runs
 }
 
-// Dial returns a client that connects with each request.
+// Dial returns a client that opens a new connection for each request.
 func Dial(socket string) *Client {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
@@ -117,13 +117,12 @@ func Dial(socket string) *Client {
 	return &Client{http: &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}}
 }
 
-// Through returns a client of a node on another machine, to whose HTTPS server transport leads.
+// Through returns a client for a remote node. transport must route requests to that node's HTTPS server.
 func Through(transport http.RoundTripper) *Client {
 	return &Client{http: &http.Client{Transport: transport}, remote: true}
 }
 
-// Status returns the server's status, or ErrNotRunning if there is no server or it exits
-// before it answers.
+// Status returns the server's status, or ErrNotRunning if there is no server or it exits before it responds.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	resp, err := c.do(ctx, http.MethodGet, "/status")
 	if connectionLost(err) {
@@ -149,7 +148,7 @@ func connectionLost(err error) bool {
 	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// Stop asks the server to stop and returns at once; ErrNotRunning if there is none.
+// Stop asks the server to stop, without waiting for it. It returns ErrNotRunning if there is no server.
 func (c *Client) Stop(ctx context.Context) error {
 	resp, err := c.do(ctx, http.MethodPost, "/stop")
 	if err != nil {
@@ -182,7 +181,7 @@ func (c *Client) send(ctx context.Context, method, path string, body io.Reader) 
 	return nil, ErrNotRunning // no listener, or it exited during the request
 }
 
-// post returns the answer to a request whose errors are text.
+// post sends a POST request and returns the response body. The body of a non-200 response becomes the error.
 func (c *Client) post(ctx context.Context, path string, body io.Reader) ([]byte, error) {
 	resp, err := c.send(ctx, http.MethodPost, path, body)
 	if err != nil {

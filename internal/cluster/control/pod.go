@@ -20,7 +20,7 @@ func (c *Client) Pod(ctx context.Context, namespace, name string) (*v1.Pod, erro
 	return queryPod[*v1.Pod](ctx, c, "/pod", namespace, name)
 }
 
-// handlePodQuery adds a route that answers a question about the pod of ?namespace=&name=.
+// handlePodQuery adds a GET route for a query about the pod given by ?namespace=&name=.
 func handlePodQuery[T any](mux *http.ServeMux, path string, response func(ctx context.Context, namespace, name string) T) {
 	mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()

@@ -13,8 +13,7 @@ type networkProblem struct {
 	Problem string `json:"problem"` // "" if there is none
 }
 
-// HandlePodNetwork adds GET /pod-network to mux. check returns what keeps the node's pods from
-// reaching others; it may take some seconds.
+// HandlePodNetwork adds GET /pod-network to mux. check tests pod connectivity and may take several seconds.
 func HandlePodNetwork(mux *http.ServeMux, check func(context.Context) error) {
 	mux.HandleFunc("GET /pod-network", func(w http.ResponseWriter, r *http.Request) {
 		var result networkProblem
@@ -25,8 +24,7 @@ func HandlePodNetwork(mux *http.ServeMux, check func(context.Context) error) {
 	})
 }
 
-// CheckPodNetwork has the server try the connections that pods need, and returns what keeps
-// them from working.
+// CheckPodNetwork asks the server to test pod connectivity, and returns any problem as an error.
 func (c *Client) CheckPodNetwork(ctx context.Context) error {
 	resp, err := c.do(ctx, http.MethodGet, "/pod-network")
 	if err != nil {

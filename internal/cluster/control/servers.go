@@ -42,12 +42,12 @@ func HandleServers(mux *http.ServeMux, settings func(context.Context) ([]byte, e
 	})
 }
 
-// ServerSettings returns what a new server of the cluster needs: keys and settings.
+// ServerSettings returns the keys and settings that a joining server needs.
 func (c *Client) ServerSettings(ctx context.Context) ([]byte, error) {
 	return c.post(ctx, "/servers/settings", nil)
 }
 
-// Leave takes the server out of the cluster's etcd, if there are others.
+// Leave removes the server from the etcd cluster, unless it is the only member.
 func (c *Client) Leave(ctx context.Context) error {
 	_, err := c.post(ctx, "/servers/leave", nil)
 	return err

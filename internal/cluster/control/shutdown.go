@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// Shutdown is the time that the node's pods have to terminate. Zero means the node's
-// settings.
+// Shutdown holds the grace periods for terminating the node's pods. If zero, the node's settings apply.
 type Shutdown struct {
 	// Grace is the total; CriticalGrace is its last part, for pods of critical priority.
 	Grace, CriticalGrace time.Duration

@@ -16,7 +16,7 @@ func User() string {
 		return ""
 	}
 	data := os.Getenv("XDG_DATA_HOME")
-	if !filepath.IsAbs(data) { // the specification wants others to be ignored
+	if !filepath.IsAbs(data) { // the XDG specification ignores relative paths
 		home, err := os.UserHomeDir()
 		if err != nil {
 			return ""

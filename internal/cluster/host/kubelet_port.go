@@ -30,8 +30,7 @@ func ListenKubelet(l layout.Layout, c *config.Cluster, configured int, primary b
 	return listener, nil
 }
 
-// kubeletPorts returns the ports at which the node's HTTPS server may listen, the best one first; 0
-// stands for any port.
+// kubeletPorts returns the candidate ports for the node's HTTPS server, in order of preference; 0 means any port.
 func kubeletPorts(configured, saved int, primary bool) (ports []int) {
 	if configured != 0 {
 		return []int{configured}

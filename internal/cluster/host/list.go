@@ -24,8 +24,8 @@ func Forget(l layout.Layout) error { return forgetCluster(clustersDir, l) }
 // cluster's ID. A new cluster does not choose the addresses of one that is stopped.
 const clustersDir = "/var/lib/proa-clusters"
 
-// openCluster loads or creates the cluster of a data directory and adds it to the host's list. Other
-// processes wait meanwhile, so that two new clusters don't choose the same addresses.
+// openCluster loads or creates the cluster of a data directory and adds it to the host's list. It locks the list, so
+// that two new clusters don't choose the same addresses.
 func openCluster(list string, c config.Config) (config.Cluster, error) {
 	if c.APIOnly { // it has no network
 		return config.LoadCluster(c, nil)
@@ -58,7 +58,7 @@ func lockList(dir string) (unlock func(), err error) {
 // listedRanges returns the address ranges of the clusters in the list. Links to directories that are
 // gone are removed.
 func listedRanges(list string) (all []podnet.Ranges) {
-	links, _ := filepath.Glob(filepath.Join(list, "*")) // the pattern is good
+	links, _ := filepath.Glob(filepath.Join(list, "*")) // the pattern is valid
 	for _, link := range links {
 		c, err := config.ReadCluster(layout.Layout{Data: link}.Cluster())
 		if errors.Is(err, fs.ErrNotExist) {
@@ -70,7 +70,7 @@ func listedRanges(list string) (all []podnet.Ranges) {
 	return all
 }
 
-// forgetCluster removes a cluster from the host's list, and the list with the last one.
+// forgetCluster removes a cluster from the host's list, and deletes the list once it is empty.
 func forgetCluster(list string, l layout.Layout) error {
 	if err := os.Remove(filepath.Join(list, l.ID)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

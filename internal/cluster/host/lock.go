@@ -22,9 +22,9 @@ const lockTimeout = 30 * time.Second
 // Lock takes the cluster's lock, so that only one process works on its data. The kernel releases
 // the lock when the process exits.
 //
-// The lock is on a directory in the data directory, so it does not depend on /run and needs no free disk space; package rootless
-// locks the data directory itself. The file in the run directory is locked too, because older releases know only that one.
-// A directory that does not exist is skipped.
+// The lock is on a directory in the data directory, so it does not depend on /run and needs no free disk space; package
+// rootless locks the data directory itself. The file in the run directory is locked too, because older releases know
+// only that one. A directory that does not exist is skipped.
 func Lock(ctx context.Context, l layout.Layout) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
@@ -81,8 +81,8 @@ func Owner(l layout.Layout) int {
 	return 0
 }
 
-// holdsLock reports whether the process with a directory in /proc holds the lock. In another mount namespace, the same path may be
-// another cluster's data directory.
+// holdsLock reports whether the process, given by its /proc directory, holds the lock. It also compares the data
+// directory's inode, because in another mount namespace the same path may belong to another cluster.
 func holdsLock(process string, data fs.FileInfo, l layout.Layout) bool {
 	if seen, err := os.Stat(filepath.Join(process, "root", l.Data)); err != nil || !os.SameFile(seen, data) {
 		return false

@@ -27,17 +27,15 @@ func ClaimPrimary(l layout.Layout, log *slog.Logger) bool {
 	return other == ""
 }
 
-// primaryCluster is the name of two files about the host's primary cluster: the first one, which
-// provides what other software expects of a host with a kubelet (port 10250, the static pods of
-// the default path, /var/lib/kubelet, /var/log/pods). In the run directory of the primary cluster it
-// shows the other clusters that there is one. In every data directory it keeps the primary cluster
-// over a reboot. Both contain the primary cluster's data directory.
+// primaryCluster is the name of the files that record the data directory of the host's primary cluster. That is the
+// first cluster, which provides what other software expects of a kubelet host: port 10250, the default static pod path,
+// /var/lib/kubelet and /var/log/pods. The file in the primary's run directory announces it to the other clusters. The
+// file in every data directory preserves the choice across reboots.
 const primaryCluster = "primary-cluster"
 
-// claimPrimary makes this cluster the primary one of its host, unless there is another, whose
-// data directory it returns. A cluster stays the primary one until it is removed. usual is the data
-// directory of the cluster that most hosts have; its claim counts also while it is down. After an
-// error the cluster may be the primary one besides another.
+// claimPrimary makes this cluster the host's primary. If another one already is, it returns that cluster's data
+// directory. A cluster stays primary until it is removed. usual is the default data directory, whose claim counts even
+// while that cluster is down. After an error, two clusters may both act as primary.
 func claimPrimary(l layout.Layout, usual string) (other string, err error) {
 	unlock, err := filelock.Dir(filepath.Dir(l.Run))
 	if err != nil {

@@ -9,9 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
-// ExemptFromProxy keeps requests to services and pods, such as those to webhooks, off the
-// proxy that HTTPS_PROXY names: it can't reach them. Go reads these variables at the first
-// request of a process.
+// ExemptFromProxy adds the service and pod addresses to NO_PROXY, because an HTTPS_PROXY cannot reach them, for example
+// for webhooks. It must run before the process's first HTTP request, when Go reads these variables.
 func ExemptFromProxy(ranges podnet.Ranges) error {
 	exempt := []string{".svc", ".cluster.local"}
 	for _, r := range ranges.All() {

@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// extension is the name of the cluster entry's extension that says whose it is.
+// extension is the name of the kubeconfig extension that ties a cluster entry to its data directory.
 const extension = "proa"
 
 var (
@@ -29,7 +29,7 @@ type document struct {
 	compact bool   // lists are not indented, as kubectl writes them
 }
 
-// parse reads a file that a client can read too.
+// parse parses a kubeconfig, and rejects one that client-go cannot load.
 func parse(text []byte) (*document, error) {
 	if _, err := clientcmd.Load(text); err != nil {
 		return nil, fmt.Errorf("not a kubeconfig: %w", err)
@@ -80,8 +80,8 @@ func (d *document) encode() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// clusterOf returns the name of the cluster entry of an access: by its data folder,
-// or by its authority, since older releases wrote no extension. "" if there is none.
+// clusterOf returns the name of the cluster entry for access, or "". It matches by data directory, or by CA, since
+// older releases wrote no extension.
 func (d *document) clusterOf(access Access) string {
 	for _, item := range items(field(d.root, "clusters")) {
 		cluster := field(item, "cluster")
@@ -97,7 +97,7 @@ func (d *document) clusterOf(access Access) string {
 	return ""
 }
 
-// taken reports whether the file has anything of the name.
+// taken reports whether a cluster, context or user has the name.
 func (d *document) taken(name string) bool {
 	return slices.ContainsFunc([]string{"clusters", "contexts", "users"}, func(list string) bool { return d.entry(list, name) != nil })
 }
@@ -112,8 +112,7 @@ func (d *document) setCluster(name string, access Access) {
 	all.Content = append(all.Content, mark)
 }
 
-// contextOf returns a context of the cluster and the context's user; the one of the
-// cluster's own name comes first.
+// contextOf returns a context of the cluster and its user, preferring the context that is named after the cluster.
 func (d *document) contextOf(cluster string) (context, user string) {
 	for _, item := range items(field(d.root, "contexts")) {
 		name := value(field(item, "name"))
@@ -124,8 +123,8 @@ func (d *document) contextOf(cluster string) (context, user string) {
 	return context, user
 }
 
-// setContext returns the cluster's context, and adds one if there is none. One that is
-// there stays as it is: its namespace is the user's choice.
+// setContext returns the cluster's context, and adds one if there is none. An existing context is unchanged, to
+// preserve the user's namespace.
 func (d *document) setContext(cluster string) (context, user string) {
 	if context, user = d.contextOf(cluster); context != "" {
 		return context, user
@@ -136,8 +135,8 @@ func (d *document) setContext(cluster string) (context, user string) {
 	return cluster, cluster
 }
 
-// setUser leaves a user alone who authenticates by anything but a certificate: it is
-// not of our making.
+// setUser sets the user's client certificate. It skips a user that authenticates in another way, since proa did not
+// create it.
 func (d *document) setUser(name string, access Access) {
 	if existing := field(d.entry("users", name), "user"); existing != nil && len(existing.Content) > 0 && field(existing, "client-certificate-data") == nil {
 		return
@@ -157,7 +156,7 @@ func (d *document) entry(list, name string) *yaml.Node {
 	return nil
 }
 
-// body returns the part of an entry that is not its name, and adds what is missing.
+// body returns the mapping under key in the named entry, creating the entry and the mapping if necessary.
 func (d *document) body(list, key, name string) *yaml.Node {
 	item := d.entry(list, name)
 	if item == nil {
@@ -210,7 +209,7 @@ func (d *document) set(mapping *yaml.Node, key string, to *yaml.Node) {
 	mapping.Content = append(mapping.Content, d.text(key), to)
 }
 
-// mapping makes a node of keys and values in turn.
+// mapping returns a mapping node from alternating keys and values.
 func (d *document) mapping(pairs ...any) *yaml.Node {
 	m := &yaml.Node{Kind: yaml.MappingNode, Style: d.root.Style}
 	for i := 0; i < len(pairs); i += 2 {

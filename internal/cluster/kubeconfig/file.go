@@ -12,10 +12,10 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// lockTimeout bounds the wait for another program that changes the file.
+// lockTimeout bounds the wait for another process that is editing the file.
 const lockTimeout = 10 * time.Second
 
-// Owner is the user that files and folders are made for.
+// Owner is the owner of newly created files and directories.
 type Owner struct{ UID, GID int }
 
 // Check reports whether a context can be added to the file at path. A file that does not
@@ -31,9 +31,8 @@ func Check(path string) error {
 	return nil
 }
 
-// Add puts the access into the file at path, under the first of the names that no
-// other cluster has there, and makes it the current context, whose name it returns. The
-// file keeps its mode and owner; a new one is readable for its owner alone.
+// Add adds the cluster to the file at path, under the first of names that is unused, and makes its context current. It
+// returns the context's name. An existing file keeps its mode and owner; a new one has mode 0600.
 func Add(ctx context.Context, path string, access Access, names []string, owner Owner) (name string, err error) {
 	if err := makeDir(filepath.Dir(path), owner); err != nil {
 		return "", fmt.Errorf("kubeconfig: %w", err)
@@ -54,8 +53,8 @@ func Renew(ctx context.Context, path string, access Access) error {
 	return edit(ctx, path, Owner{}, func(text []byte) ([]byte, error) { return renew(text, access) })
 }
 
-// Remove takes the cluster of a data folder out of the file at path, and returns the
-// name of its context; "" if there was none.
+// Remove removes the cluster with the given data directory from the file at path. It returns the name of its context,
+// or "" if there was none.
 func Remove(ctx context.Context, path, dataDir string) (name string, err error) {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return "", nil
@@ -67,7 +66,7 @@ func Remove(ctx context.Context, path, dataDir string) (name string, err error) 
 	return name, err
 }
 
-// edit replaces the file's text, as the only one who does so.
+// edit applies change to the file while holding its lock.
 func edit(ctx context.Context, path string, owner Owner, change func([]byte) ([]byte, error)) error {
 	unlock, err := lock(ctx, path)
 	if err != nil {
@@ -118,7 +117,7 @@ func lock(ctx context.Context, path string) (unlock func(), err error) {
 	}
 }
 
-// makeDir makes what is missing of a path, each folder for the owner.
+// makeDir creates dir and any missing parents, all owned by owner.
 func makeDir(dir string, owner Owner) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -133,7 +132,7 @@ func makeDir(dir string, owner Owner) error {
 }
 
 // Context returns the name of the context that a file has for the cluster of a data
-// folder, and whether it is the current one; "" if there is none.
+// directory, and whether it is the current one; "" if there is none.
 func Context(path, dataDir string) (name string, current bool) {
 	text, err := read(path)
 	if err != nil {

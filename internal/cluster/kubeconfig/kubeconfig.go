@@ -1,10 +1,8 @@
-// Package kubeconfig adds the access to a cluster to kubeconfig files that hold
-// other clusters too, and takes it out again.
+// Package kubeconfig adds a cluster to, and removes it from, kubeconfig files that also hold other clusters.
 //
-// A file is edited, not rewritten: entries of others, their order, comments and
-// fields that this program does not know stay as they are. What can't be parsed is
-// refused. The cluster's entry carries an extension with the cluster's data folder,
-// by which it is found again, whatever it is called by then.
+// Files are edited rather than regenerated: other entries, their order, comments and unknown fields are preserved. A
+// file that cannot be parsed is rejected. The cluster's entry has an extension with its data directory, so it can be
+// found even after it is renamed.
 package kubeconfig
 
 import (
@@ -19,14 +17,14 @@ import (
 
 // Access is what a client needs to reach one cluster as its administrator.
 type Access struct {
-	DataDir string // identifies the cluster on this machine
+	DataDir string // identifies the cluster on this host
 	Server  string // URL
 	CA      []byte // PEM, like Cert and Key
 	Cert    []byte
 	Key     []byte
 }
 
-// Read returns the access that the current context of a kubeconfig file gives.
+// Read returns the server and credentials of a kubeconfig file's current context.
 func Read(path, dataDir string) (Access, error) {
 	config, err := clientcmd.LoadFromFile(path)
 	if err != nil {
@@ -43,8 +41,8 @@ func Read(path, dataDir string) (Access, error) {
 	}, nil
 }
 
-// merge returns the file's text with the access in it, under the first of the names
-// that no other cluster has, and the name of its context, which becomes the current one.
+// merge adds the cluster to text under the first of names that is unused, and makes its context current. It returns the
+// new text and the context's name.
 func merge(text []byte, access Access, names []string) (merged []byte, context string, err error) {
 	d, err := parse(text)
 	if err != nil {
@@ -89,7 +87,7 @@ func renew(text []byte, access Access) ([]byte, error) {
 	return renewed, err
 }
 
-// remove returns the file's text without the cluster of a data folder, its user and
+// remove returns the file's text without the cluster of a data directory, its user and
 // its contexts. Context is the name of one that was there; "" if there was none.
 func remove(text []byte, dataDir string) (rest []byte, context string, err error) {
 	d, err := parse(text)
@@ -116,7 +114,8 @@ func remove(text []byte, dataDir string) (rest []byte, context string, err error
 	return rest, context, err
 }
 
-// unchanged makes sure that a client reads everything else in the file as before.
+// unchanged returns an error if an edit changed anything other than the given cluster, its contexts, its user and the
+// current context.
 func unchanged(before, after []byte, cluster, user string) error {
 	var read [2]*clientcmdapi.Config
 	for i, text := range [][]byte{before, after} {

@@ -52,8 +52,8 @@ func CreateEphemeral(progress io.Writer, c *config.Config) error {
 	return nil
 }
 
-// makeEmpty makes sure that the directory is there, and holds nothing that would be deleted
-// with the cluster.
+// makeEmpty creates dir if necessary. It returns an error if dir is not empty, since its contents would be deleted with
+// the cluster.
 func makeEmpty(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -64,8 +64,7 @@ func makeEmpty(dir string) error {
 	return nil
 }
 
-// deleteEphemeral removes the data directory, and the run directory that an API server alone leaves. It does nothing if they are gone
-// already.
+// deleteEphemeral removes the data directory and, for an API-only cluster, the run directory. It is idempotent.
 func deleteEphemeral(c config.Config) error {
 	dir := c.Layout.Data
 	err := unix.Unmount(dir, unix.MNT_DETACH)
@@ -84,8 +83,8 @@ func deleteEphemeral(c config.Config) error {
 // ServeEphemeral runs an ephemeral cluster in the foreground. If no `proa up` has started it,
 // it prints the kubeconfig when it is ready, and then closes standard output.
 func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, run RunFunc) error {
-	// A pipe to the parent breaks with it. With a handler for SIGPIPE, writes to it fail, and this
-	// process lives on to delete the cluster.
+	// Pipes to the parent break when it exits. With a SIGPIPE handler, writes to them fail instead of killing this
+	// process, so it can still delete the cluster.
 	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE)
 	prints := c.Parent == 0 && (c.Kubeconfig == "" || c.Kubeconfig == "-")
 	if c.Parent == 0 {
@@ -132,7 +131,7 @@ func runEphemeral(ctx context.Context, c config.Config, run RunFunc) (err error)
 		}
 		c.APIPort = c.Listener.Addr().(*net.TCPAddr).Port
 	}
-	if c.Node.ManifestPath == "" { // the host's static pods are of its lasting cluster
+	if c.Node.ManifestPath == "" { // the host's static pods belong to its persistent cluster
 		c.Node.ManifestPath = filepath.Join(c.Layout.Data, "manifests")
 	}
 	err = run(ctx, c)

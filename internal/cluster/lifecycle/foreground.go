@@ -43,8 +43,8 @@ func Foreground(ctx context.Context, c *config.Config, run RunFunc) error {
 	return nil
 }
 
-// remainsOfJoin returns a function that removes what a join has left on this host if it was rolled back, so that it can be repeated.
-// Files that are there now stay.
+// remainsOfJoin returns a function that cleans up after a rolled-back join, so that the join can be retried. Files that
+// already exist are kept.
 func remainsOfJoin(l layout.Layout) func(context.Context) {
 	before, listErr := l.UnknownFiles()
 	return func(ctx context.Context) {

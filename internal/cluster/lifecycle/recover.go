@@ -20,7 +20,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// surveyTimeout is how long a destructive command waits for other servers. It is generous, because a slow one is not a lost one.
+// surveyTimeout is how long a destructive command waits for other servers. It is generous, so that a slow server is not
+// mistaken for a lost one.
 const surveyTimeout = 10 * time.Second
 
 func survey(ctx context.Context, addrs []string, caFile string) []join.Sighting {
@@ -29,8 +30,8 @@ func survey(ctx context.Context, addrs []string, caFile string) []join.Sighting 
 	return join.Survey(ctx, addrs, caFile)
 }
 
-// PrepareRecovery stops the server and marks its etcd to become the only member at the next start. Unless forced, it first checks that
-// the other servers are lost. It returns the arguments with which to start the server.
+// PrepareRecovery stops the server and marks its etcd to become the only member at the next start. Unless forced, it
+// first checks that the other servers are lost. It returns the arguments with which to start the server.
 func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, force bool) (args []string, err error) {
 	status, err := control.Dial(l.Control()).Status(ctx)
 	if err != nil && !errors.Is(err, control.ErrNotRunning) {
@@ -73,8 +74,9 @@ func checkRecovery(superseded error, local, others []join.Sighting) error {
 
 func isReady(s join.Sighting) bool { return s.Ready }
 
-// argumentsOf returns the arguments of the background server with a PID, so that it keeps its flags, or the default ones. Those of
-// a foreground server may have paths that are relative to its working directory.
+// argumentsOf returns the arguments of the background server with the given PID, so that a restart keeps its flags. For
+// any other process it returns the defaults: a foreground server's flags may have paths relative to its working
+// directory.
 func argumentsOf(pid int, l layout.Layout) []string {
 	if dir, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)); dir == "/" {
 		if args := process.Arguments(pid); isServer(args) {

@@ -25,7 +25,7 @@ type RestoreConfig struct {
 	Progress     func(stage string)
 }
 
-// Restored is what `proa restore` has restored.
+// Restored is the result of `proa restore`.
 type Restored struct {
 	Created  time.Time // when the backup was made
 	Node     string
@@ -56,7 +56,7 @@ func FindBackup(l layout.Layout, name string) (string, error) {
 	return filepath.Abs(name)
 }
 
-// Restore replaces the cluster in a data directory by that of a backup. No server may run.
+// Restore replaces the cluster in a data directory with the one in a backup. The server must be stopped.
 func Restore(ctx context.Context, c RestoreConfig) (Restored, error) {
 	unknown, err := c.Layout.UnknownFiles()
 	if err == nil && len(unknown) > 0 {
@@ -92,7 +92,8 @@ func Restore(ctx context.Context, c RestoreConfig) (Restored, error) {
 	return Restored{Created: result.Info.Created, Node: result.Info.Node, Volumes: result.Info.Volumes, Shared: len(result.Info.Servers) > 1 || len(join.OtherServers(c.Layout.Node())) > 0, Keys: state.Keys, Replaced: result.Replaced}, err
 }
 
-// checkRestore returns an error if a server of the cluster is running, because a restore next to it splits the cluster.
+// checkRestore returns an error if a server of the cluster is running, because restoring alongside it would cause a
+// split brain.
 func checkRestore(running []join.Sighting) error {
 	const otherwise = "Nothing was changed. To go back to the backup, run `proa down` on all servers first; or use --force, after which they stop as soon as they reach this one"
 	if i := slices.IndexFunc(running, isReady); i >= 0 {

@@ -41,7 +41,8 @@ func StartRootless(ctx context.Context, progress io.Writer, c config.Config) err
 	return nil
 }
 
-// ExecRootless replaces this process by the server in the namespaces: systemd knows a service by its PID.
+// ExecRootless execs the server inside the rootless namespaces. It does not fork, because systemd tracks a service by
+// its PID.
 func ExecRootless(progress io.Writer, c config.Config) error {
 	config, err := checkRootless(progress, c)
 	if err != nil {
@@ -84,7 +85,7 @@ func namespacesOf(l layout.Layout, c rootless.Config) rootless.Config {
 	return c
 }
 
-// rootlessCommand returns what runs the command line of this process again, as root in the cluster's namespaces.
+// rootlessCommand returns a command that reruns this process's command line as root in the cluster's namespaces.
 func rootlessCommand(l layout.Layout, c rootless.Config) ([]string, error) {
 	encoded, err := json.Marshal(namespacesOf(l, c))
 	if err != nil {

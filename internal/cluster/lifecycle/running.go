@@ -24,9 +24,8 @@ func reportDifference(ctx context.Context, w io.Writer, l layout.Layout, running
 	}
 }
 
-// unusedFlags returns the flags among args that a server with the arguments running does not
-// have. It returns none where running is unknown, and leaves out --api-port, which the
-// cluster remembers.
+// unusedFlags returns the flags in args that are missing from running, the arguments of the running server. It returns
+// nil if running is unknown, and ignores --api-port, which is persisted.
 func unusedFlags(running, args []string) []string {
 	if running == nil {
 		return nil

@@ -88,10 +88,10 @@ func checkHost(w io.Writer, c config.Config) error {
 	}
 	fatal, port := false, config.APIPortOf(c)
 	if c.Parent != 0 || c.Layout.HoldsCluster() && config.PeekCluster(c.Layout).APIPort == 0 {
-		port = c.APIPort // 0: a free one, or the one that a corrupt cluster.json had, of which the server tells
+		port = c.APIPort // 0: any free port, or unknown because cluster.json is corrupt, which the server reports
 	}
 	checks := doctor.Checks(doctor.Config{DataDir: c.Layout.Data, Exists: c.Layout.HoldsCluster(), APIPort: port})
-	for _, p := range doctor.Run(doctor.Required(checks)) { // `proa doctor` tells the rest, and a first pod that is not Ready
+	for _, p := range doctor.Run(doctor.Required(checks)) { // `proa doctor` and a failed quickstart report the other checks
 		fmt.Fprintln(w, p)
 		fatal = true
 	}

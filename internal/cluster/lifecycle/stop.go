@@ -59,7 +59,7 @@ func stopServer(ctx context.Context, l layout.Layout) error {
 	}
 }
 
-// stopOwner stops a server that has the data directory although its control socket is gone.
+// stopOwner stops a server that holds the data directory's lock although its control socket is gone.
 func stopOwner(ctx context.Context, l layout.Layout) error {
 	pid := host.Owner(l)
 	if !isServer(process.Arguments(pid)) {

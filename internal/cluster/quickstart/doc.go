@@ -1,6 +1,5 @@
-// Package quickstart has the manifest and the built-in image of the first pod of a cluster.
+// Package quickstart holds the manifest and the built-in image of the quickstart pod.
 //
-// The image is made by cmd/quickstart/generate from cmd/quickstart. A release
-// has it inside (build tag release, file quickstart.tar of this folder); a
-// development build finds bin/quickstart.tar beside its own program.
+// cmd/quickstart/generate builds the image from cmd/quickstart. A release embeds it (build tag release, file
+// quickstart.tar in this directory); a development build finds bin/quickstart.tar next to its binary.
 package quickstart

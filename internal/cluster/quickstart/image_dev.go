@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// Image opens the image, an OCI archive beside this executable.
+// Image opens the image, an OCI archive next to this executable.
 func Image() (io.ReadCloser, error) {
 	self, err := os.Executable()
 	if err != nil {

@@ -17,14 +17,14 @@ const cgroupRoot = "/sys/fs/cgroup"
 
 // hierarchy is a line of proc_pid_cgroup(5).
 type hierarchy struct {
-	name string // as its folder below /sys/fs/cgroup is called; "" if cgroup v2 is alone
+	name string // as its directory below /sys/fs/cgroup is called; "" if cgroup v2 is alone
 	path string // of the process's cgroup
 }
 
-// directory returns the folder of the process's cgroup.
+// directory returns the directory of the process's cgroup.
 func (h hierarchy) directory() string { return filepath.Join(cgroupRoot, h.name, h.path) }
 
-// options returns what mounts a hierarchy of cgroup v1.
+// options returns the mount options of a cgroup v1 hierarchy.
 func (h hierarchy) options() string {
 	if h.name == "systemd" {
 		return "none,name=systemd"
@@ -61,13 +61,13 @@ func parseHierarchies(text string, unified bool) (all []hierarchy) {
 	return all
 }
 
-// unifiedAlone reports whether the machine uses cgroup v2 without v1 beside it.
+// unifiedAlone reports whether the host uses only cgroup v2.
 func unifiedAlone() bool {
 	var st unix.Statfs_t
 	return unix.Statfs(cgroupRoot, &st) == nil && st.Type == unix.CGROUP2_SUPER_MAGIC
 }
 
-// joinCgroups moves this process to where another one is.
+// joinCgroups moves this process into the cgroups of pid.
 func joinCgroups(pid int) error {
 	all, err := hierarchiesOf(pid)
 	if err != nil {
@@ -82,11 +82,10 @@ func joinCgroups(pid int) error {
 	return nil
 }
 
-// neededControllers limit and measure pods.
+// neededControllers are the cgroup controllers required for pod limits and metrics.
 var neededControllers = []string{"cpu", "memory", "pids"}
 
-// checkCgroup returns an error if the user may not make cgroups with limits in the cgroup at folder,
-// or below it.
+// checkCgroup returns an error unless the user can create cgroups with limits under directory.
 func checkCgroup(directory string) error {
 	text, err := os.ReadFile(filepath.Join(directory, "cgroup.controllers"))
 	if err != nil {
@@ -127,15 +126,14 @@ func checkOwnCgroups() error {
 	return nil
 }
 
-// mountCgroups mounts the hierarchies as this cgroup namespace sees them: the root is the cgroup in which
-// it was made.
+// mountCgroups mounts the hierarchies as this cgroup namespace sees them, rooted at the cgroup in which it was created.
 func mountCgroups() error {
 	unified := unifiedAlone()
 	all, err := hierarchiesOf(os.Getpid())
 	if err != nil {
 		return err
 	}
-	// Also below cgroup v2: the kernel mounts no file system over itself.
+	// cgroup v2 needs the tmpfs too, because the kernel does not mount a file system on top of itself.
 	if err := mount("tmpfs", cgroupRoot, "tmpfs", "mode=755"); err != nil {
 		return err
 	}

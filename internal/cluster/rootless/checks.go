@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CheckBinaries returns an error that names the programs that are missing on this machine.
+// CheckBinaries returns an error that lists the required binaries that are missing on this host.
 func CheckBinaries() error {
 	var missing []string
 	for _, name := range []string{"newuidmap", "newgidmap", "nsenter"} {
@@ -30,20 +30,20 @@ func CheckBinaries() error {
 	return fmt.Errorf("%s not found", strings.Join(missing, ", "))
 }
 
-// CheckIDs returns an error if the user has too few users and groups for the containers.
+// CheckIDs returns an error if the user has too few subordinate UIDs or GIDs for containers.
 func CheckIDs() error {
 	return errors.Join(checkSubordinateIDs("/etc/subuid"), checkSubordinateIDs("/etc/subgid"))
 }
 
-// RestrictedByAppArmor reports whether only programs with an AppArmor profile that says so may make
-// user namespaces, as on Ubuntu from 24.04 on.
+// RestrictedByAppArmor reports whether creating a user namespace requires an AppArmor profile that allows it, as on
+// Ubuntu 24.04 and later.
 func RestrictedByAppArmor() bool {
 	text, err := os.ReadFile("/proc/sys/kernel/apparmor_restrict_unprivileged_userns")
 	return err == nil && strings.TrimSpace(string(text)) == "1"
 }
 
-// CheckNamespaces makes a user namespace, and another one by what is root in it: AppArmor may allow the first
-// and refuse the second.
+// CheckNamespaces creates a user namespace and, as root inside it, a mount namespace. AppArmor may allow the first and
+// deny the second.
 func CheckNamespaces() error {
 	cmd := exec.Command("true")
 	cmd.SysProcAttr = &syscall.SysProcAttr{
@@ -55,7 +55,7 @@ func CheckNamespaces() error {
 	return cmd.Run()
 }
 
-// CheckTunDevice returns an error if the user can't make the link to the machine's network.
+// CheckTunDevice returns an error if the user cannot open /dev/net/tun, which is needed to reach the host's network.
 func CheckTunDevice() error {
 	file, err := os.OpenFile("/dev/net/tun", os.O_RDWR, 0)
 	if err != nil {

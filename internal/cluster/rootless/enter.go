@@ -14,21 +14,21 @@ import (
 // insideVariable is in the environment of the commands that run in the namespaces.
 const insideVariable = "PROA_ROOTLESS"
 
-// Inside reports whether this process runs in the namespaces of an ordinary user.
+// Inside reports whether this process runs inside the rootless namespaces.
 func Inside() bool { return os.Getenv(insideVariable) != "" }
 
-// Lifetime says when namespaces end.
+// Lifetime specifies when the namespaces are destroyed.
 type Lifetime string
 
 // The values of a Lifetime.
 const (
-	Lasting   Lifetime = "lasting"   // after the command they stay
-	Temporary Lifetime = "temporary" // they end with the command that they were made for
-	Ending    Lifetime = "ending"    // they end with the command if it succeeds
+	Lasting   Lifetime = "lasting"   // they outlive the command
+	Temporary Lifetime = "temporary" // destroyed when the command that created them exits
+	Ending    Lifetime = "ending"    // destroyed if the command succeeds
 )
 
-// Run runs a command as root in the cluster's namespaces, in the same folder, and makes them if they are
-// not there. A command for which they last replaces this process.
+// Run runs a command as root in the cluster's namespaces, in the current working directory, and creates the namespaces
+// if necessary. With the Lasting lifetime, the command replaces this process.
 func Run(ctx context.Context, c Config, command []string) error {
 	unlock, err := c.lock(ctx)
 	if err != nil {
@@ -62,7 +62,7 @@ func Run(ctx context.Context, c Config, command []string) error {
 	err = cmd.Run()
 	if c.Lifetime == Temporary && made || c.Lifetime == Ending && err == nil {
 		err = errors.Join(err, r.Network.end(), r.Holder.end(), os.RemoveAll(c.Run))
-		_ = os.Remove(c.Data) // if that was all there was
+		_ = os.Remove(c.Data) // succeeds only if it is empty
 	}
 	return err
 }

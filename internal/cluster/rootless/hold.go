@@ -13,10 +13,10 @@ import (
 // ready is what Hold reports when the namespaces can be entered.
 const ready = "ready"
 
-// Separate makes the other namespaces of a process that is in the user namespace, and has command replace the
-// process. It does not use unshare(1), whose AppArmor profile on some systems takes the rights of root away.
+// Separate unshares the remaining namespaces of a process that is already in the user namespace, then execs command. It
+// avoids unshare(1), whose AppArmor profile drops root's capabilities on some systems.
 func Separate(command []string) error {
-	runtime.LockOSThread() // they are this thread's, and the command's
+	runtime.LockOSThread() // namespaces are per thread, and exec inherits this thread's
 	if err := unix.Unshare(unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS | unix.CLONE_NEWCGROUP); err != nil {
 		return os.NewSyscallError("unshare", err)
 	}
@@ -26,8 +26,8 @@ func Separate(command []string) error {
 	return unix.Exec(command[0], command, os.Environ())
 }
 
-// Hold prepares the namespaces that this process is in, and then becomes a program that sleeps and so
-// keeps them. It returns only after an error, which it has reported.
+// Hold prepares this process's namespaces, then execs sleep to keep them alive. It returns only on an error, which it
+// has already reported.
 func Hold(c Config) error {
 	unix.CloseOnExec(reportFD)
 	report := os.NewFile(reportFD, "report")
@@ -39,11 +39,11 @@ func Hold(c Config) error {
 	if _, err := report.WriteString(ready); err != nil {
 		return err
 	}
-	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} { // a reader of them would wait for ever
+	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} { // a reader of them would wait forever
 		stream.Close()
 	}
-	// The kernel closes the report when the program runs. Until then this process, which has several
-	// threads, may look like one that has ended.
+	// The kernel closes the report pipe on exec. Closing it earlier would be racy: during the exec, this multithreaded
+	// process may appear to have exited.
 	err = unix.Exec(binary, []string{"sleep", "infinity"}, nil)
 	fmt.Fprint(report, err)
 	return err

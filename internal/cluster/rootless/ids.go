@@ -37,7 +37,7 @@ func subordinateIDs(path string, u *user.User) ([]idRange, error) {
 	return ranges, nil
 }
 
-// minSubordinateIDs is how many IDs the images of most software need beside root: nobody is 65534.
+// minSubordinateIDs is how many IDs most images need in addition to root: the user "nobody" is 65534.
 const minSubordinateIDs = 65535
 
 // checkSubordinateIDs returns an error if the user has too few IDs in the file.
@@ -60,8 +60,8 @@ func checkSubordinateIDs(path string) error {
 	return nil
 }
 
-// mapping returns the arguments of newuidmap(1) after the process: the user is root, and the
-// ranges follow.
+// mapping returns the newuidmap(1) arguments that follow the PID. They map the user to root, and the ranges to the IDs
+// from 1 up.
 func mapping(own int, ranges []idRange) []string {
 	args := []string{"0", strconv.Itoa(own), "1"}
 	next := 1
@@ -72,7 +72,7 @@ func mapping(own int, ranges []idRange) []string {
 	return args
 }
 
-// mapIDs gives the user namespace of a process its users and groups.
+// mapIDs writes the UID and GID mappings of a process's user namespace.
 func mapIDs(pid int) error {
 	u, err := user.Current()
 	if err != nil {

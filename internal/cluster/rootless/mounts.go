@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// original is where the machine's own folders are, behind private ones.
+// original is where the host's directories remain reachable after private ones are mounted over them.
 const original = "/run/machine"
 
-// prepareMounts gives this mount namespace private folders where proa writes outside of its data folder,
-// and where it would meet the machine's services.
+// prepareMounts mounts private directories wherever proa writes outside its data directory or would conflict with the
+// host's services.
 func prepareMounts(c Config) error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil { // volumes may ask for propagation
 		return fmt.Errorf("share mounts: %w", err)
@@ -50,7 +50,7 @@ func prepareMounts(c Config) error {
 	}
 	for _, directory := range []struct {
 		path string
-		own  []string // what is proa's in there
+		own  []string // entries that belong to proa
 	}{{"/var/lib", []string{"kubelet", "proa", "proa-clusters"}}, {"/var/log", []string{"pods", "containers"}}} {
 		if err := makePrivate(directory.path, directory.own, c.Data); err != nil {
 			return err
@@ -64,9 +64,8 @@ func prepareMounts(c Config) error {
 	return errors.Join(useResolver(resolver), mountCgroups())
 }
 
-// makePrivate replaces a folder by one that this namespace may write to. It has links to what is in the
-// original folder, but for the names in own. The folder that keep is in is mounted, because its path must
-// not have a link in it.
+// makePrivate replaces a directory with a writable tmpfs that has symlinks to the original entries, except those in
+// own. The entry that contains keep is bind-mounted instead, because that path must not contain a symlink.
 func makePrivate(path string, own []string, keep string) error {
 	behind := filepath.Join(original, path)
 	if err := os.MkdirAll(behind, 0o755); err != nil {
@@ -75,7 +74,7 @@ func makePrivate(path string, own []string, keep string) error {
 	if err := unix.Mount(path, behind, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", behind, err)
 	}
-	// In one peer group with the original, it would also get what is mounted over that.
+	// If it shared a peer group with the original, mounts over the original would propagate to it.
 	if err := unix.Mount("", behind, "", unix.MS_PRIVATE|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("make %s a private mount: %w", behind, err)
 	}
@@ -112,7 +111,7 @@ func mount(source, target, kind, options string) error {
 	return nil
 }
 
-// bind mounts a folder at a path that is made.
+// bind bind-mounts source at target, which it creates.
 func bind(source, target string) error {
 	if err := os.MkdirAll(target, 0o755); err != nil {
 		return err
@@ -123,7 +122,7 @@ func bind(source, target string) error {
 	return nil
 }
 
-// openDir keeps a folder reachable for bindDescriptor when something is mounted over it.
+// openDir keeps a directory reachable for bindDescriptor when something is mounted over it.
 func openDir(path string) (int, error) {
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -16,16 +16,15 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// Config is what the namespaces of a cluster are made for. It is passed on as JSON.
+// Config describes a cluster's namespaces. It is passed to child processes as JSON.
 type Config struct {
-	Data string `json:"data"` // data folder, an absolute path
-	// Run is the folder on the machine that is /run/proa inside. What is in it does not outlive the
-	// namespaces.
+	Data string `json:"data"` // data directory, an absolute path
+	// Run is the host directory that is mounted at /run/proa inside. Its contents do not outlive the namespaces.
 	Run string `json:"run"`
-	// APIPort is forwarded from the machine, as the node ports are; 0: there is no network, which is
-	// enough for work on files.
+	// APIPort is forwarded from the host, like the NodePorts. Zero means no network, which suffices for commands that
+	// only use files.
 	APIPort  int      `json:"apiPort"`
-	User     int      `json:"user"` // the user's ID on the machine
+	User     int      `json:"user"` // the user's ID on the host
 	Lifetime Lifetime `json:"lifetime"`
 	// Holder is the command that calls Hold with this configuration.
 	Holder []string `json:"-"`
@@ -37,7 +36,7 @@ func (c Config) Exist() bool {
 	return err == nil && r.Holder.alive()
 }
 
-// lock waits until no other process makes or removes the cluster's namespaces.
+// lock serializes the creation and removal of the cluster's namespaces across processes.
 func (c Config) lock(ctx context.Context) (unlock func(), err error) {
 	if err := os.MkdirAll(c.Data, 0o700); err != nil {
 		return nil, err
@@ -56,7 +55,7 @@ func (c Config) lock(ctx context.Context) (unlock func(), err error) {
 	return func() { dir.Close() }, nil
 }
 
-// open makes the cluster's namespaces unless they are there, and its network if one is wanted.
+// open creates the cluster's namespaces if they do not exist, and starts their network if APIPort is set.
 func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 	if r, err = c.load(); err != nil {
 		return r, false, err
@@ -83,8 +82,8 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 	return r, made, c.save(r)
 }
 
-// create makes new namespaces. What earlier ones have left in the run folder is of processes and mounts
-// that are gone.
+// create creates new namespaces. It clears the run directory, whose contents refer to processes and mounts that are
+// gone.
 func (c Config) create(ctx context.Context) (r record, err error) {
 	if err := errors.Join(os.RemoveAll(c.Run), os.MkdirAll(c.Run, 0o711)); err != nil {
 		return r, fmt.Errorf("run directory: %w", err)
@@ -101,8 +100,8 @@ func (c Config) create(ctx context.Context) (r record, err error) {
 	if err := mapIDs(first.Process.Pid); err != nil {
 		return r, err
 	}
-	// The others are made by root of the first one: the kernel gives files of a network namespace to
-	// whoever is root when it is made.
+	// Root of the user namespace creates the other namespaces, because the kernel assigns a network namespace's files
+	// to whoever is root when it is created.
 	pid, err := c.startHolder(first.Process.Pid)
 	if err != nil {
 		return r, err
@@ -125,7 +124,7 @@ func (c Config) startHolder(userNamespace int) (int, error) {
 	defer report.Close()
 	cmd := exec.Command("nsenter", append([]string{"--target", strconv.Itoa(userNamespace), "--user", "--"}, c.Holder...)...)
 	cmd.Dir = "/"
-	cmd.Stderr, cmd.ExtraFiles = w, []*os.File{w} // the second for Hold, the first for the programs before it
+	cmd.Stderr, cmd.ExtraFiles = w, []*os.File{w} // fd 3 is for Hold, stderr for the commands before it
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	err = cmd.Start()
 	w.Close()

@@ -17,8 +17,8 @@ import (
 // nodePorts is the default range of a service's node ports.
 const nodePorts = "30000-32767"
 
-// networkNamespace is where the network namespace is mounted, for pasta: Debian's AppArmor profile allows
-// it to open namespaces in folders like this one alone.
+// networkNamespace is where the network namespace is mounted for pasta. Debian's AppArmor profile only lets pasta open
+// namespaces in directories like this one.
 const networkNamespace = "/run/user/0/netns/proa"
 
 func mountNetworkNamespace() error {
@@ -34,10 +34,10 @@ func mountNetworkNamespace() error {
 	return nil
 }
 
-// startNetwork connects the network namespace that holder keeps with the machine's network, and forwards the
-// ports of the API server and of services from there.
+// startNetwork connects holder's network namespace to the host's network, and forwards the API server port and the
+// NodePorts into it.
 func startNetwork(ctx context.Context, holder, apiPort int) (process, error) {
-	// A folder that the AppArmor profile of Debian's package allows.
+	// A directory that the AppArmor profile of Debian's package allows.
 	dir, err := os.MkdirTemp("/tmp", "proa-")
 	if err != nil {
 		return process{}, err
@@ -62,18 +62,18 @@ func startNetwork(ctx context.Context, holder, apiPort int) (process, error) {
 	return processOf(pid)
 }
 
-// startPasta returns when the network is there. The process goes on in the background.
+// startPasta starts pasta in the background and returns when the network is up.
 func startPasta(ctx context.Context, holder int, arguments []string) error {
 	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"--target", strconv.Itoa(holder), "--user", "--mount", "--", "pasta"}, arguments...)...)
 	var stderr bytes.Buffer
-	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second // should the process in the background hold it open
+	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second // in case the daemon keeps stderr open
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("pasta: %w: %s", err, lastLine(stderr.String()))
 	}
 	return nil
 }
 
-// pastaArguments keeps the machine's loopback addresses, and what listens there, out of the pods' reach.
+// pastaArguments returns pasta's flags, which keep pods from reaching services on the host's loopback addresses.
 func pastaArguments(apiPort int, pidFile string) []string {
 	return []string{
 		"--config-net", "--quiet", "--no-map-gw", "--no-netns-quit", "--pid", pidFile,
@@ -82,8 +82,8 @@ func pastaArguments(apiPort int, pidFile string) []string {
 	}
 }
 
-// offline has pasta make a link of its own, where it finds none to copy: the machine has no gateway. What
-// the machine reaches, the pods reach all the same.
+// offline holds the flags that make pasta configure a static link when the host has no gateway, and so no link to copy.
+// Pods can still reach whatever the host can.
 var offline = []string{
 	"--interface", "lo", "--ns-ifname", "eth0",
 	"--address", "10.0.2.100", "--netmask", "255.255.255.0", "--gateway", "10.0.2.2", "--mac-addr", "52:55:0a:00:02:02",

@@ -19,10 +19,10 @@ import (
 type record struct {
 	Holder  process `json:"holder"`            // keeps the namespaces
 	Network process `json:"network,omitzero"`  // forwards packets; none where no server has run
-	APIPort int     `json:"apiPort,omitempty"` // forwarded from the machine
+	APIPort int     `json:"apiPort,omitempty"` // forwarded from the host
 }
 
-// process is identified by its start time, too, because PIDs are used again.
+// process identifies a process by PID and start time, because PIDs are reused.
 type process struct {
 	PID     int    `json:"pid"`
 	Started string `json:"started"` // procstat.Process.StartTime
@@ -44,7 +44,7 @@ func (p process) alive() bool {
 	return err == nil && now == p
 }
 
-// end kills the process and returns when it has ended.
+// end kills the process and waits for it to exit.
 func (p process) end() error {
 	for deadline := time.Now().Add(10 * time.Second); p.alive(); time.Sleep(5 * time.Millisecond) {
 		if err := syscall.Kill(p.PID, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {

@@ -12,8 +12,8 @@ import (
 
 const resolverPath = "/etc/resolv.conf"
 
-// readResolver returns the machine's list of DNS servers, as it is of use in another network: without
-// systemd-resolved on loopback.
+// readResolver returns a resolv.conf that works in another network namespace, bypassing systemd-resolved's loopback
+// stub.
 func readResolver() ([]byte, error) {
 	text, err := os.ReadFile(resolvconf.Find(resolverPath))
 	if errors.Is(err, os.ErrNotExist) {
@@ -22,7 +22,7 @@ func readResolver() ([]byte, error) {
 	return text, err
 }
 
-// useResolver mounts the list over the machine's own.
+// useResolver mounts text over the host's resolv.conf.
 func useResolver(text []byte) error {
 	if text == nil {
 		return nil
@@ -31,7 +31,7 @@ func useResolver(text []byte) error {
 	if err := os.WriteFile(own, text, 0o644); err != nil {
 		return err
 	}
-	if link, err := os.Readlink(resolverPath); err == nil { // to a folder below /run, which is empty now
+	if link, err := os.Readlink(resolverPath); err == nil { // to a directory below /run, which is empty now
 		if !filepath.IsAbs(link) {
 			link = filepath.Join(filepath.Dir(resolverPath), link)
 		}

@@ -12,8 +12,8 @@ import (
 	"syscall"
 )
 
-// startSlirp starts slirp4netns(1), for machines without pasta. It forwards the port of the API server alone:
-// every forwarded port makes it slower.
+// startSlirp starts slirp4netns(1), the fallback for hosts without pasta. It forwards only the API server port, because
+// each forwarded port slows it down.
 func startSlirp(holder, apiPort int, dir string) (process, error) {
 	ready, w, err := os.Pipe()
 	if err != nil {
@@ -24,7 +24,7 @@ func startSlirp(holder, apiPort int, dir string) (process, error) {
 	cmd := exec.Command("slirp4netns", "--configure", "--mtu=65520", "--disable-host-loopback", "--api-socket="+socket, "--ready-fd=3", strconv.Itoa(holder), "tap0")
 	cmd.ExtraFiles = []*os.File{w}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	log, err := os.Create(filepath.Join(dir, "log")) // not a pipe: it goes on when this process has ended
+	log, err := os.Create(filepath.Join(dir, "log")) // not a pipe: slirp4netns outlives this process
 	if err != nil {
 		return process{}, err
 	}
@@ -48,7 +48,7 @@ func startSlirp(holder, apiPort int, dir string) (process, error) {
 	return processOf(cmd.Process.Pid)
 }
 
-// forwardBySlirp has slirp4netns listen to a port on the machine, for the one with the same number inside.
+// forwardBySlirp asks slirp4netns to forward a host port to the same port inside the namespace.
 func forwardBySlirp(socket string, port int) error {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket, Net: "unix"})
 	if err != nil {

@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 )
 
-// runtimeFolder returns where pam_systemd(8) makes the folder of a user's sockets.
+// runtimeFolder returns the user's runtime directory, which pam_systemd(8) creates.
 func runtimeFolder(user int) string { return fmt.Sprintf("/run/user/%d", user) }
 
 func runtimeDir() string { return cmp.Or(os.Getenv("XDG_RUNTIME_DIR"), runtimeFolder(os.Getuid())) }
 
-// ManagedBySystemd reports whether the user has a systemd that can give cgroups.
+// ManagedBySystemd reports whether a systemd user manager is available to delegate cgroups.
 func ManagedBySystemd() bool {
 	if _, err := os.Stat(filepath.Join(runtimeDir(), "systemd", "private")); err != nil {
 		return false
@@ -23,9 +23,9 @@ func ManagedBySystemd() bool {
 	return err == nil
 }
 
-// InScope returns the command as it runs in a scope of the user's systemd, which gives it cgroups to
-// manage; without systemd it returns the command itself. When the user's systemd ends, it stops the unit
-// service first, so that a server there can end its containers in order.
+// InScope wraps command to run in a systemd user scope with delegated cgroups. Without systemd, it returns command
+// unchanged. When the user manager exits, it stops the unit named service first, so that the server can stop its
+// containers gracefully.
 func InScope(command []string, service string) []string {
 	if !ManagedBySystemd() {
 		return command

@@ -34,7 +34,7 @@ type Suspect struct {
 	Object    string `json:"object,omitempty"` // usually namespace/name
 }
 
-// Crash is a death for which there is evidence against the server.
+// Crash is an exit that the evidence attributes to the server itself.
 type Crash struct {
 	Suspect
 	Reason Reason    `json:"reason"`
@@ -52,7 +52,7 @@ type State struct {
 const (
 	// earlyDeath is the uptime below which a crash continues a series.
 	earlyDeath = 5 * time.Minute
-	// crashMemory is how long a crash counts. It covers restarts by hand.
+	// crashMemory is how long a crash counts toward a series. It is long enough to cover manual restarts.
 	crashMemory = time.Hour
 	// The length of a series that pauses its suspect, and of one that pauses everything.
 	crashesWithSuspect, crashesWithout = 2, 3

@@ -1,7 +1,7 @@
 // Package safemode keeps the API available when a stored object crashes the server at every start.
 //
-// A running server leaves evidence ahead of its death: Go's crash output, and a record of the memory watchdog. The next
-// start reads it and decides which components to pause.
+// A running server arranges for a crash to leave evidence: Go's crash output, and a record of the memory watchdog. The
+// next start reads it and decides which components to pause.
 //
 //	normal ──2 crashes with one suspect──▶ suspect paused ──another crash──▶ everything paused
 //	   └─────3 crashes otherwise───────────────────────────────────────────────▲

@@ -23,7 +23,8 @@ const (
 // maxTraceback covers the first goroutine of a crash output, which may list all of them.
 const maxTraceback = 256 << 10
 
-// memoryRecord exists while the server uses much memory. It is written ahead, since SIGKILL leaves no time for that.
+// memoryRecord is on disk while the server's memory usage is high. It is written in advance, since SIGKILL cannot be
+// handled.
 type memoryRecord struct {
 	Suspect
 	Exceeded bool   `json:"exceeded,omitempty"` // the watchdog has stopped the server

@@ -7,7 +7,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// maxSuspects is the number of suspects from which growth forgets the minor ones.
+// maxSuspects is the number of suspects above which growth drops the minor ones.
 const maxSuspects = 1000
 
 // growth attributes the growth of the process's memory to the calls that were running meanwhile.
@@ -50,8 +50,8 @@ func (g *growth) observe(resident uint64, calls []contain.Call, nameOf names) {
 	}
 }
 
-// suspect returns the newest call that has accompanied most of the growth. An older one, such as an image pull, has run
-// before without harm.
+// suspect returns the newest call that was running during most of the growth. An older one, such as an image pull, had
+// already been running without harm.
 func (g *growth) suspect() (found Suspect) {
 	var newest time.Time
 	for suspect, s := range g.shares {

@@ -18,8 +18,8 @@ type Config struct {
 	Log        *slog.Logger
 }
 
-// Guard collects evidence against this run of the server, and holds back the components that earlier runs have
-// incriminated. A process has at most one. Its methods are safe for concurrent use.
+// Guard records crash evidence for this run of the server, and pauses the components that earlier crashes point to. A
+// process has at most one. Its methods are safe for concurrent use.
 type Guard struct {
 	config  Config
 	nameOf  names

@@ -32,7 +32,7 @@ func namesWith(controller func(loop string) string) names {
 	}
 }
 
-// packages attributes the goroutines that are outside a contained call. The paths are below internal/.
+// packages maps package paths under internal/ to components, for goroutines that crash outside a contained call.
 var packages = []struct{ path, component string }{
 	{"controlplane/scheduler", Scheduler},
 	{"controlplane/controllers", Controllers},

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// largeProcess is the size from which an OOM kill is held against the server. A smaller one is the victim of other processes.
+	// largeProcess is the resident size from which an OOM kill counts as a crash. A smaller server is assumed to be the
+	// victim of other processes.
 	largeProcess = 256 << 20
 	// fastestGrowth is how many bytes a runaway goroutine can touch per second.
 	fastestGrowth = 4 << 30

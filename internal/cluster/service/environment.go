@@ -15,8 +15,8 @@ var forwardedVariables = []string{
 	"SSL_CERT_FILE", "SSL_CERT_DIR", "PROA_DEBUG", memory.LimitEnv,
 }
 
-// writeEnvironment gives the service the variables of this process, if it has any, and the
-// token to join with, if there is one. The file is for root alone: proxies have passwords.
+// writeEnvironment writes the service's environment file with this process's forwardedVariables and the join token, if
+// any. Only the owner can read it, because proxy URLs may contain credentials.
 func (s Unit) writeEnvironment(token string) error {
 	var lines []string
 	for _, name := range forwardedVariables {

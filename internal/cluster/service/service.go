@@ -12,13 +12,12 @@ import (
 )
 
 const (
-	// unitDir holds the units that this host's administrator has; they override
-	// those of packages, in packageUnits.
+	// unitDir holds the administrator's units, which override the packaged ones in packageUnits.
 	unitDir      = "/etc/systemd/system"
 	packageUnits = "/usr/lib/systemd/system"
-	// unitMark begins a unit that is ours to replace and to remove.
+	// unitMark is the prefix of unit files that proa may replace and remove.
 	unitMark = "# Written by proa"
-	// argumentsKey is for proa alone: systemd ignores what begins with X-.
+	// argumentsKey stores the server's arguments in the unit. systemd ignores keys that begin with X-.
 	argumentsKey = "X-ProaArguments="
 )
 
@@ -30,7 +29,7 @@ type Unit struct {
 	dir     string // of the unit's file
 }
 
-// For returns the unit of a cluster: one of the host's, or for an unprivileged user one of the user's.
+// For returns a cluster's unit: a system unit for root, or a user unit for a rootless cluster.
 func For(l layout.Layout) Unit {
 	s := Unit{layout: l, manager: systemd.System, Name: "proa-" + l.ID + ".service", dir: unitDir}
 	if datadir.IsDefault(l.Data) {
@@ -46,7 +45,7 @@ func For(l layout.Layout) Unit {
 func userUnitDir() string {
 	config, err := os.UserConfigDir()
 	if err != nil {
-		return "" // without a home; systemd rejects to run there
+		return "" // no home directory, so no user manager either
 	}
 	return filepath.Join(config, "systemd", "user")
 }
@@ -69,7 +68,7 @@ func (s Unit) systemctl(ctx context.Context, args ...string) (string, error) {
 	return s.manager.Systemctl(ctx, args...)
 }
 
-// Log returns the command or the file by which a user reads what the server wrote.
+// Log returns the command or file that shows the server's log.
 func (s Unit) Log() string {
 	if s.manager == systemd.User { // a user may read no journal, or has none
 		return s.layout.ServerLog()

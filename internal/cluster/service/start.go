@@ -18,8 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// Start has systemd run the server, now and from every boot on, and waits until
-// its node is Ready, or returns what went wrong.
+// Start runs the server as a systemd service that is enabled at boot, and waits until its node is Ready or startup
+// fails.
 func Start(ctx context.Context, progress io.Writer, c config.Config, args []string) error {
 	if err := c.Layout.Make(); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (s Unit) start(ctx context.Context, progress io.Writer) error {
 	if _, err := s.systemctl(ctx, "daemon-reload"); err != nil {
 		return err
 	}
-	// Not with --now, which systemctl rejects in the namespaces of a user since systemd 257.
+	// Avoid --now, which systemctl rejects inside a user namespace since systemd 257.
 	if _, err := s.systemctl(ctx, "enable", s.Name); err != nil {
 		return err
 	}
@@ -83,11 +83,11 @@ func (s Unit) start(ctx context.Context, progress io.Writer) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	select { // the reason may have been told at the last moment
+	select { // the server may have reported an error just before it exited
 	case conn := <-connected:
 		return followSocket(ctx, progress, conn)
 	case <-time.After(time.Second):
-		return failure // none: it runs since a moment ago
+		return failure // nil if the unit had just been started already
 	}
 }
 

@@ -26,7 +26,8 @@ func (s Unit) unitFile(binary string, args []string) (string, error) {
 		of = userUnit(binary)
 	}
 	data, conditions := escapeSpecifiers(s.layout.Data), of.conditions
-	// An empty directory is a mount point whose disk is not there: a new cluster must not take the place of the one on it.
+	// An empty directory is a mount point whose disk is not mounted. A new cluster must not replace the one on that
+	// disk.
 	if s.layout.Data == layout.DefaultData {
 		conditions += "ConditionPathExists=|!" + data + "\nConditionDirectoryNotEmpty=|" + data + "\n"
 	} else { // a directory below /tmp is gone after a reboot, and its cluster with it
@@ -57,7 +58,7 @@ WantedBy=%s
 		escapeSpecifiers(s.layout.ServiceEnvironment()), of.limits, of.wantedBy), nil
 }
 
-// unitKind is what the host's units and those of its users differ in.
+// unitKind holds the differences between system units and user units.
 type unitKind struct {
 	dir, edit  string // as users know them
 	conditions string // lines of the section [Unit]
@@ -79,8 +80,8 @@ func systemUnit(data string) unitKind {
 	}
 }
 
-// userUnit starts with the user's manager: at boot if the user lingers, or else with the first login. It may
-// outlive the package that brought the binary.
+// userUnit describes a unit that starts with the user manager: at boot if lingering is enabled, otherwise at first
+// login. The unit may outlive the package that installed the binary, so it checks that the binary exists.
 func userUnit(binary string) unitKind {
 	return unitKind{
 		dir:        "~/.config/systemd/user",
@@ -90,13 +91,13 @@ func userUnit(binary string) unitKind {
 	}
 }
 
-// escapeSpecifiers is for values that are not split into words.
+// escapeSpecifiers escapes systemd specifiers in a value that is not split into words.
 func escapeSpecifiers(value string) string { return strings.ReplaceAll(value, "%", "%%") }
 
 // install writes the unit file unless an identical one exists. If args has no flags, those of the
 // previous start are kept.
 func (s Unit) install(binary string, args []string) error {
-	flags := len(args) > 3 // COMMAND --data-dir FOLDER
+	flags := len(args) > 3 // COMMAND --data-dir DIR
 	old, err := os.ReadFile(s.path())
 	switch {
 	case err == nil && !strings.HasPrefix(string(old), unitMark):

@@ -18,8 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// Configure gives the user's kubectl a context of the cluster: in the file that
-// --kubeconfig names, or else in the user's own. It prints how to reach the cluster.
+// Configure adds the cluster's context to the file given by --kubeconfig, or else to the user's kubeconfig, and prints
+// how to use it.
 func Configure(ctx context.Context, out, progress io.Writer, c config.Config) error {
 	own := c.Layout.Kubeconfig()
 	user, interactive := CallingUser()
@@ -105,8 +105,7 @@ func rememberFile(l layout.Layout, path string) error {
 	return atomicfile.Write(l.KubeconfigFiles(), data, 0o600)
 }
 
-// Renew gives the administrator's new certificate to all kubeconfig files with the
-// cluster.
+// Renew writes the new admin certificate to all kubeconfig files that contain the cluster.
 func Renew(ctx context.Context, l layout.Layout) error {
 	paths, err := Files(l)
 	if err != nil || len(paths) == 0 {

@@ -78,8 +78,8 @@ func ExternalURL(local string) (string, error) {
 	return u.String(), nil
 }
 
-// Remote returns a kubeconfig file with a context for each URL. The certificates are
-// verified by the name that all servers have, whatever the URL says.
+// Remote returns a kubeconfig with a context for each URL. Serving certificates are verified against the name that all
+// servers share, regardless of the URL.
 func Remote(access kubeconfig.Access, urls []string) ([]byte, error) {
 	config := clientcmdapi.NewConfig()
 	config.CurrentContext = "proa"

@@ -1,6 +1,6 @@
 // Package layout defines the paths of a cluster's files. All of them, and all names that
-// the kernel sees, follow from the path of the data folder, so several clusters can run on
-// one machine.
+// the kernel sees, follow from the path of the data directory, so several clusters can run on
+// one host.
 package layout
 
 import (
@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	// DefaultData is the data folder of commands without --data-dir.
+	// DefaultData is the data directory of commands without --data-dir.
 	DefaultData = "/var/lib/proa"
-	// RunDir has the folder Run of every cluster that runs, or was not stopped in order.
+	// RunDir holds the Run directory of every cluster that is running or was not stopped gracefully.
 	RunDir = "/run/proa"
-	// EphemeralSource is the source of the tmpfs that an ephemeral cluster has as data folder.
+	// EphemeralSource is the source of the tmpfs that an ephemeral cluster has as data directory.
 	EphemeralSource = "proa"
 )
 
 // Layout has the paths of one cluster's files.
 type Layout struct {
 	ID   string // first 8 hex digits of the hash of Data; part of every name the kernel sees
-	Data string // data folder, an absolute path
-	Run  string // for what ends with a reboot: sockets, locks, records of processes and mounts
+	Data string // data directory, an absolute path
+	Run  string // for state that a reboot discards: sockets, locks, records of processes and mounts
 }
 
-// For returns the layout for a data folder; an empty path means DefaultData.
+// For returns the layout for a data directory; an empty path means DefaultData.
 func For(data string) (Layout, error) {
 	if data == "" {
 		data = DefaultData
@@ -39,7 +39,7 @@ func For(data string) (Layout, error) {
 	if err != nil {
 		return Layout{}, fmt.Errorf("data directory %s: %w", data, err)
 	}
-	abs = resolve(abs) // every path to a folder must give the same ID
+	abs = resolve(abs) // every path to a directory must give the same ID
 	sum := sha256.Sum256([]byte(abs))
 	id := hex.EncodeToString(sum[:4])
 	l := Layout{ID: id, Data: abs, Run: filepath.Join(RunDir, id)}
@@ -49,7 +49,7 @@ func For(data string) (Layout, error) {
 	return l, nil
 }
 
-// UserRun returns what an ordinary user's cluster has for RunDir.
+// UserRun returns the equivalent of RunDir for a rootless cluster.
 func (l Layout) UserRun() string { return filepath.Join(l.Data, "sockets") }
 
 // resolve follows the symbolic links in the part of path that exists.
@@ -64,7 +64,7 @@ func resolve(path string) string {
 	return filepath.Join(resolve(parent), filepath.Base(path))
 }
 
-// HoldsCluster reports whether the data folder has the settings, the state or the keys of a
+// HoldsCluster reports whether the data directory has the settings, the state or the keys of a
 // cluster. Some of them may be lost.
 func (l Layout) HoldsCluster() bool {
 	for _, path := range []string{l.Cluster(), filepath.Join(l.Etcd(), "member"), filepath.Join(l.PKI(), "ca.key")} {
@@ -75,13 +75,13 @@ func (l Layout) HoldsCluster() bool {
 	return false
 }
 
-// allowedInNew are the names that a data folder may have before it holds a cluster:
+// allowedInNew are the names that a data directory may have before it holds a cluster:
 // imported images, remains of a failed start, and lost+found of a new file system. Files
 // that end in .yaml are settings and allowed too.
 var allowedInNew = []string{"images", "seccomp", "bin", "log", "pods", "node", "run", "lost+found", "snapshots", "replaced", "restore.unfinished", "restore.ready", "addons", "image-archives", "credential-providers", "sockets"}
 
-// UnknownFiles returns the names in the data folder that proa does not know, if the folder
-// holds no cluster. Such a folder must neither be used nor removed.
+// UnknownFiles returns the names in the data directory that proa does not know, if the directory
+// holds no cluster. Such a directory must neither be used nor removed.
 func (l Layout) UnknownFiles() ([]string, error) {
 	if l.HoldsCluster() {
 		return nil, nil
@@ -102,7 +102,7 @@ func (l Layout) UnknownFiles() ([]string, error) {
 	return unknown, nil
 }
 
-// DataDirs returns the data folders of the clusters in a RunDir.
+// DataDirs returns the data directories of the clusters in a RunDir.
 func DataDirs(runDir string) ([]string, error) {
 	links, err := filepath.Glob(filepath.Join(runDir, "*", "data"))
 	if err != nil {
@@ -119,7 +119,7 @@ func DataDirs(runDir string) ([]string, error) {
 	return dirs, nil
 }
 
-// Make creates the folders with mode 0700, and the links Data/run to Run and Run/data to Data.
+// Make creates the directories with mode 0700, and the links Data/run to Run and Run/data to Data.
 func (l Layout) Make() error {
 	for _, dir := range []string{l.Data, l.Run, l.Logs(), l.Pods(), l.Node()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -147,7 +147,7 @@ func makeLink(link, target string) error {
 	return os.Symlink(target, link)
 }
 
-// Paths below the data folder.
+// Paths below the data directory.
 
 func (l Layout) Kubeconfig() string { return filepath.Join(l.Data, "kubeconfig") }
 
@@ -159,8 +159,8 @@ func (l Layout) PKI() string     { return filepath.Join(l.Data, "pki") }
 func (l Layout) CA() string      { return filepath.Join(l.PKI(), "ca.crt") }
 func (l Layout) Etcd() string    { return filepath.Join(l.Data, "etcd") }
 
-// ForceNewCluster is a file that is there until a start has made the embedded etcd the only
-// member of its cluster.
+// ForceNewCluster is a marker file that makes the next start turn the embedded etcd into a single-member cluster. It
+// exists until that has succeeded.
 func (l Layout) ForceNewCluster() string { return filepath.Join(l.Data, "etcd", "force-new-cluster") }
 
 func (l Layout) Images() string     { return filepath.Join(l.Data, "images") }
@@ -168,8 +168,8 @@ func (l Layout) Registries() string { return filepath.Join(l.Data, "registries.y
 func (l Layout) Runtimes() string   { return filepath.Join(l.Data, "runtimes.yaml") }
 func (l Layout) Kubelet() string    { return filepath.Join(l.Data, "kubelet.yaml") }
 
-// CredentialProviders is the configuration of the credential providers, and CredentialProviderBinDir
-// the folder of their programs.
+// CredentialProviders is the configuration of the credential providers, and CredentialProviderBinDir the directory of
+// their binaries.
 func (l Layout) CredentialProviders() string {
 	return filepath.Join(l.Data, "credential-providers.yaml")
 }
@@ -183,7 +183,7 @@ func (l Layout) Pods() string            { return filepath.Join(l.Data, "pods") 
 func (l Layout) Plugins() string         { return filepath.Join(l.Data, "plugins") }
 func (l Layout) PluginsRegistry() string { return filepath.Join(l.Data, "plugins_registry") }
 
-// Addons is the folder of objects that are kept applied; ImageArchives is that of images
+// Addons is the directory of objects that are kept applied; ImageArchives is that of images
 // to import at each start. Users fill them.
 func (l Layout) Addons() string        { return filepath.Join(l.Data, "addons") }
 func (l Layout) ImageArchives() string { return filepath.Join(l.Data, "image-archives") }

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// WriteKubeconfig writes the administrator's kubeconfig to path, with a certificate that
-// is new at every start. The namespace that the user has chosen in it stays.
+// WriteKubeconfig writes the admin kubeconfig to path with a newly issued certificate. It preserves the namespace that
+// the user has selected.
 func (c *Set) WriteKubeconfig(server, path string) error {
 	admin, err := c.Authority.Client("admin", "system:masters")
 	if err != nil {
@@ -43,7 +43,8 @@ func (c *Set) WriteKubeconfig(server, path string) error {
 	return nil
 }
 
-// chosenNamespace returns the namespace that "kubectl config set-context --current --namespace" has put into the kubeconfig at path.
+// chosenNamespace returns the namespace that "kubectl config set-context --current --namespace" has put into the
+// kubeconfig at path.
 func chosenNamespace(path string) string {
 	config, err := clientcmd.LoadFromFile(path)
 	if err != nil || config.Contexts["proa"] == nil {

@@ -28,7 +28,7 @@ type Config struct {
 	// ForceNewCluster makes the embedded member the only one, in a new incarnation with the state
 	// that it has. It is for a cluster that has lost its quorum.
 	ForceNewCluster bool
-	// Incarnation is that of the cluster that Join joins.
+	// Incarnation is the incarnation of the cluster to Join.
 	Incarnation int64
 
 	// NoFsync trades durability for speed; for tests only.

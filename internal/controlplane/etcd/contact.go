@@ -18,7 +18,8 @@ const probeTimeout = 2 * time.Second
 
 var errUnreachable = errors.New("the other servers cannot connect to this one")
 
-// streams counts the raft streams that other members have opened to this one. Every member keeps some open to each member that it can reach.
+// streams counts the raft streams that other members have opened to this one. Every member keeps some open to each
+// member that it can reach.
 type streams struct{ open atomic.Int64 }
 
 func (s *streams) count(next http.Handler) http.Handler {
@@ -56,7 +57,7 @@ func (p *Peers) responds(ctx context.Context, urls []string) bool {
 	})
 }
 
-// MemberState is what this member observes of one of its cluster's.
+// MemberState is this member's view of a cluster member.
 type MemberState struct {
 	Name                       string
 	Reachable, Leader, Learner bool
@@ -81,7 +82,7 @@ func (s *Store) MemberStates(ctx context.Context) []MemberState {
 	return slices.DeleteFunc(states, func(m MemberState) bool { return m.Name == "" })
 }
 
-// moveTimeout is how long no member must have connected before this one counts as moved.
+// moveTimeout is how long this member waits for a peer to connect before it assumes that its address has changed.
 const moveTimeout = 3 * time.Second
 
 // PeerURLs returns the URL at which the cluster expects this member, and those of the others. others is empty for a single
@@ -103,8 +104,8 @@ func (s *Store) PeerURLs() (own string, others []string) {
 // PeerPort returns the port at which other members connect, or 0 if they cannot.
 func (s *Store) PeerPort() uint16 { return uint16(s.peerPort.Load()) }
 
-// MoveIfUnreachable tells the cluster to reach this member at url, unless another member connects to it at its current URL, which
-// may be a translated address.
+// MoveIfUnreachable tells the cluster to reach this member at url, unless another member connects to it at its current
+// URL, which may be a translated address.
 func (s *Store) MoveIfUnreachable(ctx context.Context, url string) (moved bool, err error) {
 	if s.isLearner() || !errors.Is(s.streams.await(ctx, moveTimeout), errUnreachable) || s.member.Leader() == 0 {
 		return false, nil

@@ -11,13 +11,13 @@ import (
 	"syscall"
 )
 
-// ErrCorrupt says that the member can't start from the files in its directory.
+// ErrCorrupt means that the member can't start from the files in its directory.
 var ErrCorrupt = errors.New("etcd's files are corrupt")
 
 func databaseFile(dir string) string { return filepath.Join(dir, "member", "snap", "db") }
 
-// checkFiles finds damage for which etcd would end the process: a lost or truncated
-// database, and an empty write-ahead log. A new directory is fine.
+// checkFiles detects corruption that would make etcd exit the process: a missing or truncated database, or an empty
+// write-ahead log. A new directory is valid.
 func checkFiles(dir string) error {
 	logs, err := filepath.Glob(filepath.Join(dir, "member", "wal", "*.wal"))
 	if err != nil || len(logs) == 0 {
@@ -88,9 +88,8 @@ func explainStart(dir string, err error) error {
 	return fmt.Errorf("%w: %s: %w", ErrCorrupt, dir, err)
 }
 
-// recoverCorruption turns a panic of the starting member into ErrCorrupt. etcd panics when it
-// finds content that it did not write, and a truncated file is a fault of mapped memory.
-// Call the function that it returns by defer.
+// recoverCorruption turns a panic during member startup into ErrCorrupt. etcd panics on unexpected content, and a
+// truncated file causes a fault in mapped memory. The caller must defer the returned function.
 func recoverCorruption(dir string, err *error) func() {
 	before := debug.SetPanicOnFault(true)
 	return func() {

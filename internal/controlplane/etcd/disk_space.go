@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// minFree is the disk space that writes leave free. etcd ends the process when it can't
-	// write, so the last space is kept for what it writes by itself, and for deletions.
+	// minFree is the free disk space below which writes are rejected. etcd exits the process when a write fails, so
+	// this space is reserved for its internal writes and for deletions.
 	minFree = 32 << 20
-	// While more than plenty is free, the free space is looked at once in a freeInterval. No disk is filled that fast.
+	// While more than plenty is free, free space is checked at most once per freeInterval. No disk fills up that fast.
 	plenty       = 2 << 30
 	freeInterval = 100 * time.Millisecond
 	// reserveInterval is how often the database's file is checked for new holes.
 	reserveInterval = 10 * time.Second
 )
 
-// diskGuard refuses writes while the disk of an embedded member is almost full.
+// diskGuard rejects writes while the disk of an embedded member is almost full.
 type diskGuard struct {
 	dir string
 
@@ -59,8 +59,8 @@ func (g *diskGuard) check() error {
 		fmt.Sprintf("the disk of %s is full (%d MiB free, %d needed): nothing can be written until there is space again", g.dir, free>>20, minFree>>20)}
 }
 
-// reserve gives the database's file all of its disk space. bbolt makes the file longer
-// without that, and would find the disk full when it fills the hole.
+// reserve allocates disk blocks for the whole database file. bbolt grows the file sparsely, and could run out of space
+// when it fills the hole.
 func (g *diskGuard) reserve(now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -83,7 +83,7 @@ func (g *diskGuard) reserve(now time.Time) {
 	}
 }
 
-// rejection is an API status, so that clients are told the reason.
+// rejection is an error that carries an API status, so that clients see the reason.
 type rejection struct {
 	code    int32
 	reason  metav1.StatusReason
@@ -97,8 +97,8 @@ func (e *rejection) Status() metav1.Status {
 	return metav1.Status{Status: metav1.StatusFailure, Code: e.code, Reason: e.reason, Message: e.message}
 }
 
-// The write-ahead log needs the space of a whole segment when it is opened, and ends the
-// process later if there was none. etcd uses a file of this name if it is there.
+// spareSegment returns the path of the preallocated WAL segment, which etcd reuses if it exists. The WAL needs space
+// for a whole segment when it is opened, and exits the process later if there was none.
 func spareSegment(dir string) string { return filepath.Join(dir, "member", "wal", "0.tmp") }
 
 // keepSpareSegment reserves disk space for the next start. Call it when the member has
@@ -115,8 +115,7 @@ func keepSpareSegment(dir string) error {
 	return nil
 }
 
-// useSpareSegment finds the spare segment of a member that was killed: etcd gives it one of
-// two names.
+// useSpareSegment recovers the spare segment of a killed member, which etcd may have left as 1.tmp instead of 0.tmp.
 func useSpareSegment(dir string) {
 	spare := spareSegment(dir)
 	if _, err := os.Stat(spare); errors.Is(err, fs.ErrNotExist) {

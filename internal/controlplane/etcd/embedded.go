@@ -32,12 +32,11 @@ const (
 	// Nothing listens there.
 	memberURL = "http://127.0.0.1:1"
 
-	// defaultTick is etcd's own default. A shorter one would not make the start faster,
-	// because a single member is elected at once (see electSelf), and each tick wakes
-	// the idle process twice.
+	// defaultTick is etcd's own default. A shorter one would not make the start faster, because a single member is
+	// elected immediately (see electSelf), and each tick wakes the idle process twice.
 	defaultTick = 100 * time.Millisecond
-	// electionTicks is how long the other members wait for a silent leader, and up to twice as
-	// long by chance. etcd's default is 10; with 7 they have another one in less than 1.5 s.
+	// electionTicks is the election timeout, which raft randomizes to up to twice this value. etcd's default is 10;
+	// with 7, failover takes less than 1.5 s.
 	electionTicks = 7
 
 	// etcd preallocates two WAL segments, of 64 MB by default. Ours are smaller to save
@@ -54,8 +53,8 @@ const (
 	// batchInterval is how often the database file is written. etcd's default is 100 ms. What is not in
 	// the file yet is in the log, which a starting member replays.
 	batchInterval = time.Second
-	// progressInterval is how often etcd tells idle watches the current revision. After 5 minutes older
-	// ones are compacted, and a watch can't resume from them.
+	// progressInterval is how often etcd sends progress notifications to idle watches. Revisions are compacted after 5
+	// minutes, and a watch cannot resume from a compacted one.
 	progressInterval = time.Minute
 
 	defaultLimit    = 8 << 30 // of the database's size, which is the most that etcd recommends
@@ -63,8 +62,8 @@ const (
 	maxTxnOps       = 128
 )
 
-// startEmbedded starts a member in this process and returns once there is a leader: at once
-// for the only member, and with the majority of several.
+// startEmbedded starts a member in this process and returns once there is a leader. A single member elects itself
+// immediately; several need a quorum.
 func startEmbedded(ctx context.Context, c Config) (*Store, error) {
 	c.tick, c.limit = cmp.Or(c.tick, defaultTick), cmp.Or(c.limit, defaultLimit)
 	if c.MustExist && !c.ForceNewCluster && !HasState(c.Dir) {
@@ -152,7 +151,7 @@ func openMember(ctx context.Context, c Config) (*Store, error) {
 	return s, nil
 }
 
-// awaitLeader returns when the member can answer requests. After an error it has stopped.
+// awaitLeader returns when the member can serve requests. After an error it has stopped.
 func awaitLeader(ctx context.Context, c Config, server *etcdserver.EtcdServer) error {
 	if c.initial == nil && (c.ForceNewCluster || len(server.Cluster().Members()) < 2) {
 		elected, stop := context.WithCancel(ctx)
@@ -170,7 +169,7 @@ func awaitLeader(ctx context.Context, c Config, server *etcdserver.EtcdServer) e
 	}
 }
 
-// configureLibrary sets what etcd has as variables of its packages only.
+// configureLibrary sets the options that etcd only exposes as package variables.
 var configureLibrary = sync.OnceFunc(func() {
 	wal.SegmentSizeBytes = walSegmentBytes
 	rafthttp.ConnReadTimeout = peerTimeout
@@ -246,7 +245,7 @@ const electionRetryInterval = 2 * time.Millisecond
 
 // electSelf makes a single member the leader without waiting for an election timeout. It
 // sends the message with which a leader transfers its leadership (MsgTimeoutNow), and
-// returns when there is a leader or ctx ends.
+// returns when there is a leader or ctx is cancelled.
 func electSelf(ctx context.Context, server *etcdserver.EtcdServer) {
 	self := uint64(server.MemberID())
 	for server.Leader() == 0 {

@@ -50,8 +50,8 @@ func startExternal(ctx context.Context, c Config) (*Store, error) {
 	return s, nil
 }
 
-// checkEndpoints asks the /health endpoint of each member and returns what is wrong
-// with them. The client library retries in silence and does not report the cause.
+// checkEndpoints queries each member's /health endpoint and returns the failures. The client library retries silently
+// and does not report the cause.
 func checkEndpoints(ctx context.Context, c Config) error {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()

@@ -10,8 +10,9 @@ import (
 // fenceKey is written by each new leader.
 const fenceKey = "proa.dev/leader-fence"
 
-// fencedKV voids transactions that were submitted under an earlier leader. A paused or partitioned member may hand such a
-// transaction to the new leader long after its client has timed out, and it would then re-create what has been deleted since.
+// fencedKV voids transactions that were submitted under an earlier leader. A paused or partitioned member may hand such
+// a transaction to the new leader long after its client has timed out, and it would then re-create what has been
+// deleted since.
 type fencedKV struct {
 	clientv3.KV
 	// revision returns the member's current revision, or 0 if no fence is needed.

@@ -6,8 +6,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// guardedKV is a KV that writes only if check allows it. check gets whether the request stores
-// anything: a transaction may only delete. limit is that of the database's size.
+// guardedKV is a KV that only writes if check allows it. puts is false for a request that stores nothing, such as a
+// transaction that only deletes. limit is the database size quota.
 type guardedKV struct {
 	clientv3.KV
 	check func(ctx context.Context, puts bool) error
@@ -32,7 +32,7 @@ func (g guardedKV) Txn(ctx context.Context) clientv3.Txn {
 	}}
 }
 
-// hookedTxn is a transaction that a function commits, which also gets whether it stores anything.
+// hookedTxn is a transaction that delegates Commit to a function, passing whether it contains a put.
 type hookedTxn struct {
 	clientv3.Txn
 	commit func(txn clientv3.Txn, puts bool) (*clientv3.TxnResponse, error)

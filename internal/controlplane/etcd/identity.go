@@ -13,17 +13,15 @@ import (
 // API server's /registry.
 const identityKey = "proa.dev/cluster-id"
 
-// ErrNoState says that a cluster has run before and its state is not there. A cluster
-// that started all the same would be an empty one, and its node would remove the data
-// and the logs of every pod, because the API no longer has them.
+// ErrNoState means that the state of a previously started cluster is missing. Starting anyway would create an empty
+// cluster, whose node would delete the data and logs of every pod because the API no longer lists them.
 var ErrNoState = errors.New("the cluster has run before, and its state is missing")
 
-// ErrOtherCluster says that the state is another cluster's.
+// ErrOtherCluster means that the state is another cluster's.
 var ErrOtherCluster = errors.New("the state belongs to another cluster")
 
-// Identify returns the ID of the cluster whose state is in the store, and gives a new
-// state one. known is the ID that the caller has noted, or empty. existing says that
-// the cluster has run before: an empty store then is ErrNoState.
+// Identify returns the cluster ID in the store, and assigns one if there is none. known is the ID that the caller has
+// recorded, or empty. If existing is true, the cluster has run before and an empty store yields ErrNoState.
 func (s *Store) Identify(ctx context.Context, known string, existing bool) (id string, err error) {
 	got, err := s.client.Get(ctx, identityKey)
 	if err != nil {

@@ -89,9 +89,10 @@ func HasState(dir string) bool {
 // minRevisionBump is the distance that etcd's documentation recommends for Kubernetes.
 const minRevisionBump = 1_000_000_000
 
-// firstRevision returns where an incarnation begins that continues from the given revision. Clients must never see a revision
-// twice with different content, and the revisions of other incarnations are unknown here. The time in microseconds is above
-// all of them, also when one backup is restored twice. The fixed distance is for a clock that is behind.
+// firstRevision returns the first revision of an incarnation that continues from last. Clients must never see one
+// revision with different contents, and the revisions of other incarnations are unknown here. The time in microseconds
+// exceeds all of them, even if one backup is restored twice. minRevisionBump is the fallback for a clock that is
+// behind.
 func firstRevision(last int64, now time.Time) int64 {
 	if first := now.UnixMicro(); first > last {
 		return first
@@ -99,8 +100,8 @@ func firstRevision(last int64, now time.Time) int64 {
 	return last + minRevisionBump
 }
 
-// reincarnate replaces the state in c.Dir by a copy of it that has this member alone and a new incarnation. It may be called again
-// after an interruption.
+// reincarnate replaces the state in c.Dir with a single-member copy in a new incarnation. It may be called again after
+// an interruption.
 func reincarnate(ctx context.Context, c Config, log *zap.Logger) error {
 	staging, previous := filepath.Join(c.Dir, "recovering"), filepath.Join(c.Dir, "recovering", "previous")
 	if fspath.Exists(memberDir(c.Dir)) || !fspath.Exists(previous) {

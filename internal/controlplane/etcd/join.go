@@ -21,18 +21,19 @@ const (
 	joinTimeout = 2 * time.Minute
 	// copyTimeout bounds the transfer of the state to a new member.
 	copyTimeout = 15 * time.Minute
-	// defaultContactTimeout is how long a new member may be out of the others' reach. They dial it every 100 ms.
+	// defaultContactTimeout is how long a new member waits for its peers to connect. They dial it every 100 ms.
 	defaultContactTimeout = 15 * time.Second
 )
 
 // ErrRemoved means that the other members have removed this one.
 var ErrRemoved = errors.New("this server was removed from the cluster")
 
-// Join adds the embedded member of c to the cluster at the URL of another server's member, and returns when it has the state. own is
-// the URL at which the others reach it. The member is a learner: it serves, but does not count for the quorum until Promote.
+// Join adds the embedded member of c to the cluster whose member listens at the URL cluster, and returns once it has
+// received the state. own is this member's peer URL. The member is a learner: it serves requests, but does not count
+// toward the quorum until Promote.
 //
-// Join replaces a member of the same name that is down. State that is already in c.Dir moves to its subdirectory member.replaced.
-// After an error that state is back, and the cluster has no new member.
+// Join replaces a member of the same name that is down. Existing state in c.Dir moves to the subdirectory
+// member.replaced. On error, that state is restored and the new member is removed.
 func Join(ctx context.Context, c Config, cluster, own string) (s *Store, err error) {
 	defer func() {
 		if err != nil {
@@ -139,7 +140,8 @@ func (j *joiner) addLearner(ctx context.Context) ([]*etcdserverpb.Member, error)
 	}
 }
 
-// makeRoom removes the members that the new one replaces, and gives a member that has been alone its URL.
+// makeRoom removes the members that the new one replaces, and replaces the placeholder URL of a formerly single member
+// with its real peer URL.
 func (j *joiner) makeRoom(ctx context.Context, client *clientv3.Client) error {
 	have, err := client.MemberList(ctx)
 	if err != nil {
@@ -164,7 +166,8 @@ func (j *joiner) makeRoom(ctx context.Context, client *clientv3.Client) error {
 	return nil
 }
 
-// removeSilentLearners removes what a killed join has left. etcd allows one learner, so it would block all further joins.
+// removeSilentLearners removes an unresponsive learner left by a killed join. etcd allows only one learner, so it would
+// block all further joins.
 func (j *joiner) removeSilentLearners(ctx context.Context, client *clientv3.Client) error {
 	have, err := client.MemberList(ctx)
 	if err != nil {
@@ -193,7 +196,7 @@ func (j *joiner) withdraw(ctx context.Context) error {
 	return removeMember(ctx, client, j.id)
 }
 
-// Withdraw undoes the Join that returned s, also after Promote. The store must still be closed.
+// Withdraw undoes the Join that returned s, also after Promote. The caller must still close the store.
 func (s *Store) Withdraw(ctx context.Context) error {
 	if s.joiner == nil {
 		return nil
@@ -204,7 +207,7 @@ func (s *Store) Withdraw(ctx context.Context) error {
 	return nil // a learner that stays does no harm, and the next join removes it
 }
 
-// Promote gives a learner its vote as soon as it has caught up. It does nothing for other members.
+// Promote makes a learner a voting member as soon as it has caught up. It does nothing for other members.
 func (s *Store) Promote(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()

@@ -9,8 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// leaderTimeout is how long a write waits for the election of a leader. The members that can
-// elect one do so in less than 2 s.
+// leaderTimeout is how long a write waits for a leader. With a quorum, an election takes less than 2 s.
 const leaderTimeout = 3 * time.Second
 
 // leadership is what a member knows of its cluster's leader.
@@ -19,8 +18,8 @@ type leadership interface {
 	LeaderChangedNotify() <-chan struct{} // closed when there is a new one
 }
 
-// requireLeader returns an error for clients of the API if there is no leader within leaderTimeout. In etcd
-// their write would time out, and might still happen later.
+// requireLeader returns an API error if there is no leader within leaderTimeout. Otherwise the write would time out in
+// etcd, and might still be applied later.
 func requireLeader(ctx context.Context, member leadership) error {
 	changed := member.LeaderChangedNotify()
 	if member.Leader() != 0 {

@@ -19,7 +19,8 @@ func (s *Store) Connected() context.Context {
 	return context.Background()
 }
 
-// followLeader maintains Connected, and writes the fence (see fencedKV) whenever this member becomes the leader. It returns when ctx is cancelled.
+// followLeader maintains Connected, and writes the fence (see fencedKV) whenever this member becomes the leader. It
+// returns when ctx is cancelled.
 func (s *Store) followLeader(ctx context.Context) {
 	disconnect := s.connect()
 	ticks := time.NewTicker(leaderCheckInterval)

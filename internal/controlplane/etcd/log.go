@@ -10,13 +10,12 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// repeats is how often a message may come in a second. While a member that was killed catches up, it
-// repeats one some hundred times.
+// repeats is how many times per second a message may be logged. A member that catches up after being killed repeats one
+// message hundreds of times.
 const repeats = 3
 
-// newZapLogger returns a logger that passes etcd's warnings and errors on to l. Lower
-// levels are dropped, and messages that come again and again. A fatal error panics, where
-// zap would end the process without a word to the user.
+// newZapLogger returns a logger that forwards etcd's warnings and errors to l, and drops lower levels and repeated
+// messages. A fatal error panics, because zap would otherwise exit the process with no message for the user.
 func newZapLogger(l *slog.Logger) *zap.Logger {
 	core := zapcore.NewSamplerWithOptions(&slogCore{log: l.With("component", "etcd")}, time.Second, repeats, 0)
 	return zap.New(core, zap.WithFatalHook(zapcore.WriteThenPanic))
@@ -34,7 +33,7 @@ var expectedWarnings = map[string]bool{
 	"simple token is not cryptographically signed": true,
 	"Failed to detect schema version":              true,
 	"failed to update storage version":             true,
-	// Every few seconds while another server is down; "peer became inactive" says it once.
+	// These repeat every few seconds while another server is down; "peer became inactive" reports that once.
 	"failed to reach the peer URL": true,
 	"failed to get version":        true,
 }

@@ -12,21 +12,21 @@ import (
 )
 
 const (
-	// slowWrite is the age from which a write watches for another leader. No election is over before.
+	// slowWrite is how long a write runs before it starts watching for a leader change. No election completes sooner.
 	slowWrite = 500 * time.Millisecond
 	// resultDelay is how long a write that the member has applied may take to return.
 	resultDelay = 100 * time.Millisecond
 )
 
-// errLeaderLost has the delay by which clients of the API know that they should try again. kubectl and client-go do so
-// by themselves. Like any timeout it does not promise that the write has had no effect; fencedKV keeps it from having one later.
+// errLeaderLost carries a Retry-After delay, so kubectl and client-go retry automatically. Like any timeout, it does
+// not guarantee that the write had no effect; fencedKV prevents it from taking effect later.
 var errLeaderLost = &apierrors.StatusError{ErrStatus: metav1.Status{
 	Status: metav1.StatusFailure, Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout,
 	Message: "the server that led the cluster's state was lost during this write: try again",
 	Details: &metav1.StatusDetails{RetryAfterSeconds: 1},
 }}
 
-// lostWritesKV ends the transactions that a lost leader has taken with it. etcd would let them wait for 7 s.
+// lostWritesKV fails transactions that were lost in a leader change. etcd would let them wait for 7 s.
 type lostWritesKV struct {
 	clientv3.KV
 	member leadership
@@ -51,14 +51,14 @@ func (l lostWritesKV) Txn(ctx context.Context) clientv3.Txn {
 	}}
 }
 
-// awaitLoss reports whether there is a new leader without the write, whose end is that of ctx.
+// awaitLoss reports whether a new leader was elected without the write. ctx is done when the write returns.
 func (l lostWritesKV) awaitLoss(ctx context.Context, changed <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():
 		return false
 	case <-changed:
 	}
-	// A linearizable read returns when this member has applied all that the new leader has of the last one's log.
+	// A linearizable read returns once this member has applied every entry that the new leader inherited.
 	if _, err := l.Get(ctx, "health"); err != nil {
 		return false
 	}

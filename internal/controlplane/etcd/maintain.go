@@ -14,22 +14,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The file of a database never gets smaller by itself: what was deleted leaves free pages in it. etcd limits the size of
-// the file, free pages included. It refuses all writes once it has reached the limit, until somebody makes the file smaller
-// and ends the alarm. maintain does so.
+// The database file never shrinks by itself: deletions leave free pages. etcd's quota applies to the file size,
+// including free pages. At the quota, etcd rejects all writes until the file is defragmented and the alarm is disarmed.
+// maintain does both.
 
 const (
 	maintenanceInterval = time.Minute
 	commitsUntilFree    = 3
-	// A file with more free than used pages is written anew when it has a part of the limit: a 32nd (256 MiB) at a start,
-	// and half of it while the member runs, since requests wait meanwhile, about a second for 200 MB of data.
+	// A file with more free than used pages is defragmented once it reaches a fraction of the quota: 1/32 (256 MiB) at
+	// startup, and 1/2 at run time, since defragmentation blocks requests for about a second per 200 MB of data.
 	shrunkAtStart, shrunkLater = 32, 2
-	// A file of at least smallData is also written anew when its data are no more than that, and a quarter of it. This is
-	// quick, and returns the memory that the history of a burst has taken: the file is mapped.
+	// A file of at least smallData is also defragmented if its live data is at most smallData and at most a quarter of
+	// the file. This is fast and, since the file is memory-mapped, frees the memory used by the history of a write
+	// burst.
 	smallData = 32 << 20
 )
 
-// errFull is the answer to writes while the state has reached its limit.
+// errFull returns the error for writes while the database is at its quota.
 func errFull(limit int64) error {
 	return &rejection{http.StatusInsufficientStorage, "InsufficientStorage",
 		fmt.Sprintf("the cluster state has reached its quota of %d MiB: writes are rejected until objects are deleted, and for up to a minute afterwards", limit>>20)}
@@ -43,7 +44,7 @@ func explainFull(err error, limit int64) error {
 	return err
 }
 
-// Maintain keeps the embedded member's database below its size limit, as far as its data allow, until ctx ends.
+// Maintain keeps the embedded member's database below its size limit, as far as its data allow, until ctx is cancelled.
 func (s *Store) Maintain(ctx context.Context) {
 	if s.member == nil {
 		return
@@ -72,12 +73,12 @@ func (s *Store) maintain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The API server does not compact any more: it would have to write down up to where.
+	// The API server can no longer compact, because it must first write the compaction revision.
 	if _, err := s.client.Compact(ctx, now.Header.Revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return fmt.Errorf("compact: %w", err)
 	}
-	// The pages of deleted data count as free some commits later, and a commit needs something to write: even a question
-	// that all members are asked advances their log.
+	// Deleted pages only become free a few commits later, and a commit needs something to write. AlarmList goes through
+	// raft, so it advances the log.
 	for range commitsUntilFree {
 		if _, err := s.client.AlarmList(ctx); err != nil {
 			return err
@@ -92,7 +93,7 @@ func (s *Store) maintain(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, member := range alarms { // one that is still full gives the alarm again
+	for _, member := range alarms { // a member that is still full raises the alarm again
 		if _, err := s.client.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: member, Alarm: pb.AlarmType_NOSPACE}); err != nil {
 			return err
 		}
@@ -101,7 +102,7 @@ func (s *Store) maintain(ctx context.Context) error {
 }
 
 // fullMembers returns the members that have reached the limit, some of which may be down. While there are any, all members
-// refuse writes.
+// reject writes.
 func (s *Store) fullMembers() (ids []uint64) {
 	for _, a := range s.member.Alarms() {
 		if a.Alarm == pb.AlarmType_NOSPACE {
@@ -111,7 +112,8 @@ func (s *Store) fullMembers() (ids []uint64) {
 	return ids
 }
 
-// shrink writes the file anew if worthShrinking. It does not while a Snapshot is open: all requests would wait for its reader.
+// shrink defragments the database if worthShrinking. It skips this while a Snapshot is open, because all requests would
+// block on the snapshot's reader.
 func (s *Store) shrink(from int64) error {
 	db := s.member.Backend()
 	if !worthShrinking(db.Size(), db.SizeInUse(), from) || !s.snapshots.TryLock() {
@@ -121,12 +123,13 @@ func (s *Store) shrink(from int64) error {
 	return defragment(db, s.dir)
 }
 
-// worthShrinking reports whether a file has enough free pages to be written anew. With much data, it must have the size from.
+// worthShrinking reports whether a file has enough free pages to defragment. Unless it holds little data, its size must
+// be at least from.
 func worthShrinking(size, used, from int64) bool {
 	return size >= from && used <= size/2 || size >= smallData && used <= min(smallData, size/4)
 }
 
-// defragment needs disk space for a copy of the data.
+// defragment defragments the database. It fails if the disk has no space for a copy of the data.
 func defragment(db backend.Backend, dir string) error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dir, &disk); err != nil {

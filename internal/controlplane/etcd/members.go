@@ -20,12 +20,12 @@ const (
 	changeInterval = 100 * time.Millisecond
 	// memberTimeout bounds one change of the membership.
 	memberTimeout = 20 * time.Second
-	// noVersion is what etcd says in place of the cluster's version as long as there is none.
+	// noVersion is the cluster version that etcd reports until the members have agreed on one.
 	noVersion = "not_decided"
 )
 
-// awaitVersion waits until the members have agreed on the cluster's version, which may take some seconds after the first start
-// of the first one. A new member does not start before.
+// awaitVersion waits until the members have agreed on the cluster's version, which may take some seconds after the
+// first start of the first one. A new member cannot start until then.
 func awaitVersion(ctx context.Context, peers *Peers, cluster string) error {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
@@ -47,7 +47,7 @@ func awaitVersion(ctx context.Context, peers *Peers, cluster string) error {
 	}
 }
 
-// clusterVersion reports whether a member says that the cluster has a version.
+// clusterVersion queries a member and reports whether the cluster version is decided.
 func clusterVersion(ctx context.Context, transport http.RoundTripper, cluster string) (agreed bool, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, cluster+"/version", http.NoBody)
 	if err != nil {
@@ -74,8 +74,8 @@ func removeMember(ctx context.Context, client *clientv3.Client, id uint64) error
 	return err
 }
 
-// whenHealthy repeats a change of the membership that etcd refuses because its members have
-// been connected for less than five seconds, or because another server is joining.
+// whenHealthy retries a membership change that etcd rejects because its members have been connected for less than five
+// seconds, or because another server is joining.
 func whenHealthy[T any](ctx context.Context, change func() (T, error)) (T, error) {
 	for {
 		done, err := change()
@@ -93,8 +93,7 @@ func whenHealthy[T any](ctx context.Context, change func() (T, error)) (T, error
 // leaderRetryInterval is the pause before a read is tried again.
 const leaderRetryInterval = 20 * time.Millisecond
 
-// retryingKV repeats reads that a change of the leader has interrupted, as etcd's clients do
-// that connect over the network.
+// retryingKV retries reads that a leader change has interrupted, as etcd's network client does.
 type retryingKV struct{ clientv3.KV }
 
 func (r retryingKV) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
@@ -125,8 +124,8 @@ func (s *Store) Members() (names []string) {
 	return names
 }
 
-// RemoveMember takes the member with a name out of the cluster. It is no error if there is
-// none. The last member stays.
+// RemoveMember removes the named member from the cluster. It does nothing if that member does not exist or is the last
+// one.
 func (s *Store) RemoveMember(ctx context.Context, name string) error {
 	if len(s.Members()) < 2 {
 		return nil

@@ -7,17 +7,18 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Metrics returns the figures of the embedded etcd, which the library registers in a registry of its own.
+// Metrics returns a collector for the embedded etcd's metrics, which the library registers in Prometheus's default
+// registry.
 func Metrics() prometheus.Collector { return libraryMetrics{} }
 
 type libraryMetrics struct{}
 
-// Describe sends nothing: the library decides what there is.
+// Describe sends nothing, because the library determines the set of metrics.
 func (libraryMetrics) Describe(chan<- *prometheus.Desc) {}
 
-// Collect passes on what the library has.
+// Collect relays the library's etcd metrics.
 func (libraryMetrics) Collect(out chan<- prometheus.Metric) {
-	families, _ := prometheus.DefaultGatherer.Gather() // with an error it returns what is good
+	families, _ := prometheus.DefaultGatherer.Gather() // on error, Gather still returns the valid metrics
 	for _, f := range families {
 		if !strings.HasPrefix(f.GetName(), "etcd_") || strings.HasPrefix(f.GetName(), "etcd_debugging_") {
 			continue

@@ -9,15 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TCP doubles its pause after each lost packet, so after a cut a connection may stay silent for as long again as the cut has lasted.
-// A member writes raft's messages to connections that it has accepted. When such a write fails, it sends them by new connections.
-// The reading member notices nothing: etcd's transport has a timeout for it, but does not apply it.
+// TCP backs off exponentially, so after a partition heals, a connection may stay silent for as long as the partition
+// lasted. A member writes raft messages to connections that it has accepted, and falls back to new connections when
+// such a write fails. The reading member does not notice: etcd's transport has a read timeout, but does not apply it.
 const (
 	// peerTimeout is how long a write may wait. Members write to an idle stream three times in this time.
 	peerTimeout = 2 * time.Second
 	// peerRetransmits is how often in a row a packet may be lost, which takes 0.6 s in a local network.
 	peerRetransmits = 2
-	// peerIdleTimeout ends the connections that other members keep for single messages, so that they have none when a cut begins.
+	// peerIdleTimeout closes the idle connections that peers keep for single messages, so that none are left when a
+	// partition begins.
 	peerIdleTimeout = 5 * time.Second
 )
 

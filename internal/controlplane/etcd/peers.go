@@ -18,14 +18,14 @@ import (
 	"go.uber.org/zap"
 )
 
-// Peers says how the embedded member and those of other servers connect. All of them have
-// certificates of one CA, for the same ServerName.
+// Peers configures the connections between the embedded member and its peers. All have certificates from one CA, for
+// the same ServerName.
 type Peers struct {
 	CAFile, CertFile, KeyFile string
 	ServerName                string
 	TLS                       *tls.Config // of the same files
-	// Listener is where other members connect; nil while there are none. A start needs it as
-	// soon as there are, because it waits for the majority.
+	// Listener accepts peer connections; it is nil while there are no peers. Once there are, it is required at startup,
+	// which waits for a quorum.
 	Listener net.Listener
 }
 
@@ -42,8 +42,8 @@ func (p *Peers) closeListener() {
 	}
 }
 
-// clientTLS returns the configuration for clients of other members. gRPC would look for the
-// address in the certificates, which have the ServerName alone.
+// clientTLS returns the TLS configuration for connecting to peers. It verifies ServerName, the only name in the
+// certificates; gRPC would verify the address.
 func (p *Peers) clientTLS() *tls.Config {
 	c := p.TLS.Clone()
 	c.InsecureSkipVerify = true // VerifyConnection does it
@@ -54,8 +54,7 @@ func (p *Peers) clientTLS() *tls.Config {
 	return c
 }
 
-// ServePeers answers the members of other servers, and etcd's clients with a certificate of
-// the members' CA, on the listener until the store is closed.
+// ServePeers serves peers, and etcd clients with a certificate from the peer CA, on l until the store is closed.
 func (s *Store) ServePeers(l net.Listener) error {
 	if s.peers == nil {
 		l.Close()

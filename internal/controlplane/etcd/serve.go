@@ -12,8 +12,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
 )
 
-// Serve answers etcd's clients, and GET /health, on the listener until ctx ends. It works
-// for the embedded member only.
+// Serve serves the etcd client API and GET /health on l until ctx is cancelled. It only works for the embedded member.
 func (s *Store) Serve(ctx context.Context, l net.Listener) error {
 	if s.member == nil {
 		return errors.New("etcd: an external cluster can't be served")

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// ErrExternal says that an operation needs the embedded member.
+// ErrExternal means that an operation needs the embedded member.
 var ErrExternal = errors.New("the state is in an external etcd cluster")
 
 // Snapshot is a consistent copy of the database: a bbolt file followed by its SHA-256, the
@@ -50,7 +50,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return n + int64(m), err
 }
 
-// Close ends the snapshot.
+// Close releases the snapshot.
 func (s *Snapshot) Close() error {
 	defer s.release()
 	return s.db.Close()
@@ -105,7 +105,7 @@ func restoreDatabase(file, dir string, log *zap.Logger) (State, error) {
 	err = manager.Restore(snapshot.RestoreConfig{
 		SnapshotPath: file, SkipHashCheck: true, OutputDataDir: dir, Name: memberName, PeerURLs: []string{memberURL},
 		InitialCluster: memberName + "=" + memberURL,
-		// Another token makes another cluster: members that still have the old state are rejected.
+		// A new token gives a new cluster ID, so members that still have the old state are rejected.
 		InitialClusterToken: clusterToken + "-" + rand.Text(),
 		RevisionBump:        uint64(first - status.Revision), MarkCompacted: true,
 	})

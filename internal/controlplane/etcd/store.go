@@ -35,7 +35,7 @@ type Store struct {
 	snapshots sync.RWMutex // held for reading by each open Snapshot
 }
 
-// Start opens the store and returns once it answers requests. ctx bounds the start only.
+// Start opens the store and returns once it serves requests. ctx bounds the start only.
 func Start(ctx context.Context, c Config) (*Store, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -50,15 +50,14 @@ func Start(ctx context.Context, c Config) (*Store, error) {
 	return s, err
 }
 
-// Client returns the client that all components share. Close closes it; the callers do
-// not.
+// Client returns the client that all components share. Close closes it; callers must not.
 func (s *Store) Client() *clientv3.Client { return s.client }
 
 // Done returns a channel that is closed when the embedded member has stopped, whether by
 // Close or by a failure. It is nil for an external cluster.
 func (s *Store) Done() <-chan struct{} { return s.done }
 
-// Health returns nil when the store answers a linearizable read.
+// Health returns nil when the store serves a linearizable read.
 func (s *Store) Health(ctx context.Context) error {
 	if _, err := s.client.Get(ctx, "health"); err != nil {
 		return fmt.Errorf("etcd: %w", err)
@@ -66,7 +65,7 @@ func (s *Store) Health(ctx context.Context) error {
 	return nil
 }
 
-// CheckSpace returns an error for users if the embedded member refuses writes because its disk is
+// CheckSpace returns an error for users if the embedded member rejects writes because its disk is
 // full.
 func (s *Store) CheckSpace() error {
 	if s.space == nil {

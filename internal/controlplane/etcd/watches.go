@@ -12,14 +12,14 @@ import (
 	"google.golang.org/grpc"
 )
 
-// newWatcher returns a watcher in place of v3client's, which can block for ever, with all watches of the API
-// server. There, client and member hand each other requests and events without a buffer. When many watches end
-// while there are events, each waits for the other to take something first. Here the client never waits.
+// newWatcher returns a replacement for v3client's watcher, which can deadlock and block all of the API server's
+// watches. There, client and member exchange requests and events without buffering, so they deadlock when many watches
+// are cancelled while events are pending. Here, the client never blocks.
 func newWatcher(client *clientv3.Client, member *etcdserver.EtcdServer) clientv3.Watcher {
 	return namelessWatcher{clientv3.NewWatchFromWatchClient(watchClient{adapter.WatchServerToWatchClient(v3rpc.NewWatchServer(member))}, client)}
 }
 
-// namelessWatcher keeps the watcher from printing the values of contexts, which others may change meanwhile.
+// namelessWatcher keeps the watcher from formatting context values, which other goroutines may be modifying.
 type namelessWatcher struct{ clientv3.Watcher }
 
 type namelessContext struct{ context.Context }
@@ -46,7 +46,7 @@ type watchStream struct {
 	sending bool // sendQueue runs, or the stream has ended
 }
 
-// Send returns at once. The client learns from Recv that the stream has ended.
+// Send queues a request without blocking. The client learns from Recv that the stream has ended.
 func (s *watchStream) Send(r *pb.WatchRequest) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

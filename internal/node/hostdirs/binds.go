@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SubPaths is the directory, in that of a pod, with the bind mounts of the pod's subPaths.
+// SubPaths is the subdirectory of a pod's directory that holds the bind mounts of its subPaths.
 const SubPaths = "volume-subpaths"
 
 // UnmountBinds unmounts the bind mounts at or below path in a pod's directory, and their copies in /var/lib/kubelet.
@@ -36,7 +36,7 @@ func UnmountBinds(podDir, path string) error {
 	return errors.Join(errs...)
 }
 
-// LeavePeerGroups makes those mounts private that have others of the list below them, so that unmounting these does not
+// LeavePeerGroups makes each mount that has children in the list private, so that unmounting the children does not
 // propagate to the host's originals.
 func LeavePeerGroups(mounts []*mountinfo.Info) error {
 	hasChildren := map[int]bool{}

@@ -22,16 +22,16 @@ const (
 
 // Dirs has the directories of a cluster that are provided.
 type Dirs struct {
-	Root string // of the machine's file system; "" means "/"
+	Root string // of the host's file system; "" means "/"
 	// Mounted in /var/lib/kubelet:
 	Pods, Plugins, Registry, DevicePlugins, PodResources, PodsAPI string
 	// Mounted in /var/log:
 	PodLogs, ContainerLogs string
 
-	Lock string // directory that is locked meanwhile, the same one for all clusters of the machine
+	Lock string // directory that is locked meanwhile, the same one for all clusters of the host
 }
 
-// ErrTaken says that another program uses one of the paths.
+// ErrTaken means that another process uses one of the paths.
 var ErrTaken = errors.New("belongs to another cluster or to a kubelet")
 
 // bindMount is a directory, source, that is mounted at target.
@@ -51,14 +51,14 @@ func (d Dirs) mounts() []bindMount {
 	}
 }
 
-// Share makes what CSI drivers mount in the directories of pods and plugins in their containers appear
-// on the node, until Remove or a reboot. It can be repeated.
+// Share enables mount propagation from CSI driver containers to the node for the pod and plugin directories, until
+// Remove or a reboot. It is idempotent.
 func (d Dirs) Share() error {
 	return errors.Join(makeShared(d.Pods, 0o700), makeShared(d.Plugins, 0o755))
 }
 
-// Provide does what Share does, and mounts the directories until Remove or a reboot. It can be repeated.
-// If another program uses one of the paths, it mounts none and returns ErrTaken.
+// Provide calls Share and mounts the directories at their well-known paths, until Remove or a reboot. It is idempotent.
+// If other software uses one of the paths, it mounts none and returns ErrTaken.
 func (d Dirs) Provide() error {
 	if err := d.Share(); err != nil {
 		return err

@@ -1,13 +1,12 @@
-// Package localpath provisions the volumes of the built-in storage class: folders on this
-// node, one for each claim, all below one root.
+// Package localpath provisions the volumes of the built-in storage class: directories on this node, one for each claim,
+// all below one root.
 //
-// In: claims for this provisioner and this node, and the volumes that it has made. Out:
-// folders, PersistentVolumes with an affinity to this node, events. It keeps no state of its
-// own.
+// In: claims for this provisioner and this node, and the volumes that it has created. Out: directories,
+// PersistentVolumes with an affinity to this node, events. It keeps no state of its own.
 //
-//	claim with this provisioner and this node in its annotations ─▶ folder ─▶ PersistentVolume ─▶ (bound by the binder)
-//	volume Released, policy Delete, no pod here uses it ─▶ folder removed ─▶ finalizer and volume removed
+//	claim with this provisioner and this node in its annotations ─▶ directory ─▶ PersistentVolume ─▶ (bound by the binder)
+//	volume Released, policy Delete, no pod here uses it ─▶ directory removed ─▶ finalizer and volume removed
 //	claim asks for more ─▶ the volume's capacity, then the claim's
 //
-// The capacity is not a limit: a folder can use the whole disk. plan.go is PURE.
+// The capacity is not a limit: a directory can use the whole disk. The functions in plan.go are pure.
 package localpath

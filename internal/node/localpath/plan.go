@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/localpath"
 )
 
-// unsupported returns an error if a folder can't be what the claim asks for.
+// unsupported returns an error if a directory cannot satisfy the claim.
 func unsupported(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) error {
 	switch mode := claim.Spec.VolumeMode; {
 	case mode != nil && *mode == v1.PersistentVolumeBlock:
@@ -30,7 +30,7 @@ func unsupported(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass)
 	return nil
 }
 
-// newVolume returns a PersistentVolume for the folder, bound to the claim.
+// newVolume returns a PersistentVolume for the directory, bound to the claim.
 func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, node *v1.Node, dir string) *v1.PersistentVolume {
 	mode, policy := v1.PersistentVolumeFilesystem, v1.PersistentVolumeReclaimDelete
 	if class.ReclaimPolicy != nil {
@@ -58,8 +58,7 @@ func newVolume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 	return withFinalizer(volume)
 }
 
-// dirOf returns the folder of a volume that the node has provisioned, or "" for all others, also
-// for those of other nodes. root is the folder in which the node keeps them.
+// dirOf returns the directory of a volume that this node provisioned under root, or "" for any other volume.
 func dirOf(volume *v1.PersistentVolume, node *v1.Node, root string) string {
 	if !localpath.IsOnNode(volume, node) {
 		return ""

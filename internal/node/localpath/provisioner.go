@@ -33,8 +33,8 @@ const (
 	maxRetry   = time.Minute
 )
 
-// Permissions: any user of a pod may write to the folder of its volume, but nobody else reaches it, since the root is
-// closed.
+// dirMode lets any user in a pod write to its volume. Other users on the host cannot reach it, because the root
+// directory is private.
 const dirMode = 0o777
 
 // volumePrefix marks the keys of volumes in the queue. Those of claims are namespace/name.
@@ -43,7 +43,7 @@ const volumePrefix = "volume|"
 // Config of a Provisioner; Log may be nil.
 type Config struct {
 	Node      string // this one's name
-	Root      string // absolute, where the folders are made
+	Root      string // absolute, where the directories are made
 	Client    kubernetes.Interface
 	Informers informer.Factory
 	Recorder  record.EventRecorder
@@ -52,7 +52,7 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Provisioner makes, resizes and removes the node's local volumes.
+// Provisioner creates, resizes and removes the node's local volumes.
 type Provisioner struct {
 	Config
 	claims  corelisters.PersistentVolumeClaimLister
@@ -62,7 +62,7 @@ type Provisioner struct {
 	queue   workqueue.TypedRateLimitingInterface[string]
 }
 
-// New makes a Provisioner. It must be called before the informers start.
+// New creates a Provisioner. It must be called before the informers start.
 func New(c Config) (*Provisioner, error) {
 	if c.Node == "" || !filepath.IsAbs(c.Root) || c.Client == nil || c.Informers == nil || c.Recorder == nil || c.InUse == nil {
 		return nil, errors.New("local-path provisioner: Node, Root, Client, Informers, Recorder and InUse are required")
@@ -87,7 +87,7 @@ func (p *Provisioner) informers() []cache.SharedIndexInformer {
 	}
 }
 
-// Run provisions, resizes and removes volumes until ctx ends.
+// Run provisions, resizes and removes volumes until ctx is cancelled.
 func (p *Provisioner) Run(ctx context.Context) error {
 	unhook := context.AfterFunc(ctx, p.queue.ShutDown)
 	defer unhook()
@@ -159,8 +159,8 @@ func (p *Provisioner) reconcile(ctx context.Context, key string) error {
 	return p.resize(ctx, claim)
 }
 
-// provision makes the claim's folder and volume. Both are named after the claim's UID, so
-// that it can be repeated after a failure.
+// provision creates the claim's directory and volume. Both are named after the claim's UID, so it can be retried after
+// a failure.
 func (p *Provisioner) provision(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
 	class, err := p.classes.Get(storagehelpers.GetPersistentVolumeClaimClass(claim))
 	if err != nil {
@@ -255,7 +255,7 @@ func (p *Provisioner) dir(volume *v1.PersistentVolume) (string, error) {
 	return dirOf(volume, node, p.Root), nil
 }
 
-// errInUse makes next try again without a warning.
+// errInUse makes next requeue the volume without logging a warning.
 var errInUse = errors.New("a pod on this node still uses the volume")
 
 // reconcileVolume updates the finalizer, and removes a released volume with its data.
@@ -272,7 +272,7 @@ func (p *Provisioner) reconcileVolume(ctx context.Context, volume *v1.Persistent
 	if !mustDelete(volume) {
 		return nil
 	}
-	// The API may have forgotten a pod (force-deleted) whose containers still run.
+	// A force-deleted pod may be gone from the API while its containers still run.
 	if used, err := p.InUse(volume.Name); err != nil || used {
 		return errors.Join(err, errInUse)
 	}

@@ -10,9 +10,8 @@ import (
 	"strings"
 )
 
-// limitShare is the part of the available memory, in percent, up to which the heap may grow
-// before the garbage collector works harder. The rest is for the program itself, for the
-// containers and for the page cache.
+// limitShare is the part of the available memory, in percent, up to which the heap may grow before the garbage
+// collector works harder. The rest is for the binary itself, for the containers and for the page cache.
 const limitShare = 60
 
 // SetLimit sets the garbage collector's memory limit from the memory that this process may
@@ -26,8 +25,8 @@ func SetLimit() {
 	}
 }
 
-// available returns the smallest of the machine's memory and the limits of this process's
-// cgroups, in bytes; 0 if nothing is known. root is the folder with proc and sys.
+// available returns the smallest of the host's memory and the limits of this process's
+// cgroups, in bytes; 0 if nothing is known. root is the directory with proc and sys.
 func available(root string) uint64 {
 	least := uint64(0)
 	note := func(limit uint64) {
@@ -59,7 +58,7 @@ func available(root string) uint64 {
 	return least
 }
 
-// field returns the number behind a name in a file of names and numbers; 0 if it is missing.
+// field returns the number that follows a name in a file of names and numbers; 0 if it is missing.
 func field(path, name string) uint64 {
 	data, err := os.ReadFile(path)
 	if err != nil {

@@ -18,7 +18,8 @@ type mapping struct {
 	changed  bool   // it has pages that are not those of a file
 }
 
-// ownMappings returns the mappings of this process. Without detailed, changed is not set: for it the kernel looks at every page.
+// ownMappings returns this process's mappings. changed is only set if detailed is true, which makes the kernel walk
+// every page.
 func ownMappings(detailed bool) ([]mapping, error) {
 	path := "/proc/self/maps"
 	if detailed {

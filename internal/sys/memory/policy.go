@@ -2,24 +2,23 @@ package memory
 
 import "time"
 
-// Policy says when reclaiming is worth its cost: a garbage collection takes about a
-// millisecond of CPU for each live megabyte, and released program pages cost some hundred
-// soft page faults when work begins again.
+// Policy decides when reclaiming is worth its cost. A garbage collection takes about a millisecond of CPU per live
+// megabyte, and releasing the binary's pages causes a few hundred minor page faults when work resumes.
 type Policy struct {
 	// IdleBytes is the most that an idle process allocates between two observations, for
 	// heartbeats, leases and watches.
 	IdleBytes uint64
 	// HeapBytes must have been allocated since the last reclaim of the heap.
 	HeapBytes uint64
-	// BinaryBytes must have been allocated since the program's pages were released, and
-	// the process must have been idle for BinaryIdle, before they are released again.
+	// BinaryBytes must have been allocated since the binary's pages were released, and the process must have been idle
+	// for BinaryIdle, before they are released again.
 	BinaryBytes uint64
 	BinaryIdle  time.Duration
 	// Headroom is the garbage that a small heap may gather before a collection. Without
 	// it a small heap is collected many times a second. More of it fragments the heap:
 	// pages that hold one live object each can't be returned.
 	Headroom uint64
-	// LargeHeap is the size of the live data from which on more garbage is allowed while the process is busy.
+	// LargeHeap is the live heap size above which more garbage is allowed while the process is busy.
 	LargeHeap uint64
 }
 
@@ -28,8 +27,8 @@ func DefaultPolicy() Policy {
 	return Policy{IdleBytes: 2 << 20, HeapBytes: 8 << 20, BinaryBytes: 64 << 20, BinaryIdle: time.Minute, Headroom: 32 << 20, LargeHeap: 128 << 20}
 }
 
-// scaled returns the policy for a process with so many live bytes. A large one has more
-// changes to work on while it is idle, and a collection costs it more.
+// scaled returns the policy for a process with the given live bytes. A large process allocates more while idle, and its
+// collections cost more.
 func (p Policy) scaled(live uint64) Policy {
 	p.IdleBytes = max(p.IdleBytes, live/16)
 	p.HeapBytes = max(p.HeapBytes, live/2)
@@ -41,11 +40,11 @@ func (p Policy) scaled(live uint64) Policy {
 type state struct {
 	allocated      uint64    // at the last observation
 	heapReclaimed  uint64    // when the heap was last reclaimed
-	binaryReleased uint64    // when the program's pages were last released
+	binaryReleased uint64    // when the binary's pages were last released
 	idleSince      time.Time // zero while the process is busy
 }
 
-// action says what to reclaim.
+// action specifies what to reclaim.
 type action struct{ heap, binary bool }
 
 // decide returns what to reclaim now. allocated is the total of bytes allocated since the
@@ -70,10 +69,9 @@ func decide(p Policy, s state, allocated uint64, now time.Time) (state, action) 
 	return s, a
 }
 
-// gcPercent returns the value for debug.SetGCPercent with so many live bytes: Go's default for a heap that is larger than the
-// headroom, more for a smaller one. While the process is busy, a large heap may gather the garbage of one interval, in which
-// recently bytes were allocated: marking its live data many times a second would take a quarter of the CPU time. All of the heap
-// stays below a part of the memory limit.
+// gcPercent returns the value for debug.SetGCPercent: Go's default if the live heap exceeds the headroom, and more for
+// a smaller heap. While the process is busy, a large heap may accumulate one interval's allocations (recently), because
+// marking it many times per second would take a quarter of the CPU time. That growth is capped at limit/busyShare.
 func gcPercent(p Policy, live, recently, limit uint64) int {
 	const byDefault, most, mostOfLarge = 100, 400, 300
 	live = max(live, 1)
@@ -84,5 +82,5 @@ func gcPercent(p Policy, live, recently, limit uint64) int {
 	return int(min(max(min(recently, room-min(room, live))*100/live, byDefault), mostOfLarge))
 }
 
-// busyShare is the part of the memory limit that a busy process's heap takes up at most because of gcPercent: a quarter.
+// busyShare caps the heap growth that gcPercent allows a busy process, at a quarter of the memory limit.
 const busyShare = 4

@@ -10,8 +10,8 @@ import (
 // interval is the time between two observations of the heap.
 const interval = 5 * time.Second
 
-// Run reclaims memory at once, and then whenever the process becomes idle, until ctx
-// ends. Call it when the start is over.
+// Run reclaims memory immediately, and then whenever the process becomes idle, until ctx is cancelled. Call it after
+// startup.
 func Run(ctx context.Context, p Policy) error {
 	allocated, _ := readHeap()
 	s := state{allocated: allocated, heapReclaimed: allocated, binaryReleased: allocated}

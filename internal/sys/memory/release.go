@@ -10,9 +10,9 @@ import (
 
 // ReleaseHeap collects garbage and returns the free memory to the kernel.
 //
-// It switches transparent huge pages off for the memory that the process has now. Where they are always on, as on Debian, the
-// kernel's khugepaged would take back what was returned: it fills up any 2 MiB in which one page is in use. Memory that a busy
-// process maps later gets huge pages again. So do its children, which PR_SET_THP_DISABLE would prevent.
+// It disables transparent huge pages for the current mappings. Where they are always enabled, as on Debian, khugepaged
+// would undo the release by filling any 2 MiB range that has one page in use. Later mappings and child processes still
+// get huge pages, which PR_SET_THP_DISABLE would prevent.
 func ReleaseHeap() error {
 	list, err := ownMappings(false)
 	for _, m := range list {
@@ -25,10 +25,9 @@ func ReleaseHeap() error {
 	return err
 }
 
-// ReleaseBinary removes the program's code and constants from this process's resident
-// memory. They stay in the page cache, and the kernel maps a page again when it is used.
-// Huge pages are switched off for them: those make the start quick, but hold mostly code
-// that never runs.
+// ReleaseBinary removes the binary's code and constants from this process's resident memory. They stay in the page
+// cache, and the kernel maps a page again when it is used. Huge pages are switched off for them: those make the start
+// quick, but hold mostly code that never runs.
 func ReleaseBinary() error {
 	path, err := os.Readlink("/proc/self/exe")
 	if err != nil {
@@ -51,6 +50,6 @@ func ReleaseBinary() error {
 	return nil
 }
 
-// isUnchanged reports whether all pages of the mapping can be read from the file again. Those of writable data can't, nor the
-// relocations that the dynamic linker wrote before it made them read-only.
+// isUnchanged reports whether all pages of the mapping can be read from the file again. Those of writable data can't,
+// nor the relocations that the dynamic linker wrote before it made them read-only.
 func (m mapping) isUnchanged(file string) bool { return m.file == file && !m.writable && !m.changed }

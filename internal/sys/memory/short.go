@@ -10,7 +10,7 @@ import (
 // the garbage collector runs all the time.
 const shortShare = 75
 
-// Short tells whether live data take up most of the limit that SetLimit has set.
+// Short reports whether live data takes up most of the limit that SetLimit has set.
 func Short() bool { return Exceeds(shortShare) }
 
 // Exceeds reports whether live data take up more than a percentage of the limit that SetLimit has set.

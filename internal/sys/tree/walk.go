@@ -42,7 +42,7 @@ func (e Entry) Handle() (*os.File, error) {
 	return os.NewFile(uintptr(fd), e.Name), nil
 }
 
-// Walk calls visit for everything below root and then for root, each directory after its contents.
+// Walk calls visit foreverything below root and then for root, each directory after its contents.
 // It skips mounts below root and whatever vanishes meanwhile, root included. An error does not stop
 // the walk; the first one is returned.
 func Walk(ctx context.Context, root string, visit func(Entry) error) error {

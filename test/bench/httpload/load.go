@@ -14,17 +14,17 @@ import (
 	"time"
 )
 
-// load is so many clients that send one request after the other.
+// load describes a number of clients that each send requests sequentially.
 type load struct {
 	address  string
 	clients  int
-	rate     int // requests a second of all clients together; 0 = as many as they can
+	rate     int // total requests per second; 0 = unlimited
 	duration time.Duration
 }
 
-// Result of a load. Latencies are from the beginning of a connection to the end of its answer, in milliseconds.
+// Result is the outcome of a load test. Latencies are in milliseconds, from connecting to the end of the response.
 type Result struct {
-	Rate   float64 `json:"rate"` // answers a second
+	Rate   float64 `json:"rate"` // responses per second
 	P50    float64 `json:"p50"`
 	P99    float64 `json:"p99"`
 	Failed int     `json:"failed"`
@@ -67,7 +67,7 @@ func (l load) run(ctx context.Context) (Result, error) {
 	}, nil
 }
 
-// wait until it is time for the request of that number. It is false when the load has ended.
+// wait sleeps until the request with the given number is due. It returns false once the load test has ended.
 func (l load) wait(ctx context.Context, began time.Time, number int64) bool {
 	if l.rate > 0 {
 		time.Sleep(time.Until(began.Add(time.Duration(number) * time.Second / time.Duration(l.rate))))
@@ -75,8 +75,8 @@ func (l load) wait(ctx context.Context, began time.Time, number int64) bool {
 	return ctx.Err() == nil
 }
 
-// request returns the body of the answer to a request over a new connection. The connection is reset, not shut: else
-// its port and its entry in the kernel's connection tracking would be taken for minutes.
+// request sends a request over a new connection and returns the response body. It resets the connection instead of
+// closing it gracefully, which would hold its port and conntrack entry for minutes.
 func request(address string) (string, error) {
 	const patience = 5 * time.Second
 	conn, err := net.DialTimeout("tcp", address, patience)

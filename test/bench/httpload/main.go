@@ -1,9 +1,9 @@
-// Command httpload sends HTTP requests, each over a new connection, and answers them. It is a program of its own, and a
-// small one, as it runs in the network namespaces that test/bench compares.
+// Command httpload sends HTTP requests, each over a new connection, and serves them. It is a separate, small binary
+// because it runs in the network namespaces that test/bench compares.
 //
-//	httpload serve ADDRESS...                    answers with the port that was asked, until it is ended
+//	httpload serve ADDRESS...                    responds with the port of the request, until killed
 //	httpload load ADDRESS CLIENTS RATE DURATION  prints a Result as JSON
-//	httpload await ADDRESS PORT                  prints "ready" after an answer, and the time when PORT answers
+//	httpload await ADDRESS PORT                  prints "ready" after a response, and the time when PORT responds
 package main
 
 import (
@@ -49,7 +49,7 @@ func run(args []string) error {
 	return errUsage
 }
 
-// await asks every half a millisecond. The time that it prints is in nanoseconds since 1970.
+// await polls every 500 µs. It prints the time in Unix nanoseconds.
 func await(address, port string) error {
 	const period, patience = 500 * time.Microsecond, time.Minute
 	responded := false

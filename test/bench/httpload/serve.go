@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// serve answers at the addresses until one of them fails.
+// serve serves on the addresses until one of them fails.
 func serve(addresses []string) error {
 	failed := make(chan error, len(addresses))
 	for _, a := range addresses {
@@ -22,7 +22,7 @@ func serve(addresses []string) error {
 	return <-failed
 }
 
-// accept answers each connection's only request. It returns when the listener is closed and all are answered.
+// accept serves one request per connection. It returns when the listener is closed and all connections are done.
 func accept(l net.Listener) error {
 	_, port, err := net.SplitHostPort(l.Addr().String())
 	if err != nil {
@@ -42,7 +42,7 @@ func accept(l net.Listener) error {
 	}
 }
 
-// respond a request without a body, and wait until the client has closed the connection.
+// respond serves a request that has no body, and waits until the client closes the connection.
 func respond(conn net.Conn, response []byte) {
 	defer conn.Close()
 	buffer := make([]byte, 1024)

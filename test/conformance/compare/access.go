@@ -41,7 +41,7 @@ type identity struct {
 	Groups []string
 }
 
-// exception accepts that only proa allows the requests whose description matches.
+// exception tolerates matching requests that proa allows and the official server denies.
 type exception struct {
 	Match  *regexp.Regexp
 	Reason string
@@ -51,8 +51,8 @@ type accessRequest struct {
 	As   string
 	Send string // method and path
 	Body json.RawMessage
-	// Denied is a part of the official server's error, or empty if it allows the request. It proves that the request reaches the
-	// check that it is meant for.
+	// Denied is a part of the official server's error, or empty if it allows the request. It proves that the request
+	// reaches the check that it is meant for.
 	Denied string
 }
 
@@ -86,7 +86,8 @@ func compareAccess(ctx context.Context, servers pair, out io.Writer) error {
 	return nil
 }
 
-// unexplained returns a problem for each lenient decision without an exception, and for each exception without such a decision.
+// unexplained returns a problem for each lenient decision without an exception, and for each exception without such a
+// decision.
 func unexplained(lenient []string, exceptions []exception) (problems []string) {
 	for _, what := range lenient {
 		if !slices.ContainsFunc(exceptions, func(e exception) bool { return e.Reason != "" && e.Match.MatchString(what) }) {

@@ -17,13 +17,13 @@ type resp struct {
 	Body     any // decoded JSON, or text
 }
 
-// difference is a value that the servers have not in common. Official or Own is nil if that answer lacks it.
+// difference is a value on which the servers disagree. Official or Own is nil if that response lacks it.
 type difference struct {
 	Path          string
 	Official, Own any
 }
 
-// differences returns in which values two answers differ.
+// differences returns the values in which two responses differ.
 func differences(official, own resp) []difference {
 	if official.Code != own.Code {
 		return []difference{{"code", official.Code, own.Code}, {"message", message(official), message(own)}}
@@ -42,7 +42,8 @@ func message(a resp) any {
 	return a.Body
 }
 
-// varying has the fields that differ from object to object, and what the servers know of the user, who signs in in two ways.
+// varying holds the fields that differ between objects, and the user's extra info, because the two servers use
+// different authentication methods.
 var varying = map[string]bool{"uid": true, "creationTimestamp": true, "resourceVersion": true, "time": true, "nodePort": true, "extra": true}
 
 var (
@@ -52,7 +53,7 @@ var (
 	printedDiff  = regexp.MustCompile(`(?s)\n.*`)
 )
 
-// comparable returns a decoded JSON value without what always differs.
+// comparable returns a decoded JSON value without the parts that always differ.
 func comparable(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
@@ -76,8 +77,8 @@ func comparable(value any) any {
 	return value
 }
 
-// withoutObjects removes the objects and lists that a message prints as JSON: the official server prints its internal types, whose
-// fields have other names.
+// withoutObjects removes the objects and lists that a message prints as JSON: the official server prints its internal
+// types, whose fields have other names.
 func withoutObjects(message string) string {
 	var b strings.Builder
 	for {

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// change is an object in which one field is another than in the object that it was made from.
+// change is a copy of an object with one field changed.
 type change struct {
 	What   string // "without", "with twice" or "with"
 	Path   path
@@ -46,8 +46,8 @@ func (p path) String() string {
 
 func (p path) with(step any) path { return append(slices.Clip(p), step) }
 
-// changes yields object without each of its fields, with each entry of a list twice, and with each field that the schema knows
-// set to several values, right and wrong ones. Below the paths in leave, nothing is set.
+// changes yields variants of object: with each field removed, with the first entry of each list duplicated, and with
+// each schema field set to several valid and invalid values. Nothing is set below the paths in leave.
 func changes(object map[string]any, s schemas, name string, leave map[string]bool) iter.Seq[change] {
 	return func(yield func(change) bool) {
 		if !yield(change{What: "without", Path: path{"nothing"}, Object: object}) {
@@ -100,8 +100,8 @@ func visit(value any, at path, yield func(path, any) bool) bool {
 	return true
 }
 
-// edit returns a copy of object in which the value at p is what set returns for it, or absent if that returns false. Objects
-// and lists on the way are created.
+// edit returns a copy of object in which the value at p is what set returns for it, or absent if that returns false.
+// Objects and lists on the way are created.
 func edit(object map[string]any, p path, set func(any) (any, bool)) map[string]any {
 	return editValue(runtime.DeepCopyJSONValue(object), p, set).(map[string]any)
 }
@@ -157,7 +157,8 @@ func (s schemas) resolve(schema map[string]any) (_ map[string]any, name string) 
 	}
 }
 
-// walk calls set with values for the field of the schema and for those below it. Types that contain themselves are entered once.
+// walk calls set with values for the field of the schema and for those below it. Types that contain themselves are
+// entered once.
 func (s schemas) walk(schema map[string]any, at path, within []string, leave map[string]bool, set func(path, any) bool) bool {
 	description, _ := schema["description"].(string)
 	schema, name := s.resolve(schema)
@@ -190,7 +191,7 @@ func (s schemas) walk(schema map[string]any, at path, within []string, leave map
 // enumerated finds the values that a description names: quoted, or in CamelCase.
 var enumerated = regexp.MustCompile("[`\"']([A-Za-z][A-Za-z0-9]+)[`\"']|\\b([A-Z][a-z]+(?:[A-Z][a-z]*)+)\\b")
 
-// values returns right and wrong values for a field.
+// values returns valid and invalid values for a field.
 func values(schema map[string]any, name, description string) []any {
 	long := strings.Repeat("x", 300)
 	switch {

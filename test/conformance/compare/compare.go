@@ -21,7 +21,7 @@ import (
 //go:embed objects.yaml
 var objects []byte
 
-// template is where the pod's spec of a workload is. It is compared with pods alone.
+// template holds the paths of workloads' pod specs, which are skipped because Pods already cover them.
 var template = map[string]bool{"spec.template.spec": true, "template.spec": true, "spec.jobTemplate.spec.template.spec": true}
 
 // compare sends the changes of all selected objects.
@@ -79,7 +79,7 @@ func compareKind(ctx context.Context, servers pair, object map[string]any, r *re
 	return nil
 }
 
-// both sends a request to both servers at once and adds to the report how the answers differ.
+// both sends a request to both servers concurrently and adds the differences between the responses to the report.
 func both(ctx context.Context, servers pair, method, path string, c change, r *report) error {
 	var official, own resp
 	g, ctx := errgroup.WithContext(ctx)
@@ -92,7 +92,7 @@ func both(ctx context.Context, servers pair, method, path string, c change, r *r
 	return nil
 }
 
-// served says how a kind is served.
+// served describes how a kind is served.
 type served struct {
 	path    string // of the objects in the namespace default, or in the cluster
 	schemas schemas

@@ -1,12 +1,13 @@
-// Command compare sends the same requests to the official kube-apiserver and to proa's API server, and shows where the answers
-// differ. The requests create and update objects of every built-in kind in which one field has been changed, thousands a kind, as
-// dry runs. Further requests are sent as other identities; the command fails if proa allows one that the official server denies.
+// Command compare sends the same requests to the official kube-apiserver and to proa's API server, and shows where the
+// responses differ. The requests create and update objects of every built-in kind in which one field has been changed,
+// thousands per kind, as dry runs. Further requests are sent as other identities; the command fails if proa allows one
+// that the official server denies.
 //
 //	objects.yaml   the objects to begin with
 //	change.go      an object and the kind's published schema → changed objects
-//	server.go      both servers, on this machine and without nodes or controllers
-//	answer.go      two answers → what differs
-//	report.go      differences → text, the same ones together
+//	server.go      both servers, on this host and without nodes or controllers
+//	answer.go      two responses → what differs
+//	report.go      differences → text, grouped
 //	access.yaml    identities, their objects and requests, and the accepted differences
 //	access.go      those requests → what only proa allows
 //	matrix.go      access reviews of every verb on every resource → what only proa allows

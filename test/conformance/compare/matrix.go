@@ -76,7 +76,7 @@ var nonResourcePaths = []string{
 	"/", "/api", "/apis/apps", "/openapi/v3", "/version", "/healthz", "/readyz/etcd", "/metrics", "/flagz", "/statusz", "/logs", "/debug/pprof", "/openid/v1/jwks",
 }
 
-// allQuestions asks for every verb of every resource that the server has, and for paths that are not resources.
+// allQuestions asks forevery verb of every resource that the server has, and for paths that are not resources.
 func allQuestions(ctx context.Context, s *server) (questions []question, _ error) {
 	var groups metav1.APIGroupList
 	if err := s.get(ctx, "/apis", &groups); err != nil {

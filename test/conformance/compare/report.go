@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// report collects the differences of one kind at a time, and writes the same ones together.
+// report collects the differences of one kind at a time, and groups similar ones.
 type report struct {
 	requests, different int
 
@@ -47,7 +47,7 @@ func (r *report) close() error {
 
 var details = regexp.MustCompile(`"[^"]*"|\d+|\S+: `)
 
-// add counts a request and, if the answers differ, what differs.
+// add counts a request and, if the responses differ, what differs.
 func (r *report) add(method string, c change, found []difference) {
 	r.requests++
 	if len(found) == 0 {

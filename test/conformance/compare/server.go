@@ -75,7 +75,7 @@ func start(ctx context.Context, programs assets.APIServer, proa string) (_ pair,
 	return both, stop, err
 }
 
-// startOwn has proa start a server that ends with this process.
+// startOwn starts a proa API server that exits with this process.
 func startOwn(ctx context.Context, proa string) (*server, error) {
 	proa, err := filepath.Abs(proa)
 	if err != nil {

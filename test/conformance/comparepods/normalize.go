@@ -48,9 +48,9 @@ var repeated = regexp.MustCompile(`^[^:]*\.(startup|liveness|readiness)(\.child)
 
 var staleAtEnd = regexp.MustCompile(`^end: status\.(resources|\w+\[.*\]\.user)`)
 
-// stale reports whether the kubelet's value of a fact depends on the order of its own status updates. It computes a pod's
-// resources from the phase that it last saw in the API, and from a cgroup that may be gone. They are only stable if the spec sets them.
-// It also loses the user of a container that is removed before the last update.
+// stale reports whether the kubelet's value of a fact depends on the order of its own status updates. It computes a
+// pod's resources from the phase that it last saw in the API, and from a cgroup that may be gone. They are only stable
+// if the spec sets them. It also loses the user of a container that is removed before the last update.
 func stale(s scenario, key string) bool {
 	return staleAtEnd.MatchString(key) || s.Spec.Resources == nil && strings.Contains(key, ": status.resources")
 }

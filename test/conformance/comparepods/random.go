@@ -120,7 +120,8 @@ func merge(into any, fragment string) {
 	}
 }
 
-// guaranteedOrder returns the chains of marks whose order the documentation of init containers, sidecars and hooks promises.
+// guaranteedOrder returns the chains of marks whose order the documentation of init containers, sidecars and hooks
+// promises.
 func guaranteedOrder(spec v1.PodSpec) (chains [][]string) {
 	all := slices.Concat(spec.InitContainers, spec.Containers)
 	for i, c := range all {

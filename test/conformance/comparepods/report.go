@@ -107,7 +107,8 @@ func (r *report) unused() []*allowance {
 
 var containerInPath = regexp.MustCompile(`Statuses\[[^]]*\]`)
 
-// write prints the unexplained differences, equal ones together and the most frequent first, and returns how many kinds there are.
+// write prints the unexplained differences, equal ones together and the most frequent first, and returns how many kinds
+// there are.
 func (r *report) write(w io.Writer) int {
 	groups := map[string][]difference{}
 	for _, d := range r.unexplained {

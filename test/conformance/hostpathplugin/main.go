@@ -1,5 +1,5 @@
-// Program hostpathplugin has the proxy mode of csi-driver-host-path, by which the suite runs drivers in
-// its own process: each connection to a socket of the node is joined with one to a port of the pod.
+// Command hostpathplugin implements the proxy mode of csi-driver-host-path, which lets the suite run drivers in its own
+// process. It splices each connection to a socket on the node with a connection to a port of the pod.
 package main
 
 import (

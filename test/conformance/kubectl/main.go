@@ -1,5 +1,5 @@
-// Command kubectl runs the official tests of kubectl against proa's API server and controllers: the shell scripts in test/cmd of
-// k8s.io/kubernetes, which make test-cmd runs there against kube-apiserver and kube-controller-manager.
+// Command kubectl runs the official tests of kubectl against proa's API server and controllers: the shell scripts in
+// test/cmd of k8s.io/kubernetes, which make test-cmd runs there against kube-apiserver and kube-controller-manager.
 package main
 
 import (
@@ -23,7 +23,7 @@ import (
 //go:embed tests.sh
 var script string
 
-// The folders of k8s.io/kubernetes that the tests use.
+// The directories of k8s.io/kubernetes that the tests use.
 var dirs = []string{"hack", "test/cmd", "test/fixtures", "test/e2e/testing-manifests", "third_party/forked/shell2junit"}
 
 func main() {

@@ -1,5 +1,5 @@
-// Command nonewprivs tells as whom it runs. In its image it is setuid root, so
-// it reports whether a container may gain privileges.
+// Command nonewprivs prints the user that it runs as. In its image it is setuid root, so it reports whether a container
+// may gain privileges.
 package main
 
 import (

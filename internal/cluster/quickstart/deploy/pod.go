@@ -47,8 +47,8 @@ const (
 	restartLimit = 3
 )
 
-// AwaitPod returns the pod once it is Ready. It gives up when the container ends again and
-// again, or when nothing new happens: activity describes what the node does with the pod.
+// AwaitPod returns the pod once it is Ready. It fails if the container keeps exiting or the pod makes no progress.
+// activity describes what the node is doing with the pod; any change counts as progress.
 func AwaitPod(ctx context.Context, client kubernetes.Interface, name string, activity func(context.Context) string) (*v1.Pod, error) {
 	open := func() (watch.Interface, error) {
 		return client.CoreV1().Pods(metav1.NamespaceDefault).Watch(ctx, metav1.SingleObject(metav1.ObjectMeta{Name: name}))

@@ -29,8 +29,7 @@ func WithControlPlaneRole(labels map[string]string) map[string]string {
 	return out
 }
 
-// Follow passes the addresses of the cluster's servers to keep at each change, until ctx
-// ends.
+// Follow calls keep with the addresses of the cluster's servers whenever they change, until ctx is cancelled.
 func Follow(ctx context.Context, shared informer.Factory, components *errgroup.Group, port string, keep func(addrs []string) error, log *slog.Logger) error {
 	nodes := informer.Nodes(shared)
 	changed := make(chan struct{}, 1)
@@ -43,7 +42,7 @@ func Follow(ctx context.Context, shared informer.Factory, components *errgroup.G
 	addrsOf := func(node any) []string {
 		n, ok := node.(*v1.Node)
 		if !ok {
-			return []string{""} // a node that was deleted unseen, which may have been a server
+			return []string{""} // a tombstone, which may be for a server
 		}
 		return ServerAddrs([]*v1.Node{n}, port)
 	}
@@ -83,8 +82,8 @@ func Follow(ctx context.Context, shared informer.Factory, components *errgroup.G
 	return nil
 }
 
-// ServerAddrs returns where hosts reach the API servers on the given nodes. A server that
-// has always been alone does not publish its address.
+// ServerAddrs returns the API server addresses of the given nodes. A server that has never had peers does not publish
+// its address.
 func ServerAddrs(nodes []*v1.Node, port string) (addrs []string) {
 	for _, n := range nodes {
 		_, isServer := n.Labels[ControlPlaneRole]

@@ -13,21 +13,19 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 )
 
-// Periods say how often the holder of a Lease renews it, and how long the others wait for
-// that. A holder that could not renew for Deadline ends its component, and one that sees another
-// holder does so at once.
+// Periods is the lease timing. The holder renews every Retry, and the other servers wait Duration for a renewal. A
+// holder stops its component if it cannot renew for Deadline, or immediately if it sees another holder.
 type Periods struct{ Duration, Deadline, Retry time.Duration }
 
-// term is how long a component runs without a renewal. The elector wants it to be longer than the
-// deadline.
+// term is how long a component runs without a renewal. The elector requires it to be longer than the deadline.
 func (p Periods) term() time.Duration { return max(p.Duration, p.Deadline+time.Second) }
 
 var (
-	// Alone are the periods of a cluster's only server. Nobody waits for its Lease, so that an API
-	// that is slow for minutes is no reason to end the component. Each renewal is a write to the disk.
+	// Alone is the timing for a single server. Nothing competes for its Lease, so an API that is slow for minutes is no
+	// reason to stop the component. Renewals are infrequent because each is a disk write.
 	Alone = Periods{30 * time.Second, 10 * time.Minute, 10 * time.Second}
-	// Several are the periods of several servers. Another one takes over at most
-	// Duration + 2.4 × Retry after the holder was killed.
+	// Several is the timing for a highly available cluster. Failover takes at most Duration + 2.4 × Retry after the
+	// holder is killed.
 	Several = Periods{3 * time.Second, 2 * time.Second, 500 * time.Millisecond}
 )
 
@@ -42,14 +40,13 @@ type Config struct {
 	// Periods returns the periods, and a channel that is closed when they may have changed.
 	// If they have, a holder releases the Lease and waits for it again.
 	Periods func() (Periods, <-chan struct{})
-	// Lead runs the component until ctx ends, and returns when it has ended. An error ends
-	// Run.
+	// Lead runs the component until ctx is cancelled, and returns when it has stopped. An error makes Run return.
 	Lead func(ctx context.Context) error
 	Log  *slog.Logger
 }
 
-// Run calls Lead whenever this server holds the Lease, until ctx ends. The API must answer
-// for releaseTimeout longer than that.
+// Run calls Lead whenever this server holds the Lease, until ctx is cancelled. The API must stay available for another
+// releaseTimeout, so that the Lease can be released.
 func Run(ctx context.Context, c Config) error {
 	for ctx.Err() == nil {
 		if err := c.term(ctx); err != nil {
@@ -59,7 +56,7 @@ func Run(ctx context.Context, c Config) error {
 	return nil
 }
 
-// term waits for the Lease and leads until the Lease is lost, the periods change or ctx ends.
+// term waits for the Lease and leads until the Lease is lost, the periods change or ctx is cancelled.
 func (c Config) term(ctx context.Context) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
@@ -109,9 +106,9 @@ func (c Config) term(ctx context.Context) error {
 	return nil
 }
 
-// leaseLock ends the term as soon as another server may lead: the elector notices late that its
-// process was paused. It also remembers whether the Lease was acquired: the elector may have seen
-// another holder since, and calls Lead in a goroutine of its own.
+// leaseLock ends the term as soon as another server may lead, because the elector is slow to notice that its process
+// was paused. It also records whether the Lease was acquired: the elector may have seen another holder since, and calls
+// Lead in a separate goroutine.
 type leaseLock struct {
 	resourcelock.Interface
 	duration time.Duration // of the Lease, for the other servers

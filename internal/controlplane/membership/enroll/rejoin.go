@@ -26,7 +26,7 @@ import (
 const (
 	// surveyTimeout bounds the probes of other servers. One without quorum responds after 2 s.
 	surveyTimeout = 5 * time.Second
-	// rejoinAdvice is the next step for a server whose state is of no use.
+	// rejoinAdvice is the next step for a server whose state is unusable.
 	rejoinAdvice = "Run `proa token create --server` on a server of the current cluster, and the command that it prints on this host. " +
 		"That replaces the state here; volumes and images stay"
 )
@@ -37,8 +37,9 @@ func survey(ctx context.Context, l layout.Layout, addrs []string) []join.Sightin
 	return join.Survey(ctx, addrs, l.CA())
 }
 
-// OpenState starts the embedded etcd of a server that may have peers. If its state is missing while the others have a quorum, it
-// copies theirs. With a server token it also replaces a state that is corrupt, superseded, or that of a removed member.
+// OpenState starts the embedded etcd of a server that may have peers. If its state is missing while the others have a
+// quorum, it copies theirs. With a server token it also replaces a state that is corrupt, superseded, or that of a
+// removed member.
 func (a Applicant) OpenState(ctx context.Context) (*etcd.Store, error) {
 	l := a.Config.Layout
 	if err := checkSameCluster(a.Config); err != nil {
@@ -99,7 +100,8 @@ func (a Applicant) rejoinWithToken(ctx context.Context) (*etcd.Store, error) {
 	return a.rejoin(ctx, a.Config.Join.Server, got.Cluster.EtcdPort)
 }
 
-// rejoin is joinEtcd for a server that has its pod CIDRs already. Its Node may be gone, and another may have got them.
+// rejoin is joinEtcd for a server that already has pod CIDRs. It fails if its Node was deleted and another node now has
+// those CIDRs.
 func (a Applicant) rejoin(ctx context.Context, server string, peerPort int) (*etcd.Store, error) {
 	api, err := a.adminAt(server)
 	if err != nil {
@@ -163,7 +165,7 @@ func checkIncarnation(l layout.Layout, seen []join.Sighting) error {
 	return nil
 }
 
-// checkSameCluster returns an error if --ca-hash names another cluster than that of the server in the data directory.
+// checkSameCluster returns an error if --ca-hash does not match the CA in the data directory.
 func checkSameCluster(c config.Config) error {
 	if c.Join.CAHash == "" {
 		return nil
@@ -178,7 +180,7 @@ func checkSameCluster(c config.Config) error {
 	return nil
 }
 
-// CheckRejoin returns an error if the data directory holds a server, and starting it would not make it one of the cluster at c.Join.Server.
+// CheckRejoin returns an error if the data directory holds a server that cannot rejoin the cluster at c.Join.Server.
 func CheckRejoin(ctx context.Context, c config.Config) error {
 	if c.Join.Server == "" || c.Join.Token == "" || config.PeekCluster(c.Layout).EtcdPort == 0 {
 		return nil

@@ -28,7 +28,7 @@ import (
 // rollBackTimeout bounds the deletion of the Node of a failed join.
 const rollBackTimeout = 15 * time.Second
 
-// Attempt is a join as a server that can still be rolled back.
+// Attempt is a server join that can still be rolled back.
 type Attempt struct {
 	// Store is the embedded etcd, which is a learner; nil with an external one. The caller closes it.
 	Store *etcd.Store
@@ -38,8 +38,8 @@ type Attempt struct {
 	node  string
 }
 
-// RollBack removes the etcd member, the Node and the files of the join. If the member has a vote and cannot be removed, everything
-// stays, because the cluster may need it for its quorum.
+// RollBack removes the etcd member, the Node and the files of the join. If the member is a voter and cannot be removed,
+// everything stays, because the cluster may need it for its quorum.
 func (t *Attempt) RollBack(ctx context.Context) (err error) {
 	if t.Store != nil {
 		if err := t.Store.Withdraw(ctx); err != nil {
@@ -89,7 +89,7 @@ func (a Applicant) fetchSettings(ctx context.Context, server string) (got newSer
 	return got, got.Cluster.Check(server)
 }
 
-// addresses returns the address of a server's host, and the one at which it reaches this host.
+// addresses returns the address of a server's host, and the address at which that server reaches this host.
 func (a Applicant) addresses(ctx context.Context, server string) (remote, local netip.Addr, err error) {
 	remote, local, err = join.Addresses(ctx, server)
 	if a.Config.NodeIP.IsValid() {
@@ -98,7 +98,7 @@ func (a Applicant) addresses(ctx context.Context, server string) (remote, local 
 	return remote, local, err
 }
 
-// joinAsServer records its steps in attempt.
+// joinAsServer performs the join, and records its steps in attempt for a rollback.
 func (a Applicant) joinAsServer(ctx context.Context, got newServerSettings, attempt *Attempt) error {
 	at := a.Cluster.Server
 	remote, local, err := a.addresses(ctx, at)
@@ -190,9 +190,8 @@ func (a Applicant) checkNameIsFree(ctx context.Context, api kubernetes.Interface
 	return err
 }
 
-// registerServer creates this server's Node and returns its ranges of pod addresses. Nodes
-// find each other by the addresses of their hosts. A cluster's first server does not know
-// its own, so the new one writes it to the first server's Node.
+// registerServer creates this server's Node and returns its pod CIDRs. Nodes find each other by host address. The first
+// server does not know its own, so the joining server writes it to the first server's Node.
 func (a Applicant) registerServer(ctx context.Context, api kubernetes.Interface, first string, remote, local netip.Addr) ([]netip.Prefix, error) {
 	node, err := a.waitForPodCIDR(ctx, api)
 	if err != nil {

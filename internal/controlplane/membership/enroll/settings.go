@@ -62,6 +62,5 @@ func ServerSettings(cfg config.Config, saved config.Cluster, openToPeers func() 
 	return json.Marshal(shared)
 }
 
-// sharedKeys are the files in the directory of the PKI that all servers have. Some clusters have
-// no etcd-ca.
+// sharedKeys are the PKI files that all servers share. Some clusters have no etcd-ca.
 var sharedKeys = []string{"ca.crt", "ca.key", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd-ca.crt", "etcd-ca.key"}

@@ -18,8 +18,9 @@ import (
 // superviseInterval is the time between two checks of the incarnation, and of the address.
 const superviseInterval = 5 * time.Second
 
-// SuperviseIncarnation returns etcd.ErrSuperseded as soon as another server is in a later incarnation, and nil when ctx is cancelled.
-// It probes only while complete, which reports whether all servers take part in this one, returns false.
+// SuperviseIncarnation returns etcd.ErrSuperseded as soon as another server is in a later incarnation, and nil when ctx
+// is cancelled. complete reports whether all servers are in this incarnation; while it returns true, no server is
+// probed.
 func SuperviseIncarnation(ctx context.Context, l layout.Layout, complete func() bool) error {
 	if err := awaitSuperseded(ctx, l, complete); err != nil {
 		return fmt.Errorf("%w\n%s", err, rejoinAdvice)
@@ -46,7 +47,8 @@ func FollowAddress(ctx context.Context, c config.Config, store *etcd.Store, log 
 	}
 }
 
-// UpdateAddress tells etcd this host's current address if the other members look for it at another one in vain.
+// UpdateAddress updates this member's peer URL if the host's address has changed and the peers cannot reach the old
+// one.
 func UpdateAddress(ctx context.Context, c config.Config, store *etcd.Store, log *slog.Logger) {
 	registered, others := store.PeerURLs()
 	if len(others) == 0 {
@@ -67,7 +69,8 @@ func UpdateAddress(ctx context.Context, c config.Config, store *etcd.Store, log 
 	}
 }
 
-// localAddress returns the address in the registered URL if this host still has it, or else the one that leads to the others.
+// localAddress returns the address in the registered URL if this host still has it, or else the source address for
+// reaching the others.
 func localAddress(ctx context.Context, registered string, others []string) netip.Addr {
 	if u, err := url.Parse(registered); err == nil {
 		if addr, err := netip.ParseAddr(u.Hostname()); err == nil && join.IsLocal(addr) {

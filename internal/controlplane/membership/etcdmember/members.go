@@ -18,7 +18,7 @@ import (
 // membersInterval is how often etcd's members are compared with the nodes.
 const membersInterval = 10 * time.Second
 
-// RemoveDeleted takes the etcd members of deleted nodes out of the cluster, until ctx is cancelled.
+// RemoveDeleted removes the etcd members of deleted nodes, until ctx is cancelled.
 func RemoveDeleted(ctx context.Context, store *etcd.Store, registry *servers.Registry, shared informer.Factory, log *slog.Logger) error {
 	nodes := informer.Nodes(shared)
 	deleted := make(chan string)
@@ -70,8 +70,7 @@ func Leave(ctx context.Context, store *etcd.Store, saved config.Cluster) error {
 	return store.RemoveMember(ctx, saved.Node)
 }
 
-// ServerNames returns the names of the cluster's servers, also of those that are down if etcd
-// is built in.
+// ServerNames returns the names of the cluster's servers. With embedded etcd, it includes those that are down.
 func ServerNames(store *etcd.Store, registry *servers.Registry) (names []string) {
 	if names = store.Members(); names == nil {
 		alive, _ := registry.Servers()

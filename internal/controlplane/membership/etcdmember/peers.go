@@ -30,7 +30,7 @@ func listenForPeers() (l net.Listener, port int, err error) {
 	return l, l.Addr().(*net.TCPAddr).Port, nil
 }
 
-// etcdPeers returns how the embedded etcd and those of other servers connect.
+// etcdPeers returns the peer configuration of the embedded etcd, with a listener if a peer port is saved.
 func etcdPeers(l layout.Layout, saved config.Cluster) (*etcd.Peers, error) {
 	files, err := pki.OpenEtcd(l.PKI(), runDir(l))
 	if err != nil {
@@ -48,8 +48,8 @@ func etcdPeers(l layout.Layout, saved config.Cluster) (*etcd.Peers, error) {
 	return p, nil
 }
 
-// Join starts the embedded etcd as a learner of the cluster in the given incarnation that has a member at remote. It saves cluster.json
-// first, so that a start after a crash finds its way back.
+// Join starts the embedded etcd as a learner in the given incarnation of the cluster that has a member at remote. It
+// saves cluster.json first, so that the server can rejoin after a crash.
 func Join(ctx context.Context, cfg config.Config, saved *config.Cluster, remote netip.AddrPort, local netip.Addr, incarnation int64) (*etcd.Store, error) {
 	c, err := etcdConfig(cfg, *saved)
 	if err != nil {

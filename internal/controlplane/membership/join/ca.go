@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// ServerName is the DNS name by which the server's certificate is verified. The address
-// is not checked: it changes with the network, and may be translated on the way.
+// ServerName is the DNS name by which the server's certificate is verified. The address is not checked: it changes with
+// the network, and may be behind NAT.
 const ServerName = "kubernetes"
 
 // fetchCA returns the certificate with the hash caHash from the chain that the server
@@ -49,8 +49,8 @@ func fetchCA(ctx context.Context, server *url.URL, caHash string) (*x509.Certifi
 	return nil, fmt.Errorf("the server at %s belongs to another cluster: no certificate in its chain has the hash %s", server, caHash)
 }
 
-// rejectNodes makes a transport fail its TLS handshake with a node that poses as the API server. The transport must not be shared;
-// client-go shares none that has its own dialer.
+// rejectNodes makes a transport fail its TLS handshake with a node that poses as the API server. The transport must not
+// be shared; client-go shares none that has its own dialer.
 func rejectNodes(transport http.RoundTripper) http.RoundTripper {
 	if config, err := utilnet.TLSClientConfig(transport); err == nil && config != nil {
 		config.VerifyConnection = func(s tls.ConnectionState) error { return pki.RejectNode(s.PeerCertificates[0]) }

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// slowResponse is the time without an answer after which the server is checked. The node's heartbeats make sure that there is
-	// a request every 10 s, so it has another server long before it counts as lost.
+	// slowResponse is how long a request may go without a response before the server is checked. Heartbeats guarantee a
+	// request every 10 s, so the node fails over long before it is considered lost.
 	slowResponse = 3 * time.Second
-	// readyTimeout bounds a check, which takes a server without a majority 2 s.
+	// readyTimeout bounds a readiness check. A server without quorum takes 2 s to respond.
 	readyTimeout = 3 * time.Second
-	// checkPause is the least time between two checks, so that nodes add little to the load of servers that are all slow.
+	// checkPause is the minimum time between checks, so that nodes add little load when all servers are slow.
 	checkPause = 5 * time.Second
 )
 
@@ -24,8 +24,8 @@ const (
 type suspicion int
 
 const (
-	failed   suspicion = iota // a request got an error of the server, or no answer in time
-	diskFull                  // the server refuses writes, although it is ready
+	failed   suspicion = iota // a request got a server error or a slow response
+	diskFull                  // the server rejects writes, although it is ready
 	outdated                  // the server is in an earlier incarnation
 )
 
@@ -74,7 +74,8 @@ func (s *servers) report(d suspicion) {
 	}
 }
 
-// supervise looks into doubts until ctx ends. ready returns an error if the server at an address can't serve.
+// supervise checks the current server whenever it is under suspicion, until ctx is cancelled. ready returns an error if
+// the server at an address cannot serve.
 func (s *servers) supervise(ctx context.Context, ready func(ctx context.Context, addr string) error, log *slog.Logger) {
 	for {
 		select {
@@ -84,7 +85,7 @@ func (s *servers) supervise(ctx context.Context, ready func(ctx context.Context,
 			s.leaveIfFailing(ctx, d, ready, log)
 		}
 		select {
-		case <-s.suspicions: // it is about the server that was just checked
+		case <-s.suspicions: // stale: it concerns the server that was just checked
 		default:
 		}
 		select {
@@ -95,7 +96,8 @@ func (s *servers) supervise(ctx context.Context, ready func(ctx context.Context,
 	}
 }
 
-// leaveIfFailing closes the connections to a server that can't serve if another one can, and makes that one the first.
+// leaveIfFailing fails over if the current server cannot serve and another can: it prefers that one and closes the
+// existing connections.
 func (s *servers) leaveIfFailing(ctx context.Context, d suspicion, ready func(context.Context, string) error, log *slog.Logger) {
 	addrs := s.list()
 	if len(addrs) < 2 {
@@ -110,7 +112,7 @@ func (s *servers) leaveIfFailing(ctx context.Context, d suspicion, ready func(co
 			return
 		}
 	}
-	// From the last one, which was used least recently: two servers with full disks must not take turns.
+	// Start with the least recently used server, so that the node does not flap between two servers with full disks.
 	for i := len(addrs) - 1; i > 0; i-- {
 		if ready(ctx, addrs[i]) == nil {
 			log.Warn("Changing to another server", "from", addrs[0], "to", addrs[i], "cause", cause)
@@ -121,7 +123,7 @@ func (s *servers) leaveIfFailing(ctx context.Context, d suspicion, ready func(co
 	}
 }
 
-// ready returns an error unless the server at an address answers /readyz with success.
+// ready returns an error unless /readyz succeeds on the server at addr.
 func ready(ctx context.Context, addr string, ca []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()

@@ -18,7 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// incarnationHeader has the server's incarnation (see package etcd) in every response of the API. Older releases do not send it.
+// incarnationHeader carries the server's incarnation (see package etcd) in every API response. Older releases do not
+// send it.
 const incarnationHeader = "Proa-Incarnation"
 
 // IncarnationHeader returns the response header of a server in the given incarnation.
@@ -47,7 +48,7 @@ func openLatestIncarnation(path string) *latestIncarnation {
 	return l
 }
 
-// admit returns an error for the response of an earlier incarnation, and records a later one.
+// admit rejects a response from an earlier incarnation, and records a later incarnation.
 func (l *latestIncarnation) admit(resp *http.Response) error {
 	n, known := incarnationOf(resp)
 	l.mu.Lock()
@@ -59,7 +60,7 @@ func (l *latestIncarnation) admit(resp *http.Response) error {
 			"or, to return this node to that state, remove %s and restart proa here", l.path)
 	case n > l.n:
 		l.n = n
-		_ = atomicfile.Write(l.path, fmt.Appendln(nil, n), 0o600) // a full disk must not cut the node off
+		_ = atomicfile.Write(l.path, fmt.Appendln(nil, n), 0o600) // a full disk must not disconnect the node
 	}
 	return nil
 }
@@ -71,8 +72,8 @@ type Sighting struct {
 	Incarnation int64
 }
 
-// Survey concurrently probes the API servers at addrs, which are HOST:PORT, until ctx is cancelled. It returns those that respond with a
-// certificate of the CA in caFile.
+// Survey concurrently probes the API servers at addrs, which are HOST:PORT, until ctx is cancelled. It returns those
+// that respond with a certificate of the CA in caFile.
 func Survey(ctx context.Context, addrs []string, caFile string) []Sighting {
 	if len(addrs) == 0 {
 		return nil
@@ -96,7 +97,7 @@ func Survey(ctx context.Context, addrs []string, caFile string) []Sighting {
 	return slices.DeleteFunc(seen, func(s Sighting) bool { return s.Addr == "" })
 }
 
-// sight returns the zero value if there is no response.
+// sight probes one server. It returns the zero value if there is no response.
 func sight(ctx context.Context, transport http.RoundTripper, addr string) Sighting {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr+"/readyz", http.NoBody)
 	if err != nil {

@@ -52,7 +52,7 @@ type Config struct {
 	CAHash string // sha256:…, see pki.CertHash
 }
 
-// Member is this machine as a node of a cluster.
+// Member is this host as a node of a cluster.
 type Member struct {
 	config  Config
 	server  *url.URL
@@ -191,17 +191,17 @@ func (m *Member) baseConfig() *rest.Config {
 	return c
 }
 
-// SetServers sets the addresses of the cluster's API servers, as HOST:PORT. Clients of Config change
-// over to another one when theirs does not answer.
+// SetServers sets the addresses of the cluster's API servers, as HOST:PORT. Clients of Config fail over to another one
+// when theirs does not respond.
 func (m *Member) SetServers(addrs []string) error { return m.servers.set(addrs) }
 
-// SuperviseServer moves the clients of Config to another server when theirs accepts connections but can't serve: it is cut off
-// from the other servers, hangs, or has a full disk. It returns when ctx ends.
+// SuperviseServer fails the clients of Config over to another server when theirs accepts connections but cannot serve,
+// because it is partitioned, hangs or has a full disk. It returns when ctx is cancelled.
 func (m *Member) SuperviseServer(ctx context.Context, log *slog.Logger) {
 	m.servers.supervise(ctx, func(ctx context.Context, addr string) error { return ready(ctx, addr, m.caPEM) }, log)
 }
 
-// Reachable returns an error if no server of the cluster answers.
+// Reachable returns an error if no server of the cluster responds.
 func (m *Member) Reachable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
 	defer cancel()
@@ -244,8 +244,8 @@ func (m *Member) ServicesConfig() *rest.Config {
 // CA returns the CA that signs all certificates of the cluster.
 func (m *Member) CA() *x509.Certificate { return m.ca }
 
-// Expires returns when the node's client certificate expires. It is renewed before that
-// while the server answers. The zero time means that it can't be read.
+// Expires returns when the node's client certificate expires. It is renewed before that as long as the server is
+// reachable. The zero time means that it can't be read.
 func (m *Member) Expires() time.Time {
 	have, err := m.client.Current()
 	if err != nil || have.Leaf == nil {
@@ -255,7 +255,7 @@ func (m *Member) Expires() time.Time {
 }
 
 // Addresses returns the API server's address, IPv4 if it has one, and the local address from which this
-// machine reaches it. No packet is sent.
+// host reaches it. No packet is sent.
 func (m *Member) Addresses(ctx context.Context) (server, local netip.Addr, err error) {
 	return route(ctx, hostPort(m.server))
 }
@@ -274,7 +274,7 @@ func route(ctx context.Context, to string) (remote, local netip.Addr, err error)
 
 func udpAddr(a net.Addr) netip.Addr { return a.(*net.UDPAddr).AddrPort().Addr().Unmap() }
 
-// StartRotation starts to renew both certificates before they expire, until ctx ends.
+// StartRotation starts to renew both certificates before they expire, until ctx is cancelled.
 // nodeAddr is the address of the node's HTTPS server.
 func (m *Member) StartRotation(ctx context.Context, nodeAddr netip.Addr) error {
 	serving, err := certificate.NewFileStore("serving", m.config.Dir, m.config.Dir, "", "")

@@ -21,9 +21,9 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// The token of a server is a bootstrap token with a third part, ID.SECRET.KEY. A Secret that
-// the bootstrap token may read holds the cluster's keys, encrypted with KEY. The API never
-// sees that part, so the Secret is worth nothing to others who can read it.
+// The token of a server is a bootstrap token with a third part, ID.SECRET.KEY. A Secret that the bootstrap token may
+// read holds the cluster's keys, encrypted with KEY. The API never sees that part, so the Secret is useless to others
+// who can read it.
 
 // settingsKey is the key of the encrypted settings in their Secret.
 const settingsKey = "settings"
@@ -40,8 +40,8 @@ func CutServerToken(token string) (bootstrap, key string) {
 	return parts[0] + "." + parts[1], parts[2]
 }
 
-// OfferSettings stores what a new server needs, for the holder of the returned token.
-// bootstrap is the Secret of a bootstrap token; the settings go when it is deleted.
+// OfferSettings stores a new server's settings, encrypted for the holder of the returned token. bootstrap is the Secret
+// of a bootstrap token; the settings are garbage-collected with it.
 func OfferSettings(ctx context.Context, api kubernetes.Interface, bootstrap *v1.Secret, token string, settings []byte) (serverToken string, err error) {
 	id, _, _ := strings.Cut(token, ".")
 	key := rand.Text()
@@ -70,8 +70,8 @@ func OfferSettings(ctx context.Context, api kubernetes.Interface, bootstrap *v1.
 	return token + "." + key, nil
 }
 
-// FetchSettings returns what OfferSettings has stored for the server's token in c, from a
-// server whose authority has the hash in c.
+// FetchSettings returns what OfferSettings has stored for the server's token in c, from a server whose CA has the hash
+// in c.
 func FetchSettings(ctx context.Context, c Config) ([]byte, error) {
 	server, err := parseServer(c.Server)
 	if err != nil {
@@ -114,7 +114,7 @@ func ServerConfig(server string, ca []byte) *rest.Config {
 }
 
 // Addresses returns the address of the host in a server's URL, and the local address
-// from which this machine reaches it. No packet is sent.
+// from which this host reaches it. No packet is sent.
 func Addresses(ctx context.Context, server string) (remote, local netip.Addr, err error) {
 	u, err := parseServer(server)
 	if err != nil {

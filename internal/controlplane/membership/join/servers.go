@@ -21,19 +21,19 @@ import (
 const (
 	// dialTimeout bounds the connection to one server before the next one is tried.
 	dialTimeout = 2 * time.Second
-	// silenceTimeout ends a connection to a machine that acknowledges nothing any more.
+	// silenceTimeout closes a connection whose peer has stopped acknowledging packets.
 	silenceTimeout = 5 * time.Second
 )
 
-// servers are the API servers of the cluster, as HOST:PORT. The one that answered last is the
-// first. They are kept in a file, so that a node can start while the server that it joined
-// is away. Any of them will do, because their certificates are verified by ServerName.
+// servers lists the cluster's API servers as HOST:PORT, most recently reached first. The list is persisted, so that a
+// node can start while the server that it joined is down. Any server will do, because their certificates are verified
+// by ServerName.
 type servers struct {
 	path  string
 	given string
 
 	connections *connrotation.ConnectionTracker // of dial
-	suspicions  chan suspicion                  // holds one, until supervise looks into it
+	suspicions  chan suspicion                  // buffers one until supervise handles it
 	latest      *latestIncarnation
 
 	mu    sync.Mutex
@@ -70,7 +70,7 @@ func openServers(dir, given string) *servers {
 	return s
 }
 
-// withGiven returns the servers with the given one, which is the first if it was missing.
+// withGiven returns addrs with the configured server prepended if it is missing.
 func (s *servers) withGiven(addrs []string) []string {
 	if s.given == "" || slices.Contains(addrs, s.given) {
 		return addrs
@@ -113,7 +113,7 @@ func (s *servers) dial(ctx context.Context, network, addr string) (net.Conn, err
 	return s.connections.Track(conn), nil
 }
 
-// connect connects to the first server that answers.
+// connect connects to the first server that accepts the connection.
 func (s *servers) connect(ctx context.Context) (net.Conn, error) {
 	addrs := s.list()
 	if len(addrs) == 0 {

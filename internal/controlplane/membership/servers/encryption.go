@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// EncryptionDigest returns the value of Server.Encryption for an EncryptionConfiguration file, or for none if the path is "".
+// EncryptionDigest returns the value of Server.Encryption for an EncryptionConfiguration file, or for none if the path
+// is "".
 func EncryptionDigest(path string) (string, error) {
 	if path == "" {
 		return "none", nil

@@ -1,8 +1,7 @@
-// Package servers knows which servers of the cluster are alive.
+// Package servers tracks which servers of the cluster are alive.
 //
-// Each server keeps an entry in etcd, bound to an etcd lease that it renews: the entry of a
-// server that stops goes away at once, and that of a dead one after a few seconds. Renewing
-// writes nothing to the disk.
+// Each server keeps an entry in etcd, bound to an etcd lease that it renews. The entry is removed immediately when the
+// server stops, and expires a few seconds after it dies. Renewal writes nothing to disk.
 package servers
 
 import (
@@ -27,7 +26,7 @@ const (
 	ttl = 6
 	// retryDelay is the pause after a failed request.
 	retryDelay = time.Second
-	// removeTimeout bounds the removal of the own entry at the end.
+	// removeTimeout bounds the removal of this server's entry at shutdown.
 	removeTimeout = time.Second
 )
 
@@ -65,7 +64,7 @@ func (r *Registry) Servers() ([]Server, <-chan struct{}) {
 	return slices.SortedFunc(maps.Values(r.servers), func(a, b Server) int { return cmp.Compare(a.Node, b.Node) }), r.changed
 }
 
-// Run keeps the own entry and follows those of others until ctx ends, and removes the own one.
+// Run maintains this server's entry and watches the others until ctx is cancelled, then removes the entry.
 func (r *Registry) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -89,7 +88,7 @@ func retry(ctx context.Context, log *slog.Logger, do func(context.Context) error
 	}
 }
 
-// register keeps the own entry until its lease is lost or ctx ends.
+// register maintains this server's entry until its lease is lost or ctx is cancelled.
 func (r *Registry) register(ctx context.Context) error {
 	value, err := json.Marshal(r.own)
 	if err != nil {
@@ -102,7 +101,7 @@ func (r *Registry) register(ctx context.Context) error {
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 		defer cancel()
-		_, _ = r.client.Revoke(ctx, lease.ID) // or else it runs out
+		_, _ = r.client.Revoke(ctx, lease.ID) // otherwise it expires
 	}()
 	if _, err := r.client.Put(ctx, prefix+r.own.Node, string(value), clientv3.WithLease(lease.ID)); err != nil {
 		return err
@@ -131,7 +130,7 @@ func (r *Registry) list(ctx context.Context) error {
 	return nil
 }
 
-// follow applies changes until the watch fails or ctx ends.
+// follow applies changes until the watch fails or ctx is cancelled.
 func (r *Registry) follow(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -1,6 +1,5 @@
-// Package assets makes what a run of the suite needs and that depends on nothing
-// but the suite's version: its test program, kubectl, and its images. All is kept
-// in a cache that the user's checkouts share.
+// Package assets builds the artifacts that depend only on the suite's version: its test binary, kubectl and its images.
+// They are kept in a cache that all of the user's checkouts share.
 package assets
 
 import (
@@ -21,34 +20,34 @@ import (
 // Assets of one version of the suite.
 type Assets struct {
 	Version  string // of Kubernetes
-	Programs string // folder of e2e.test and kubectl
+	Programs string // directory of e2e.test and kubectl
 	Images   string // an OCI layout of all images, by the suite's names
 }
 
-// E2E is the suite's test program.
+// E2E returns the path of the suite's test binary.
 func (a Assets) E2E() string { return filepath.Join(a.Programs, "e2e.test") }
 
 // E2ENode returns the path of the node suite's test binary. It exists if Config.NodeSuite was set.
 func (a Assets) E2ENode() string { return filepath.Join(a.Programs, "e2e_node.test") }
 
-// Kubectl is that of the suite's version.
+// Kubectl returns the path of the kubectl that matches the suite's version.
 func (a Assets) Kubectl() string { return filepath.Join(a.Programs, "kubectl") }
 
 //go:embed recipes.go
 var recipeText string
 
-// Config says where the module and the cache are.
+// Config specifies where the module and the cache are.
 type Config struct {
-	Module string // folder of this module
+	Module string // directory of this module
 	Cache  string
-	// Drivers is a folder of programs from kubernetes-csi's repositories, by the names of their images. "" = none.
+	// Drivers is an optional directory of binaries from the kubernetes-csi repositories, named after their images.
 	Drivers string
 	// NodeSuite builds the node suite's test binary instead of the e2e suite's.
 	NodeSuite bool
-	Log       io.Writer // gets a line for everything that is being made
+	Log       io.Writer // gets a line foreverything that is being made
 }
 
-// Make makes what is missing. Another process that makes the same is waited for.
+// Make builds the missing assets. It waits for any other process that is building them.
 func Make(ctx context.Context, c Config) (Assets, error) {
 	b, unlock, err := newBuilder(ctx, c)
 	if err != nil {
@@ -68,7 +67,7 @@ func Make(ctx context.Context, c Config) (Assets, error) {
 		make func(context.Context, string) error
 	}{
 		{binary, func(ctx context.Context, out string) error { return b.makeSuite(ctx, out, pkg) }},
-		{filepath.Join(a.Programs, "pause"), b.makeBinaries}, // the last one that it makes
+		{filepath.Join(a.Programs, "pause"), b.makeBinaries}, // the last binary that it builds
 		{filepath.Join(a.Programs, "busybox"), b.makeBusybox},
 		{filepath.Join(a.Programs, "hostpathplugin"), b.makeProxy},
 		{a.Images, b.makeImages},
@@ -81,7 +80,7 @@ func Make(ctx context.Context, c Config) (Assets, error) {
 	return a, nil
 }
 
-// once has create make path unless it exists. A partial result is never seen under that name.
+// once calls create to build path unless it exists. The result is renamed into place, so it is never partial.
 func once(ctx context.Context, path string, create func(context.Context, string) error) error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
@@ -96,7 +95,7 @@ func once(ctx context.Context, path string, create func(context.Context, string)
 	return os.Rename(partial, path)
 }
 
-// digest is a short name for content.
+// digest returns a short hash of s.
 func digest(s string) string {
 	sum := sha256.Sum256([]byte(s))
 	return hex.EncodeToString(sum[:4])
@@ -105,12 +104,12 @@ func digest(s string) string {
 type builder struct {
 	Config
 	version string
-	source  string // folder of k8s.io/kubernetes
+	source  string // directory of k8s.io/kubernetes
 	cache   string // of this version and these dependencies
 	drivers []recipe
 }
 
-// newBuilder returns a builder once no other process makes assets of the same version. unlock lets the next one begin.
+// newBuilder locks the assets of the suite's version and returns a builder for them. The caller must call unlock.
 func newBuilder(ctx context.Context, c Config) (b *builder, unlock func(), err error) {
 	b = &builder{Config: c}
 	if err := b.find(ctx); err != nil {
@@ -122,7 +121,7 @@ func newBuilder(ctx context.Context, c Config) (b *builder, unlock func(), err e
 
 func (b *builder) programs() string { return filepath.Join(b.cache, "programs") }
 
-// find learns which version the module asks for, and where its source is.
+// find determines the Kubernetes version that the module requires, and the location of its source.
 func (b *builder) find(ctx context.Context) error {
 	cmd := b.command(ctx, "go", "list", "-m", "-f", "{{.Version}} {{.Dir}}", "k8s.io/kubernetes")
 	var stderr bytes.Buffer
@@ -155,7 +154,7 @@ func (b *builder) lock() (func(), error) {
 	return func() { f.Close() }, nil
 }
 
-// command in a process group of its own: when ctx ends, what it has started ends too.
+// command returns a command in a new process group, so that cancelling ctx also terminates its children.
 func (b *builder) command(ctx context.Context, binary string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Dir = b.Module
@@ -164,7 +163,7 @@ func (b *builder) command(ctx context.Context, binary string, args ...string) *e
 	return cmd
 }
 
-// run a program that makes what; its output is shown only when it fails.
+// run runs a binary that builds what. Its output is shown only if it fails.
 func (b *builder) run(ctx context.Context, what, binary string, args ...string) error {
 	fmt.Fprintf(b.Log, "making %s …\n", what)
 	cmd := b.command(ctx, binary, args...)

@@ -11,7 +11,7 @@ import (
 	imageutils "k8s.io/kubernetes/test/utils/image"
 )
 
-// driverRecipes returns the images of the programs in a folder: a driver and the sidecars that the suite runs beside it.
+// driverRecipes returns image recipes for the binaries in dir: a CSI driver and its sidecars.
 func driverRecipes(dir string) (all []recipe, err error) {
 	if dir == "" {
 		return nil, nil

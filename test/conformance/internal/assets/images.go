@@ -41,8 +41,8 @@ func (b *builder) makeImages(ctx context.Context, dir string) error {
 
 func (r recipe) make(bases map[base]v1.Layer) (v1.Image, error) {
 	config := r.config
-	// Two tags of one content are two images to the suite: tests change a pod from
-	// one to the other and look for the new one's name.
+	// Tags with identical content must be distinct images: tests switch a pod from one to the other and look for the
+	// new name.
 	config.Labels = map[string]string{"org.opencontainers.image.title": name(r.image)}
 	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
 		OS: "linux", Architecture: runtime.GOARCH, Config: config, RootFS: v1.RootFS{Type: "layers"}, Created: v1.Time{Time: layerTime},
@@ -89,11 +89,10 @@ func (b *builder) busyboxLayer(ctx context.Context) (v1.Layer, error) {
 	return layer(busyboxFiles(binary, strings.Fields(string(applets))))
 }
 
-// release of Debian that the images are made of.
+// release is the Debian release that the images are based on.
 const release = "bookworm"
 
-// debian is the root file system of a minimal Debian with all that the images on
-// it need: 200 MB, made once and then kept.
+// debian returns a cached archive (200 MB) of a minimal Debian root file system with everything that its images need.
 func (b *builder) debian(ctx context.Context) (string, error) {
 	archive := filepath.Join(b.cache, "debian-"+digest(strings.Join(append(packages, accounts...), "\n"))+".tar")
 	if _, err := os.Stat(archive); err == nil {

@@ -13,17 +13,17 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// file of a layer. A path that ends in a slash is a folder; one with a link is a
-// symbolic link; else the content is body, or that of the file from.
+// file is an entry of a layer: a directory if path ends in a slash, a symlink if link is set, and otherwise a file with
+// the content of body or of the file from.
 type file struct {
 	path, link, body, from string
 	mode                   int64
 }
 
-// layerTime is every file's, so that a layer's bytes depend on its content alone.
+// layerTime is the timestamp of every file, so that layers are reproducible.
 var layerTime = time.Unix(1700000000, 0)
 
-// layer of files, uncompressed: it never leaves the machine.
+// layer returns a layer with the files. It is uncompressed, since it never leaves the host.
 func layer(files []file) (v1.Layer, error) {
 	var buf bytes.Buffer
 	w := tar.NewWriter(&buf)

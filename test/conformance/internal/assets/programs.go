@@ -11,7 +11,7 @@ import (
 	imageutils "k8s.io/kubernetes/test/utils/image"
 )
 
-// flags of all builds: small, without proa's build tags, and with the version that a release would show.
+// flags returns the flags for all builds: stripped, without proa's build tags, and stamped with the release version.
 func (b *builder) flags() []string {
 	const pkg = "k8s.io/component-base/version."
 	major, minor, _ := strings.Cut(strings.TrimPrefix(b.version, "v"), ".")
@@ -25,14 +25,14 @@ func (b *builder) makeSuite(ctx context.Context, out, pkg string) error {
 	return b.run(ctx, "the suite's test program (some minutes, once)", "go", append(args, "-o", out, pkg)...)
 }
 
-// makeBinaries builds what go.mod names as tools: kubectl and the programs in the
-// images; and pause, which is written in C.
+// makeBinaries builds what go.mod names as tools: kubectl and the binaries in the images; and pause, which is written
+// in C.
 func (b *builder) makeBinaries(ctx context.Context, pause string) error {
 	args := append([]string{"build"}, b.flags()...)
 	if err := b.run(ctx, "kubectl and the images' programs", "go", append(args, "-o", b.programs()+"/", "tool")...); err != nil {
 		return err
 	}
-	// A main package is named after its folder, and etcd's is called server.
+	// A main package is named after its directory, and etcd's is called server.
 	if err := os.Rename(filepath.Join(b.programs(), "server"), filepath.Join(b.programs(), "etcd")); err != nil {
 		return fmt.Errorf("etcd: %w", err)
 	}
@@ -40,15 +40,13 @@ func (b *builder) makeBinaries(ctx context.Context, pause string) error {
 	return b.run(ctx, "pause", "gcc", "-Os", "-static", "-s", "-DVERSION="+tag, "-o", pause, filepath.Join(b.source, "build/pause/linux/pause.c"))
 }
 
-// makeProxy builds what stands for csi-driver-host-path.
+// makeProxy builds the stand-in for csi-driver-host-path.
 func (b *builder) makeProxy(ctx context.Context, out string) error {
 	return b.run(ctx, "the proxy for drivers", "go", append(append([]string{"build"}, b.flags()...), "-o", out, "./hostpathplugin")...)
 }
 
-// makeBusybox builds Debian's source without Debian's patches and with its own
-// default configuration, as the official image has it: Debian's shell drops
-// variables with names like a-b from the environment of what it runs, which the
-// suite looks for there.
+// makeBusybox builds Debian's busybox source without Debian's patches and with the default configuration, like the
+// official image. Debian's shell drops environment variables with names like a-b, which the suite checks for.
 func (b *builder) makeBusybox(ctx context.Context, out string) error {
 	return b.run(ctx, "busybox", "sh", "-c", busyboxScript, "sh", release, out)
 }
@@ -70,10 +68,10 @@ make -s -j"$(nproc)" busybox
 cp busybox "$2"
 `
 
-// APIServer has the official API server of the suite's version, and its storage.
+// APIServer holds the paths of the kube-apiserver and etcd binaries for the suite's version.
 type APIServer struct{ Server, Etcd string }
 
-// MakeAPIServer makes what is missing of it.
+// MakeAPIServer builds kube-apiserver and etcd if they are missing.
 func MakeAPIServer(ctx context.Context, c Config) (APIServer, error) {
 	b, unlock, err := newBuilder(ctx, c)
 	if err != nil {
@@ -87,11 +85,11 @@ func MakeAPIServer(ctx context.Context, c Config) (APIServer, error) {
 
 // Kubectl has the suite's kubectl and the source of its tests.
 type Kubectl struct {
-	Programs string // folder of kubectl and kubectl-convert
-	Source   string // folder of k8s.io/kubernetes, read-only
+	Programs string // directory of kubectl and kubectl-convert
+	Source   string // directory of k8s.io/kubernetes, read-only
 }
 
-// MakeKubectl makes what is missing of it.
+// MakeKubectl builds kubectl and kubectl-convert if they are missing.
 func MakeKubectl(ctx context.Context, c Config) (Kubectl, error) {
 	b, unlock, err := newBuilder(ctx, c)
 	if err != nil {
@@ -103,7 +101,7 @@ func MakeKubectl(ctx context.Context, c Config) (Kubectl, error) {
 		b.build(ctx, filepath.Join(dir, "kubectl-convert"), "k8s.io/kubernetes/cmd/kubectl-convert"))
 }
 
-// build builds a program of a package unless it exists.
+// build builds a package's binary at path, unless it exists.
 func (b *builder) build(ctx context.Context, path, pkg string) error {
 	return once(ctx, path, func(ctx context.Context, out string) error {
 		return b.run(ctx, filepath.Base(path)+" (some minutes, once)", "go", append(append([]string{"build"}, b.flags()...), "-o", out, pkg)...)

@@ -1,5 +1,4 @@
-// Package cluster is the proa that the suite judges: the built binary, driven from
-// outside as a user drives it.
+// Package cluster runs the proa under test: the built binary, driven through its command line.
 package cluster
 
 import (
@@ -18,25 +17,26 @@ import (
 	"syscall"
 )
 
-// Cluster in a data folder.
+// Cluster is a proa cluster in a data directory.
 type Cluster struct {
 	Binary string // bin/proa
 	Data   string
-	Two    bool // nodes instead of one
-	Dual   bool // addresses of both families, IPv4 first
+	Two    bool // two nodes instead of one
+	Dual   bool // dual-stack, IPv4 first
 	Log    io.Writer
 }
 
-// Kubeconfig of the administrator.
+// Kubeconfig returns the path of the admin kubeconfig.
 func (c Cluster) Kubeconfig() string { return filepath.Join(c.Data, "kubeconfig") }
 
-// Version of the binary.
+// Version returns the version of the binary.
 func (c Cluster) Version(ctx context.Context) (string, error) {
 	out, err := c.proa(ctx, "--version")
 	return strings.TrimSpace(strings.TrimPrefix(out, "proa version ")), err
 }
 
-// Hold the cluster until release: alone, or together with others that mean to keep it.
+// Hold locks the cluster until release is called: exclusively if alone is set, and otherwise shared with other runs
+// that keep the cluster.
 func (c Cluster) Hold(alone bool) (release func(), err error) {
 	if err := os.MkdirAll(filepath.Dir(c.Data), 0o755); err != nil {
 		return nil, err
@@ -56,12 +56,12 @@ func (c Cluster) Hold(alone bool) (release func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// Up starts the cluster. A kept one runs on, with the binary as it is now, if it has
-// the families asked for; else what an earlier run left behind goes first.
+// Up starts the cluster. With keep, an existing cluster with the requested IP families is reused, and restarted if the
+// binary has changed. Otherwise, the remains of an earlier run are purged first.
 func (c Cluster) Up(ctx context.Context, keep bool) error {
 	keep = keep && c.stamped("families") == c.families()
 	if !keep {
-		if err := c.second().purge(ctx); err != nil { // it may be left without the first
+		if err := c.second().purge(ctx); err != nil { // it may exist without the first node
 			return err
 		}
 	}
@@ -111,13 +111,13 @@ func (c Cluster) families() string {
 	return "" // that of a cluster without the stamp
 }
 
-// podRanges of both families, such that other clusters on the machine rarely have the same.
+// podRanges returns dual-stack pod CIDRs that are unlikely to collide with other clusters on the host.
 func (c Cluster) podRanges() string {
 	sum := sha256.Sum256([]byte(c.Data))
 	return fmt.Sprintf("10.%d.0.0/16,fd%02x:%02x%02x:%02x%02x::/56", 128+sum[0]%120, sum[1], sum[2], sum[3], sum[4], sum[5])
 }
 
-// Import the images of an OCI layout, unless they are there.
+// Import imports the images of an OCI layout, unless that was already done.
 func (c Cluster) Import(ctx context.Context, layout string) error {
 	if c.stamped("images") == layout {
 		return nil
@@ -134,7 +134,7 @@ func (c Cluster) Import(ctx context.Context, layout string) error {
 	return c.stamp("images", layout)
 }
 
-// PullFrom makes the registry at a port of this machine stand for all others.
+// PullFrom makes the registry at a port of this host the mirror for all registries.
 func (c Cluster) PullFrom(port int) error {
 	if c.Two {
 		s := c.second()
@@ -150,7 +150,7 @@ func pullFrom(data, host string, port int) error {
 	return os.WriteFile(filepath.Join(data, "registries.yaml"), []byte(config), 0o600)
 }
 
-// Purge ends the cluster and removes all of it.
+// Purge stops the cluster and deletes all its data.
 func (c Cluster) Purge(ctx context.Context) error {
 	if err := c.second().purge(ctx); err != nil {
 		return err
@@ -163,7 +163,7 @@ func (c Cluster) proa(ctx context.Context, args ...string) (string, error) {
 	return output(exec.CommandContext(ctx, c.Binary, args...))
 }
 
-// output of a command on both outputs; an error tells it too.
+// output runs cmd and returns its combined output. An error includes the output.
 func output(cmd *exec.Cmd) (string, error) {
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
@@ -173,7 +173,7 @@ func output(cmd *exec.Cmd) (string, error) {
 	return out.String(), nil
 }
 
-// outdated says that the cluster was started with another binary.
+// outdated reports whether the cluster was started with a different binary.
 func (c Cluster) outdated() bool { return c.stamped("binary") != c.identity() }
 
 func (c Cluster) identity() string {
@@ -186,7 +186,7 @@ func (c Cluster) identity() string {
 	return strings.Join(id, " ")
 }
 
-// Stamps beside the data folder's own files remember what was done to it.
+// stamp records a value in a file, so that later runs know how the cluster was set up.
 func (c Cluster) stamp(what, value string) error {
 	return os.WriteFile(c.stampFile(what), []byte(value), 0o644)
 }

@@ -13,21 +13,21 @@ import (
 	"strings"
 )
 
-// second is a node on a machine of its own, as far as the network goes: a network
-// namespace with one link, to the host. File systems and cgroups are the host's.
+// second is a node on a simulated host: a network namespace with one link, to the real host. It shares the host's file
+// systems and cgroups.
 type second struct {
 	first     Cluster
-	data      string // its data folder
-	space     string // of the network, as `ip netns` lists it
+	data      string // its data directory
+	space     string // the network namespace, as `ip netns` lists it
 	link      string // the host's end of the link
 	host, own netip.Addr
 	hostV6    netip.Addr // the next address is the node's own
 }
 
-// second node of the cluster: its names and addresses follow from the data folder's.
+// second returns the cluster's second node, whose names and addresses are derived from the data directory.
 func (c Cluster) second() second {
 	sum := sha256.Sum256([]byte(c.Data))
-	// 198.18.0.0/15 is for tests of networks (RFC 2544); four addresses a link.
+	// 198.18.0.0/15 is reserved for benchmarking (RFC 2544). Each link gets four addresses.
 	net := [4]byte{198, 18, sum[0], sum[1] &^ 3}
 	s := second{first: c, data: c.Data + "-second", space: fmt.Sprintf("conformance-%x", sum[:4]), link: fmt.Sprintf("c%x", sum[:4])}
 	net[3]++
@@ -71,8 +71,8 @@ func (s second) up(ctx context.Context) error {
 	return s.proa(ctx, append([]string{"join", "--node-name", "second", "--config", s.settings()}, strings.Fields(command)...)...)
 }
 
-// usualPort are the node's settings. proa sees that another cluster of the machine has the usual port, but the
-// network namespace has one of its own, and some tests ask there without a look at the node object.
+// usualPort pins the node's kubelet port to 10250. proa would avoid that port because another cluster on the host owns
+// it, but it is free in this network namespace, and some tests use it without checking the Node.
 const usualPort = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nport: 10250\n"
 
 func (s second) settings() string { return s.data + ".yaml" }
@@ -124,7 +124,7 @@ func (s second) down(ctx context.Context) error {
 	return s.proa(ctx, "down")
 }
 
-// purge ends the node and removes all of it.
+// purge stops the node and deletes all its data.
 func (s second) purge(ctx context.Context) error {
 	if s.exists() {
 		if err := s.connect(ctx); err != nil {

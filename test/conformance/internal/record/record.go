@@ -1,5 +1,4 @@
-// Package record keeps what the tests of a run came to, a line a test, so that a
-// run which was ended goes on where it was.
+// Package record stores the results of a run, one line per test, so that an interrupted run can resume.
 package record
 
 import (
@@ -19,7 +18,7 @@ import (
 	"github.com/proa-project/proa/test/conformance/internal/suite"
 )
 
-// Run is one run of a selection of tests, in a folder of its own.
+// Run is one run of a selection of tests, with a dedicated directory.
 type Run struct {
 	dir     string
 	lock    *os.File
@@ -35,9 +34,8 @@ const (
 	doneFile    = "done"
 )
 
-// Open the run in dir. By default, with keep nil, a run that was ended before its
-// time goes on, and one that came to its end begins anew; keep says instead which
-// results of the last time stand.
+// Open opens the run in dir. If keep is nil, an interrupted run resumes and a completed one starts over. Otherwise keep
+// selects which previous results to retain.
 func Open(dir string, keep func(suite.Result) bool) (*Run, error) {
 	if err := os.MkdirAll(filepath.Join(dir, "logs"), 0o755); err != nil {
 		return nil, err
@@ -93,7 +91,7 @@ func (r *Run) load() error {
 	return nil
 }
 
-// begin writes the results that are kept anew and opens the file for more.
+// begin rewrites the results file with the retained results, and leaves it open for new ones.
 func (r *Run) begin(keep func(suite.Result) bool) (err error) {
 	if !r.done && keep == nil {
 		keep = func(suite.Result) bool { return true }
@@ -117,13 +115,13 @@ func (r *Run) begin(keep func(suite.Result) bool) (err error) {
 	return nil
 }
 
-// Logs is the folder for the tests' output.
+// Logs is the directory for the tests' output.
 func (r *Run) Logs() string { return filepath.Join(r.dir, "logs") }
 
-// Dir is the run's folder.
+// Dir is the run's directory.
 func (r *Run) Dir() string { return r.dir }
 
-// Has says that a test need not run any more.
+// Has reports whether a test already has a result.
 func (r *Run) Has(test string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -134,7 +132,7 @@ func (r *Run) Has(test string) bool {
 // Took is how long a test ran the last time, zero when it never did.
 func (r *Run) Took(test string) time.Duration { return r.took[test] }
 
-// Add a result; it is on disk when Add returns.
+// Add records a result. It is written to the file when Add returns.
 func (r *Run) Add(result suite.Result) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -151,7 +149,7 @@ func (r *Run) write(result suite.Result) error {
 	return err
 }
 
-// Results by group and name.
+// Results returns the results, sorted by group and name.
 func (r *Run) Results() []suite.Result {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -165,12 +163,12 @@ func (r *Run) Results() []suite.Result {
 	return out
 }
 
-// Done marks the run as ended by itself, so that the next one begins anew.
+// Done marks the run as complete, so that the next one starts over.
 func (r *Run) Done() error {
 	return os.WriteFile(filepath.Join(r.dir, doneFile), nil, 0o644)
 }
 
-// Close lets others at the folder.
+// Close releases the lock on the directory.
 func (r *Run) Close() {
 	if r.file != nil {
 		r.file.Close()

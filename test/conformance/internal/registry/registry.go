@@ -1,5 +1,5 @@
-// Package registry serves an OCI layout to those who pull from it: many of the
-// suite's pods ask to have their image pulled even where the node has it.
+// Package registry serves an OCI layout as an image registry. Many of the suite's pods pull their image even if the
+// node has it.
 package registry
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 )
 
-// Registry that serves. It stands for every registry that the images' names say.
+// Registry is a running registry. It stands in for every registry in the image names.
 type Registry struct {
 	dir    string
 	tags   map[string]v1.Descriptor // repository:tag, without the registry's host
@@ -26,7 +26,7 @@ type Registry struct {
 // nameAnnotation holds an image's name in a layout's index, as containerd writes it.
 const nameAnnotation = "io.containerd.image.name"
 
-// Serve the layout in dir at a free port of all addresses, until Close.
+// Serve serves the layout in dir on a free port of all addresses, until Close.
 func Serve(dir string) (*Registry, error) {
 	index, err := layout.ImageIndexFromPath(dir)
 	if err != nil {
@@ -48,15 +48,15 @@ func Serve(dir string) (*Registry, error) {
 	}
 	r.Port = listener.Addr().(*net.TCPAddr).Port
 	r.server = &http.Server{Handler: r}
-	go func() { _ = r.server.Serve(listener) }() // ends by Close
+	go func() { _ = r.server.Serve(listener) }() // returns on Close
 	return r, nil
 }
 
-// Close ends it.
+// Close stops the registry.
 func (r *Registry) Close() error { return r.server.Close() }
 
-// ServeHTTP answers the part of the distribution API that pulls need:
-// /v2/, /v2/REPOSITORY/manifests/TAG-OR-DIGEST and /v2/REPOSITORY/blobs/DIGEST.
+// ServeHTTP implements the part of the distribution API that pulls need: /v2/, /v2/REPOSITORY/manifests/TAG-OR-DIGEST
+// and /v2/REPOSITORY/blobs/DIGEST.
 func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	path := strings.TrimPrefix(req.URL.Path, "/v2/")
 	if path == "" {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Machine that we are on, in a line.
+// Machine describes this host in one line.
 func Machine() string {
 	var u unix.Utsname
 	kernel := runtime.GOOS

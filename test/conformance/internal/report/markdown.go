@@ -13,7 +13,7 @@ const (
 	endMark   = "<!-- end of what make conformance wrote -->"
 )
 
-// Insert the report into a document, between its marks.
+// Insert writes the report into a document, between its marks.
 func (r Report) Insert(path string) error {
 	old, err := os.ReadFile(path)
 	if err != nil {
@@ -58,7 +58,7 @@ func firstLine(s string) string {
 	return line
 }
 
-// cell keeps text from ending a cell of a table, or a line.
+// cell escapes text for a Markdown table cell.
 func cell(s string) string {
 	return strings.NewReplacer("|", `\|`, "\n", " ", "<", "&lt;").Replace(s)
 }

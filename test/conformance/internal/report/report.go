@@ -1,4 +1,4 @@
-// Package report turns the results of a run into what people and machines read.
+// Package report formats the results of a run as text, Markdown and JUnit XML.
 package report
 
 import (
@@ -41,7 +41,7 @@ func (t *Tally) add(r suite.Result) {
 	}
 }
 
-// Tally of all results.
+// Tally counts all results.
 func (r Report) Tally() (t Tally) {
 	for _, result := range r.Results {
 		t.add(result)
@@ -49,7 +49,7 @@ func (r Report) Tally() (t Tally) {
 	return t
 }
 
-// groups in order of their names, with their tallies.
+// groups returns the sorted group names and their tallies.
 func (r Report) groups() (names []string, tallies map[string]*Tally) {
 	tallies = map[string]*Tally{}
 	for _, result := range r.Results {
@@ -63,7 +63,7 @@ func (r Report) groups() (names []string, tallies map[string]*Tally) {
 	return names, tallies
 }
 
-// Bad are the results that failed.
+// bad returns the failed and lost results.
 func (r Report) bad() (out []suite.Result) {
 	for _, result := range r.Results {
 		if result.State == suite.Failed || result.State == suite.Lost {
@@ -73,8 +73,7 @@ func (r Report) bad() (out []suite.Result) {
 	return out
 }
 
-// versions of proa that the results are of; more than one when a run went on after
-// a new build.
+// versions returns the proa versions that produced the results. There are several if a run was resumed after a rebuild.
 func (r Report) versions() string {
 	var all []string
 	for _, result := range r.Results {
@@ -86,7 +85,7 @@ func (r Report) versions() string {
 	return strings.Join(all, ", ")
 }
 
-// Text for a terminal.
+// Text writes the report for a terminal.
 func (r Report) Text(w io.Writer) error {
 	fmt.Fprintf(w, "proa %s against the suite of Kubernetes %s\n%s\n\n", r.versions(), r.Suite, r.Machine)
 	for _, result := range r.bad() {
@@ -115,7 +114,7 @@ func (r Report) Text(w io.Writer) error {
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.0f s", d.Seconds()) }
 
-// brief is a reason without the dumps of whole objects that may follow it.
+// brief truncates a failure reason, which may end in dumps of whole objects.
 func brief(reason string, longest int) string {
 	reason = strings.TrimSpace(reason)
 	if runes := []rune(reason); len(runes) > longest {

@@ -13,8 +13,7 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 )
 
-// List all tests of the program. It takes some seconds, so the answer is kept
-// beside the program.
+// List returns all specs of a test binary. Listing takes several seconds, so the result is cached next to the binary.
 func List(ctx context.Context, binary string, args ...string) ([]Spec, error) {
 	kept := binary + ".specs.json"
 	var specs []Spec

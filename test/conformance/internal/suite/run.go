@@ -20,7 +20,7 @@ import (
 // State of a test that has run.
 type State string
 
-// The states. A test is lost when its process ended without a report.
+// The states. A test is lost when its process exited without a report.
 const (
 	Passed  State = "passed"
 	Failed  State = "failed"
@@ -52,7 +52,7 @@ type Runner struct {
 	Limit   time.Duration // of one process; then it is interrupted and counts as failed
 }
 
-// cleaning is how long an interrupted test may take to remove what it made.
+// cleaning is how long an interrupted test may take to clean up.
 const cleaning = time.Minute
 
 // Run runs a batch of specs in a dedicated process, so that it shares no memory with other specs
@@ -73,7 +73,7 @@ func (r Runner) Run(ctx context.Context, batch []Spec) ([]Result, error) {
 	cmd := exec.CommandContext(bounded, r.Program, r.args(batch, report)...)
 	cmd.Dir, cmd.Env = r.Dir, append(os.Environ(), r.Env...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// A group of its own: the terminal's interrupt reaches the test through us alone.
+	// Use a new process group, so that Ctrl-C reaches the test only through this process.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
 	cmd.WaitDelay = cleaning
@@ -117,8 +117,8 @@ func about(spec Spec, reports []types.Report) []types.Report {
 	return out
 }
 
-// read what the report says of the one test that ran. A failure before or after it
-// (the program's own set-up) is the test's failure too.
+// read sets the result from the report of the one test that ran. A failure in the suite's setup or teardown also fails
+// the test.
 func (res *Result) read(reports []types.Report) {
 	res.State, res.Reason = Lost, "no test of this name ran"
 	for _, report := range reports {
@@ -138,7 +138,7 @@ func (res *Result) read(reports []types.Report) {
 	}
 }
 
-// shorten a path of the suite's source to what follows its module.
+// shorten makes a path in the suite's source relative to its module.
 func shorten(path string) string {
 	if i := strings.LastIndex(path, "/test/e2e"); i >= 0 {
 		return path[i+1:]
@@ -148,7 +148,7 @@ func shorten(path string) string {
 
 var notInNames = regexp.MustCompile(`[^A-Za-z0-9]+`)
 
-// fileName for a test: readable, short enough for any file system, and no other's.
+// fileName returns a readable, unique file name for a test that is short enough for any file system.
 func fileName(test string) string {
 	const longest = 180
 	name := strings.Trim(notInNames.ReplaceAllString(test, "-"), "-")

@@ -1,5 +1,4 @@
-// Package suite is the official test program as seen from outside: which tests it
-// holds, and the run of one of them in a process of its own.
+// Package suite drives the official test binary: it lists the specs and runs them in dedicated processes.
 package suite
 
 import (
@@ -31,7 +30,7 @@ func (s Spec) Group() string {
 	return "other"
 }
 
-// Alone says that the test wants the cluster for itself.
+// Alone reports whether the test needs exclusive use of the cluster.
 func (s Spec) Alone() bool {
 	return slices.Contains(s.Labels, "Serial") || slices.Contains(s.Labels, "Disruptive")
 }
@@ -43,7 +42,7 @@ type Selection struct {
 	Any   bool   `json:"any,omitempty"` // also tests that are not conformance tests
 }
 
-// Select the tests to run.
+// Select returns the specs that match the selection.
 func Select(specs []Spec, by Selection) ([]Spec, error) {
 	focus, err := regexp.Compile(by.Focus)
 	if err != nil {
@@ -66,8 +65,8 @@ func Select(specs []Spec, by Selection) ([]Spec, error) {
 	return out, nil
 }
 
-// Order the tests so that several at a time end soonest: those that took longest
-// the last time first. took is zero for a test that never ran.
+// Order splits the specs into parallel and serial ones, each sorted by previous duration, longest first, to minimize
+// the total time. took is zero for a test that has never run.
 func Order(specs []Spec, took func(name string) time.Duration) (together, alone []Spec) {
 	sorted := slices.Clone(specs)
 	slices.SortStableFunc(sorted, func(a, b Spec) int {
