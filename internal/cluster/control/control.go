@@ -65,7 +65,7 @@ type Expiry struct {
 var ErrNotRunning = errors.New("proa is not running")
 
 // ErrNotRoot is returned when the caller may not open the socket.
-var ErrNotRoot = errors.New("the server answers root alone: run it again with sudo")
+var ErrNotRoot = errors.New("only root may use the control socket: run it again with sudo")
 
 // ImageStorePath is where the node's HTTPS server has the API of the image store.
 const ImageStorePath = "/imagestore"
