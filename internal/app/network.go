@@ -48,7 +48,7 @@ func (s *system) openNetwork() (err error) {
 		NodePorts:     ports,
 		ReservedPorts: s.reservedPorts(),
 		MTU:           s.cluster.Network.PodMTU,
-		ForeignPods:   !s.podRange().BuiltInIPAM,
+		ForeignPods:   !s.builtInIPAM(),
 	}))
 	if err != nil {
 		return err
@@ -176,8 +176,11 @@ func (s *system) runtimeNetwork() adapter.PodNetwork {
 }
 
 func (s *system) podRange() podrange.Node {
-	return podrange.Node{Cluster: s.cluster, MaxPods: s.node.settings.Register.Pods.Max, BuiltInIPAM: s.builtInRuntime() && s.config.CNI.ConfDir == ""}
+	return podrange.Node{Cluster: s.cluster, MaxPods: s.node.settings.Register.Pods.Max, BuiltInIPAM: s.builtInIPAM()}
 }
+
+// builtInIPAM reports whether the built-in network assigns the pods' addresses.
+func (s *system) builtInIPAM() bool { return s.builtInRuntime() && s.config.CNI.ConfDir == "" }
 
 // podsWithin returns the pod capacity that the node reports for its pod CIDRs.
 func (s *system) podsWithin(ranges []netip.Prefix) register.Pods {
