@@ -7,10 +7,10 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/resource"
+	"github.com/dustin/go-humanize"
 )
 
-// LimitEnv is the environment variable that overrides the process's memory limit: a quantity like 4Gi, or 0 for none.
+// LimitEnv is the environment variable that overrides the process's memory limit: a size like 4Gi, or 0 for none.
 const LimitEnv = "PROA_MEMORY_LIMIT"
 
 // minProcessLimit rejects limits with which no server starts, such as a number without a unit.
@@ -31,14 +31,14 @@ func ProcessLimit() (uint64, error) {
 }
 
 func parseLimit(setting string) (uint64, error) {
-	q, err := resource.ParseQuantity(setting)
+	size, err := humanize.ParseBytes(setting) // not resource.Quantity: the keeper links this package
 	switch {
-	case err == nil && q.IsZero():
+	case err == nil && size == 0:
 		return math.MaxUint64, nil
-	case err != nil || q.Value() < minProcessLimit:
+	case err != nil || size < minProcessLimit:
 		return 0, fmt.Errorf("%s=%s: want a size of at least 128Mi, like 4Gi, or 0 for no limit", LimitEnv, setting)
 	}
-	return uint64(q.Value()), nil
+	return size, nil
 }
 
 // Resident returns the bytes of this process's resident memory that no file backs, or 0 if they are unknown.
