@@ -118,7 +118,7 @@ func recurse(n int) int {
 // deaths are the ways in which a child process of the test exits.
 var deaths = map[string]func(){
 	"panic":    func() { go panic("poisoned"); time.Sleep(time.Minute) },
-	"overflow": func() { debug.SetMaxStack(1 << 20); recurse(0) },
+	"overflow": func() { debug.SetMaxStack(1 << 20); os.Exit(recurse(0)) },
 	"memory": func() {
 		var kept [][]byte
 		for len(kept) < 1024 {

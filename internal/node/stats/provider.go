@@ -167,7 +167,7 @@ func (p *Provider) addDisk(ctx context.Context, in *Input) error {
 		} else {
 			in.Images = &Usage{}
 			for _, store := range info.GetImageFilesystems() {
-				in.Images.Add(Usage{store.GetUsedBytes().GetValue(), store.GetInodesUsed().GetValue()})
+				in.Images.Add(Usage{Bytes: store.GetUsedBytes().GetValue(), Inodes: store.GetInodesUsed().GetValue()})
 			}
 		}
 	}

@@ -27,7 +27,7 @@ type Programs struct{ Keeper, Pause string }
 // with the race detector.
 const binariesEnv = "PROA_KEEPER_PROGRAMS"
 
-// LibcontainerEnv, if set, makes tests start all containers with libcontainer unless they choose themselves.
+// LibcontainerEnv is the variable that makes tests start all containers with libcontainer unless they choose themselves.
 const LibcontainerEnv = "PROA_TEST_LIBCONTAINER"
 
 // Libcontainer reports whether LibcontainerEnv is set.
