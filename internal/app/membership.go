@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"errors"
+	"net/http"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -70,7 +71,9 @@ func (s *system) takePart(ctx context.Context, components *errgroup.Group) error
 
 func (s *system) replica() apiserver.Replica {
 	store := s.controlPlane.etcd.get()
-	return apiserver.Replica{Header: join.IncarnationHeader(store.Incarnation()), Connected: store.Connected}
+	incarnation := store.Incarnation()
+	header := func() http.Header { return join.ServerHeader(incarnation, store.PeerPort()) }
+	return apiserver.Replica{Header: header, Connected: store.Connected}
 }
 
 // quorumTimeout is how long a status request waits for a linearizable read. An election takes less than 2 s.

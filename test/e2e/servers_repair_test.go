@@ -20,6 +20,10 @@ import (
 func TestRepairsKeepOneCluster(t *testing.T) {
 	s := alone(t)
 	r := repairs{session: s, first: s.cluster, second: onMachine(t), third: onMachine(t), backup: filepath.Join(t.TempDir(), "backup.tar.zst")}
+	// The first server must not get the default etcd port. If this fails, another cluster has it already.
+	if taken, err := net.Listen("tcp", ":2380"); err == nil {
+		defer taken.Close()
+	}
 	r.failedJoinIsRolledBack()
 	r.join(r.third, "third")
 	t.Parallel() // from here on, see TestSecondNode

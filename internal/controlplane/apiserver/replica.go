@@ -15,15 +15,18 @@ import (
 
 // Replica is what a server needs that may be one of several. The zero value is for a single one.
 type Replica struct {
-	// Header is added to every response.
-	Header http.Header
+	// Header returns the headers that are added to every response.
+	Header func() http.Header
 	// Connected returns a context that is cancelled while the server's etcd has no quorum.
 	Connected func() context.Context
 }
 
 func (r Replica) withHeader(next http.Handler) http.Handler {
+	if r.Header == nil {
+		return next
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		maps.Copy(w.Header(), r.Header)
+		maps.Copy(w.Header(), r.Header())
 		next.ServeHTTP(w, req)
 	})
 }

@@ -1,6 +1,7 @@
 package enroll
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,7 @@ func (a Applicant) OpenState(ctx context.Context) (*etcd.Store, error) {
 	case errors.Is(err, etcd.ErrCorrupt):
 		return nil, fmt.Errorf("%w\nThe other servers have the state. %s", err, rejoinAdvice)
 	}
-	store, rejoinErr := a.rejoin(ctx, "https://"+seen[ready].Addr, etcdmember.DefaultEtcdPort)
+	store, rejoinErr := a.rejoin(ctx, "https://"+seen[ready].Addr, cmp.Or(seen[ready].PeerPort, etcdmember.DefaultEtcdPort))
 	if rejoinErr != nil {
 		return nil, fmt.Errorf("%w, and copying it from the other servers failed: %w\n%s", err, rejoinErr, rejoinAdvice)
 	}

@@ -22,9 +22,12 @@ import (
 // send it.
 const incarnationHeader = "Proa-Incarnation"
 
-// IncarnationHeader returns the response header of a server in the given incarnation.
-func IncarnationHeader(incarnation int64) http.Header {
-	return http.Header{incarnationHeader: {strconv.FormatInt(incarnation, 10)}}
+// peerPortHeader carries the port of the server's etcd member, which a server that has lost its state needs to rejoin.
+const peerPortHeader = "Proa-Etcd-Port"
+
+// ServerHeader returns the response headers of a server in the given incarnation. peerPort is 0 if it accepts no peers.
+func ServerHeader(incarnation int64, peerPort uint16) http.Header {
+	return http.Header{incarnationHeader: {strconv.FormatInt(incarnation, 10)}, peerPortHeader: {strconv.Itoa(int(peerPort))}}
 }
 
 func incarnationOf(resp *http.Response) (n int64, known bool) {
@@ -70,6 +73,7 @@ type Sighting struct {
 	Addr        string // HOST:PORT
 	Ready       bool   // it serves, which needs a quorum
 	Incarnation int64
+	PeerPort    int // of its etcd member; 0 if unknown
 }
 
 // Survey concurrently probes the API servers at addrs, which are HOST:PORT, until ctx is cancelled. It returns those
@@ -109,7 +113,8 @@ func sight(ctx context.Context, transport http.RoundTripper, addr string) Sighti
 	}
 	defer resp.Body.Close()
 	incarnation, _ := incarnationOf(resp)
-	return Sighting{Addr: addr, Ready: resp.StatusCode == http.StatusOK, Incarnation: incarnation}
+	peerPort, _ := strconv.Atoi(resp.Header.Get(peerPortHeader)) // older releases do not send it
+	return Sighting{Addr: addr, Ready: resp.StatusCode == http.StatusOK, Incarnation: incarnation, PeerPort: peerPort}
 }
 
 // OtherServers returns the servers kept in dir that are on other hosts, as HOST:PORT.

@@ -18,9 +18,9 @@ func TestANodeNeverReturnsToAnEarlierIncarnation(t *testing.T) {
 		header   http.Header
 		admitted bool
 	}{
-		{IncarnationHeader(0), true}, {IncarnationHeader(7), true}, {IncarnationHeader(0), false},
+		{ServerHeader(0, 0), true}, {ServerHeader(7, 0), true}, {ServerHeader(0, 0), false},
 		{nil, true}, // an older release
-		{IncarnationHeader(7), true}, {IncarnationHeader(9), true}, {IncarnationHeader(7), false},
+		{ServerHeader(7, 0), true}, {ServerHeader(9, 0), true}, {ServerHeader(7, 0), false},
 	} {
 		s := openServers(dir, "a:1") // as after a restart
 		resp, err := s.observe(respondsWith(step.header)).RoundTrip(&http.Request{})
