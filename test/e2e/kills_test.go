@@ -260,19 +260,17 @@ func TestKilledProcessesOfPods(t *testing.T) {
 		pod("pause-inits", sleep(), short) + // 6, 7
 		pod("pause-never", "", short+"  restartPolicy: Never\n") + // 8
 		pod("pause-ends", "", "  terminationGracePeriodSeconds: 5\n")) // 9
-	killed := func(number string, pause bool) {
+	victim := func(number string, pause bool) int {
 		t.Helper()
 		pid := process(s, "sleep", "9000"+number)
-		if pause {
-			link, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", pid))
-			if err != nil {
-				t.Fatal(err)
-			}
-			pid = pauseOf(t, link)
+		if !pause {
+			return pid
 		}
-		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		link, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", pid))
+		if err != nil {
 			t.Fatal(err)
 		}
+		return pauseOf(t, link)
 	}
 	restarted := func(name string, code int32, list func(*v1.Pod) []v1.ContainerStatus) {
 		t.Helper()
@@ -290,12 +288,13 @@ func TestKilledProcessesOfPods(t *testing.T) {
 	for _, name := range []string{"runs", "ends", "pause-never", "pause-ends"} {
 		s.ready(name)
 	}
+	// Find the processes first: on a busy host that takes longer than the grace period of pause-ends.
+	victims := []int{victim("09", true), victim("01", false), victim("02", false), victim("04", false), victim("05", false), victim("06", true), victim("08", true)}
 	s.kubectl("delete", "pod", "ends", "pause-ends", "--wait=false")
-	for _, number := range []string{"01", "02", "04", "05"} {
-		killed(number, false)
-	}
-	for _, number := range []string{"06", "08", "09"} {
-		killed(number, true)
+	for _, pid := range victims {
+		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
 	}
 	restarted("runs", 137, mains)
 	restarted("inits", 137, inits)

@@ -54,6 +54,22 @@ type page struct {
 	ctx context.Context
 }
 
+// open loads the page. Chromium aborts loading scripts when the host's network interfaces change, which the clusters of
+// other tests cause, so open reloads a page that has drawn nothing.
+func (p page) open(url string) {
+	p.Helper()
+	p.do(chromedp.Navigate(url))
+	for i := 1; i <= 300; i++ {
+		if drawn, _ := chromedp.Run(p.ctx, chromedp.Evaluate[bool](`document.body.innerText.trim().length > "proa".length`)); drawn {
+			return
+		}
+		if i%50 == 0 {
+			_, _ = chromedp.Run(p.ctx, chromedp.Evaluate[bool]("location.reload(), true")) // the reload may interrupt the call
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
 // see waits until a JavaScript expression is true. It does not use chromedp.Poll, whose
 // functions the page's policy forbids.
 func (p page) see(what string) {
@@ -136,7 +152,7 @@ func TestPage(t *testing.T) {
 	}
 	p := page{t, ctx}
 
-	p.do(chromedp.Navigate(url))
+	p.open(url)
 	p.read("No pods running yet")
 
 	cluster.Apply(fstest.MapFS{"pods.yaml": {Data: []byte(pods)}})
