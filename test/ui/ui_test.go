@@ -54,9 +54,9 @@ type page struct {
 	ctx context.Context
 }
 
-// open loads the page. Chromium aborts loading scripts when the host's network interfaces change, which the clusters of
-// other tests cause, so open reloads a page that has drawn nothing.
-func (p page) open(url string) {
+// load opens the page. Chromium aborts loading scripts when the host's network interfaces change, which the clusters of
+// other tests cause, so load reloads a page that has drawn nothing.
+func (p page) load(url string) {
 	p.Helper()
 	p.do(chromedp.Navigate(url))
 	for i := 1; i <= 300; i++ {
@@ -152,7 +152,7 @@ func TestPage(t *testing.T) {
 	}
 	p := page{t, ctx}
 
-	p.open(url)
+	p.load(url)
 	p.read("No pods running yet")
 
 	cluster.Apply(fstest.MapFS{"pods.yaml": {Data: []byte(pods)}})
