@@ -50,9 +50,8 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	}
 	err = errors.Join(
 		removeCgroups(ctx, l.Cgroup()),
-		host.Dirs(l).Remove(), // first: it also unmounts the copies in /var/lib/kubelet
+		unmountData(l),
 		unmountBelow(l.Run, 1),
-		unmountBelow(l.Data, ownMountDepth),
 		podnet.Remove(l.ID),
 		packetfilter.Remove(l.ID),
 	)
@@ -67,6 +66,18 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 		return errors.Join(removeData(l), host.Forget(l))
 	}
 	return nil
+}
+
+// unmountData removes the cluster's mounts in the data directory. It leaves a directory alone that is not a cluster's,
+// such as a mistyped --data-dir: the mounts there are the host's.
+func unmountData(l layout.Layout) error {
+	if unknown, err := l.UnknownFiles(); err != nil || len(unknown) > 0 {
+		return err
+	}
+	return errors.Join(
+		host.Dirs(l).Remove(), // first: it also unmounts the copies in /var/lib/kubelet
+		unmountBelow(l.Data, ownMountDepth),
+	)
 }
 
 // removeData deletes the data directory. Mount points in it are emptied and stay, except the file system

@@ -6,6 +6,7 @@ package layout
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -75,6 +76,23 @@ func (l Layout) HoldsCluster() bool {
 	return false
 }
 
+// isOwn reports whether the directory holds a cluster of proa. etcd/member and pki/ca.key do not prove that, because
+// kubeadm has them too: it takes the link to a run directory, or a cluster.json that is not some other tool's.
+func (l Layout) isOwn() bool {
+	if target, err := os.Readlink(filepath.Join(l.Data, "run")); err == nil {
+		if parent := filepath.Dir(target); parent == RunDir || filepath.Base(parent) == filepath.Base(l.UserRun()) {
+			return l.HoldsCluster()
+		}
+	}
+	data, err := os.ReadFile(l.Cluster())
+	if err != nil {
+		return errors.Is(err, fs.ErrPermission) // the caller cannot remove it either
+	}
+	var settings map[string]json.RawMessage
+	corrupt := json.Unmarshal(data, &settings) != nil && !json.Valid(data)
+	return corrupt || settings["node"] != nil
+}
+
 // allowedInNew are the names that a data directory may have before it holds a cluster:
 // imported images, remains of a failed start, and lost+found of a new file system. Files
 // that end in .yaml are settings and allowed too.
@@ -83,7 +101,7 @@ var allowedInNew = []string{"images", "seccomp", "bin", "log", "pods", "node", "
 // UnknownFiles returns the names in the data directory that proa does not know, if the directory
 // holds no cluster. Such a directory must neither be used nor removed.
 func (l Layout) UnknownFiles() ([]string, error) {
-	if l.HoldsCluster() {
+	if l.isOwn() {
 		return nil, nil
 	}
 	found, err := os.ReadDir(l.Data)
