@@ -192,7 +192,7 @@ var problem = regexp.MustCompile("(?m)^problem .*`.*$")
 // heed follows the advice in the status of a running host, if there is any.
 func (s *site) heed(h *host) {
 	out, _ := s.run(h, "proa status")
-	if message := problem.FindString(out); message != "" {
+	if message := problem.FindString(out); message != "" && !strings.Contains(message, "start the servers that are down") { // an election
 		s.complete(s.start(h, s.follow(h, "proa up", message)))
 	}
 }

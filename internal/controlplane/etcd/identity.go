@@ -5,13 +5,19 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
 )
 
 // identityKey holds the ID of the cluster whose state this is. It lies outside of the
 // API server's /registry.
 const identityKey = "proa.dev/cluster-id"
+
+// identifyAttempts each last up to etcd's request timeout of about 7 s.
+const identifyAttempts = 5
 
 // ErrNoState means that the state of a previously started cluster is missing. Starting anyway would create an empty
 // cluster, whose node would delete the data and logs of every pod because the API no longer lists them.
@@ -22,7 +28,26 @@ var ErrOtherCluster = errors.New("the state belongs to another cluster")
 
 // Identify returns the cluster ID in the store, and assigns one if there is none. known is the ID that the caller has
 // recorded, or empty. If existing is true, the cluster has run before and an empty store yields ErrNoState.
+//
+// It waits out an election or an overloaded leader, which would otherwise fail the server's start.
 func (s *Store) Identify(ctx context.Context, known string, existing bool) (id string, err error) {
+	for attempt := 1; ; attempt++ {
+		id, err = s.identify(ctx, known, existing)
+		if failure, ok := errors.AsType[rpctypes.EtcdError](err); !ok || failure.Code() != codes.Unavailable {
+			return id, err
+		}
+		if attempt == identifyAttempts {
+			return "", fmt.Errorf("%w; check that the other servers are running and not overloaded, and run the same command again", err)
+		}
+		select {
+		case <-ctx.Done():
+			return "", err
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+func (s *Store) identify(ctx context.Context, known string, existing bool) (id string, err error) {
 	got, err := s.client.Get(ctx, identityKey)
 	if err != nil {
 		return "", fmt.Errorf("etcd: read the cluster's ID: %w", err)
