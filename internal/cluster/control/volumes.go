@@ -2,9 +2,11 @@ package control
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"time"
 )
 
 // HandleVolumes adds POST /volumes to mux. write writes an archive of the node's volumes, which is incomplete after an
@@ -18,11 +20,29 @@ func HandleVolumes(mux *http.ServeMux, write func(context.Context, io.Writer) er
 	})
 }
 
-// Volumes returns an archive of a remote node's volumes.
+// stallTimeout is how long a node may send nothing in the middle of its archive.
+const stallTimeout = 2 * time.Minute
+
+// Volumes returns an archive of a remote node's volumes. Reading it fails if the node stalls.
 func (c *Client) Volumes(ctx context.Context) (io.ReadCloser, error) {
 	resp, err := c.do(ctx, http.MethodPost, "/volumes")
 	if err != nil {
 		return nil, err
 	}
-	return resp.Body, nil
+	return stallReader{resp.Body, stallTimeout}, nil
+}
+
+// stallReader closes a stream when one read exceeds the timeout.
+type stallReader struct {
+	io.ReadCloser
+	timeout time.Duration
+}
+
+func (r stallReader) Read(p []byte) (int, error) {
+	timer := time.AfterFunc(r.timeout, func() { r.Close() })
+	n, err := r.ReadCloser.Read(p)
+	if !timer.Stop() {
+		err = fmt.Errorf("the node has sent nothing for %v", r.timeout)
+	}
+	return n, err
 }
