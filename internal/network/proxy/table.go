@@ -16,10 +16,11 @@ func tableID(f *nft.Family, clusterID string) nft.TableID {
 
 // Names of sets and chains.
 const (
-	clusterIPs    = "cluster_ips"
-	hairpin       = "hairpin" // local endpoints: one may reach itself by its service
-	rejectChain   = "refuse"  // rejects connections to services without endpoints
-	affinityLimit = 65535     // clients that are remembered for one endpoint
+	clusterIPs      = "cluster_ips"
+	hairpin         = "hairpin" // local endpoints: one may reach itself by its service
+	rejectChain     = "refuse"  // rejects connections to services without endpoints
+	ownAddressChain = "own_address"
+	affinityLimit   = 65535 // clients that are remembered for one endpoint
 )
 
 // lookup is a stage in the packet path that looks up the frontend, with one verdict map per frontend kind.
@@ -117,7 +118,15 @@ func (m *model) addNATChains() {
 		fromOutside = append(fromOutside, f.Saddr().NotIn(pods))
 	}
 	fromOutside = append(fromOutside, nft.InSet(clusterIPs, f.Daddr()), nft.SetMark(nft.MasqueradeMark))
+	// A load balancer takes its port on all addresses of the host, those of other clusters too. So each cluster first
+	// serves the address that its own load balancers announce.
+	var ownAddress []nft.Rule
+	for _, pods := range m.pods {
+		ownAddress = append(ownAddress, nft.Rule{f.Daddr().In(pods), nft.ToThisNode(), nft.Goto(ownAddressChain).Do()})
+	}
+	m.change.PutChain(nft.Chain{Name: ownAddressChain, Rules: m.rulesOf("services")})
 	for name, hook := range map[string]*nftables.ChainHook{"prerouting": nftables.ChainHookPrerouting, "output": nftables.ChainHookOutput} {
+		m.base(name+"_own_address", nftables.ChainTypeNAT, hook, *nftables.ChainPriorityNATDest-1, ownAddress)
 		m.base(name, nftables.ChainTypeNAT, hook, *nftables.ChainPriorityNATDest, append([]nft.Rule{fromOutside}, m.rulesOf("services")...))
 	}
 	m.base("postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, *nftables.ChainPriorityNATSource, []nft.Rule{

@@ -368,3 +368,20 @@ func TestNothingIsLeftOfServicesThatAreGone(t *testing.T) {
 		return err
 	})
 }
+
+func TestEachClusterOnAHostHasItsOwnLoadBalancerAddress(t *testing.T) {
+	w := newTables(t, 2)
+	w.Serve(w.Pods[0], "ours", ":80")
+	w.Serve(w.Pods[1], "theirs", ":80")
+	putOther := func(id string) {
+		m := newModel(tableID(nft.IPv4, id), nft.IPv4, []netip.Prefix{netip.MustParsePrefix("10.44.0.0/16")})
+		m.setService("s", "s", Compile(service("s", "10.45.0.1", balancer()), slicesFor([]string{netnstest.PodAddr(1)}), here))
+		w.Within(w.Path, func() error { return errors.Join(apply(w.filter, []*model{m})...) })
+	}
+	putOther("older")
+	w.put(service("s", "10.43.0.1", balancer()), netnstest.PodAddr(0))
+	putOther("newer")
+	if got := w.seen(1, w.Path, "10.42.0.1:80"); got["ours"] != 1 {
+		t.Errorf("the response is from %v", got)
+	}
+}
