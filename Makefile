@@ -29,7 +29,7 @@ help: ## list the targets
 setup: ## install what is missing on a Debian-like machine
 	@hack/setup.sh build
 
-build: bin/proa bin/proa-keeper bin/quickstart.tar ## build bin/proa and bin/proa-keeper
+build: bin/proa bin/proa-keeper bin/quickstart.tar bin/gateway-api.yaml ## build bin/proa and bin/proa-keeper
 
 # Go knows best what is up to date. With the flags that tests are built with, so
 # that the two share one build cache; a release is built without cgo.
@@ -47,6 +47,9 @@ bin/proa-keeper:
 bin/quickstart.tar: $(wildcard cmd/quickstart/*.go cmd/quickstart/generate/*.go internal/runtime/images/imagetest/*.go)
 	@mkdir -p bin
 	go run ./cmd/quickstart/generate -o $@
+
+bin/gateway-api.yaml: go.mod
+	internal/controlplane/addons/gateway-api.sh bin
 
 up: setup build ## start a cluster and run a first pod
 	bin/proa up --data-dir $(DATA_DIR)

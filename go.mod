@@ -85,6 +85,8 @@ require k8s.io/cluster-bootstrap v0.37.2
 
 require github.com/anishathalye/porcupine v1.3.1
 
+require sigs.k8s.io/gateway-api v1.5.1
+
 require (
 	cel.dev/expr v0.25.2 // indirect
 	cyphar.com/go-pathrs v0.2.6 // indirect

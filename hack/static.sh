@@ -47,6 +47,7 @@ if [ "$arch" != "$(go env GOHOSTARCH)" ]; then
     "CGO_CFLAGS=-O2 -I$sysroot/usr/include")
 fi
 env "${cross[@]}" GOARCH="$arch" internal/runtime/pause/keeper.sh internal/cluster/binaries/payload "$version"
+internal/controlplane/addons/gateway-api.sh internal/cluster/binaries/payload
 go run ./cmd/quickstart/generate -arch "$arch" -o internal/cluster/quickstart/quickstart.tar
 
 echo "building $2 for $arch: without cgo, which takes some minutes the first time" >&2

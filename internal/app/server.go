@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/proa-project/proa/internal/cluster/binaries"
 	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/controlplane/addons"
 	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
@@ -80,11 +81,11 @@ func (s *system) startComponents(ctx context.Context, components *errgroup.Group
 	if err != nil {
 		return err
 	}
-	dir, err := s.addons()
+	runAddons, err := s.addons()
 	if err != nil {
 		return err
 	}
-	s.runPausable(ctx, components, safemode.Addons, dir.Run)
+	s.runPausable(ctx, components, safemode.Addons, runAddons)
 	keep := func(addrs []string) error { return join.KeepServers(s.layout.Node(), addrs) }
 	if err := discovery.Follow(ctx, clients.informers, components, strconv.Itoa(s.cluster.APIPort), keep, s.log); err != nil {
 		return err
@@ -92,11 +93,14 @@ func (s *system) startComponents(ctx context.Context, components *errgroup.Group
 	return s.startNodeComponents(ctx, clients, components)
 }
 
-// addons returns the component that applies the manifests in the addons directory.
-func (s *system) addons() (*addons.Directory, error) {
+// addons returns the component that applies the built-in addons and the manifests in the addons directory.
+func (s *system) addons() (func(context.Context) error, error) {
 	applier, err := addons.NewApplier(s.controlPlane.api.get().LoopbackConfig())
 	if err != nil {
 		return nil, err
 	}
-	return &addons.Directory{Dir: s.layout.Addons(), Apply: applier.Apply, Log: s.log}, nil
+	return func(ctx context.Context) error {
+		addons.Builtin{Names: s.config.Addons, Dir: s.layout.Addons(), GatewayAPI: binaries.GatewayAPI, Applier: applier, Log: s.log}.Sync(ctx)
+		return (&addons.Directory{Dir: s.layout.Addons(), Apply: applier.Apply, Log: s.log}).Run(ctx)
+	}, nil
 }

@@ -16,7 +16,7 @@ func (s *system) startServices(ctx context.Context, clients *kubeClients, compon
 	services, err := proxy.New(proxy.Config{
 		ClusterID: s.layout.ID, Node: s.cluster.Node, Pods: s.cluster.Ranges.Pods(), Services: s.cluster.Ranges.Services(),
 		ReservedPorts: s.reservedPorts(), APIServers: s.remoteAPIServers(ctx), Etcd: s.externalEtcd(ctx), HostAnnotation: podnet.MachineAnnotation,
-		Filter: s.network.filter.get(), Informers: clients.informers, Recorder: clients.recorder("kube-proxy", s.cluster.Node), Log: s.log,
+		Localhost: s.openLocalhost(), Filter: s.network.filter.get(), Informers: clients.informers, Recorder: clients.recorder("kube-proxy", s.cluster.Node), Log: s.log,
 	})
 	if err != nil {
 		return err

@@ -44,6 +44,7 @@ func (s *system) statusWithoutProblem() control.Status {
 		CRISocket: s.layout.CRI(),
 		Version:   version.Proa,
 		Expiry:    s.expiry(),
+		Localhost: s.localhostForwards(),
 	}
 	if s.node.member.get() != nil {
 		st.APIServer = s.cluster.URL()

@@ -30,6 +30,7 @@ import (
 	"github.com/proa-project/proa/internal/network/podrange"
 	"github.com/proa-project/proa/internal/network/policy"
 	"github.com/proa-project/proa/internal/network/proxy"
+	"github.com/proa-project/proa/internal/network/proxy/localhost"
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/httpapi"
@@ -100,16 +101,17 @@ type runtimeSlots struct {
 
 // networkSlots are used by roles that run containers.
 type networkSlots struct {
-	filter   slot[packetfilter.Filter]
-	pods     slot[podnet.Network]
-	tunnel   slot[podnet.Tunnel]
-	peers    slot[podnet.Peers]
-	proxy    slot[proxy.Proxy]
-	ranges   slot[podrange.Follower]
-	plugins  slot[cni.Network]
-	dns      slot[dns.Server]
-	policies slot[policy.Controller] // only for a node with the built-in runtime
-	checker  netcheck.Checker
+	filter    slot[packetfilter.Filter]
+	pods      slot[podnet.Network]
+	tunnel    slot[podnet.Tunnel]
+	peers     slot[podnet.Peers]
+	proxy     slot[proxy.Proxy]
+	localhost slot[localhost.Forwarder]
+	ranges    slot[podrange.Follower]
+	plugins   slot[cni.Network]
+	dns       slot[dns.Server]
+	policies  slot[policy.Controller] // only for a node with the built-in runtime
+	checker   netcheck.Checker
 }
 
 // slot holds a component. It is safe for concurrent use, because the control socket serves requests

@@ -60,6 +60,7 @@ func newRootlessCommands() []*cobra.Command {
 			return c, errors.New("want a configuration")
 		}
 		c.Holder = []string{process.Executable(), lifecycle.RootlessHoldCommand, args[0]}
+		c.Broker = []string{process.Executable(), lifecycle.RootlessBrokerCommand}
 		return c, json.Unmarshal([]byte(args[0]), &c)
 	}
 	return []*cobra.Command{
@@ -72,6 +73,10 @@ func newRootlessCommands() []*cobra.Command {
 				}
 				return process.ExitCodeOf(rootless.Run(cmd.Context(), c, args[1:]))
 			},
+		},
+		{
+			Use: lifecycle.RootlessBrokerCommand, Hidden: true, DisableFlagParsing: true,
+			RunE: func(cmd *cobra.Command, _ []string) error { return rootless.ServeHostSockets(cmd.Context()) },
 		},
 		{
 			Use: lifecycle.RootlessHoldCommand, Hidden: true, DisableFlagParsing: true,

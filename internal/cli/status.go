@@ -113,6 +113,7 @@ func describe(s control.Status, state string) [][2]string {
 		lines = [][2]string{{"runtime", s.CRISocket + " (" + state + ")"}}
 	}
 	lines = append(lines, [2]string{"servers", serversText(s)})
+	lines = append(lines, [2]string{"localhost", localhostText(s.Localhost)})
 	processes := fmt.Sprintf("proa %d, keeper %d", s.PID, s.KeeperPID)
 	if s.KeeperPID == 0 { // another container runtime
 		processes = fmt.Sprintf("proa %d", s.PID)

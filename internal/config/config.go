@@ -37,6 +37,7 @@ type Config struct {
 	// Controllers selects controllers as kube-controller-manager does; nil = all, or none
 	// with APIOnly.
 	Controllers []string
+	Addons      []string     // built-in addons to have installed; nil = as before
 	Listener    net.Listener // of the API server; nil = one at APIPort
 	Encryption  string       // an EncryptionConfiguration; "" = encryption.yaml in the data directory, if it exists
 	// Authentication is an AuthenticationConfiguration; "" = authentication.yaml in the data directory, if it exists.

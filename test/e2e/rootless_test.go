@@ -111,7 +111,10 @@ spec:
 apiVersion: v1
 kind: Service
 metadata: {name: web}
-spec: {type: NodePort, selector: {app: web}, ports: [{port: 80, targetPort: 8080, nodePort: 32123}]}
+spec:
+  type: LoadBalancer
+  selector: {app: web}
+  ports: [{name: a, port: 80, targetPort: 8080, nodePort: 32123}, {name: b, port: 18123, targetPort: 8080}]
 `
 
 // TestOrdinaryUser is a first session of a user who is not root.
@@ -155,6 +158,7 @@ func TestOrdinaryUser(t *testing.T) {
 	byName := "proa kubectl exec client -- timeout 10 wget -qO- http://web"
 	u.expect("web", byName)
 	u.expect("web", "curl -sS --max-time 10 http://127.0.0.1:32123")
+	u.expect("web", "curl -sS --max-time 10 --retry 10 --retry-all-errors http://localhost:18123")
 	const sleeper = "pgrep -f '^sleep 100002'"
 	u.expect("same", "a=$("+sleeper+"); pkill -9 -f '^[^ ]*proa server'; proa up; [ $a = $("+sleeper+") ] && echo same")
 	u.expect("web", byName)

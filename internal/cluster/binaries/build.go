@@ -59,7 +59,8 @@ type builder struct {
 }
 
 // buildScript runs in the module's root, with the output directory and the version as arguments.
-const buildScript = `sh internal/runtime/pause/keeper.sh "$1" "$2" && go run ./cmd/quickstart/generate -o "$1/quickstart.tar"`
+const buildScript = `sh internal/runtime/pause/keeper.sh "$1" "$2" && sh internal/controlplane/addons/gateway-api.sh "$1" &&
+go run ./cmd/quickstart/generate -o "$1/quickstart.tar"`
 
 // install builds the binaries into dir. The keeper is written last, so an interrupted build is repeated.
 func (b builder) install(ctx context.Context, progress io.Writer, dir string) error {
@@ -83,7 +84,7 @@ func (b builder) install(ctx context.Context, progress io.Writer, dir string) er
 	if err := b.run(ctx, work); err != nil {
 		return err
 	}
-	for _, name := range []string{"quickstart.tar", "pause", "proa-keeper"} {
+	for _, name := range []string{"gateway-api.yaml", "quickstart.tar", "pause", "proa-keeper"} {
 		data, err := os.ReadFile(filepath.Join(work, name))
 		if err != nil {
 			return err

@@ -58,4 +58,13 @@ func Location() (string, error) {
 	return cacheDir()
 }
 
+// GatewayAPI returns the CRDs of the Gateway API, which the build puts next to the keeper.
+func GatewayAPI() ([]byte, error) {
+	dir, err := Location()
+	if err != nil {
+		return nil, err
+	}
+	return os.ReadFile(filepath.Join(dir, "gateway-api.yaml"))
+}
+
 func hasKeeper(dir string) bool { return fspath.Exists(filepath.Join(dir, "proa-keeper")) }

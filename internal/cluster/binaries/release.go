@@ -13,7 +13,7 @@ import (
 
 // payload is written by hack/static.sh before the build.
 //
-//go:embed payload/proa-keeper payload/pause
+//go:embed payload/proa-keeper payload/pause payload/gateway-api.yaml
 var payload embed.FS
 
 // Dir extracts the embedded binaries and returns their directory.
@@ -24,6 +24,9 @@ func Dir(l layout.Layout) (string, error) {
 	}
 	return dir, nil
 }
+
+// GatewayAPI returns the CRDs of the Gateway API.
+func GatewayAPI() ([]byte, error) { return payload.ReadFile("payload/gateway-api.yaml") }
 
 // Check always succeeds, because a release embeds the binaries that proa needs to run pods.
 func Check() error { return nil }

@@ -57,7 +57,7 @@ func (c *Client) Keys(ctx context.Context, request string, status any) error {
 
 func (c *Client) postAccess(ctx context.Context, path string) ([]byte, error) {
 	response, err := c.post(ctx, path, nil)
-	if err != nil && err.Error() == "404 page not found" { // the body of http.NotFound
+	if rejected, ok := errors.AsType[*statusError](err); ok && rejected.code == http.StatusNotFound {
 		return nil, ErrOldServer
 	}
 	return response, err

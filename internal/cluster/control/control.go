@@ -53,7 +53,16 @@ type Status struct {
 	Expiry    Expiry   `json:"expiry,omitzero"`
 	Problem   string   `json:"problem,omitempty"` // keeps a running cluster from doing its work, such as a full disk
 
-	SafeMode *SafeMode `json:"safeMode,omitempty"` // Problem describes it too
+	Localhost []Forward `json:"localhost,omitempty"` // the ports of LoadBalancer Services
+	SafeMode  *SafeMode `json:"safeMode,omitempty"`  // Problem describes it too
+}
+
+// Forward is a Service's port that is served on localhost.
+type Forward struct {
+	Service   string `json:"service"` // namespace/name
+	Protocol  string `json:"protocol"`
+	Port      uint16 `json:"port"`
+	LocalPort uint16 `json:"localPort"`
 }
 
 // Expiry holds the expiry times of certificates.
@@ -191,10 +200,18 @@ func (c *Client) post(ctx context.Context, path string, body io.Reader) ([]byte,
 	defer resp.Body.Close()
 	response, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return nil, fmt.Errorf("read the server's answer: %w", err)
+		return nil, fmt.Errorf("read the server's response: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, errors.New(strings.TrimSpace(string(response)))
+		return nil, &statusError{resp.StatusCode, strings.TrimSpace(string(response))}
 	}
 	return response, nil
 }
+
+// statusError is a response other than 200.
+type statusError struct {
+	code int
+	body string
+}
+
+func (e *statusError) Error() string { return e.body }

@@ -22,8 +22,9 @@ import (
 
 // The hidden commands through which proa enters and holds the namespaces of a rootless cluster.
 const (
-	RootlessRunCommand  = "rootless-run"
-	RootlessHoldCommand = "rootless-hold"
+	RootlessRunCommand    = "rootless-run"
+	RootlessHoldCommand   = "rootless-hold"
+	RootlessBrokerCommand = "rootless-sockets"
 )
 
 // StartRootless runs a command that starts the cluster's server in the background.

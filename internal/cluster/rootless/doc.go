@@ -4,6 +4,7 @@
 //	proa up ─▶ Run ─┬▶ user namespace: root is the user, other IDs come from /etc/subuid and /etc/subgid
 //	                ├▶ mount, network, cgroup, IPC and UTS namespaces, with private /run, /var/lib and /var/log
 //	                ├▶ pasta or slirp4netns: egress, and forwarding of the API server port and NodePorts
+//	                ├▶ a broker of host sockets, for the ports that are served on localhost
 //	                └▶ proa up, as root in them
 //
 // A sleeping process keeps the namespaces alive (Hold). They outlive every proa process, and the containers in them;

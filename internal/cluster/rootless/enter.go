@@ -61,7 +61,7 @@ func Run(ctx context.Context, c Config, command []string) error {
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	err = cmd.Run()
 	if c.Lifetime == Temporary && made || c.Lifetime == Ending && err == nil {
-		err = errors.Join(err, r.Network.end(), r.Holder.end(), os.RemoveAll(c.Run))
+		err = errors.Join(err, r.Network.end(), r.Broker.end(), r.Holder.end(), os.RemoveAll(c.Run))
 		_ = os.Remove(c.Data) // succeeds only if it is empty
 	}
 	return err

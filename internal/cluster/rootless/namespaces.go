@@ -28,6 +28,8 @@ type Config struct {
 	Lifetime Lifetime `json:"lifetime"`
 	// Holder is the command that calls Hold with this configuration.
 	Holder []string `json:"-"`
+	// Broker is the command that calls ServeHostSockets.
+	Broker []string `json:"-"`
 }
 
 // Exist reports whether the cluster's namespaces are there.
@@ -65,6 +67,11 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 	} else {
 		made = true
 		r, err = c.create(ctx)
+	}
+	if err == nil && c.APIPort != 0 && !r.Broker.alive() {
+		if r.Broker, err = c.startBroker(r.Holder.PID); err == nil {
+			err = c.save(r)
+		}
 	}
 	if err != nil || c.APIPort == 0 || r.Network.alive() && r.APIPort == c.APIPort {
 		return r, made, err

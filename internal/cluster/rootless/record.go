@@ -19,6 +19,7 @@ import (
 type record struct {
 	Holder  process `json:"holder"`            // keeps the namespaces
 	Network process `json:"network,omitzero"`  // forwards packets; none where no server has run
+	Broker  process `json:"broker,omitzero"`   // creates sockets on the host; likewise
 	APIPort int     `json:"apiPort,omitempty"` // forwarded from the host
 }
 

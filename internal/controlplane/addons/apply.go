@@ -5,11 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
@@ -19,8 +24,12 @@ import (
 	"github.com/proa-project/proa/internal/kube/manifest"
 )
 
-// fieldManager owns the fields that manifests set.
-const fieldManager = "proa-addons"
+const (
+	// fieldManager owns the fields that manifests set.
+	fieldManager = "proa-addons"
+	// establishTimeout is how long a new CustomResourceDefinition may take to be served.
+	establishTimeout = time.Minute
+)
 
 // Applier applies manifests to a cluster.
 type Applier struct {
@@ -41,8 +50,62 @@ func NewApplier(config *rest.Config) (*Applier, error) {
 	return &Applier{objects, restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(client))}, nil
 }
 
-// Apply applies every object in a manifest. It continues past objects that fail to apply and returns the joined errors.
+// Apply applies every object in a manifest. Like the other methods, it continues past objects that fail and returns the
+// joined errors.
 func (a *Applier) Apply(ctx context.Context, content []byte) error {
+	return a.each(content, func(target dynamic.ResourceInterface, object *unstructured.Unstructured) error {
+		_, err := target.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: fieldManager, Force: true})
+		return err
+	})
+}
+
+// Delete deletes the objects in a manifest that exist.
+func (a *Applier) Delete(ctx context.Context, content []byte) error {
+	err := a.each(content, func(target dynamic.ResourceInterface, object *unstructured.Unstructured) error {
+		return target.Delete(ctx, object.GetName(), metav1.DeleteOptions{})
+	})
+	return utilerrors.FilterOut(err, apierrors.IsNotFound, meta.IsNoMatchError)
+}
+
+// CreateDefinitions creates the CustomResourceDefinitions in a manifest that do not exist, and waits until all are
+// established.
+func (a *Applier) CreateDefinitions(ctx context.Context, content []byte) error {
+	var pending []wait.ConditionWithContextFunc
+	err := a.each(content, func(target dynamic.ResourceInterface, object *unstructured.Unstructured) error {
+		established := func(ctx context.Context) (bool, error) {
+			crd, err := target.Get(ctx, object.GetName(), metav1.GetOptions{})
+			return err == nil && isEstablished(crd), err
+		}
+		done, err := established(ctx)
+		if apierrors.IsNotFound(err) {
+			_, err = target.Create(ctx, object, metav1.CreateOptions{FieldManager: fieldManager})
+		}
+		if !done {
+			pending = append(pending, established)
+		}
+		return err
+	})
+	for _, established := range pending {
+		if err == nil {
+			err = wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, establishTimeout, true, established)
+		}
+	}
+	return err
+}
+
+func isEstablished(crd *unstructured.Unstructured) bool {
+	conditions, _, _ := unstructured.NestedSlice(crd.Object, "status", "conditions")
+	return slices.ContainsFunc(conditions, func(c any) bool {
+		fields, _ := c.(map[string]any)
+		return fields["type"] == "Established" && fields["status"] == "True"
+	})
+}
+
+// action is done with an object of a manifest and the client for its kind and namespace.
+type action func(dynamic.ResourceInterface, *unstructured.Unstructured) error
+
+// each does an action with every object in a manifest, and with every item of a list.
+func (a *Applier) each(content []byte, do action) error {
 	decoder, err := manifest.NewDecoder(content)
 	if err != nil {
 		return err
@@ -51,28 +114,33 @@ func (a *Applier) Apply(ctx context.Context, content []byte) error {
 	for {
 		object := &unstructured.Unstructured{}
 		err := decoder.Decode(&object.Object)
-		if errors.Is(err, io.EOF) {
-			return errors.Join(failed...)
+		switch {
+		case errors.Is(err, io.EOF):
+			return utilerrors.NewAggregate(failed)
+		case err != nil:
+			return utilerrors.NewAggregate(append(failed, err))
+		case len(object.Object) == 0: // the document contains only comments
+		case object.IsList():
+			failed = append(failed, object.EachListItem(func(item runtime.Object) error { return a.do(item.(*unstructured.Unstructured), do) }))
+		default:
+			failed = append(failed, a.do(object, do))
 		}
-		if err != nil {
-			return errors.Join(append(failed, err)...)
-		}
-		if len(object.Object) == 0 { // the document contains only comments
-			continue
-		}
-		failed = append(failed, a.applyAny(ctx, object))
 	}
 }
 
-// applyAny applies an object or the items of a list.
-func (a *Applier) applyAny(ctx context.Context, object *unstructured.Unstructured) error {
-	if !object.IsList() {
-		return a.apply(ctx, object)
+func (a *Applier) do(object *unstructured.Unstructured, do action) error {
+	target, err := a.clientFor(object)
+	if err == nil {
+		err = do(target, object)
 	}
-	return object.EachListItem(func(item runtime.Object) error { return a.apply(ctx, item.(*unstructured.Unstructured)) })
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", object.GetKind(), object.GetName(), err)
+	}
+	return nil
 }
 
-func (a *Applier) apply(ctx context.Context, object *unstructured.Unstructured) error {
+// clientFor also sets the object's namespace if it needs one.
+func (a *Applier) clientFor(object *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
 	kind := object.GroupVersionKind()
 	mapping, err := a.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	if meta.IsNoMatchError(err) {
@@ -80,17 +148,13 @@ func (a *Applier) apply(ctx context.Context, object *unstructured.Unstructured) 
 		mapping, err = a.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	}
 	if err != nil {
-		return fmt.Errorf("%s %s: %w", kind.Kind, object.GetName(), err)
+		return nil, err
 	}
-	var target dynamic.ResourceInterface = a.objects.Resource(mapping.Resource)
-	if mapping.Scope.Name() == meta.RESTScopeNameNamespace {
-		if object.GetNamespace() == "" {
-			object.SetNamespace(metav1.NamespaceDefault)
-		}
-		target = a.objects.Resource(mapping.Resource).Namespace(object.GetNamespace())
+	if mapping.Scope.Name() != meta.RESTScopeNameNamespace {
+		return a.objects.Resource(mapping.Resource), nil
 	}
-	if _, err := target.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: fieldManager, Force: true}); err != nil {
-		return fmt.Errorf("%s %s: %w", kind.Kind, object.GetName(), err)
+	if object.GetNamespace() == "" {
+		object.SetNamespace(metav1.NamespaceDefault)
 	}
-	return nil
+	return a.objects.Resource(mapping.Resource).Namespace(object.GetNamespace()), nil
 }

@@ -22,7 +22,7 @@ const (
 	OneAddress FrontendKind = ""
 	// NodePort is every address of this node.
 	NodePort FrontendKind = "node"
-	// LoadBalancerPort is every address of this node except loopback, whose ports are left to host processes.
+	// LoadBalancerPort is every address of this node except loopback, which package localhost serves.
 	LoadBalancerPort FrontendKind = "balancer"
 )
 

@@ -22,6 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/network/nft"
+	"github.com/proa-project/proa/internal/network/proxy/localhost"
 )
 
 const (
@@ -41,7 +42,7 @@ type PacketFilter interface {
 	Apply(...*nft.Change) error
 }
 
-// Config configures a Proxy. All fields except ReservedPorts, APIServers, Etcd and HostAnnotation are required.
+// Config configures a Proxy. All fields except ReservedPorts, APIServers, Etcd, Localhost and HostAnnotation are required.
 type Config struct {
 	ClusterID string
 	Node      string
@@ -53,6 +54,8 @@ type Config struct {
 	APIServers []netip.AddrPort
 	// Etcd has the addresses of an external etcd.
 	Etcd []netip.AddrPort
+	// Localhost serves the ports of load balancers on the loopback addresses.
+	Localhost *localhost.Forwarder
 	// HostAnnotation is the annotation of a Node with the address of its host, which its status does not list.
 	HostAnnotation string
 	Filter         PacketFilter
@@ -93,13 +96,14 @@ type Proxy struct {
 	newPods         []netip.Prefix // replaces config.Pods, unless it is nil
 
 	// Used by Run only.
-	node          Node
-	portConflicts map[string]bool   // Services whose load balancer port is used by a host process
-	rejections    map[string]string // by service, the last one reported
-	panicked      map[string]bool   // services to compile again
-	healthChecks  map[string]HealthCheck
-	programmed    map[string]time.Time // by service, the newest change of its endpoints that was counted
-	started       time.Time
+	node           Node
+	portConflicts  map[string]bool   // Services whose load balancer port is used by a host process
+	notOnLocalhost map[string]bool   // Services with a port that Localhost cannot serve
+	rejections     map[string]string // by service, the last one reported
+	panicked       map[string]bool   // services to compile again
+	healthChecks   map[string]HealthCheck
+	programmed     map[string]time.Time // by service, the newest change of its endpoints that was counted
+	started        time.Time
 }
 
 // New registers with the informers.
@@ -114,7 +118,7 @@ func New(config Config) (*Proxy, error) {
 	p := &Proxy{
 		config: config, services: informer.Services(config.Informers).Lister(), nodes: informer.Nodes(config.Informers).Lister(), slices: endpoints.GetIndexer(),
 		health: newHealthServers(config.Log), changed: make(chan struct{}, 1), changedServices: map[string]bool{}, allChanged: true, hostsChanged: true,
-		rejections: map[string]string{}, panicked: map[string]bool{},
+		rejections: map[string]string{}, panicked: map[string]bool{}, notOnLocalhost: map[string]bool{},
 		portConflicts: map[string]bool{}, healthChecks: map[string]HealthCheck{}, programmed: map[string]time.Time{}, started: time.Now(),
 	}
 	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {
@@ -196,6 +200,9 @@ func (p *Proxy) notify() {
 // Run applies changes until ctx is canceled. The rules remain in place, so connections survive a server restart.
 func (p *Proxy) Run(ctx context.Context) error {
 	defer p.health.close()
+	if p.config.Localhost != nil {
+		defer p.config.Localhost.Close()
+	}
 	if !cache.WaitFor(ctx, "", p.synced...) {
 		return nil
 	}
@@ -235,6 +242,9 @@ func (p *Proxy) retry() {
 	}
 	clear(p.panicked)
 	for key := range p.portConflicts {
+		p.markChanged(key)
+	}
+	for key := range p.notOnLocalhost {
 		p.markChanged(key)
 	}
 }
@@ -335,6 +345,7 @@ func (p *Proxy) compile(key string) {
 	for _, m := range p.models {
 		m.setService(key, order, rules)
 	}
+	p.serveOnLocalhost(key, s)
 	delete(p.healthChecks, key)
 	if rules.HealthCheck != nil {
 		p.healthChecks[key] = *rules.HealthCheck

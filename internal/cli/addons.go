@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/controlplane/addons"
+)
+
+const (
+	// ingressTimeout is how long `up` waits for the ingress addon's Service, which does not need Traefik's image.
+	ingressTimeout = 20 * time.Second
+	httpPort       = 80
+)
+
+// addonNames is the value of --addons.
+type addonNames []string
+
+func (a *addonNames) Type() string       { return "strings" }
+func (a *addonNames) String() string     { return strings.Join(*a, ",") }
+func (a *addonNames) GetSlice() []string { return *a }
+
+func (a *addonNames) Append(name string) error { return a.Replace(append(*a, name)) }
+
+func (a *addonNames) Replace(names []string) error {
+	*a = nil
+	for _, name := range names {
+		if name = strings.ToLower(strings.TrimSpace(name)); name != "" && !slices.Contains(*a, name) {
+			*a = append(*a, name)
+		}
+	}
+	return addons.CheckNames(*a)
+}
+
+func (a *addonNames) Set(text string) error {
+	return a.Replace(append(*a, strings.Split(text, ",")...))
+}
+
+// printIngress says where the ingress addon responds, if it is selected.
+func printIngress(ctx context.Context, out, warnings io.Writer, c config.Config) {
+	if !slices.Contains(c.Addons, addons.Ingress) {
+		return
+	}
+	var local uint16
+	err := wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, ingressTimeout, true, func(ctx context.Context) (bool, error) {
+		status, err := control.Dial(c.Layout.Control()).Status(ctx)
+		for _, f := range status.Localhost {
+			if f.Service == addons.IngressService && f.Port == httpPort {
+				local = f.LocalPort
+			}
+		}
+		return local != 0, err
+	})
+	switch {
+	case err != nil:
+		fmt.Fprintln(warnings, "Warning: the ingress addon is not reachable on localhost. To see why: kubectl describe service --namespace proa-ingress traefik")
+	case local == httpPort:
+		fmt.Fprintln(out, "Ingresses respond at http://NAME.localhost")
+	default:
+		fmt.Fprintf(out, "Ingresses respond at http://NAME.localhost:%d, because port %d is not available\n", local, httpPort)
+	}
+}
+
+// localhostText lists the ports that are served on localhost.
+func localhostText(forwards []control.Forward) string {
+	var texts []string
+	for _, f := range forwards {
+		texts = append(texts, fmt.Sprintf("%d/%s → %s:%d", f.LocalPort, f.Protocol, f.Service, f.Port))
+	}
+	return strings.Join(texts, ", ")
+}

@@ -1,0 +1,103 @@
+package addons
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/util/retry"
+	"sigs.k8s.io/gateway-api/pkg/consts"
+
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+const (
+	// Ingress is the addon that runs Traefik as the Ingress and Gateway API controller.
+	Ingress = "ingress"
+	// None selects no addon, which removes those that are installed.
+	None = "none"
+	// IngressService is the LoadBalancer Service of Ingress.
+	IngressService = "proa-ingress/traefik"
+
+	ingressFile = "proa-ingress.yaml"
+)
+
+//go:embed ingress.yaml
+var ingressManifest []byte
+
+// CheckNames returns an error if a name is not that of a built-in addon.
+func CheckNames(names []string) error {
+	for _, name := range names {
+		if name != Ingress && (name != None || len(names) > 1) {
+			return fmt.Errorf("there is no addon %q: use %q, or %q alone", name, Ingress, None)
+		}
+	}
+	return nil
+}
+
+// Builtin installs the built-in addons as files in a Directory, and removes them.
+type Builtin struct {
+	// Names selects the addons. If it is empty, those that are installed stay as they are.
+	Names []string
+	Dir   string
+	// GatewayAPI returns the manifest of the Gateway API's CRDs.
+	GatewayAPI func() ([]byte, error)
+	Applier    *Applier
+	Log        *slog.Logger
+}
+
+// Sync gives the directory the selected addons, and removes the others from it and from the cluster. It must not run at
+// the same time as the Directory, which would bring them back. A failure is logged, and the next start tries again.
+func (b Builtin) Sync(ctx context.Context) {
+	step := b.removeIngress
+	switch {
+	case len(b.Names) == 0:
+		return
+	case slices.Contains(b.Names, Ingress):
+		step = b.installIngress
+	}
+	backoff := wait.Backoff{Duration: time.Second, Factor: 2, Steps: 5}
+	err := retry.OnError(backoff, func(error) bool { return ctx.Err() == nil }, func() error { return step(ctx) })
+	if err != nil && ctx.Err() == nil {
+		b.Log.Error("Failed to set up the built-in addons", "err", err)
+	}
+}
+
+// installIngress never changes or deletes CRDs: they may belong to the user, and their objects certainly do.
+func (b Builtin) installIngress(ctx context.Context) error {
+	crds, err := b.GatewayAPI()
+	if err == nil {
+		err = b.Applier.CreateDefinitions(ctx, crds)
+	}
+	if err != nil {
+		return fmt.Errorf("install Gateway API %s: %w", consts.BundleVersion, err)
+	}
+	if err := os.MkdirAll(b.Dir, 0o700); err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(b.Dir, ingressFile), ingressManifest, 0o600)
+}
+
+// removeIngress removes the file last, so that an interrupted removal is repeated.
+func (b Builtin) removeIngress(ctx context.Context) error {
+	path := filepath.Join(b.Dir, ingressFile)
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = b.Applier.Delete(ctx, content)
+	}
+	if err != nil {
+		return err
+	}
+	return os.Remove(path)
+}

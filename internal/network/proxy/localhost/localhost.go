@@ -1,0 +1,174 @@
+// Package localhost makes the ports of LoadBalancer Services reachable at 127.0.0.1 and ::1.
+//
+// It listens on them and relays to the Service's cluster IP. NAT rules would be faster, but they cannot reach ::1 or
+// leave a rootless cluster's network namespace, and they would silently take the traffic of a host process that starts
+// listening later.
+package localhost
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+	v1 "k8s.io/api/core/v1"
+)
+
+const (
+	// maxPorts and maxFlows bound the descriptors that Services and local clients can take from the server.
+	maxPorts = 256
+	maxFlows = 4096
+
+	// An unavailable port below firstUnprivileged is replaced by itself plus fallbackOffset, as 80 by 8080.
+	firstUnprivileged = 1024
+	fallbackOffset    = 8000
+
+	// sshPort is never taken: a listener on 127.0.0.1 would keep sshd from starting.
+	sshPort = 22
+)
+
+// Port is a TCP or UDP port of a Service.
+type Port struct {
+	Protocol v1.Protocol
+	Number   uint16
+}
+
+// Route asks for a port to be relayed to a Service's cluster IP.
+type Route struct {
+	Port
+	Target netip.Addr
+}
+
+// Forward is a route in effect.
+type Forward struct {
+	Service string // namespace/name
+	Port
+	Local uint16 // the port on localhost
+}
+
+// SocketFunc creates an unbound socket in the network namespace whose loopback addresses are served.
+type SocketFunc func(domain, typ int) (fd int, err error)
+
+// Forwarder holds the listeners of all Services. It is safe for concurrent use.
+type Forwarder struct {
+	socket SocketFunc
+	flows  chan struct{} // a semaphore for TCP connections and UDP sessions
+
+	mu     sync.Mutex
+	relays map[Port]*relay
+}
+
+type relay struct {
+	Forward
+	target  atomic.Pointer[netip.AddrPort]
+	flows   chan struct{}
+	sockets []io.Closer
+}
+
+// New returns a Forwarder without routes. If socket is nil, it serves this process's network namespace.
+func New(socket SocketFunc) *Forwarder {
+	if socket == nil {
+		socket = func(domain, typ int) (int, error) { return unix.Socket(domain, typ|unix.SOCK_CLOEXEC, 0) }
+	}
+	return &Forwarder{socket: socket, flows: make(chan struct{}, maxFlows), relays: map[Port]*relay{}}
+}
+
+// Set replaces the routes of a Service, and returns an error for those that it cannot serve. A port that another
+// Service has is handed over, because the load balancer controller assigns each port to one Service at a time.
+func (f *Forwarder) Set(service string, routes []Route) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for port, r := range f.relays {
+		if r.Service == service && !slices.ContainsFunc(routes, func(route Route) bool { return route.Port == port }) {
+			r.close()
+			delete(f.relays, port)
+		}
+	}
+	var failed error
+	for _, route := range routes {
+		target := netip.AddrPortFrom(route.Target, route.Number)
+		r := f.relays[route.Port]
+		if r == nil {
+			var err error
+			if r, err = f.open(route.Port, target); err != nil {
+				failed = cmp.Or(failed, fmt.Errorf("port %d/%s is not served on localhost: %w", route.Number, route.Protocol, err))
+				continue
+			}
+			f.relays[route.Port] = r
+		}
+		r.Service = service
+		r.target.Store(&target)
+	}
+	return failed
+}
+
+func (f *Forwarder) open(port Port, target netip.AddrPort) (*relay, error) {
+	if len(f.relays) >= maxPorts {
+		return nil, fmt.Errorf("the limit of %d ports is reached", maxPorts)
+	}
+	var candidates []uint16
+	if port.Number != sshPort {
+		candidates = append(candidates, port.Number)
+	}
+	if port.Number < firstUnprivileged {
+		candidates = append(candidates, port.Number+fallbackOffset)
+	}
+	var err error
+	for _, local := range candidates {
+		r := &relay{Forward: Forward{Port: port, Local: local}, flows: f.flows}
+		r.target.Store(&target)
+		if err = r.listen(f.socket); err == nil {
+			return r, nil
+		}
+		if !errors.Is(err, unix.EADDRINUSE) && !errors.Is(err, unix.EACCES) {
+			break
+		}
+	}
+	return nil, err
+}
+
+// Forwards returns the routes in effect, ordered by their local port.
+func (f *Forwarder) Forwards() (all []Forward) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, r := range f.relays {
+		all = append(all, r.Forward)
+	}
+	slices.SortFunc(all, func(a, b Forward) int {
+		return cmp.Or(cmp.Compare(a.Local, b.Local), cmp.Compare(a.Protocol, b.Protocol))
+	})
+	return all
+}
+
+// Close stops listening. Established TCP connections continue.
+func (f *Forwarder) Close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, r := range f.relays {
+		r.close()
+	}
+	clear(f.relays)
+}
+
+func (r *relay) close() {
+	for _, s := range r.sockets {
+		s.Close()
+	}
+}
+
+// admit reports whether there is room for another flow, which must then call release.
+func (r *relay) admit() bool {
+	select {
+	case r.flows <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (r *relay) release() { <-r.flows }

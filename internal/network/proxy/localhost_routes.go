@@ -1,0 +1,49 @@
+package proxy
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/network/proxy/localhost"
+)
+
+// localhostRoutes returns the ports of a Service that are served on localhost: those of the built-in load balancer,
+// unless loadBalancerSourceRanges excludes this host.
+func localhostRoutes(s *v1.Service, node Node) (routes []localhost.Route) {
+	target, err := netip.ParseAddr(s.Spec.ClusterIP)
+	if err != nil || !isProxied(s) || len(loadBalancerIPs(s)) == 0 || !usesNodeAddresses(s) || !admitsHost(s, node) {
+		return nil
+	}
+	for _, p := range s.Spec.Ports {
+		port := localhost.Port{Protocol: p.Protocol, Number: uint16(p.Port)}
+		if p.Protocol != v1.ProtocolSCTP && node.Protected.check(Frontend{Kind: LoadBalancerPort, Protocol: p.Protocol, Port: port.Number}) == nil {
+			routes = append(routes, localhost.Route{Port: port, Target: target})
+		}
+	}
+	return routes
+}
+
+func admitsHost(s *v1.Service, node Node) bool {
+	host := append([]netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}, node.Addresses...)
+	return len(s.Spec.LoadBalancerSourceRanges) == 0 || slices.ContainsFunc(s.Spec.LoadBalancerSourceRanges, func(text string) bool {
+		p, err := netip.ParsePrefix(strings.TrimSpace(text))
+		return err == nil && slices.ContainsFunc(host, p.Contains)
+	})
+}
+
+// serveOnLocalhost updates a Service's routes. A failure is reported once as an event, and retried later.
+func (p *Proxy) serveOnLocalhost(key string, s *v1.Service) {
+	if p.config.Localhost == nil {
+		return
+	}
+	err := p.config.Localhost.Set(key, localhostRoutes(s, p.node))
+	if err == nil {
+		delete(p.notOnLocalhost, key)
+	} else if !p.notOnLocalhost[key] {
+		p.notOnLocalhost[key] = true
+		p.config.Recorder.Eventf(s, v1.EventTypeWarning, "NotOnLocalhost", "On node %s, %v", p.node.Name, err)
+	}
+}

@@ -1,0 +1,68 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/proa-project/proa/test/cluster"
+)
+
+func TestLoadBalancerRespondsOnLocalhost(t *testing.T) {
+	s := begin(t)
+	ports, err := cluster.FreePorts(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.apply(busybox("shop", "mkdir /www; echo open >/www/index.html; exec httpd -f -p 8080 -h /www", ""))
+	s.kubectl("expose", "pod", "shop", "--type=LoadBalancer", fmt.Sprint("--port=", ports[0]), "--target-port=8080")
+	responds := func() bool {
+		resp, err := http.Get(fmt.Sprintf("http://localhost:%d", ports[0]))
+		if err != nil {
+			return false
+		}
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(resp.Body)
+		http.DefaultClient.CloseIdleConnections()
+		return string(body) == "open\n"
+	}
+	s.until("the port responds", responds)
+	status, _ := s.cluster.Proa(t.Context(), "status")
+	s.contains(status, fmt.Sprintf("%d/TCP → %s/shop:%[1]d", ports[0], s.namespace))
+	s.kubectl("patch", "service", "shop", "-p", `{"spec": {"loadBalancerSourceRanges": ["203.0.113.0/24"]}}`)
+	s.until("the source ranges apply", func() bool { return !responds() })
+}
+
+// Traefik itself runs in test/tutorial.
+func TestIngressAddonIsInstalledAndRemoved(t *testing.T) {
+	c, err := newCluster(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out, err := c.Proa(t.Context(), "up", "--addons=nginx"); err == nil || !strings.Contains(out, `there is no addon "nginx"`) {
+		t.Fatalf("an unknown addon: %v\n%s", err, out)
+	}
+	flags := c.Args
+	c.Args = append(flags, "--addons=ingress")
+	s := onCluster(t, c)
+	s.until("the Gateway exists", func() bool {
+		_, err := c.Kubectl(t.Context(), "get", "--namespace=proa-ingress", "gateway/traefik", "deployment/traefik", "ingressclass/traefik")
+		return err == nil
+	})
+	s.kubectl("create", "ingress", "shop", "--rule=shop.localhost/*=shop:80")
+	s.contains(s.kubectl("get", "ingress", "shop", "-o=jsonpath={.spec.ingressClassName}"), "traefik")
+
+	if err := c.Down(t.Context(), false); err != nil {
+		t.Fatal(err)
+	}
+	c.Args = append(flags, "--addons=none")
+	if err := c.Up(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.until("the addon is gone", func() bool {
+		return s.kubectl("get", "--ignore-not-found", "namespace/proa-ingress", "ingressclass/traefik", "gatewayclass/traefik") == ""
+	})
+	s.kubectl("get", "crd/httproutes.gateway.networking.k8s.io", "ingress/shop")
+}
