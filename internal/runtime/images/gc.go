@@ -68,6 +68,9 @@ func (s *Store) runGC(ctx context.Context) error {
 	if _, err := s.db.GarbageCollect(ctx); err != nil {
 		return err
 	}
+	if err := s.syncCache(ctx); err != nil {
+		return err
+	}
 	s.clearUnclean()
 	return nil
 }
