@@ -84,9 +84,12 @@ func (m *containerCreation) mountVolume(ctx context.Context, n int, volume *runt
 }
 
 // mountAt mounts what an image store has prepared. With an SELinux label all files appear with that label, regardless
-// of their own; a bind mount, which can't do that, ignores it.
+// of their own; a bind mount, which can't do that, shows that of the layers.
 func mountAt(mounts []mount.Mount, at, seLinuxLabel string) error {
 	if seLinuxLabel != "" {
+		if err := labelLayers(mounts); err != nil {
+			return err
+		}
 		for i := range mounts {
 			mounts[i].Options = append(slices.Clone(mounts[i].Options), fmt.Sprintf("context=%q", seLinuxLabel))
 		}
