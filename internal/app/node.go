@@ -278,6 +278,7 @@ func (p *nodeAgent) startReclaim(ctx context.Context, components *errgroup.Group
 	if err != nil {
 		return err
 	}
+	p.node.eviction.set(loops.Eviction)
 	components.Go(func() error { return loops.Logs.Run(ctx) }) // never paused: running pods keep logging
 	p.runPausable(ctx, components, safemode.NodeAgent, loops.Images.Run, loops.Eviction.Run)
 	return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/runtime/cri"
 )
 
 func (s *system) status() control.Status {
@@ -21,6 +22,12 @@ func (s *system) status() control.Status {
 		}
 		if err == nil {
 			err = s.networkProblem()
+		}
+		if err == nil && s.builtInRuntime() {
+			err = cri.SELinuxProblem()
+		}
+		if eviction := s.node.eviction.get(); err == nil && eviction != nil {
+			err = eviction.Problem(context.Background())
 		}
 		if err != nil {
 			st.Problem = err.Error()

@@ -32,6 +32,7 @@ import (
 	"github.com/proa-project/proa/internal/network/proxy"
 	"github.com/proa-project/proa/internal/network/proxy/localhost"
 	"github.com/proa-project/proa/internal/node"
+	"github.com/proa-project/proa/internal/node/evict"
 	"github.com/proa-project/proa/internal/node/execute"
 	"github.com/proa-project/proa/internal/node/httpapi"
 	"github.com/proa-project/proa/internal/node/register"
@@ -87,6 +88,7 @@ type nodeSlots struct {
 	registrar slot[register.Registrar]
 	shutdown  slot[shutdown.Manager]
 	agent     slot[node.Agent]
+	eviction  slot[evict.Manager]
 	api       slot[httpapi.Server]
 	nodes     slot[corelisters.NodeLister]
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -49,11 +50,12 @@ type Config struct {
 	Log          *slog.Logger
 }
 
-// Manager watches the node's resources. Only the goroutine of Run uses its fields.
+// Manager watches the node's resources. Only the goroutine of Run uses its fields, except cfg and pressure.
 type Manager struct {
 	cfg      Config
 	memory   Memory
 	reported map[v1.NodeConditionType]bool
+	pressure atomic.Bool             // a condition is reported
 	evicted  map[types.UID]time.Time // evicted pods that are still stopping, and until when they delay further evictions
 }
 
@@ -189,6 +191,7 @@ func (m *Manager) reportConditions(out Output) {
 		}
 	}
 	m.reported = out.Conditions
+	m.pressure.Store(len(out.Conditions) > 0)
 	m.cfg.Pressure(out.Conditions)
 }
 
