@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -13,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/proa-project/proa/internal/cluster/binaries"
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
@@ -100,12 +98,4 @@ func printReady(out io.Writer, status control.Status, began time.Time) {
 	} else {
 		fmt.Fprintf(out, "node %s is Ready after %.1f s\n", status.Node, time.Since(began).Seconds())
 	}
-}
-
-// prepareRuntime provides the binaries of the built-in container runtime, if the node uses it.
-func prepareRuntime(ctx context.Context, progress io.Writer, c config.Config) error {
-	if endpoint := cmp.Or(c.CRISocket, config.PeekCluster(c.Layout).Runtime); c.APIOnly || endpoint != "" && endpoint != "own" {
-		return nil
-	}
-	return binaries.Prepare(ctx, progress)
 }

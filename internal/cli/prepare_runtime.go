@@ -1,0 +1,26 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"log/slog"
+
+	"github.com/proa-project/proa/internal/cluster/binaries"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/node/nodeconfig"
+)
+
+// prepareRuntime provides the binaries of the built-in container runtime, if the node uses it.
+func prepareRuntime(ctx context.Context, progress io.Writer, c config.Config) error {
+	if !usesBuiltInRuntime(c) {
+		return nil
+	}
+	return binaries.Prepare(ctx, progress)
+}
+
+// usesBuiltInRuntime predicts the choice of a server that starts with c. It is false for invalid node settings, which
+// the server reports before it needs a runtime.
+func usesBuiltInRuntime(c config.Config) bool {
+	node, err := nodeconfig.Load(c.Node, c.Layout, slog.New(slog.DiscardHandler))
+	return !c.APIOnly && err == nil && config.RuntimeSocket(c.CRISocket, node.RuntimeSocket, config.PeekCluster(c.Layout).Runtime) == ""
+}
