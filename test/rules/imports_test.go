@@ -97,7 +97,7 @@ var procedures = map[string]struct{ why, imports string }{
 	"cluster/connect":    {"it reaches nodes, and fails over to another server", "cluster/control controlplane/membership/join"},
 	"cluster/safemode":   {"it describes itself in the status", "cluster/control cluster/datadir"},
 	"cluster/quickstart": {"it imports its image, which is next to the keeper", "cluster/binaries runtime"},
-	"cluster/binaries":   {"a rootless cluster has another cache directory", "cluster/datadir"},
+	"cluster/binaries":   {"a rootless cluster has another cache directory and user IDs", "cluster/datadir cluster/rootless"},
 
 	"controlplane/membership/enroll": {"joining takes a Node, address ranges and an etcd member",
 		"controlplane/controllers controlplane/etcd controlplane/membership/etcdmember controlplane/membership/join network/podnet"},

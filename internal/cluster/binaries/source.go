@@ -11,7 +11,6 @@ import (
 	"os/user"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -30,15 +29,15 @@ const (
 func findBuilder() (builder, error) {
 	_, file, _, _ := runtime.Caller(0)
 	source := moduleRoot(file, moduleCache())
-	trusted := trustedUsers()
-	owner, ok := ownerOf(filepath.Join(source, "go.mod"))
+	users, goMod := trustedUsers(), filepath.Join(source, "go.mod")
+	owner, ok := ownerOf(goMod)
 	if source == "" || !ok {
 		return builder{}, fmt.Errorf("proa-keeper is missing, and so is the source to build it from: run `go install %s/cmd/proa@latest` again, %s", module, otherWays)
 	}
-	if !slices.Contains(trusted, owner) {
-		return builder{}, fmt.Errorf("proa-keeper is missing, and its source in %s belongs to another user: %s", source, otherWays)
+	if err := cmp.Or(users.check(source), users.check(goMod)); err != nil {
+		return builder{}, fmt.Errorf("proa-keeper is missing, and its source cannot be trusted, because %w: fix that, %s", err, otherWays)
 	}
-	goDir, err := findGo(trusted)
+	goDir, err := findGo(users)
 	if err := cmp.Or(err, checkCompiler()); err != nil {
 		return builder{}, err
 	}
@@ -87,31 +86,11 @@ func moduleCache() string {
 	return cmp.Or(os.Getenv("GOMODCACHE"), filepath.Join(cmp.Or(first, filepath.Join(home, "go")), "pkg", "mod"))
 }
 
-// trustedUsers returns the users whose files may be built and run: those who could replace this executable anyway, and
-// the one who runs it. Paths that were recorded at compile time may belong to anyone by now.
-func trustedUsers() []int {
-	users := []int{0, os.Geteuid()}
-	if owner, ok := ownerOf("/proc/self/exe"); ok {
-		users = append(users, owner)
-	}
-	if caller, err := strconv.Atoi(os.Getenv("SUDO_UID")); err == nil {
-		users = append(users, caller)
-	}
-	return users
-}
-
-func ownerOf(path string) (uid int, ok bool) {
-	var stat syscall.Stat_t
-	err := syscall.Stat(path, &stat)
-	return int(stat.Uid), err == nil
-}
-
 // findGo returns the directory of the go command, which sudo usually removes from PATH.
-func findGo(trusted []int) (string, error) {
-	if root := runtime.GOROOT(); root != "" { // the toolchain that built this executable is new enough
-		if owner, ok := ownerOf(filepath.Join(root, "bin", "go")); ok && slices.Contains(trusted, owner) {
-			return filepath.Join(root, "bin"), nil
-		}
+func findGo(users trusted) (string, error) {
+	// The toolchain that built this executable is new enough.
+	if root := runtime.GOROOT(); filepath.IsAbs(root) && cmp.Or(users.check(root), users.check(filepath.Join(root, "bin", "go"))) == nil {
+		return filepath.Join(root, "bin"), nil
 	}
 	for _, name := range []string{"go", "/usr/local/go/bin/go"} {
 		if path, err := exec.LookPath(name); err == nil {

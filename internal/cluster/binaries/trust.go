@@ -1,0 +1,100 @@
+//go:build !release
+
+package binaries
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+
+	"github.com/proa-project/proa/internal/cluster/rootless"
+)
+
+// trusted is a set of users whose files may be built and run.
+type trusted []int
+
+// overflowUID is the apparent owner of files whose owner is not mapped into this user namespace.
+const overflowUID = 65534
+
+// trustedUsers returns those who could replace this executable anyway, and the one who runs it. Paths that were
+// recorded at compile time may belong to anyone by now.
+func trustedUsers() trusted {
+	users := trusted{0, os.Geteuid()}
+	if owner, ok := ownerOf("/proc/self/exe"); ok {
+		users = append(users, owner)
+	}
+	if caller, err := strconv.Atoi(os.Getenv("SUDO_UID")); err == nil {
+		users = append(users, caller)
+	}
+	return users
+}
+
+func ownerOf(path string) (uid int, ok bool) {
+	var stat syscall.Stat_t
+	err := syscall.Stat(path, &stat)
+	return int(stat.Uid), err == nil
+}
+
+// check returns an error if another user can change or replace the file at an absolute path.
+func (t trusted) check(path string) error {
+	if _, err := os.Stat(path); err != nil { // such as a loop of symbolic links
+		return err
+	}
+	return t.checkStep(path, false)
+}
+
+// checkStep checks the directories above path, then path, and then the target if it is a symbolic link.
+func (t trusted) checkStep(path string, ancestor bool) error {
+	parent := filepath.Dir(path)
+	if parent != path {
+		if err := t.checkStep(parent, true); err != nil {
+			return err
+		}
+	}
+	info, err := os.Lstat(path)
+	if err != nil {
+		return err
+	}
+	stat, mode := info.Sys().(*syscall.Stat_t), info.Mode()
+	// In a rootless cluster's namespace, the host's root cannot be told from other users.
+	if unknown := ancestor && stat.Uid == overflowUID && rootless.Inside(); !unknown && !slices.Contains(t, int(stat.Uid)) {
+		return fmt.Errorf("%s belongs to another user", path)
+	}
+	switch {
+	case mode&fs.ModeSymlink != 0:
+		target, err := linkTarget(path)
+		if err != nil {
+			return err
+		}
+		return t.checkStep(target, ancestor)
+	case ancestor && mode&fs.ModeSticky != 0: // only its owner can replace an entry
+		return nil
+	case mode&0o002 != 0, mode&0o020 != 0 && !t.ownsGroup(stat.Gid):
+		return fmt.Errorf("%s is writable by other users", path)
+	}
+	return nil
+}
+
+// linkTarget returns the absolute path that a symbolic link names.
+func linkTarget(link string) (string, error) {
+	target, err := os.Readlink(link)
+	if err != nil || filepath.IsAbs(target) {
+		return filepath.Clean(target), err
+	}
+	dir, err := filepath.EvalSymlinks(filepath.Dir(link))
+	return filepath.Join(dir, target), err
+}
+
+// ownsGroup reports whether a group is the private one of a trusted user. Systems with such groups use the umask 002.
+func (t trusted) ownsGroup(gid uint32) bool {
+	group, err := user.LookupGroupId(strconv.Itoa(int(gid)))
+	return err == nil && slices.ContainsFunc(t, func(uid int) bool {
+		account, err := user.LookupId(strconv.Itoa(uid))
+		return err == nil && account.Gid == group.Gid && account.Username == group.Name
+	})
+}
