@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/proa-project/proa/internal/cluster/container"
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -63,6 +64,11 @@ func dataDirIn(args []string) string {
 	flags.ParseErrorsAllowlist.UnknownFlags = true
 	flags.SetOutput(io.Discard)
 	dir := flags.String("data-dir", layout.DefaultData, "")
+	name := flags.String(nameFlag, os.Getenv(datadir.NameEnv), "")
+	flags.StringVar(name, clusterFlag, *name, "")
 	_ = flags.Parse(args) // the command itself reports invalid flags
+	if datadir.CheckName(*name) == nil && !flags.Changed(dataDirFlag) {
+		*dir, _ = datadir.Named(*name)
+	}
 	return *dir
 }

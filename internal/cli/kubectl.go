@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/signal"
@@ -25,35 +26,24 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-func newKubectl(findCluster clusterFinder) *cobra.Command {
+func newKubectl(selected *selection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "kubectl",
 		Short: "Run the built-in kubectl",
 		Long: `Run the built-in kubectl. It uses the cluster on this host unless $KUBECONFIG or
---kubeconfig selects another one. --data-dir must be the first argument.`,
+--kubeconfig selects another one. --name or --data-dir, as the first argument,
+and $PROA_CLUSTER take precedence over $KUBECONFIG.`,
 		Example: `  proa kubectl get pods -A
-  proa kubectl --data-dir /srv/test get nodes`,
+  proa kubectl --name dev get nodes`,
 		DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			data, args := cutDataDir(args)
-			l, err := findCluster()
-			if data != "" {
-				l, err = layout.For(data)
-			}
+			args, err := selected.cutFrom(args)
 			if err != nil {
 				return err
 			}
-			// --data-dir takes precedence over $KUBECONFIG.
-			if data != "" || os.Getenv("KUBECONFIG") == "" {
-				err := userconfig.UseCluster(l)
-				if errors.Is(err, process.ErrNotRoot) {
-					args, err = userconfig.UseOwnContext(l, args)
-				}
-				if !needsNoCluster(args) {
-					if err != nil {
-						return err
-					}
-					args = reachServer(cmd.Context(), l, args)
+			if selected.given() || os.Getenv("KUBECONFIG") == "" { // a selected cluster takes precedence over $KUBECONFIG
+				if args, err = useCluster(cmd, selected.find, args); err != nil {
+					return err
 				}
 			}
 			if code := kubectl(args); code != 0 {
@@ -62,6 +52,29 @@ func newKubectl(findCluster clusterFinder) *cobra.Command {
 			return nil
 		},
 	}
+}
+
+// useCluster points kubectl at the cluster, and returns its arguments. Commands that need no cluster never fail here.
+func useCluster(cmd *cobra.Command, findCluster clusterFinder, args []string) ([]string, error) {
+	optional := needsNoCluster(args)
+	if optional {
+		cmd.SetErr(io.Discard) // for the notice about the selected cluster
+	}
+	l, err := findCluster()
+	if err == nil {
+		err = userconfig.UseCluster(l)
+	}
+	withContext := args
+	if errors.Is(err, process.ErrNotRoot) {
+		withContext, err = userconfig.UseOwnContext(l, args)
+	}
+	switch {
+	case err != nil && optional:
+		return args, nil
+	case err != nil || optional:
+		return withContext, err
+	}
+	return reachServer(cmd.Context(), l, withContext), nil
 }
 
 // reachServer returns kubectl's arguments, failing over to another server if the local one is down.
@@ -78,18 +91,6 @@ func reachServer(ctx context.Context, l layout.Layout, args []string) []string {
 	}
 	fmt.Fprintf(os.Stderr, "The local server is down; using %s\n", other)
 	return append([]string{"--server=https://" + other, "--tls-server-name=" + join.ServerName}, args...)
-}
-
-// cutDataDir removes --data-dir, which kubectl does not know, from the front of the arguments.
-func cutDataDir(args []string) (data string, rest []string) {
-	const flag = "--data-dir"
-	switch {
-	case len(args) >= 2 && args[0] == flag:
-		return args[1], args[2:]
-	case len(args) >= 1 && len(args[0]) > len(flag) && args[0][:len(flag)+1] == flag+"=":
-		return args[0][len(flag)+1:], args[1:]
-	}
-	return "", args
 }
 
 // needsNoCluster reports whether kubectl can do without the cluster's kubeconfig: for commands

@@ -50,7 +50,7 @@ func newQuickstart(findCluster clusterFinder) *cobra.Command {
 func runQuickstart(ctx context.Context, out, progress io.Writer, l layout.Layout) error {
 	status, err := control.Dial(l.Control()).Status(ctx)
 	if errors.Is(err, control.ErrNotRunning) {
-		return fmt.Errorf("%w; start it with: proa up --data-dir %s", err, l.Data)
+		return fmt.Errorf("%w; start it with: proa up%s", err, datadir.Flag(l.Data))
 	}
 	if err != nil {
 		return err

@@ -11,10 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config"
-	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -36,7 +34,7 @@ func Main(args []string, servers Servers) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := newRoot(servers)
-	root.SetArgs(args[1:])
+	root.SetArgs(protectLeadingName(root, args[1:]))
 	err := root.ExecuteContext(ctx)
 	var exit process.ExitCode
 	switch {
@@ -62,21 +60,16 @@ scheduler, controllers, node agent, container runtime and network.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	var data string
-	root.PersistentFlags().StringVar(&data, "data-dir", layout.DefaultData, "the cluster's data directory")
-	findCluster := func() (layout.Layout, error) {
-		if data == layout.DefaultData {
-			return layout.For(datadir.Default())
-		}
-		return layout.For(data)
-	}
+	selected := newSelection(root)
+	findCluster := selected.find
 	root.AddCommand(
-		withRootless(withProxyFlags(newUp(findCluster)), findCluster, rootless.Lasting),
-		withRootless(newDown(findCluster), findCluster, rootless.Ending),
+		withNewCluster(withRootless(withProxyFlags(newUp(findCluster)), findCluster, rootless.Lasting), findCluster),
+		withUnregister(withRootless(newDown(findCluster), findCluster, rootless.Ending), findCluster),
+		newList(),
 		newRestart(findCluster),
 		newStatus(findCluster),
 		newResume(findCluster),
-		withRootless(newServer(findCluster, servers), findCluster, rootless.Lasting),
+		withNewCluster(withRootless(newServer(findCluster, servers), findCluster, rootless.Lasting), findCluster),
 		withProxyFlags(newJoin(findCluster)),
 		newAgent(findCluster, servers.All),
 		newToken(findCluster),
@@ -88,7 +81,7 @@ scheduler, controllers, node agent, container runtime and network.`,
 		withRootless(newSupportBundle(findCluster), findCluster, rootless.Temporary),
 		newNode(findCluster),
 		newPodCIDR(findCluster),
-		newKubectl(findCluster),
+		newKubectl(selected),
 		newKubeconfig(findCluster),
 		newCredential(findCluster),
 		newKeys(findCluster),
@@ -120,6 +113,3 @@ func rejectUnknownCommands(parent *cobra.Command) {
 		rejectUnknownCommands(cmd)
 	}
 }
-
-// clusterFinder returns the layout of the cluster that --data-dir names.
-type clusterFinder func() (layout.Layout, error)

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config"
-	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/diagnose/doctor"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -30,7 +30,7 @@ func withRootless(cmd *cobra.Command, findCluster clusterFinder, lifetime rootle
 		if err != nil {
 			return err
 		}
-		if l.Data == layout.DefaultData {
+		if datadir.NeedsRoot(l) {
 			return process.ErrNotRoot
 		}
 		if lifetime != rootless.Lasting {
@@ -101,7 +101,7 @@ func imagesWithRootless(group *cobra.Command, findCluster clusterFinder) *cobra.
 		run := sub.RunE
 		sub.RunE = func(cmd *cobra.Command, args []string) error {
 			l, err := findCluster()
-			if os.Geteuid() == 0 || err != nil || l.Data == layout.DefaultData || cmd.Flags().Changed("kubeconfig") {
+			if os.Geteuid() == 0 || err != nil || datadir.NeedsRoot(l) || cmd.Flags().Changed("kubeconfig") {
 				return run(cmd, args)
 			}
 			if _, ok := images.Dial(l.ImagesSocket()); ok {
@@ -123,7 +123,7 @@ func doctorWithRootless(cmd *cobra.Command, findCluster clusterFinder) *cobra.Co
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		l, err := findCluster()
-		if os.Geteuid() == 0 || err != nil || l.Data == layout.DefaultData {
+		if os.Geteuid() == 0 || err != nil || datadir.NeedsRoot(l) {
 			return run(cmd, args)
 		}
 		if failed := doctor.Print(cmd.OutOrStdout(), doctor.RootlessChecks(0)); failed > 0 {

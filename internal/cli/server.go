@@ -52,7 +52,7 @@ container. Readiness is reported with sd_notify. Pods keep running when it exits
 // serverFlags adds the flags that `up` and `server` share.
 func serverFlags(cmd *cobra.Command, c *config.Config) {
 	f := cmd.Flags()
-	f.IntVar(&c.APIPort, "api-port", 0, "API server port (default: the previous value, or 6443)")
+	f.IntVar(&c.APIPort, "api-port", 0, "API server port (default: the previous value, or 6443; a free port for a named cluster)")
 	f.Var((*prefixes)(&c.ClusterCIDRs), "cluster-cidr", "pod CIDR of a new cluster; for dual-stack, an IPv4 and an IPv6 CIDR separated by a comma (default: 10.42.0.0/16, or the next free range)")
 	f.Var((*prefixes)(&c.ServiceCIDRs), "service-cidr", "Service CIDR of a new cluster, or two for dual-stack (default: 10.43.0.0/16 or the next free range, and one per IP family of the pods)")
 	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)")
@@ -152,7 +152,7 @@ func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 func serverArguments(command string, l layout.Layout, flags *pflag.FlagSet) []string {
 	args := []string{command, "--data-dir", l.Data}
 	flags.Visit(func(f *pflag.Flag) {
-		if slices.Contains([]string{"data-dir", tokenFlag, "kubeconfig", "service", "ephemeral", httpProxyFlag, noProxyFlag}, f.Name) {
+		if slices.Contains([]string{dataDirFlag, nameFlag, clusterFlag, tokenFlag, "kubeconfig", "service", "ephemeral", httpProxyFlag, noProxyFlag}, f.Name) || f.Annotations[notForServerKey] != nil {
 			return
 		}
 		if list, ok := f.Value.(pflag.SliceValue); ok {
@@ -164,6 +164,15 @@ func serverArguments(command string, l layout.Layout, flags *pflag.FlagSet) []st
 		args = append(args, "--"+f.Name+"="+f.Value.String())
 	})
 	return args
+}
+
+const notForServerKey = "proa/not-for-server"
+
+// notForServer marks flags that the command handles itself, instead of passing them to the background server.
+func notForServer(f *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		_ = f.SetAnnotation(name, notForServerKey, []string{"true"}) // fails only for unknown flags
+	}
 }
 
 // flagsOf returns the flags that /flagz shows.

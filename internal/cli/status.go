@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -77,7 +78,7 @@ func printStatus(w io.Writer, s control.Status, format output) error {
 		return writeJSON(w, s)
 	}
 	if !s.Running {
-		_, err := fmt.Fprintf(w, "proa is not running (data in %s). Start it with: proa up --data-dir %[1]s\n", s.DataDir)
+		_, err := fmt.Fprintf(w, "proa is not running (data in %s). Start it with: proa up%s\n", s.DataDir, datadir.Flag(s.DataDir))
 		return err
 	}
 	for _, line := range describe(s, stateOf(s)) {

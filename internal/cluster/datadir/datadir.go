@@ -49,10 +49,23 @@ func IsDefault(data string) bool {
 	return err == nil && data == l.Data
 }
 
-// Flag returns the --data-dir flag to suggest; empty for the default data directory.
+// Flag returns the flag that selects a data directory in a suggested command; empty for the default one.
 func Flag(dataDir string) string {
-	if IsDefault(dataDir) {
+	switch name := NameOf(dataDir); {
+	case name == "":
+		return " --data-dir " + dataDir
+	case name == DefaultName && os.Getenv(NameEnv) == "":
 		return ""
+	default:
+		return " --name " + name
 	}
-	return " --data-dir " + dataDir
+}
+
+// NeedsRoot reports whether the cluster is one of the host's root, as opposed to a rootless one. The result is
+// meaningful only for unprivileged users.
+func NeedsRoot(l layout.Layout) bool {
+	if filepath.Dir(l.Run) == layout.RunDir || l.Data == layout.DefaultData {
+		return true
+	}
+	return nameIn(layout.DefaultData+namedSuffix, l.Data) != ""
 }

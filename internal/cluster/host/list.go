@@ -78,3 +78,14 @@ func forgetCluster(list string, l layout.Layout) error {
 	_ = os.Remove(list) // fails while there are others
 	return nil
 }
+
+// Listed returns the data directories in the host's list. Only root can read it.
+func Listed() (dirs []string) {
+	links, _ := filepath.Glob(filepath.Join(clustersDir, "*")) // the pattern is valid
+	for _, link := range links {
+		if dir, err := os.Readlink(link); err == nil {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}

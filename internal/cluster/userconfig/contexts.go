@@ -59,6 +59,9 @@ func Print(ctx context.Context, out io.Writer, c config.Config) error {
 		return err
 	}
 	own.AuthInfos[own.Contexts[own.CurrentContext].AuthInfo] = &clientcmdapi.AuthInfo{ClientCertificateData: access.Cert, ClientKeyData: access.Key}
+	if err := kubeconfig.Mark(own.Clusters[own.Contexts[own.CurrentContext].Cluster], c.Layout.Data); err != nil {
+		return err
+	}
 	text, err := clientcmd.Write(*own)
 	if err != nil {
 		return err
@@ -87,8 +90,11 @@ func addContext(ctx context.Context, c config.Config, path string, unattended bo
 }
 
 // contextNames returns the names to try for the cluster's context, in order of preference.
-// In a file that was named by --kubeconfig the first is always "proa".
+// In a file that was named by --kubeconfig the first is "proa", unless the cluster has a name.
 func contextNames(l layout.Layout, named bool) []string {
+	if name := datadir.NameOf(l.Data); name != "" && name != datadir.DefaultName {
+		return []string{"proa-" + name, "proa-" + l.ID}
+	}
 	var names []string
 	if named || datadir.IsDefault(l.Data) {
 		names = append(names, "proa")

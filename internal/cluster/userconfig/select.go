@@ -25,7 +25,7 @@ func UseCluster(l layout.Layout) error {
 	case errors.Is(err, fs.ErrNotExist) && fspath.Exists(l.Cluster()):
 		return fmt.Errorf("%s is the data directory of a worker node: run this command on a server", l.Data)
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("there is no cluster in %s; start one with: proa up --data-dir %[1]s", l.Data)
+		return fmt.Errorf("there is no cluster in %s; start one with: proa up%s", l.Data, datadir.Flag(l.Data))
 	case errors.Is(err, fs.ErrPermission):
 		return process.ErrNotRoot
 	case err != nil:

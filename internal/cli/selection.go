@@ -1,0 +1,260 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/inventory"
+	"github.com/proa-project/proa/internal/cluster/userconfig"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+// The flags that select a cluster.
+const (
+	nameFlag    = "name"
+	clusterFlag = "cluster" // the same as --name, for commands where that has another meaning
+	dataDirFlag = "data-dir"
+)
+
+// clusterFinder returns the layout of the cluster that the command is for.
+type clusterFinder func() (layout.Layout, error)
+
+// selection resolves the cluster of one command.
+type selection struct {
+	flags *pflag.FlagSet // the root's
+	cmd   *cobra.Command // the one that runs
+	found *layout.Layout
+}
+
+func newSelection(root *cobra.Command) *selection {
+	s := &selection{flags: root.PersistentFlags(), cmd: root}
+	s.flags.String(nameFlag, "", "name of the cluster (default: $"+datadir.NameEnv+", or "+datadir.DefaultName+")")
+	s.flags.String(clusterFlag, "", "same as --name, also for commands that have a --name of their own")
+	s.flags.String(dataDirFlag, layout.DefaultData, "select the cluster by its data directory instead")
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+		s.cmd = cmd
+		return s.adoptOwnName()
+	}
+	return s
+}
+
+// find is a clusterFinder. The first call decides, and reports an implicit choice on standard error.
+func (s *selection) find() (l layout.Layout, err error) {
+	if s.found != nil {
+		return *s.found, nil
+	}
+	dir, err := s.explicit()
+	if err == nil && dir == "" {
+		dir, err = s.implicit()
+	}
+	if err != nil {
+		return l, err
+	}
+	if l, err = layout.For(dir); err == nil {
+		s.found = &l
+	}
+	return l, err
+}
+
+// value returns a selecting flag's value, and whether it was given.
+func (s *selection) value(flag string) (string, bool) {
+	f := s.flags.Lookup(flag)
+	return f.Value.String(), f.Changed
+}
+
+// given reports whether the user has selected a cluster.
+func (s *selection) given() bool {
+	return os.Getenv(datadir.NameEnv) != "" || slices.ContainsFunc([]string{nameFlag, clusterFlag, dataDirFlag}, s.flags.Changed)
+}
+
+// name returns the selected name and where it comes from; no source if there is none. Flags override the environment.
+func (s *selection) name() (name, source string, err error) {
+	name, hasName := s.value(nameFlag)
+	cluster, hasCluster := s.value(clusterFlag)
+	switch env := os.Getenv(datadir.NameEnv); {
+	case hasName && hasCluster && name != cluster:
+		return "", "", fmt.Errorf("--name %s and --cluster %s select different clusters: use only one of them", name, cluster)
+	case hasName:
+		return name, "--" + nameFlag, nil
+	case hasCluster:
+		return cluster, "--" + clusterFlag, nil
+	case env != "" && !s.flags.Changed(dataDirFlag):
+		return env, "$" + datadir.NameEnv, nil
+	}
+	return "", "", nil
+}
+
+// explicit returns the data directory that the user has selected, or "".
+func (s *selection) explicit() (string, error) {
+	data, hasData := s.value(dataDirFlag)
+	if data == layout.DefaultData || data == "" {
+		data = datadir.Default()
+	}
+	name, source, err := s.name()
+	switch {
+	case err != nil || source == "" && !hasData:
+		return "", err
+	case source == "":
+		return data, nil
+	}
+	if err := datadir.CheckName(name); err != nil {
+		return "", fmt.Errorf("%s: %w", source, err)
+	}
+	dir, exists := datadir.Named(name)
+	if hasData && !sameCluster(dir, data) {
+		return "", fmt.Errorf("%s %s and --data-dir %s select different clusters: use only one of them", source, name, data)
+	}
+	if !exists && !acceptsNewName(s.cmd) {
+		return "", unknownName(s.cmd, source, name)
+	}
+	return dir, nil
+}
+
+func sameCluster(a, b string) bool {
+	first, errA := layout.For(a)
+	second, errB := layout.For(b)
+	return errA == nil && errB == nil && first.Data == second.Data
+}
+
+// acceptsNewName reports whether the command works without an existing cluster: it creates one, or wants it gone.
+func acceptsNewName(cmd *cobra.Command) bool {
+	purge, _ := cmd.Flags().GetBool("purge") // only down has it
+	return purge || slices.Contains([]string{"proa up", "proa server"}, cmd.CommandPath())
+}
+
+func unknownName(cmd *cobra.Command, source, name string) error {
+	advice := fmt.Sprintf("`proa up --name %s` creates it", name)
+	if slices.Contains([]string{"proa restore", "proa join", "proa agent", "proa runtime"}, cmd.CommandPath()) {
+		dir, _ := datadir.Named(name)
+		advice = "to create it with this command, use --data-dir " + dir
+	}
+	if names := datadir.Names(); len(names) > 0 {
+		return fmt.Errorf("%s: there is no cluster named %q, only %s; %s", source, name, strings.Join(names, ", "), advice)
+	}
+	return fmt.Errorf("%s: there is no cluster named %q; %s", source, name, advice)
+}
+
+// implicit returns the data directory for a command that selects none.
+func (s *selection) implicit() (string, error) {
+	if ephemeral, _ := s.cmd.Flags().GetBool("ephemeral"); ephemeral { // it gets a temporary directory
+		return datadir.Default(), nil
+	}
+	if name := userconfig.DroppedBySudo(datadir.NameEnv); name != "" && name != datadir.DefaultName {
+		return "", fmt.Errorf("sudo did not pass on %s=%s: add --name %[2]s, or run `sudo --preserve-env=%[1]s`", datadir.NameEnv, name)
+	}
+	dir, notice, err := inventory.Select(inventory.List(userconfig.CallersFiles()), intentOf(s.cmd))
+	if notice != "" {
+		fmt.Fprintln(s.cmd.ErrOrStderr(), printable.Line(notice))
+	}
+	return cmp.Or(dir, datadir.Default()), err
+}
+
+// intentOf classifies a command. Those that are not listed never follow the kubeconfig context.
+func intentOf(cmd *cobra.Command) inventory.Intent {
+	switch {
+	case slices.Contains([]string{"status", "list", "ls", "why", "timeline", "ui", "doctor", "support-bundle", "kubectl"}, cmd.Name()):
+		return inventory.Read
+	case strings.HasPrefix(cmd.CommandPath(), "proa image "):
+		return inventory.StoreImages
+	}
+	return inventory.Change
+}
+
+// ownNameFlag returns the command's --name if that does not select the cluster, such as the name of an image.
+func ownNameFlag(cmd *cobra.Command) *pflag.Flag {
+	if own := cmd.Flag(nameFlag); own != cmd.Root().PersistentFlags().Lookup(nameFlag) {
+		return own
+	}
+	return nil
+}
+
+// adoptOwnName lets a command's own --name select the cluster if there is one of exactly that name, and no other flag
+// selects one.
+func (s *selection) adoptOwnName() error {
+	own := ownNameFlag(s.cmd)
+	if own == nil || !own.Changed || s.flags.Changed(clusterFlag) {
+		return nil
+	}
+	values := []string{own.Value.String()}
+	list, isList := own.Value.(pflag.SliceValue)
+	if isList {
+		values = list.GetSlice()
+	}
+	i := slices.IndexFunc(values, s.selects)
+	if i < 0 {
+		return nil
+	}
+	name := values[i]
+	if !s.flags.Changed(dataDirFlag) {
+		fmt.Fprintf(s.cmd.ErrOrStderr(), "Using the cluster %q. For the other meaning of --name in this command, select the cluster with --cluster\n", name)
+	}
+	if err := s.flags.Set(clusterFlag, name); err != nil {
+		return err
+	}
+	if isList {
+		return list.Replace(slices.Delete(slices.Clone(values), i, i+1))
+	}
+	return own.Value.Set(own.DefValue)
+}
+
+// selects reports whether name is an existing cluster that --data-dir does not contradict. A rootless command gets both.
+func (s *selection) selects(name string) bool {
+	if datadir.CheckName(name) != nil {
+		return false
+	}
+	dir, exists := datadir.Named(name)
+	data, hasData := s.value(dataDirFlag)
+	return exists && (!hasData || sameCluster(dir, data))
+}
+
+// protectLeadingName rewrites a --name in front of the command to --cluster if the command has its own --name, to which
+// cobra would assign it.
+func protectLeadingName(root *cobra.Command, args []string) []string {
+	if cmd, _, err := root.Find(args); err != nil || ownNameFlag(cmd) == nil {
+		return args
+	}
+	args = slices.Clone(args)
+	for i := 0; i < len(args) && strings.HasPrefix(args[i], "--"); i++ {
+		flag, _, hasValue := strings.Cut(args[i], "=")
+		if flag == "--"+nameFlag {
+			args[i] = "--" + clusterFlag + args[i][len(flag):]
+		}
+		if !hasValue {
+			i++
+		}
+	}
+	return args
+}
+
+// cutFrom removes the selecting flags from kubectl's arguments, and applies them. They are accepted at the front. So is
+// a later --name of an existing cluster, unless kubectl's command has that flag itself.
+func (s *selection) cutFrom(args []string) (rest []string, err error) {
+	hasOwn := slices.Contains(args, "expose") || slices.Contains(args, "autoscale")
+	for ; len(args) > 0 && args[0] != "--"; args = args[1:] {
+		flag, value, joined := strings.Cut(args[0], "=")
+		if !joined && len(args) > 1 {
+			value = args[1]
+		}
+		leading := len(rest) == 0 && (flag == "--"+nameFlag || flag == "--"+dataDirFlag)
+		later := flag == "--"+nameFlag && !hasOwn && s.selects(value)
+		if !leading && !later || !joined && len(args) == 1 {
+			rest = append(rest, args[0])
+			continue
+		}
+		if err := s.flags.Set(flag[2:], value); err != nil {
+			return nil, err
+		}
+		if !joined {
+			args = args[1:]
+		}
+	}
+	return append(rest, args...), nil
+}

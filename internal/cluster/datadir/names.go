@@ -1,0 +1,99 @@
+package datadir
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+const (
+	// DefaultName is the name of the cluster in the default data directory.
+	DefaultName = "default"
+	// NameEnv is the environment variable that selects a cluster by name.
+	NameEnv = "PROA_CLUSTER"
+
+	// namedSuffix turns a default data directory into the parent of the named ones.
+	namedSuffix = ".d"
+	// maxName keeps the paths of a rootless cluster's sockets within the kernel's limit of 107 bytes.
+	maxName = 32
+)
+
+var validName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
+
+// CheckName returns an error if name is not a valid cluster name.
+func CheckName(name string) error {
+	if len(name) > maxName || !validName.MatchString(name) {
+		return fmt.Errorf("%q is not a valid cluster name: use 1 to %d lowercase letters, digits and hyphens, starting and ending with a letter or digit", name, maxName)
+	}
+	return nil
+}
+
+// Parents returns the directories that contain named clusters, the one for new clusters first.
+func Parents() []string {
+	if own := User(); own != "" {
+		return []string{own + namedSuffix, layout.DefaultData + namedSuffix}
+	}
+	return []string{layout.DefaultData + namedSuffix}
+}
+
+// Named returns the data directory for a valid name, and whether it exists. As with Default, an unprivileged user gets
+// the rootless one, unless only the system-wide one exists. The default cluster always counts as existing.
+func Named(name string) (dir string, exists bool) {
+	if name == DefaultName {
+		return Default(), true
+	}
+	parents := Parents()
+	for _, parent := range parents {
+		if dir := filepath.Join(parent, name); fspath.Exists(dir) {
+			return dir, true
+		}
+	}
+	return filepath.Join(parents[0], name), false
+}
+
+// Names returns the sorted names of the existing clusters, other than the default one.
+func Names() (names []string) {
+	for _, parent := range Parents() {
+		names = append(names, namesIn(parent)...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func namesIn(parent string) (names []string) {
+	entries, _ := os.ReadDir(parent) // it is missing until there is a named cluster
+	for _, e := range entries {
+		if CheckName(e.Name()) == nil && e.Name() != DefaultName && !e.Type().IsRegular() {
+			names = append(names, e.Name())
+		}
+	}
+	return names
+}
+
+// NameOf returns the name of the cluster in a data directory, which need not exist; "" if it has none.
+func NameOf(data string) string {
+	if IsDefault(data) {
+		return DefaultName
+	}
+	for _, parent := range Parents() {
+		if name := nameIn(parent, data); name != "" {
+			return name
+		}
+	}
+	return ""
+}
+
+// nameIn returns the entry of parent that resolves to data. It may be a symbolic link to another disk.
+func nameIn(parent, data string) string {
+	for _, name := range append([]string{filepath.Base(data)}, namesIn(parent)...) {
+		if l, err := layout.For(filepath.Join(parent, name)); err == nil && l.Data == data && name != DefaultName && CheckName(name) == nil {
+			return name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,168 @@
+package inventory
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/host"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// Cluster is a cluster on this host, as `proa list -o json` prints it. Fields that the caller may not read are empty.
+type Cluster struct {
+	Name      string `json:"name"` // "" if only --data-dir selects it
+	DataDir   string `json:"dataDir"`
+	Running   bool   `json:"running"`
+	Ephemeral bool   `json:"ephemeral"`
+	Rootless  bool   `json:"rootless"`
+	APIServer string `json:"apiServer,omitempty"` // URL
+	Context   string `json:"context,omitempty"`   // in the caller's kubeconfig
+	Current   bool   `json:"current"`             // Context is the current one
+}
+
+// String describes the cluster in a sentence.
+func (c Cluster) String() string {
+	if c.Name == "" {
+		return "the cluster in " + c.DataDir
+	}
+	return `the cluster "` + c.Name + `"`
+}
+
+// Flag returns the flag that selects the cluster.
+func (c Cluster) Flag() string {
+	if c.Name == "" {
+		return "--data-dir " + c.DataDir
+	}
+	return "--name " + c.Name
+}
+
+// List returns the clusters that the caller can see: the default one first, then those with names, then the others.
+// kubeconfigs are the caller's files.
+func List(kubeconfigs []string) []Cluster {
+	contexts := kubeconfig.Entries(kubeconfigs)
+	slices.SortFunc(contexts, func(a, b kubeconfig.Entry) int {
+		return cmp.Or(trueFirst(a.Current, b.Current), cmp.Compare(a.Context, b.Context))
+	})
+	return describe(candidates(contexts), contexts)
+}
+
+// candidates returns the directories that may hold a cluster.
+func candidates(contexts []kubeconfig.Entry) []string {
+	running, _ := layout.DataDirs(layout.RunDir) // a cluster that is just stopping is in the other lists
+	dirs := slices.Concat([]string{layout.DefaultData, datadir.Default()}, host.Listed(), running, remembered())
+	for _, parent := range datadir.Parents() {
+		for _, name := range datadir.Names() {
+			dirs = append(dirs, filepath.Join(parent, name))
+		}
+	}
+	if os.Geteuid() != 0 { // it cannot read root's lists, whereas root must not trust a user's file
+		for _, c := range contexts {
+			if filepath.IsAbs(c.DataDir) {
+				dirs = append(dirs, c.DataDir)
+			}
+		}
+	}
+	return dirs
+}
+
+// describe returns the clusters in dirs. A directory inside another cluster's is a part of that cluster.
+func describe(dirs []string, contexts []kubeconfig.Entry) []Cluster {
+	found := map[string]layout.Layout{}
+	for _, dir := range dirs {
+		if l, err := layout.For(dir); err == nil && exists(l) {
+			found[l.Data] = l
+		}
+	}
+	clusters := []Cluster{}
+	for _, l := range found {
+		if !nested(l.Data, found) {
+			clusters = append(clusters, inspect(l, contexts))
+		}
+	}
+	slices.SortFunc(clusters, func(a, b Cluster) int {
+		return cmp.Or(trueFirst(a.Name == datadir.DefaultName, b.Name == datadir.DefaultName), trueFirst(a.Name != "", b.Name != ""),
+			cmp.Compare(a.Name, b.Name), cmp.Compare(a.DataDir, b.DataDir))
+	})
+	return clusters
+}
+
+// exists reports whether there is a cluster in the directory. A name exists as soon as its directory does.
+func exists(l layout.Layout) bool {
+	if _, err := os.Stat(l.Cluster()); errors.Is(err, fs.ErrPermission) || l.HoldsCluster() {
+		return fspath.Exists(l.Data) || fspath.Exists(l.Run)
+	}
+	name := datadir.NameOf(l.Data)
+	return name != "" && name != datadir.DefaultName && fspath.Exists(l.Data)
+}
+
+func nested(dir string, found map[string]layout.Layout) bool {
+	for other := range found {
+		if strings.HasPrefix(dir, other+"/") && datadir.NameOf(dir) == "" {
+			return true
+		}
+	}
+	return false
+}
+
+func inspect(l layout.Layout, contexts []kubeconfig.Entry) Cluster {
+	c := Cluster{DataDir: l.Data, Running: Running(l), Ephemeral: inMemory(l.Data), Rootless: os.Geteuid() != 0 && !datadir.NeedsRoot(l)}
+	if name := datadir.NameOf(l.Data); name != "" {
+		dir, _ := datadir.Named(name)
+		if named, err := layout.For(dir); err == nil && named.Data == l.Data { // otherwise a rootless cluster has the name
+			c.Name = name
+		}
+	}
+	if saved := config.PeekCluster(l); saved.Server != "" || saved.APIPort != 0 {
+		c.APIServer = saved.URL()
+	}
+	own, _ := kubeconfig.Read(l.Kubeconfig(), l.Data) // only its owner can, and an agent has none
+	for _, e := range contexts {
+		if e.DataDir == l.Data || e.DataDir == "" && e.Server == own.Server && len(e.CA) > 0 && bytes.Equal(e.CA, own.CA) {
+			c.Context, c.Current, c.APIServer = e.Context, e.Current, cmp.Or(c.APIServer, e.Server)
+			break
+		}
+	}
+	return c
+}
+
+// Running reports whether the cluster's server is running. For a caller who may not connect to it, the existence of its
+// socket counts.
+func Running(l layout.Layout) bool {
+	conn, err := net.Dial("unix", l.Control())
+	if err == nil {
+		conn.Close()
+		return true
+	}
+	return errors.Is(err, fs.ErrPermission) && fspath.Exists(l.Control())
+}
+
+// inMemory reports whether dir is the file system of an ephemeral cluster.
+func inMemory(dir string) bool {
+	found, _ := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { // without /proc nothing else works
+		return m.Mountpoint != dir || m.Source != layout.EphemeralSource, false
+	})
+	return len(found) > 0
+}
+
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}

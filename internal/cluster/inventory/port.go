@@ -1,0 +1,67 @@
+package inventory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// portCandidates is how many ports above the default one ReservePort tries.
+const portCandidates = 1000
+
+// ReservePort chooses the API server port of a new cluster: one that is free, that none of the clusters will need when
+// it starts, and that no other process has reserved. It chooses the default port only if orDefault is set. The caller
+// releases the reservation once the server listens.
+func ReservePort(clusters []Cluster, orDefault bool) (port int, reservation io.Closer, err error) {
+	for port = config.DefaultAPIPort; port <= config.DefaultAPIPort+portCandidates; port++ {
+		taken := slices.ContainsFunc(clusters, func(c Cluster) bool { return strings.HasSuffix(c.APIServer, fmt.Sprint("127.0.0.1:", port)) })
+		if port == config.DefaultAPIPort {
+			taken = !orDefault
+		}
+		if taken {
+			continue
+		}
+		if reservation, err = claim(fmt.Sprint("port-", port)); err != nil {
+			continue
+		}
+		var probe net.Listener
+		if probe, err = net.Listen("tcp", fmt.Sprint(":", port)); err == nil {
+			probe.Close()
+			return port, reservation, nil
+		}
+		reservation.Close()
+	}
+	return 0, nil, errors.Join(errors.New("found no free port for the API server: choose one with --api-port"), err)
+}
+
+// claim binds an abstract unix socket. Like a port, and unlike a lock file, it belongs to the network namespace, is
+// shared by all users, and is released when the process exits.
+func claim(name string) (io.Closer, error) { return net.Listen("unix", "@proa-"+name) }
+
+// turnTimeout bounds AwaitTurn, because any user can bind the socket.
+const turnTimeout = time.Minute
+
+// AwaitTurn waits until no other command is starting the cluster, so that both agree on its port.
+func AwaitTurn(ctx context.Context, l layout.Layout) (release func()) {
+	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
+	defer cancel()
+	for {
+		turn, err := claim("start-" + l.ID)
+		if err == nil {
+			return func() { turn.Close() }
+		}
+		if !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil {
+			return func() {} // the cluster's lock still protects its data
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}

@@ -1,0 +1,61 @@
+package inventory
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/proa-project/proa/internal/cluster/datadir"
+)
+
+// Intent is what a command does with a cluster. It determines how the cluster is selected if the user names none.
+type Intent int
+
+// The values of an Intent.
+const (
+	// Change is for commands that change or destroy a cluster. They always use the default one.
+	Change Intent = iota
+	// Read is for commands that only read. Unless the default cluster is running, they follow the current context.
+	Read
+	// StoreImages is like Read. These commands succeed even without a cluster, so they are rejected if the default one
+	// is stopped while others are running: the image would end up where no pod finds it.
+	StoreImages
+)
+
+// Select returns the data directory for a command that names no cluster, or "" for the default one. If other clusters
+// exist, the notice tells the user which one is used.
+func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err error) {
+	isDefault := func(c Cluster) bool { return c.Name == datadir.DefaultName }
+	others := slices.DeleteFunc(slices.Clone(clusters), isDefault)
+	if len(others) == 0 {
+		return "", "", nil
+	}
+	defaultRuns := slices.ContainsFunc(clusters, func(c Cluster) bool { return isDefault(c) && c.Running })
+	if i := slices.IndexFunc(others, func(c Cluster) bool { return c.Current }); i >= 0 {
+		current := others[i]
+		if intent != Change && !defaultRuns {
+			return current.DataDir, fmt.Sprintf("Using %s, which is kubectl's current context", current), nil
+		}
+		return "", fmt.Sprintf("Using the default cluster, but kubectl's current context is %s: for that one, add %s", current, current.Flag()), nil
+	}
+	running := slices.DeleteFunc(slices.Clone(others), func(c Cluster) bool { return !c.Running })
+	defaultIsCurrent := slices.ContainsFunc(clusters, func(c Cluster) bool { return isDefault(c) && c.Current })
+	if intent == StoreImages && !defaultRuns && !defaultIsCurrent && len(running) > 0 {
+		return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is none of this host's clusters (sudo does not pass $KUBECONFIG on): add %s, or --name default", flags(running))
+	}
+	return "", "Using the default cluster; for another one, add " + flags(others), nil
+}
+
+// flags lists the flags that select the first few clusters.
+func flags(clusters []Cluster) string {
+	const shown = 3
+	var all []string
+	for _, c := range clusters[:min(len(clusters), shown)] {
+		all = append(all, c.Flag())
+	}
+	text := strings.Join(all, " or ")
+	if len(clusters) > shown {
+		text += " (`proa list` shows all)"
+	}
+	return text
+}

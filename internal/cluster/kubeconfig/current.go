@@ -1,0 +1,49 @@
+package kubeconfig
+
+import (
+	"encoding/json"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+)
+
+// mark is the content of the extension.
+type mark struct {
+	DataDir string `json:"data-dir"`
+}
+
+// Mark records the data directory in a cluster entry, as Add does.
+func Mark(cluster *clientcmdapi.Cluster, dataDir string) error {
+	raw, err := json.Marshal(mark{dataDir})
+	cluster.Extensions = map[string]runtime.Object{extension: &runtime.Unknown{Raw: raw, ContentType: runtime.ContentTypeJSON}}
+	return err
+}
+
+// Entry is a context of a kubeconfig. Its Access has no credentials, and no DataDir unless proa wrote the context.
+type Entry struct {
+	Access
+	Context string
+	Current bool
+}
+
+// Entries returns the contexts of the files, merged as kubectl does. It skips files that cannot be read.
+func Entries(paths []string) (entries []Entry) {
+	config, _ := (&clientcmd.ClientConfigLoadingRules{Precedence: paths}).Load() // the result has the readable files
+	if config == nil {
+		return nil
+	}
+	for name, context := range config.Contexts {
+		cluster := config.Clusters[context.Cluster]
+		if cluster == nil {
+			continue
+		}
+		var m mark
+		if e, ok := cluster.Extensions[extension].(*runtime.Unknown); ok {
+			_ = json.Unmarshal(e.Raw, &m) // it is not ours then
+		}
+		access := Access{DataDir: m.DataDir, Server: cluster.Server, CA: cluster.CertificateAuthorityData}
+		entries = append(entries, Entry{access, name, name == config.CurrentContext})
+	}
+	return entries
+}
