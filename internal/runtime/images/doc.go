@@ -5,12 +5,11 @@
 //
 // On disk, below Config.Root:
 //
-//	content/          manifests and configs by digest; layers of imported images
+//	content/          manifests and configs by digest; layers during an import
 //	meta.db           names → images → blobs and layers; leases of unfinished pulls
-//	snapshots/        for each layer a link to its files in the cache; the files, for layers that predate the cache
-//	cache/            the files of the layers, unless they are in the host's cache (see package layercache)
+//	snapshots/        one directory for each layer, shared by all images that have it
 //	containers/<key>/ writable layer of a container (fs, work) and the ID of its image
-//	damaged/          layers of a store whose metadata was lost, while containers run on them
+//	corrupt/          layers of a store whose metadata was lost, while containers run on them
 //	archives.json     archives that ImportDir has imported
 //	ballast           disk space that is freed so that a full disk can be cleaned up
 //
@@ -30,6 +29,5 @@
 //
 // A layer is downloaded into an unnamed file, in ranges if it is large, and extracted from there as it arrives. Layers are
 // extracted concurrently, and committed from the bottom up once both their digests are verified and their files are
-// flushed. A layer that another store has put into the host's cache is not extracted again, but this store must prove
-// its access to it (see proof.go). Compressed layers are kept only to restore imported images if that cache is deleted.
+// flushed. Compressed layers are not kept.
 package images

@@ -348,7 +348,7 @@ func TestKilledPull(t *testing.T) {
 	// The first layer is unpacked, the second half there: the moment to be killed.
 	eventually(t, func() bool {
 		found, _ := filepath.Glob(filepath.Join(root, "snapshots/snapshots/*/fs/small"))
-		partial, _ := filepath.Glob(filepath.Join(root, "cache/tmp/*/fs/big"))
+		partial, _ := filepath.Glob(filepath.Join(root, "snapshots/snapshots/*/fs/big"))
 		return len(found) == 1 && len(partial) == 1
 	}, func() string { return "the pull did not come this far: " + out.String() })
 	if err := cmd.Process.Kill(); err != nil {

@@ -68,9 +68,6 @@ func (s *Store) runGC(ctx context.Context) error {
 	if _, err := s.db.GarbageCollect(ctx); err != nil {
 		return err
 	}
-	if err := s.syncCache(ctx); err != nil {
-		return err
-	}
 	s.clearUnclean()
 	return nil
 }

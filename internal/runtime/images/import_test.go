@@ -177,7 +177,7 @@ func checkEmpty(t *testing.T, s *images.Store) {
 	var left []string
 	eventually(t, func() bool {
 		left = nil
-		for _, pattern := range []string{"content/blobs/*/*", "content/ingest/*", "snapshots/snapshots/*", "cache/*/*", "containers/*", "containers/.*", "dirty"} {
+		for _, pattern := range []string{"content/blobs/*/*", "content/ingest/*", "snapshots/snapshots/*", "containers/*", "containers/.*", "dirty"} {
 			found, err := filepath.Glob(filepath.Join(s.Root(), pattern))
 			if err != nil {
 				t.Fatal(err)

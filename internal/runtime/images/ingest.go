@@ -83,11 +83,7 @@ func (in ingestion) visit(ctx context.Context, desc ocispec.Descriptor) ([]ocisp
 	if err := s.checkSize(ctx, desc); err != nil {
 		return nil, err
 	}
-	labels := cimages.ChildGCLabelsFilterLayers
-	if in.fetch == nil && !s.cache.IsPrivate() { // nothing else could restore its layers if the cache is deleted
-		labels = cimages.ChildGCLabels
-	}
-	return cimages.SetChildrenMappedLabels(s.content, cimages.ChildrenHandler(s.content), labels)(ctx, desc)
+	return cimages.SetChildrenMappedLabels(s.content, cimages.ChildrenHandler(s.content), cimages.ChildGCLabelsFilterLayers)(ctx, desc)
 }
 
 // choose returns the entry of an index that suits the platform best.

@@ -131,7 +131,7 @@ func (p *pull) transfer(ctx context.Context, target ocispec.Descriptor, r *remot
 	var fetched []digest.Digest // any of them may be unfinished
 	img, err := ingestion{
 		store: s, platform: p.platform, tracker: t,
-		layers: &downloads{remote: r, dir: s.cache.Dir(), connections: semaphore.NewWeighted(pullConnections), partial: partial, tracker: t},
+		layers: &downloads{remote: r, dir: s.config.Root, connections: semaphore.NewWeighted(pullConnections), partial: partial, tracker: t},
 		fetch: func(ctx context.Context, desc ocispec.Descriptor) ([]ocispec.Descriptor, error) {
 			fetched = append(fetched, desc.Digest)
 			return remotes.FetchHandler(s.content, r)(ctx, desc)
