@@ -152,7 +152,7 @@ func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 func serverArguments(command string, l layout.Layout, flags *pflag.FlagSet) []string {
 	args := []string{command, "--data-dir", l.Data}
 	flags.Visit(func(f *pflag.Flag) {
-		if slices.Contains([]string{dataDirFlag, nameFlag, clusterFlag, tokenFlag, "kubeconfig", "service", "ephemeral", httpProxyFlag, noProxyFlag}, f.Name) || f.Annotations[notForServerKey] != nil {
+		if slices.Contains([]string{dataDirFlag, nameFlag, clusterFlag, tokenFlag, "kubeconfig", "service", "ephemeral", httpProxyFlag, noProxyFlag}, f.Name) {
 			return
 		}
 		if list, ok := f.Value.(pflag.SliceValue); ok {
@@ -164,15 +164,6 @@ func serverArguments(command string, l layout.Layout, flags *pflag.FlagSet) []st
 		args = append(args, "--"+f.Name+"="+f.Value.String())
 	})
 	return args
-}
-
-const notForServerKey = "proa/not-for-server"
-
-// notForServer marks flags that the command handles itself, instead of passing them to the background server.
-func notForServer(f *pflag.FlagSet, names ...string) {
-	for _, name := range names {
-		_ = f.SetAnnotation(name, notForServerKey, []string{"true"}) // fails only for unknown flags
-	}
 }
 
 // flagsOf returns the flags that /flagz shows.

@@ -25,7 +25,7 @@ const stallTimeout = 2 * time.Minute
 
 // Volumes returns an archive of a remote node's volumes. Reading it fails if the node stalls.
 func (c *Client) Volumes(ctx context.Context) (io.ReadCloser, error) {
-	resp, err := c.do(ctx, http.MethodPost, "/volumes")
+	resp, err := c.do(ctx, http.MethodPost, "/volumes") //nolint:bodyclose // the caller closes it through stallReader
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/order"
 )
 
 // Cluster is a cluster on this host, as `proa list -o json` prints it. Fields that the caller may not read are empty.
@@ -54,7 +55,7 @@ func (c Cluster) Flag() string {
 func List(kubeconfigs []string) []Cluster {
 	contexts := kubeconfig.Entries(kubeconfigs)
 	slices.SortFunc(contexts, func(a, b kubeconfig.Entry) int {
-		return cmp.Or(trueFirst(a.Current, b.Current), cmp.Compare(a.Context, b.Context))
+		return cmp.Or(order.TrueFirst(a.Current, b.Current), cmp.Compare(a.Context, b.Context))
 	})
 	return describe(candidates(contexts), contexts)
 }
@@ -93,7 +94,7 @@ func describe(dirs []string, contexts []kubeconfig.Entry) []Cluster {
 		}
 	}
 	slices.SortFunc(clusters, func(a, b Cluster) int {
-		return cmp.Or(trueFirst(a.Name == datadir.DefaultName, b.Name == datadir.DefaultName), trueFirst(a.Name != "", b.Name != ""),
+		return cmp.Or(order.TrueFirst(a.Name == datadir.DefaultName, b.Name == datadir.DefaultName), order.TrueFirst(a.Name != "", b.Name != ""),
 			cmp.Compare(a.Name, b.Name), cmp.Compare(a.DataDir, b.DataDir))
 	})
 	return clusters
@@ -155,14 +156,4 @@ func inMemory(dir string) bool {
 		return m.Mountpoint != dir || m.Source != layout.EphemeralSource, false
 	})
 	return len(found) > 0
-}
-
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
@@ -30,7 +31,7 @@ const (
 
 // HostSocket returns a new, unbound socket of the host's network namespace. It works only inside the namespaces.
 func HostSocket(domain, typ int) (fd int, err error) {
-	return requestSocket(filepath.Join(insideRun, brokerSocket), domain, typ)
+	return requestSocket(filepath.Join(layout.RunDir, brokerSocket), domain, typ)
 }
 
 func requestSocket(broker string, domain, typ int) (fd int, err error) {

@@ -9,13 +9,12 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // original is where the host's directories remain reachable after private ones are mounted over them.
 const original = "/run/machine"
-
-// insideRun is where Config.Run is mounted.
-const insideRun = "/run/proa"
 
 // prepareMounts mounts private directories wherever proa writes outside its data directory or would conflict with the
 // host's services.
@@ -41,7 +40,7 @@ func prepareMounts(c Config) error {
 	if err := mount("tmpfs", "/run", "tmpfs", "mode=755"); err != nil {
 		return err
 	}
-	if err := bindDescriptor(run, insideRun); err != nil {
+	if err := bindDescriptor(run, layout.RunDir); err != nil {
 		return err
 	}
 	if socketsErr == nil {

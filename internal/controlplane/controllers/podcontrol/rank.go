@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/proa-project/proa/internal/kube/pods"
+	"github.com/proa-project/proa/internal/sys/order"
 )
 
 // SortForDeletion sorts pods so that those to delete first come first, in the order that the ReplicaSet
@@ -26,9 +27,9 @@ func SortForDeletion(pods, related []*v1.Pod, now time.Time) {
 	}
 	slices.SortStableFunc(pods, func(a, b *v1.Pod) int {
 		return cmp.Or(
-			trueFirst(a.Spec.NodeName == "", b.Spec.NodeName == ""),
+			order.TrueFirst(a.Spec.NodeName == "", b.Spec.NodeName == ""),
 			cmp.Compare(phaseOrder(a), phaseOrder(b)),
-			trueFirst(!IsReady(a), !IsReady(b)),
+			order.TrueFirst(!IsReady(a), !IsReady(b)),
 			cmp.Compare(deletionCost(a), deletionCost(b)),
 			cmp.Compare(onNode[b.Spec.NodeName], onNode[a.Spec.NodeName]),
 			byReadyTime(a, b, now),
@@ -36,17 +37,6 @@ func SortForDeletion(pods, related []*v1.Pod, now time.Time) {
 			byAge(a.CreationTimestamp.Time, b.CreationTimestamp.Time, a, b, now),
 		)
 	})
-}
-
-// trueFirst orders true before false.
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }
 
 func phaseOrder(p *v1.Pod) int {
@@ -83,7 +73,7 @@ func byAge(ta, tb time.Time, a, b *v1.Pod, now time.Time) int {
 	case ta.Equal(tb):
 		return 0
 	case ta.IsZero() || tb.IsZero():
-		return trueFirst(ta.IsZero(), tb.IsZero())
+		return order.TrueFirst(ta.IsZero(), tb.IsZero())
 	}
 	return cmp.Or(cmp.Compare(magnitude(now.Sub(ta)), magnitude(now.Sub(tb))), cmp.Compare(a.UID, b.UID))
 }
