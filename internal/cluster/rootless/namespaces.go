@@ -68,9 +68,12 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 		made = true
 		r, err = c.create(ctx)
 	}
-	if err == nil && c.APIPort != 0 && !r.Broker.alive() {
+	if err == nil && c.Lifetime == Lasting && !r.Broker.alive() { // only a server needs it
 		if r.Broker, err = c.startBroker(r.Holder.PID); err == nil {
 			err = c.save(r)
+		}
+		if err != nil && made {
+			err = errors.Join(err, r.Holder.end())
 		}
 	}
 	if err != nil || c.APIPort == 0 || r.Network.alive() && r.APIPort == c.APIPort {
