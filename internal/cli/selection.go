@@ -177,7 +177,7 @@ func ownNameFlag(cmd *cobra.Command) *pflag.Flag {
 }
 
 // adoptOwnName lets a command's own --name select the cluster if there is one of exactly that name, and no other flag
-// selects one.
+// selects one. The default cluster always exists, so that name keeps the command's own meaning.
 func (s *selection) adoptOwnName() error {
 	own := ownNameFlag(s.cmd)
 	if own == nil || !own.Changed || s.flags.Changed(clusterFlag) {
@@ -188,7 +188,7 @@ func (s *selection) adoptOwnName() error {
 	if isList {
 		values = list.GetSlice()
 	}
-	i := slices.IndexFunc(values, s.selects)
+	i := slices.IndexFunc(values, func(name string) bool { return name != datadir.DefaultName && s.selects(name) })
 	if i < 0 {
 		return nil
 	}

@@ -68,6 +68,8 @@ func TestFlagsAndEnvironmentSelectTheCluster(t *testing.T) {
 		"status --name t-dev --data-dir " + parent + "/t-dev": "t-dev",
 
 		"import --name app:1":                  "t-env app:1",
+		"import --name default":                "t-env default",
+		"import --cluster default":             "proa",
 		"import --name t-dev --name app:1":     "t-dev app:1",
 		"--name t-dev import --name app":       "t-dev app",
 		"import --cluster t-env --name t-dev":  "t-env t-dev",

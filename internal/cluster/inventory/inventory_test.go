@@ -33,7 +33,7 @@ func TestSelect(t *testing.T) {
 		"images follow the context":         {clusters: []Cluster{current}, intent: StoreImages, dir: "/tmp/ci", says: "current context"},
 		"changes never follow the context":  {clusters: []Cluster{current}, intent: Change, says: "Using the default cluster"},
 		"the only cluster is not a guess":   {clusters: []Cluster{dev}, intent: Change, says: "--name dev"},
-		"images do not go to a stopped one": {clusters: []Cluster{stopped, dev}, intent: StoreImages, says: "--name dev, or --name default", fails: true},
+		"images do not go to a stopped one": {clusters: []Cluster{stopped, dev}, intent: StoreImages, says: "--name dev, or --cluster default", fails: true},
 		"unless it is the current context":  {clusters: []Cluster{{Name: "default", Current: true}, dev}, intent: StoreImages, says: "Using the default"},
 		"or nothing is running":             {clusters: []Cluster{{Name: "dev"}}, intent: StoreImages, says: "Using the default"},
 	} {

@@ -41,7 +41,7 @@ func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err erro
 	running := slices.DeleteFunc(slices.Clone(others), func(c Cluster) bool { return !c.Running })
 	defaultIsCurrent := slices.ContainsFunc(clusters, func(c Cluster) bool { return isDefault(c) && c.Current })
 	if intent == StoreImages && !defaultRuns && !defaultIsCurrent && len(running) > 0 {
-		return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is none of this host's clusters (sudo does not pass $KUBECONFIG on): add %s, or --name default", flags(running))
+		return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is none of this host's clusters (sudo does not pass $KUBECONFIG on): add %s, or --cluster default", flags(running))
 	}
 	return "", "Using the default cluster; for another one, add " + flags(others), nil
 }
