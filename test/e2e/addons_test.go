@@ -35,7 +35,7 @@ func TestLoadBalancerRespondsOnLocalhost(t *testing.T) {
 	s.until("the source ranges apply", func() bool { return !responds() })
 }
 
-// Traefik itself runs in test/tutorial.
+// Traefik itself does not run, because its image is not available to the tests.
 func TestIngressAddonIsInstalledAndRemoved(t *testing.T) {
 	c, err := newCluster(t.TempDir())
 	if err != nil {

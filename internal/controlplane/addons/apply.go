@@ -101,10 +101,10 @@ func isEstablished(crd *unstructured.Unstructured) bool {
 	})
 }
 
-// action is done with an object of a manifest and the client for its kind and namespace.
+// action is called with an object of a manifest and the client for its kind and namespace.
 type action func(dynamic.ResourceInterface, *unstructured.Unstructured) error
 
-// each does an action with every object in a manifest, and with every item of a list.
+// each calls do for every object in a manifest, and for every item of a list.
 func (a *Applier) each(content []byte, do action) error {
 	decoder, err := manifest.NewDecoder(content)
 	if err != nil {

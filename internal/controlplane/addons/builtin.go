@@ -54,8 +54,8 @@ type Builtin struct {
 	Log        *slog.Logger
 }
 
-// Sync gives the directory the selected addons, and removes the others from it and from the cluster. It must not run at
-// the same time as the Directory, which would bring them back. A failure is logged, and the next start tries again.
+// Sync writes the selected addons to the directory, and deletes the others from it and from the cluster. It must not run
+// concurrently with Directory.Run, which would reapply them. A failure is logged, and the next start tries again.
 func (b Builtin) Sync(ctx context.Context) {
 	step := b.removeIngress
 	switch {

@@ -16,7 +16,7 @@ import (
 // API server's /registry.
 const identityKey = "proa.dev/cluster-id"
 
-// identifyAttempts each last up to etcd's request timeout of about 7 s.
+// identifyAttempts limits the retries of Identify. An attempt lasts up to etcd's request timeout of about 7 s.
 const identifyAttempts = 5
 
 // ErrNoState means that the state of a previously started cluster is missing. Starting anyway would create an empty

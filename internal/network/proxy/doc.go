@@ -11,7 +11,7 @@
 // A packet's path through the table:
 //
 //	firewall, …_output      loadBalancerSourceRanges
-//	…_own_address           the same as the next, for the node's address in the pod range
+//	…_own_address           DNAT for the node's own address, ahead of other clusters' tables
 //	prerouting, output      address . protocol . port ─▶ pool-… ─▶ DNAT to an endpoint
 //	                        on the node's own addresses: protocol . port
 //	                        external addresses by ext-…: masquerade, or stay on the node

@@ -118,8 +118,8 @@ func (m *model) addNATChains() {
 		fromOutside = append(fromOutside, f.Saddr().NotIn(pods))
 	}
 	fromOutside = append(fromOutside, nft.InSet(clusterIPs, f.Daddr()), nft.SetMark(nft.MasqueradeMark))
-	// A load balancer takes its port on all addresses of the host, those of other clusters too. So each cluster first
-	// serves the address that its own load balancers announce.
+	// A load balancer's port matches every address of the host, including those of other clusters. Chains at a higher
+	// priority give each cluster precedence on its own node address.
 	var ownAddress []nft.Rule
 	for _, pods := range m.pods {
 		ownAddress = append(ownAddress, nft.Rule{f.Daddr().In(pods), nft.ToThisNode(), nft.Goto(ownAddressChain).Do()})
