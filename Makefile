@@ -4,7 +4,8 @@ export PATH := $(PATH):/usr/local/go/bin
 # kustomize_disable_go_plugin_support: kubectl kustomize's Go plugins would need the dynamic
 # linker, and with it a table of all symbols and every method of every type: 34 MB of the binary.
 # fieldsv1string: objects share equal managed fields, as the replicas of a workload have them.
-TAGS := kustomize_disable_go_plugin_support,fieldsv1string
+# netgo, osusergo: the resolver and user lookup of a release, so that tests cover them, and a release reuses the build cache.
+TAGS := kustomize_disable_go_plugin_support,fieldsv1string,netgo,osusergo
 # The same build from any folder, so that checkouts and tests share one cache. The linker
 # drops the information for debuggers, which takes an eighth of the compiler's time.
 export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TAGS)

@@ -25,7 +25,7 @@ type Node struct {
 }
 
 // referenceTags leave out what the comparison does not use. They include proa's tags, to share its build cache.
-const referenceTags = "kustomize_disable_go_plugin_support,fieldsv1string,seccomp,no_btrfs,no_devmapper,no_zfs,no_rdt,nri_no_wasm,runc_nocriu,urfave_cli_no_docs"
+const referenceTags = "kustomize_disable_go_plugin_support,fieldsv1string,netgo,osusergo,seccomp,no_btrfs,no_devmapper,no_zfs,no_rdt,nri_no_wasm,runc_nocriu,urfave_cli_no_docs"
 
 // MakeNode builds what is missing. The paths change whenever the sources do.
 func MakeNode(ctx context.Context, c Config) (Node, error) {
