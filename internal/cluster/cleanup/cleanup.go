@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/proa-project/proa/internal/cluster/enclave"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/network/cni"
@@ -43,6 +44,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	err = errors.Join(
 		removeCgroups(ctx, l.Cgroup()),
 		unmountData(l),
+		enclave.Remove(l),
 		unmountBelow(l.Run, 1),
 		podnet.Remove(l.ID),
 		packetfilter.Remove(l.ID),

@@ -1,0 +1,127 @@
+package enclave
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/network/packetfilter"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/filelock"
+)
+
+// Config describes an enclave.
+type Config struct {
+	Layout    layout.Layout  // its directories must exist
+	Hostname  string         // "" = the host's
+	Group     string         // enclaves of one group reach each other without NAT; "" = none
+	Avoid     []netip.Prefix // ranges that are used inside, or that the host will use later
+	HostPorts []uint16       // TCP ports of the host that its firewalls must open to the enclave
+}
+
+// Enclave is a handle to existing namespaces. It holds no resources, and works both on the host and inside.
+type Enclave struct {
+	layout layout.Layout
+	record
+}
+
+// record is what other processes need to maintain and remove the enclave.
+type record struct {
+	Subnet    netip.Prefix `json:"subnet"`
+	Group     string       `json:"group"`
+	HostPorts []uint16     `json:"hostPorts,omitempty"`
+}
+
+func recordPath(l layout.Layout) string { return filepath.Join(l.Run, "enclave.json") }
+
+func (e *Enclave) load() error {
+	data, err := os.ReadFile(recordPath(e.layout))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(data, &e.record)
+}
+
+func (e *Enclave) save() error {
+	data, err := json.Marshal(e.record)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Overwrite(recordPath(e.layout), data)
+}
+
+// Gateway returns the host's address on the link to the enclave.
+func (e *Enclave) Gateway() netip.Addr { return e.Subnet.Addr().Next() }
+
+// Addr returns the enclave's address. It is derived from the data directory's path, so it changes only if the host has
+// started to use it for something else.
+func (e *Enclave) Addr() netip.Addr { return e.Gateway().Next() }
+
+// Ensure creates the enclave, or whatever part of it is missing. It must be called on the host.
+func Ensure(c Config) (*Enclave, error) {
+	unlock, err := filelock.Dir(c.Layout.Run)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	e := &Enclave{layout: c.Layout}
+	if e.load() != nil { // missing, or cut short by a power failure
+		e.record = record{}
+	}
+	e.Group, e.HostPorts = cmp.Or(c.Group, c.Layout.ID), c.HostPorts
+	if err := e.createNamespaces(c.Hostname); err != nil {
+		return nil, fmt.Errorf("create namespaces: %w", err)
+	}
+	if err := e.createLink(c.Avoid); err != nil {
+		return nil, fmt.Errorf("create link %s: %w", e.link(), err)
+	}
+	filter, err := e.installRules(0, slog.Default())
+	if err != nil {
+		return nil, err
+	}
+	if err := filter.Sync(); err != nil {
+		slog.Warn("A firewall may block a network namespace", "dataDir", c.Layout.Data, "err", err)
+	}
+	if err := e.connect(); err != nil { // only now that the rules protect both sides
+		return nil, fmt.Errorf("configure link %s: %w", e.link(), err)
+	}
+	return e, e.save()
+}
+
+// Open returns the enclave of a data directory. If there is none, the error wraps fs.ErrNotExist.
+func Open(l layout.Layout) (*Enclave, error) {
+	e := &Enclave{layout: l}
+	if !isNamespace(e.pin(netNS)) {
+		return nil, fmt.Errorf("network namespace of %s: %w", l.Data, fs.ErrNotExist)
+	}
+	if err := e.load(); err != nil {
+		return nil, err
+	}
+	return e, nil
+}
+
+// Remove deletes whatever exists of an enclave. Processes that still run in it lose their network.
+func Remove(l layout.Layout) error {
+	e := &Enclave{layout: l}
+	if err := e.load(); errors.Is(err, fs.ErrNotExist) { // it is written before the host's network is changed
+		return e.removeNamespaces()
+	}
+	detach := func() error { return errors.Join(e.removeLink(), packetfilter.Remove(l.ID)) }
+	var err error
+	if isNamespace(e.pin(hostNS)) {
+		err = e.enter(detach, hostNS)
+	} else {
+		err = detach()
+	}
+	if err != nil {
+		return fmt.Errorf("detach the network namespace of %s: %w", l.Data, err)
+	}
+	return errors.Join(os.Remove(recordPath(l)), e.removeNamespaces())
+}

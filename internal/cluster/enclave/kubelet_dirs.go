@@ -1,0 +1,42 @@
+package enclave
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/node/hostdirs"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// coverKubeletDirs hides the host's /var/lib/kubelet and pod logs in the calling thread's mount namespace, so that the
+// DaemonSets of a node in the enclave use that node's. It does nothing unless they all exist, because new mount points
+// would be left on the host.
+func (e *Enclave) coverKubeletDirs() error {
+	entries, err := os.ReadDir(hostdirs.Kubelet)
+	if err != nil || !fspath.Exists(hostdirs.PodLogs) || !fspath.Exists(hostdirs.ContainerLogs) {
+		return nil
+	}
+	for _, entry := range entries { // the mount table would still list them
+		_ = unix.Unmount(filepath.Join(hostdirs.Kubelet, entry.Name()), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // not all are mounts
+	}
+	if err := unix.Mount("tmpfs", hostdirs.Kubelet, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {
+		return fmt.Errorf("mount %s: %w", hostdirs.Kubelet, err)
+	}
+	for target, source := range map[string]string{hostdirs.PodLogs: e.layout.PodLogs(), hostdirs.ContainerLogs: e.layout.ContainerLogs()} {
+		if err := os.MkdirAll(source, 0o755); err != nil {
+			return err
+		}
+		if err := unix.Mount(source, target, "", unix.MS_BIND, ""); err != nil {
+			return fmt.Errorf("mount %s: %w", target, err)
+		}
+	}
+	return nil
+}
+
+// OwnsKubeletDirs reports whether the calling process has private kubelet directories, in which its node may mount its own.
+func (e *Enclave) OwnsKubeletDirs() bool {
+	return e.Inside() && sameFile(hostdirs.PodLogs, e.layout.PodLogs())
+}

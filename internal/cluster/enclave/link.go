@@ -1,0 +1,150 @@
+package enclave
+
+import (
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/nft"
+	"github.com/proa-project/proa/internal/sys/filelock"
+)
+
+const (
+	innerLink = "eth0"
+	// rulePriority is that of the pod network's routing rules, ahead of those of VPNs.
+	rulePriority = 98
+)
+
+// link returns the name of the host's end. It has the prefix for which package packetfilter configures firewalld.
+func (e *Enclave) link() string { return nft.PodLinkPrefix(e.layout.ID) + e.layout.ID }
+
+// linkGroup returns the device group of the host's end, by which rules recognize the enclave's group.
+func (e *Enclave) linkGroup() uint32 { return crc32.ChecksumIEEE([]byte(e.Group))>>2 | 1<<30 }
+
+// createLink chooses the subnet and creates the veth, which stays down. It keeps a link that has its address.
+func (e *Enclave) createLink(avoid []netip.Prefix) error {
+	if link, err := netlink.LinkByName(e.link()); err == nil && e.Subnet.IsValid() {
+		addrs, _ := netlink.AddrList(link, netlink.FAMILY_V4) // after an error, the link is replaced
+		if slices.ContainsFunc(addrs, e.address(e.Gateway()).Equal) {
+			return nil
+		}
+	}
+	if err := e.removeLink(); err != nil {
+		return err
+	}
+	unlock, err := filelock.Dir(filepath.Dir(e.layout.Run)) // until the address shows other processes that the subnet is taken
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	used, err := routedRanges()
+	if err != nil {
+		return err
+	}
+	if e.Subnet, err = chooseSubnet(e.layout.ID, append(used, avoid...)); err != nil {
+		return err
+	}
+	if err := e.save(); err != nil {
+		return err
+	}
+	ns, err := os.Open(e.pin(netNS))
+	if err != nil {
+		return err
+	}
+	defer ns.Close()
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name, attrs.Group, attrs.HardwareAddr = e.link(), e.linkGroup(), hardwareAddr(e.Gateway())
+	veth := netlink.NewVeth(attrs)
+	veth.PeerName, veth.PeerNamespace, veth.PeerHardwareAddr = innerLink, netlink.NsFd(ns.Fd()), hardwareAddr(e.Addr())
+	if err := netlink.LinkAdd(veth); err != nil {
+		return err
+	}
+	return netlink.AddrAdd(veth, e.address(e.Gateway()))
+}
+
+// connect brings up both ends of the link, with their routes.
+func (e *Enclave) connect() error {
+	// No rule covers IPv6, by which the enclave would reach the host's link-local address.
+	if err := os.WriteFile("/proc/sys/net/ipv6/conf/"+e.link()+"/disable_ipv6", []byte("1"), 0); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, err := setUp(e.link()); err != nil {
+		return err
+	}
+	if err := ignoreRuleError(netlink.RuleAdd(e.routingRule()), unix.EEXIST); err != nil {
+		return err
+	}
+	if err := os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0); err != nil {
+		return err
+	}
+	return e.enter(e.connectInside, netNS)
+}
+
+func (e *Enclave) connectInside() error {
+	if _, err := setUp("lo"); err != nil {
+		return err
+	}
+	link, err := setUp(innerLink)
+	if err != nil {
+		return err
+	}
+	if err := netlink.AddrReplace(link, e.address(e.Addr())); err != nil {
+		return err
+	}
+	return netlink.RouteReplace(&netlink.Route{LinkIndex: link.Attrs().Index, Gw: e.Gateway().AsSlice()})
+}
+
+// removeLink deletes the veth and the routing rule, if they exist.
+func (e *Enclave) removeLink() error {
+	if e.Subnet.IsValid() {
+		if err := ignoreRuleError(netlink.RuleDel(e.routingRule()), unix.ENOENT); err != nil {
+			return err
+		}
+	}
+	link, err := netlink.LinkByName(e.link())
+	if err == nil {
+		err = netlink.LinkDel(link)
+	}
+	if errors.As(err, &netlink.LinkNotFoundError{}) || errors.Is(err, unix.ENODEV) {
+		return nil
+	}
+	return err
+}
+
+func setUp(name string) (netlink.Link, error) {
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return nil, err
+	}
+	return link, netlink.LinkSetUp(link)
+}
+
+func (e *Enclave) address(a netip.Addr) *netlink.Addr {
+	return &netlink.Addr{IPNet: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(subnetBits, 32)}}
+}
+
+// hardwareAddr returns a locally administered address for a link end. Without one, udev would assign another later.
+func hardwareAddr(a netip.Addr) net.HardwareAddr { return append([]byte{0x02, 0x65}, a.AsSlice()...) }
+
+// routingRule keeps a VPN's routing table from capturing the subnet.
+func (e *Enclave) routingRule() *netlink.Rule {
+	rule := netlink.NewRule()
+	rule.Priority, rule.Dst, rule.Table = rulePriority, e.address(e.Subnet.Addr()).IPNet, unix.RT_TABLE_MAIN
+	return rule
+}
+
+// ignoreRuleError ignores the expected error, and those of a kernel without policy routing.
+func ignoreRuleError(err, expected error) error {
+	if errors.Is(err, expected) || errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EAFNOSUPPORT) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,70 @@
+package enclave
+
+import (
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"net/netip"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/nft"
+	"github.com/proa-project/proa/internal/network/packetfilter"
+)
+
+// installRules installs the host's rules. hostNetwork is a descriptor of the host's network namespace, or 0 on the host.
+func (e *Enclave) installRules(hostNetwork int, log *slog.Logger) (*packetfilter.Filter, error) {
+	filter, err := packetfilter.New(packetfilter.Config{ClusterID: e.layout.ID, NetNS: hostNetwork, Log: log})
+	if err != nil {
+		return nil, err
+	}
+	return filter, filter.Apply(e.rules())
+}
+
+// rules returns the host's table:
+//
+//	raw          only the enclave uses its address, and it uses no other; it never reaches loopback addresses
+//	forward      only replies and the enclave's group get in
+//	postrouting  its packets take the host's address, except to its group
+//
+// The chains also mark the packets that other firewalls must accept.
+func (e *Enclave) rules() *nft.Change {
+	f, own := nft.IPv4, netip.PrefixFrom(e.Addr(), 32)
+	from, to := nft.FromLinks(e.link()), nft.ToLink(e.link())
+	drop, done, accept := nft.Drop.Do(), nft.Accept.Do(), nft.SetMark(nft.AcceptMark)
+	change := nft.NewChange(nft.TableID{Family: f.Table, Name: "proa-enclave-" + e.layout.ID})
+	chain := func(name string, kind nftables.ChainType, hook *nftables.ChainHook, priority *nftables.ChainPriority, rules ...nft.Rule) {
+		change.PutChain(nft.Chain{Name: name, Hook: &nft.Hook{Type: kind, Number: *hook, Priority: *priority}, Rules: rules})
+	}
+	filter, mangle := nftables.ChainTypeFilter, nftables.ChainPriorityMangle
+	chain("raw", filter, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw,
+		nft.Rule{from, f.Saddr().NotIn(own), drop},
+		nft.Rule{from, f.Daddr().In(f.Loopback), drop},
+		nft.Rule{f.Saddr().In(own), nft.NoReversePath(), drop})
+	chain("forward", filter, nftables.ChainHookForward, mangle,
+		nft.Rule{from, nft.TCPSyn(), nft.ClampMSS()},
+		nft.Rule{from, accept},
+		nft.Rule{to, nft.Established(), accept, done},
+		nft.Rule{to, inGroup("iifgroup", expr.MetaKeyIIFGROUP, e.linkGroup()), done},
+		nft.Rule{to, drop})
+	input := []nft.Rule{{from, nft.Established(), accept}}
+	for _, port := range e.HostPorts {
+		input = append(input, nft.Rule{from, nft.Protocol.Is(unix.IPPROTO_TCP), nft.Dport.Between(port, port), accept})
+	}
+	chain("input", filter, nftables.ChainHookInput, mangle, input...)
+	chain("output", filter, nftables.ChainHookOutput, mangle, nft.Rule{to, accept})
+	chain("postrouting", nftables.ChainTypeNAT, nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource,
+		nft.Rule{inGroup("oifgroup", expr.MetaKeyOIFGROUP, e.linkGroup()), done},
+		nft.Rule{f.Saddr().In(own), nft.Masquerade()})
+	return change
+}
+
+// inGroup matches packets whose input or output link is in a device group.
+func inGroup(name string, key expr.MetaKey, group uint32) nft.Statement {
+	return nft.Statement{Text: fmt.Sprintf("%s %d", name, group), Exprs: []expr.Any{
+		&expr.Meta{Key: key, Register: unix.NFT_REG32_00},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG32_00, Data: binary.NativeEndian.AppendUint32(nil, group)},
+	}}
+}

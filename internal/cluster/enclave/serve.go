@@ -1,0 +1,134 @@
+package enclave
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	resolvConf = "/etc/resolv.conf"
+	// resolvConfPeriod is how soon a new resolver on the host's loopback is noticed.
+	resolvConfPeriod = 30 * time.Second
+	// queryTimeout is how long a stub resolver waits for a response (resolv.conf(5)).
+	queryTimeout = 5 * time.Second
+	// maxQueries limits concurrent UDP queries; additional ones are dropped.
+	maxQueries = 256
+)
+
+// Serve keeps the host's rules installed and its firewalls open, until ctx is cancelled. It also makes resolvers on the
+// host's loopback, such as systemd-resolved, available at the same addresses inside, so that the host's resolv.conf works.
+func (e *Enclave) Serve(ctx context.Context, log *slog.Logger) error {
+	host, err := os.Open(e.pin(hostNS))
+	if err != nil {
+		return err
+	}
+	defer host.Close()
+	filter, err := e.installRules(int(host.Fd()), log)
+	if err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return filter.Run(ctx) })
+	g.Go(func() error { e.relayResolvers(ctx, resolvConf, log); return nil })
+	return g.Wait()
+}
+
+func (e *Enclave) relayResolvers(ctx context.Context, path string, log *slog.Logger) {
+	var relays sync.WaitGroup
+	defer relays.Wait()
+	relayed := map[string]bool{}
+	for {
+		for _, addr := range loopbackResolvers(path) {
+			if relayed[addr] {
+				continue
+			}
+			if err := e.relayResolver(ctx, &relays, addr); err != nil {
+				log.Warn("Failed to relay DNS queries to the host's resolver", "address", addr, "err", err)
+				continue
+			}
+			relayed[addr] = true
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(resolvConfPeriod):
+		}
+	}
+}
+
+// loopbackResolvers returns the addresses of the name servers in a resolv.conf that are on loopback.
+func loopbackResolvers(path string) (addrs []string) {
+	config, err := dns.ClientConfigFromFile(path)
+	if err != nil {
+		return nil
+	}
+	for _, server := range config.Servers {
+		if addr, err := netip.ParseAddr(server); err == nil && addr.IsLoopback() {
+			addrs = append(addrs, net.JoinHostPort(server, config.Port))
+		}
+	}
+	return addrs
+}
+
+func (e *Enclave) relayResolver(ctx context.Context, relays *sync.WaitGroup, addr string) error {
+	inside := net.ListenConfig{Control: e.socketIn(netNS)}
+	streams, err := inside.Listen(ctx, "tcp", addr)
+	if err != nil {
+		return err
+	}
+	packets, err := inside.ListenPacket(ctx, "udp", addr)
+	if err != nil {
+		return errors.Join(err, streams.Close())
+	}
+	relays.Go(func() { relayStreams(ctx, streams, e.HostDialer(), addr) })
+	relays.Go(func() { relayQueries(ctx, packets, e.HostDialer(), addr) })
+	return nil
+}
+
+// relayQueries sends each datagram to addr and returns one response, until ctx is cancelled.
+func relayQueries(ctx context.Context, conn net.PacketConn, dialer *net.Dialer, addr string) {
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	var queries errgroup.Group
+	queries.SetLimit(maxQueries)
+	for buffer := make([]byte, dns.MaxMsgSize); ; {
+		n, client, err := conn.ReadFrom(buffer)
+		if err != nil {
+			break
+		}
+		query := slices.Clone(buffer[:n])
+		queries.TryGo(func() error {
+			response, err := exchange(ctx, dialer, addr, query)
+			if err == nil {
+				_, err = conn.WriteTo(response, client)
+			}
+			return err
+		})
+	}
+	_ = queries.Wait() // clients repeat failed queries
+}
+
+func exchange(ctx context.Context, dialer *net.Dialer, addr string, query []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	conn, err := dialer.DialContext(ctx, "udp", addr)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	if _, err := conn.Write(query); err != nil {
+		return nil, err
+	}
+	response := make([]byte, dns.MaxMsgSize)
+	n, err := conn.Read(response)
+	return response[:n], err
+}

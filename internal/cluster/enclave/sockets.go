@@ -1,0 +1,109 @@
+package enclave
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// acceptPause is the delay after a failed accept, such as when the process has no descriptors left.
+const acceptPause = 100 * time.Millisecond
+
+// HostDialer returns a dialer that resolves and connects as the host does, including to its loopback addresses. Pods
+// must not control its connections.
+func (e *Enclave) HostDialer() *net.Dialer {
+	d := &net.Dialer{Control: e.socketIn(hostNS)}
+	d.Resolver = &net.Resolver{PreferGo: true, Dial: d.DialContext}
+	return d
+}
+
+// ListenOnHost listens at a TCP address of the host.
+func (e *Enclave) ListenOnHost(ctx context.Context, addr string) (net.Listener, error) {
+	return (&net.ListenConfig{Control: e.socketIn(hostNS)}).Listen(ctx, "tcp", addr)
+}
+
+// Forward relays the listener's connections to a TCP address in the enclave. When ctx is cancelled, it closes them and
+// the listener, and returns.
+func (e *Enclave) Forward(ctx context.Context, listener net.Listener, addr string) {
+	relayStreams(ctx, listener, &net.Dialer{Control: e.socketIn(netNS)}, addr)
+}
+
+// socketIn returns a Control function for package net that replaces the new socket with one of another network
+// namespace. Locking the calling thread would not do, because a dialer opens sockets on other goroutines.
+func (e *Enclave) socketIn(namespace string) func(network, addr string, c syscall.RawConn) error {
+	return func(network, _ string, c syscall.RawConn) (err error) {
+		controlErr := c.Control(func(fd uintptr) {
+			err = e.enter(func() error { return replaceSocket(int(fd), network) }, namespace)
+		})
+		return errors.Join(controlErr, err)
+	}
+}
+
+func replaceSocket(fd int, network string) error {
+	family, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DOMAIN)
+	if err != nil {
+		return os.NewSyscallError("getsockopt", err)
+	}
+	kind := unix.SOCK_STREAM
+	if strings.HasPrefix(network, "udp") {
+		kind = unix.SOCK_DGRAM
+	}
+	other, err := unix.Socket(family, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return os.NewSyscallError("socket", err)
+	}
+	defer unix.Close(other)
+	if reuse, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR); reuse != 0 { // set for listeners
+		if err := unix.SetsockoptInt(other, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
+			return os.NewSyscallError("setsockopt", err)
+		}
+	}
+	return os.NewSyscallError("dup3", unix.Dup3(other, fd, unix.O_CLOEXEC))
+}
+
+func relayStreams(ctx context.Context, listener net.Listener, dialer *net.Dialer, addr string) {
+	defer context.AfterFunc(ctx, func() { listener.Close() })()
+	var relays sync.WaitGroup
+	defer relays.Wait()
+	for {
+		client, err := listener.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil:
+			time.Sleep(acceptPause)
+		default:
+			relays.Go(func() { relayStream(ctx, client, dialer, addr) })
+		}
+	}
+}
+
+func relayStream(ctx context.Context, client net.Conn, dialer *net.Dialer, addr string) {
+	defer client.Close()
+	server, err := dialer.DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	defer context.AfterFunc(ctx, func() { client.Close(); server.Close() })()
+	var upload sync.WaitGroup
+	defer upload.Wait()
+	upload.Go(func() { copyStream(server, client) })
+	copyStream(client, server)
+}
+
+// copyStream copies one direction, and passes its end on. After an error it also ends the other direction.
+func copyStream(to, from net.Conn) {
+	_, err := io.Copy(to, from)
+	if tcp, ok := to.(*net.TCPConn); !ok || err != nil || tcp.CloseWrite() != nil {
+		to.Close()
+	}
+}

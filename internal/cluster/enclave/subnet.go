@@ -1,0 +1,66 @@
+package enclave
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/network/netdump"
+)
+
+// subnetBits is the prefix length of a link with two addresses.
+const subnetBits = 30
+
+// blocks are the ranges to choose from, in order of preference. The first is reserved for benchmarks (RFC 2544), so it
+// hides no real network. The others are private ranges that neither Docker nor new clusters prefer.
+var blocks = []netip.Prefix{
+	netip.MustParsePrefix("198.19.0.0/17"),
+	netip.MustParsePrefix("10.254.0.0/16"),
+	netip.MustParsePrefix("172.16.128.0/17"),
+	netip.MustParsePrefix("100.127.0.0/16"),
+	netip.MustParsePrefix("192.168.224.0/20"),
+}
+
+// chooseSubnet returns a subnet that overlaps none in used. The search starts at a position that id determines.
+func chooseSubnet(id string, used []netip.Prefix) (netip.Prefix, error) {
+	start := crc32.ChecksumIEEE([]byte(id))
+	for _, block := range blocks {
+		first, count := binary.BigEndian.Uint32(block.Addr().AsSlice()), uint32(1)<<(subnetBits-block.Bits())
+		for i := range count {
+			addr := binary.BigEndian.AppendUint32(nil, first+(start+i)%count<<(32-subnetBits))
+			if subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte(addr)), subnetBits); !slices.ContainsFunc(used, subnet.Overlaps) {
+				return subnet, nil
+			}
+		}
+	}
+	return netip.Prefix{}, fmt.Errorf("%w: %v", errNoSubnet, blocks)
+}
+
+var errNoSubnet = errors.New("the host has routes to all address ranges that a network namespace can use")
+
+// routedRanges returns the destinations in all IPv4 routing tables, which include the addresses of links that are down.
+// It omits default routes, and the halves by which VPNs override them.
+func routedRanges() (ranges []netip.Prefix, err error) {
+	routes, err := netdump.Consistent(func() ([]netlink.Route, error) {
+		return netlink.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list routes: %w", err)
+	}
+	for _, r := range routes {
+		if r.Dst == nil {
+			continue
+		}
+		addr, _ := netip.AddrFromSlice(r.Dst.IP)
+		if bits, _ := r.Dst.Mask.Size(); bits >= 8 {
+			ranges = append(ranges, netip.PrefixFrom(addr.Unmap(), bits))
+		}
+	}
+	return ranges, nil
+}
