@@ -67,6 +67,7 @@ func (s *system) run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	components, ctx := errgroup.WithContext(ctx)
+	s.serveEnclave(ctx, components)
 	mux := s.controlRoutes()
 	components.Go(func() error { return control.Serve(ctx, s.layout.Control(), mux, s.statusWithSafeMode, stop) })
 

@@ -27,6 +27,7 @@ func (s *system) controlRoutes() *http.ServeMux {
 	control.HandleRangeCheck(mux, s.checkRange)
 	control.HandleProfiles(mux)
 	control.HandleShutdown(mux, s.shutdownNode)
+	control.HandleLocalNodes(mux, s.localNodes)
 	control.HandleResume(mux, s.safeMode.Resume)
 	control.HandleBackup(mux, s.backup)
 	control.HandleAccess(mux, s.syncCredentials, s.rotateKeys)

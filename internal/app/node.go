@@ -208,6 +208,7 @@ func (p *nodeAgent) makeAgent() (err error) {
 		LocalNode:      p.registrar.LocalNode,
 		HostIPs:        func() []string { return addrs },
 		DataDir:        p.layout.Data,
+		SeccompDir:     filepath.Join(p.config.NodeFiles().Data, "seccomp"),
 		ResolvConf:     p.node.settings.ResolvConf,
 		ClusterDomain:  p.node.settings.ClusterDomain,
 		ClusterDNS:     p.clusterDNS(),
@@ -242,7 +243,7 @@ func (p *nodeAgent) staticPodConfig() static.Config {
 	c.NodeName, c.Rules, c.Log = p.cluster.Node, adapter.StaticPodRules(), p.log
 	c.Cache = filepath.Join(p.layout.Node(), "manifests.json")
 	c.Event = func(reason, message string) { p.nodeEvent(v1.EventTypeWarning, reason, message) }
-	if !p.node.primary && p.node.settings.Configuration.StaticPodPath == "" {
+	if (!p.node.primary || p.enclave != nil) && p.node.settings.Configuration.StaticPodPath == "" {
 		c.Path = ""
 	}
 	return c
@@ -295,7 +296,7 @@ func (s *system) readSettings() (err error) {
 	if s.node.settings, err = nodeconfig.Load(s.config.Node, s.layout, s.log); err != nil {
 		return err
 	}
-	if s.node.credentialProviders, err = nodeconfig.CredentialProviders(s.config.Node, s.layout, s.log); err != nil {
+	if s.node.credentialProviders, err = nodeconfig.CredentialProviders(s.config.Node, s.config.NodeFiles(), s.log); err != nil {
 		return err
 	}
 	return host.SelectRuntime(&s.config, &s.cluster, s.node.settings.RuntimeSocket)

@@ -12,7 +12,7 @@ import (
 
 // listenKubelet determines whether this is the primary cluster, and opens the node's HTTPS port.
 func (s *system) listenKubelet() (err error) {
-	s.node.primary = host.ClaimPrimary(s.layout, s.log)
+	s.node.primary = s.isPrimary()
 	s.node.listener, err = host.ListenKubelet(s.layout, &s.cluster, int(s.node.settings.Port), s.node.primary, s.log)
 	return err
 }

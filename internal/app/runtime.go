@@ -39,11 +39,11 @@ func (s *system) startRuntimeAlone(ctx context.Context, components *errgroup.Gro
 // serveRuntime creates the built-in container runtime and serves it on its sockets. openRuntime and openNetwork must
 // have run. It calls listening, which may be nil, when clients can connect.
 func (s *system) serveRuntime(ctx context.Context, components *errgroup.Group, listening func()) (*cri.Service, *images.CRIServer, error) {
-	handlers, err := config.RuntimeHandlers(s.layout.Runtimes())
+	handlers, err := config.RuntimeHandlers(s.config.NodeFiles().Runtimes())
 	if err != nil {
 		return nil, nil, err
 	}
-	libcontainer, err := config.LibcontainerOnly(s.layout.Runtimes())
+	libcontainer, err := config.LibcontainerOnly(s.config.NodeFiles().Runtimes())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -84,7 +84,7 @@ func (s *system) openRuntime(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() (err error) {
-		err = s.containers.images.fill(images.Open(ctx, images.Config{Root: s.layout.Images(), RegistriesConfigPath: s.layout.Registries(), Proxy: s.proxy.Effective, Log: s.log}))
+		err = s.containers.images.fill(images.Open(ctx, images.Config{Root: s.layout.Images(), RegistriesConfigPath: s.config.NodeFiles().Registries(), Proxy: s.proxy.Effective, Log: s.log}))
 		if err != nil {
 			return err
 		}

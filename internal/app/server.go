@@ -44,6 +44,9 @@ func (s *system) startServer(ctx context.Context, components *errgroup.Group, be
 	if err := s.takePart(ctx, components); err != nil {
 		return err
 	}
+	if err := s.startLocalNodes(ctx, components); err != nil {
+		return err
+	}
 	s.started(ctx, components)
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/proa-project/proa/internal/app/adapter"
+	"github.com/proa-project/proa/internal/cluster/enclave"
+	"github.com/proa-project/proa/internal/cluster/localnode"
 	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/httpproxy"
@@ -56,6 +58,7 @@ type system struct {
 	proxy       httpproxy.Source
 	progress    progress
 	safeMode    *safemode.Guard
+	enclave     *enclave.Enclave // nil unless this process runs in one
 
 	controlPlane controlPlaneSlots
 	node         nodeSlots
@@ -73,6 +76,7 @@ type controlPlaneSlots struct {
 	servers     slot[servers.Registry]
 	elections   slot[election.Group]
 	api         slot[apiserver.Server]
+	localNodes  slot[localnode.Supervisor]
 	pending     adapter.PendingPods
 }
 

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/proa-project/proa/internal/cluster/cleanup"
+	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config/layout"
@@ -52,7 +53,7 @@ Objects, images and volumes are kept for the next "proa up" unless --purge is se
 			return down(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), l, purge)
 		},
 	}
-	cmd.Flags().BoolVar(&purge, "purge", false, "also delete the data directory, including this node's volumes")
+	cmd.Flags().BoolVar(&purge, "purge", false, "also delete the data directory, including the volumes of this host's nodes")
 	cmd.Flags().BoolVar(&keepPods, keepPodsFlag, false, "stop only the proa process, so that it can be started with other flags")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "with --purge, do not ask on a terminal before deleting the volumes of a node that has joined a cluster")
 	cmd.Flags().BoolVar(&force, "force", false, "with --purge, remove a server even if the others have no quorum without it")
@@ -83,7 +84,9 @@ func down(ctx context.Context, out, progress io.Writer, l layout.Layout, purge b
 		if err := cleanup.CheckPurge(l); err != nil {
 			return err
 		}
-		reportDeletedVolumes(ctx, progress, l)
+		for _, node := range append(host.LocalNodes(l), l) {
+			reportDeletedVolumes(ctx, progress, l, node)
+		}
 		if node := lifecycle.Leave(ctx, progress, l); node != "" {
 			deleteNode = prepareNodeDeletion(l, node)
 		}

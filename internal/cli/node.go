@@ -11,11 +11,12 @@ import (
 
 func newNode(findCluster clusterFinder) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "node",
-		Short:   "Manage this host's node",
-		Example: "  proa node shutdown",
+		Use:   "node",
+		Short: "Manage the nodes on this host",
+		Example: `  proa node add
+  proa node stop worker-1`,
 	}
-	cmd.AddCommand(newNodeShutdown(findCluster))
+	cmd.AddCommand(newNodeAdd(findCluster), newNodeList(findCluster), newNodeStop(findCluster), newNodeStart(findCluster), newNodeRemove(findCluster), newNodeShutdown(findCluster))
 	return cmd
 }
 

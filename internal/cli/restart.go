@@ -45,7 +45,7 @@ command after an upgrade or a change of settings.`,
 				fmt.Fprintf(cmd.ErrOrStderr(), "The systemd unit runs proa %s, not this binary (%s): change its ExecStart\n", status.Version, version.Proa)
 			}
 			printReady(cmd.OutOrStdout(), status, began)
-			return nil
+			return upLocalNodes(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), config.Config{Layout: l}, began)
 		},
 	}, findCluster, rootless.Lasting)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {

@@ -152,7 +152,7 @@ func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 func serverArguments(command string, l layout.Layout, flags *pflag.FlagSet) []string {
 	args := []string{command, "--data-dir", l.Data}
 	flags.Visit(func(f *pflag.Flag) {
-		if slices.Contains([]string{dataDirFlag, nameFlag, clusterFlag, tokenFlag, "kubeconfig", "service", "ephemeral", httpProxyFlag, noProxyFlag}, f.Name) {
+		if slices.Contains([]string{dataDirFlag, nameFlag, clusterFlag, tokenFlag, "kubeconfig", "service", "ephemeral", "nodes", httpProxyFlag, noProxyFlag}, f.Name) {
 			return
 		}
 		if list, ok := f.Value.(pflag.SliceValue); ok {

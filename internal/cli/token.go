@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/localnode"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/pki"
@@ -61,6 +62,9 @@ who has such a token can obtain the cluster's private keys.`,
 			}
 			if err := userconfig.UseCluster(l); err != nil {
 				return err
+			}
+			if localnode.Exist(l) {
+				return localnode.ErrNoOtherHosts
 			}
 			config, err := clientcmd.BuildConfigFromFlags("", l.Kubeconfig())
 			if err != nil {

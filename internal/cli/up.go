@@ -50,6 +50,7 @@ root, it runs rootless in your own user namespace.`,
 	serverFlags(cmd, &c)
 	serviceFlag(cmd.Flags(), &c)
 	ephemeralFlags(cmd.Flags(), &c)
+	cmd.Flags().Var((*nodeCount)(&c.Nodes), "nodes", "number of nodes on this host, including the server's; missing ones are added (default: the existing ones, or 1)")
 	return cmd
 }
 
@@ -75,9 +76,15 @@ func up(ctx context.Context, out, progress io.Writer, c config.Config, args []st
 		return err
 	}
 	if c.Kubeconfig == "-" {
+		if err := upLocalNodes(ctx, progress, progress, c, began); err != nil {
+			return err
+		}
 		return userconfig.Print(ctx, out, c)
 	}
 	printReady(out, status, began)
+	if err := upLocalNodes(ctx, out, progress, c, began); err != nil {
+		return err
+	}
 	printIngress(ctx, out, progress, c)
 	if c.Join.Server != "" && len(status.Servers) > 0 {
 		fmt.Fprintf(out, "it is also a server of the cluster, alongside %s\n", strings.Join(slices.DeleteFunc(slices.Clone(status.Servers), func(name string) bool { return name == status.Node }), ", "))

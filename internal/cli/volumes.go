@@ -65,9 +65,9 @@ func confirmPurge(ctx context.Context, in io.Reader, w io.Writer, l layout.Layou
 	return errors.New("nothing was changed; `proa backup FILE --volumes` saves the volumes")
 }
 
-// reportDeletedVolumes names the volumes that purging the data directory deletes.
-func reportDeletedVolumes(ctx context.Context, w io.Writer, l layout.Layout) {
-	dirs, _ := os.ReadDir(l.Storage()) // missing if there never was a volume
+// reportDeletedVolumes names the volumes of one node that purging the cluster in l deletes.
+func reportDeletedVolumes(ctx context.Context, w io.Writer, l, node layout.Layout) {
+	dirs, _ := os.ReadDir(node.Storage()) // missing if there never was a volume
 	if len(dirs) == 0 {
 		return
 	}
@@ -76,7 +76,7 @@ func reportDeletedVolumes(ctx context.Context, w io.Writer, l layout.Layout) {
 	for _, volume := range volumes {
 		known[volume.Name] = volumeText(volume)
 	}
-	fmt.Fprintf(w, "Deleting the data of this node's volumes in %s:\n", l.Storage())
+	fmt.Fprintf(w, "Deleting the data of this node's volumes in %s:\n", node.Storage())
 	for _, dir := range dirs {
 		fmt.Fprintln(w, " ", printable.Line(cmp.Or(known[dir.Name()], dir.Name())))
 	}

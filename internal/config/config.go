@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -44,6 +45,10 @@ type Config struct {
 	Authentication string
 	// SnapshotInterval is the time between two scheduled snapshots of the cluster; 0 = none.
 	SnapshotInterval time.Duration
+	// Nodes is the least number of nodes on this host, including the server's; 0 = as before.
+	Nodes int
+	// Owner is the server of a local node, and zero for any other process.
+	Owner layout.Layout
 	// Flags are those of the command, for /flagz.
 	Flags flagz.Reader
 	// Progress is called with a short description of each stage of the start.
@@ -53,6 +58,13 @@ type Config struct {
 	// Renewed is called when the administrator's kubeconfig has a new certificate.
 	Renewed func(ctx context.Context) error
 }
+
+// NodeFiles returns the layout that has the node's configuration files, such as registries.yaml. A local node reads those
+// of its server.
+func (c Config) NodeFiles() layout.Layout { return cmp.Or(c.Owner, c.Layout) }
+
+// IsLocalNode reports whether this process is an additional node on its server's host.
+func (c Config) IsLocalNode() bool { return c.Owner.Data != "" }
 
 // CNI names the CNI plugins that attach pods to the network.
 type CNI struct {

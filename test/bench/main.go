@@ -114,6 +114,7 @@ var parts = []part{
 	{name: "creates", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.creates(ctx) }},
 	{name: "burst", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.allBursts(ctx, o.bursts) }},
 	{name: "growth", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.growth(ctx) }},
+	{name: "nodes", measure: localNodes},
 	{name: "podman", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besidePodman(ctx) }},
 	{name: "containerd", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideContainerd(ctx) }},
 	{name: "kube-apiserver", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideOfficial(ctx) }, onRequest: true},

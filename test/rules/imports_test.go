@@ -87,7 +87,10 @@ var procedures = map[string]struct{ why, imports string }{
 	"cluster/lifecycle": {"it sequences up, down, restore and recover", `cluster/backup cluster/cleanup cluster/control cluster/datadir cluster/host
 		cluster/kubeconfig cluster/rootless cluster/safemode cluster/service cluster/startup cluster/userconfig controlplane/etcd
 		controlplane/membership/join diagnose/doctor`},
-	"cluster/cleanup": {"it removes what each component leaves behind", "cluster/host network/cni network/packetfilter network/podnet node runtime"},
+	"cluster/localnode": {"it joins, runs and removes agents on the server's host", `cluster/cleanup cluster/control cluster/enclave cluster/host
+		cluster/startup controlplane/membership/join network/podnet runtime`},
+	"cluster/cleanup": {"it removes what each component leaves behind", "cluster/enclave cluster/host network/cni network/packetfilter network/podnet node runtime"},
+	"cluster/enclave": {"it opens the host's firewalls, and hides the host's kubelet directories", "network/packetfilter node"},
 	"cluster/host":    {"clusters share the host's addresses and directories", "network/cni network/podnet node"},
 	"cluster/service": {"it names a unit after the data directory and follows its startup", "cluster/datadir cluster/startup"},
 	"cluster/startup": {"it polls a starting server", "cluster/control"},

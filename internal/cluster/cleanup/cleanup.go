@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/proa-project/proa/internal/cluster/enclave"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config/layout"
@@ -24,13 +26,17 @@ const cleanupGracePeriod = 2 * time.Second
 
 // Run removes all of a cluster's resources that outlive its server: containers, keeper, mounts, network links, nftables
 // tables and cgroups; with purge also the data directory. It finds them in the kernel, not in records of the server, so
-// that it works after any crash.
+// that it works after any crash. Local nodes are included.
 func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	unlock, err := host.Lock(ctx, l)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	var nodes errgroup.Group // concurrently, so that the grace periods do not add up
+	for _, node := range host.LocalNodes(l) {
+		nodes.Go(func() error { return Run(ctx, node, false) })
+	}
 	if err := removeExternalPods(ctx, l); err != nil {
 		slog.Warn("Failed to remove the pods from the container runtime", "err", err)
 	}
@@ -42,6 +48,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 		slog.Warn("The CNI plugins did not release the network of all pods", "err", err)
 	}
 	err = errors.Join(
+		nodes.Wait(),
 		removeCgroups(ctx, l.Cgroup()),
 		unmountData(l),
 		enclave.Remove(l),

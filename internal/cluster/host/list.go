@@ -27,7 +27,7 @@ const clustersDir = "/var/lib/proa-clusters"
 // openCluster loads or creates the cluster of a data directory and adds it to the host's list. It locks the list, so
 // that two new clusters don't choose the same addresses.
 func openCluster(list string, c config.Config) (config.Cluster, error) {
-	if c.APIOnly { // it has no network
+	if c.APIOnly || c.IsLocalNode() { // it has no address ranges of its own
 		return config.LoadCluster(c, nil)
 	}
 	unlock, err := lockList(list)

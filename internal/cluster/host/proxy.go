@@ -17,7 +17,7 @@ var privateRanges = []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "1
 // addresses and the known servers, because etcd and the API clients would otherwise send traffic between nodes through it.
 func SetUpProxy(c config.Config, cluster config.Cluster) (httpproxy.Source, error) {
 	source := httpproxy.Source{
-		Path: httpproxy.Path(c.Layout.Data), Inherited: httpproxy.Settings{}.WithEnvironment(), Exempt: []string{".svc", ".cluster.local"},
+		Path: httpproxy.Path(c.NodeFiles().Data), Inherited: httpproxy.Settings{}.WithEnvironment(), Exempt: []string{".svc", ".cluster.local"},
 	}
 	for _, r := range cluster.Ranges.All() {
 		source.Exempt = append(source.Exempt, r.String())

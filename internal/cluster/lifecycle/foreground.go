@@ -31,7 +31,7 @@ func Foreground(ctx context.Context, c *config.Config, run RunFunc) error {
 		report("ready")
 	}
 	removeRemains := func(context.Context) {}
-	if c.Join.Server != "" && !c.Layout.HoldsCluster() {
+	if c.Join.Server != "" && !c.Layout.HoldsCluster() && !c.IsLocalNode() {
 		removeRemains = remainsOfJoin(c.Layout)
 	}
 	err := run(ctx, *c)

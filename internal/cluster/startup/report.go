@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/systemd"
@@ -55,6 +56,7 @@ func progressTo(l layout.Layout) io.WriteCloser {
 	var fd uintptr
 	if _, err := fmt.Sscan(os.Getenv(FDEnv), &fd); err == nil {
 		_ = os.Unsetenv(FDEnv)
+		syscall.CloseOnExec(int(fd)) // a child would hide this process's exit from the reader
 		return os.NewFile(fd, "progress")
 	}
 	if conn, err := net.Dial("unix", l.Progress()); err == nil {

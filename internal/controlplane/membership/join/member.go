@@ -86,13 +86,18 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 	if err := m.loadCA(ctx); err != nil {
 		return nil, err
 	}
-	if m.client, err = certificate.NewFileStore("client", c.Dir, c.Dir, "", ""); err != nil {
+	if err := m.openClientStore(); err != nil {
 		return nil, fmt.Errorf("join: %w", err)
 	}
 	if err := m.ensureClientCert(ctx); err != nil {
 		return nil, err
 	}
 	return m, m.saveCA(ctx)
+}
+
+func (m *Member) openClientStore() (err error) {
+	m.client, err = certificate.NewFileStore("client", m.config.Dir, m.config.Dir, "", "")
+	return err
 }
 
 func (m *Member) loadCA(ctx context.Context) error {

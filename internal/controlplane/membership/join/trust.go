@@ -125,7 +125,7 @@ func (m *Member) Adopt(ctx context.Context) (trust pki.Trust, err error) {
 	return trust, m.renewOutdated(ctx, api)
 }
 
-// fetchTrust stores the cluster's current CAs, and before them the network ID, which cannot be derived from them.
+// fetchTrust stores the cluster's current CAs.
 func (m *Member) fetchTrust(ctx context.Context, api kubernetes.Interface) (trust pki.Trust, err error) {
 	body, err := api.Discovery().RESTClient().Get().AbsPath(pki.TrustPath).DoRaw(ctx)
 	m.cutOff.Store(apierrors.IsUnauthorized(err))
@@ -145,10 +145,7 @@ func (m *Member) fetchTrust(ctx context.Context, api kubernetes.Interface) (trus
 	if err != nil {
 		return trust, fmt.Errorf("the cluster's CAs: %w", err)
 	}
-	if err := atomicfile.Write(m.networkPath(), fmt.Appendln(nil, trust.Network), 0o600); err != nil {
-		return trust, err
-	}
-	if err := atomicfile.Write(m.caPath(), cas.pem, 0o600); err != nil {
+	if err := m.saveTrust(trust); err != nil {
 		return trust, err
 	}
 	m.cas.Store(cas)

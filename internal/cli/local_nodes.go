@@ -1,0 +1,250 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/lifecycle"
+	"github.com/proa-project/proa/internal/cluster/localnode"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+// nodeCount is the value of --nodes.
+type nodeCount int
+
+func (n *nodeCount) String() string { return strconv.Itoa(int(*n)) }
+
+func (n *nodeCount) Type() string { return "int" }
+
+func (n *nodeCount) Set(text string) error {
+	count, err := strconv.Atoi(text)
+	if err != nil || count < 1 || count > localnode.MaxNodes {
+		return fmt.Errorf("must be a number from 1 to %d", localnode.MaxNodes)
+	}
+	*n = nodeCount(count)
+	return nil
+}
+
+// upLocalNodes adds the nodes that --nodes asks for, and waits for all local nodes. Without the flag, a node that fails
+// is only reported.
+func upLocalNodes(ctx context.Context, out, progress io.Writer, c config.Config, began time.Time) error {
+	if c.Nodes <= 1 && !localnode.Exist(c.Layout) {
+		return nil
+	}
+	nodes := control.Dial(c.Layout.Control()).LocalNodes()
+	err := withNotice(progress, "Waiting for the local nodes", func() error { return nodes.Ensure(ctx, c.Nodes) })
+	if err != nil && c.Nodes == 0 && ctx.Err() == nil {
+		fmt.Fprintln(progress, "Warning:", printable.Block(err.Error()))
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	all, err := nodes.List(ctx)
+	var ready []string
+	for _, n := range all {
+		if n.State == control.NodeStopped {
+			fmt.Fprintf(progress, "Node %s stays stopped until `proa node start %[1]s`\n", n.Name)
+		} else {
+			ready = append(ready, n.Name)
+		}
+	}
+	if seconds := time.Since(began).Seconds(); len(ready) == 1 {
+		fmt.Fprintf(out, "local node %s is Ready after %.1f s\n", ready[0], seconds)
+	} else if len(ready) > 1 {
+		fmt.Fprintf(out, "local nodes %s are Ready after %.1f s\n", strings.Join(ready, ", "), seconds)
+	}
+	if c.Nodes > 0 && 1+len(all) > c.Nodes {
+		fmt.Fprintf(progress, "The cluster keeps its %d nodes: only `proa node remove` removes one\n", 1+len(all))
+	}
+	return err
+}
+
+// newLocalNodeAgent makes the command that a server runs for each of its local nodes.
+func newLocalNodeAgent(run lifecycle.RunFunc) *cobra.Command {
+	return &cobra.Command{
+		Use: localnode.AgentCommand, Hidden: true, Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := localnode.ReadConfig(cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
+			c.Flags = flagsOf(cmd)
+			return lifecycle.Foreground(cmd.Context(), &c, run)
+		},
+	}
+}
+
+// dialLocalNodes returns the local nodes and the status of the cluster's running server.
+func dialLocalNodes(ctx context.Context, findCluster clusterFinder) (control.LocalNodes, control.Status, error) {
+	l, err := findCluster()
+	if err != nil {
+		return nil, control.Status{}, err
+	}
+	client := control.Dial(l.Control())
+	status, err := client.Status(ctx)
+	if errors.Is(err, control.ErrNotRunning) {
+		err = lifecycle.NotRunning(l)
+	}
+	return client.LocalNodes(), status, err
+}
+
+// changeNodes calls change for each name, also after a failure, and prints the text that it returns.
+func changeNodes(cmd *cobra.Command, findCluster clusterFinder, notice string, names []string, change func(nodes control.LocalNodes, name string) (string, error)) error {
+	nodes, _, err := dialLocalNodes(cmd.Context(), findCluster)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		err = errors.Join(err, withNotice(cmd.ErrOrStderr(), notice, func() error {
+			text, err := change(nodes, name)
+			if err == nil {
+				fmt.Fprintln(cmd.OutOrStdout(), printable.Block(text))
+			}
+			return err
+		}))
+	}
+	return err
+}
+
+func newNodeAdd(findCluster clusterFinder) *cobra.Command {
+	var spec control.NodeSpec
+	cmd := &cobra.Command{
+		Use:   "add [NAME...]",
+		Short: "Add a local node",
+		Long: `Add a node that runs in namespaces on this host, and wait until it is Ready. It has
+the server's settings and imported images. The default name is worker-N.`,
+		Example: `  proa node add
+  proa node add east --node-labels topology.kubernetes.io/zone=east`,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if len(names) == 0 {
+				names = []string{""}
+			}
+			return changeNodes(cmd, findCluster, "Starting the node", names, func(nodes control.LocalNodes, name string) (string, error) {
+				spec.Name = name
+				name, err := nodes.Add(cmd.Context(), spec)
+				return "node " + name + " is Ready", err
+			})
+		},
+	}
+	cmd.Flags().StringSliceVar(&spec.Labels, "node-labels", nil, "node labels, as key=value")
+	cmd.Flags().StringSliceVar(&spec.Taints, "register-with-taints", nil, "node taints, as key=value:effect")
+	cmd.Flags().IntVar(&spec.MaxPods, "max-pods", 0, "maximum number of pods on the node (default: as on the server)")
+	return cmd
+}
+
+func newNodeStart(findCluster clusterFinder) *cobra.Command {
+	return &cobra.Command{
+		Use:     "start NAME...",
+		Short:   "Start a local node that is stopped",
+		Example: "  proa node start worker-1",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return changeNodes(cmd, findCluster, "Starting the node", names, func(nodes control.LocalNodes, name string) (string, error) {
+				return "node " + name + " is Ready", nodes.Start(cmd.Context(), name)
+			})
+		},
+	}
+}
+
+func newNodeStop(findCluster clusterFinder) *cobra.Command {
+	return &cobra.Command{
+		Use:   "stop NAME...",
+		Short: "Stop a local node, as if its host had failed",
+		Long: `Stop a local node and its pods without telling the cluster, as if its host had failed.
+Its volumes are kept. It stays stopped until "proa node start".`,
+		Example: "  proa node stop worker-1",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return changeNodes(cmd, findCluster, "Stopping the node", names, func(nodes control.LocalNodes, name string) (string, error) {
+				return "node " + name + " is stopped; the cluster marks it NotReady within a minute", nodes.Stop(cmd.Context(), name)
+			})
+		},
+	}
+}
+
+func newNodeRemove(findCluster clusterFinder) *cobra.Command {
+	var deleteVolumes bool
+	cmd := &cobra.Command{
+		Use:     "remove NAME...",
+		Aliases: []string{"rm", "delete"},
+		Short:   "Remove a local node",
+		Long: `Stop a local node, and delete its pods, its Node and its data directory. To move the
+pods gracefully, run "kubectl drain" first.`,
+		Example: "  proa node remove worker-2",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return changeNodes(cmd, findCluster, "Removing the node", names, func(nodes control.LocalNodes, name string) (string, error) {
+				deleted, err := nodes.Remove(cmd.Context(), control.NodeRemoval{Name: name, DeleteVolumes: deleteVolumes})
+				text := "node " + name + " is removed"
+				if len(deleted) > 0 {
+					text += " with the data of these volumes; their pods stay Pending until you recreate the claims:"
+				}
+				for _, volume := range deleted {
+					text += "\n  " + volume.String()
+				}
+				return text, err
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&deleteVolumes, "delete-volumes", false, "delete the node's local-path volumes; otherwise a node that has any is not removed")
+	return cmd
+}
+
+func newNodeList(findCluster clusterFinder) *cobra.Command {
+	var format output
+	cmd := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List the cluster's nodes on this host",
+		Example: "  proa node list -o json",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			nodes, server, err := dialLocalNodes(cmd.Context(), findCluster)
+			if err != nil {
+				return err
+			}
+			local, err := nodes.List(cmd.Context())
+			if err != nil {
+				return err
+			}
+			all := append([]control.LocalNode{{Name: server.Node, Server: true, State: control.NodeRunning, PID: server.PID, DataDir: server.DataDir}}, local...)
+			if format == asJSON {
+				return writeJSON(cmd.OutOrStdout(), map[string]any{"nodes": all})
+			}
+			return printLocalNodes(cmd.OutOrStdout(), all)
+		},
+	}
+	outputFlag(cmd, &format)
+	return cmd
+}
+
+func printLocalNodes(w io.Writer, all []control.LocalNode) error {
+	table := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
+	printRow(table, "NAME", "ROLE", "ADDRESS", "PID", "STATE")
+	for _, n := range all {
+		role, pid, state := "local", "-", string(n.State)
+		if n.Server {
+			role = "server"
+		}
+		if n.PID != 0 {
+			pid = strconv.Itoa(n.PID)
+		}
+		if n.Problem != "" {
+			state += ": " + n.Problem
+		}
+		printRow(table, n.Name, role, cmp.Or(n.Address, "-"), pid, state)
+	}
+	return table.Flush()
+}

@@ -1,0 +1,147 @@
+package control
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+)
+
+// LocalNodes manages the additional nodes on a server's host. Package localnode documents the methods.
+type LocalNodes interface {
+	List(ctx context.Context) ([]LocalNode, error)
+	Ensure(ctx context.Context, total int) error
+	Add(ctx context.Context, n NodeSpec) (name string, err error)
+	Start(ctx context.Context, name string) error
+	Stop(ctx context.Context, name string) error
+	Remove(ctx context.Context, r NodeRemoval) (deleted []NodeVolume, err error)
+}
+
+// NodeSpec has the settings in which local nodes differ, in the syntax of the flags.
+type NodeSpec struct {
+	Name    string   `json:"name"` // "" = the next free one
+	Labels  []string `json:"labels,omitempty"`
+	Taints  []string `json:"taints,omitempty"`
+	MaxPods int      `json:"maxPods,omitempty"` // 0 = as on the server
+}
+
+// NodeState is the state of a local node's process.
+type NodeState string
+
+// The states of a local node. A failed one is started again after a backoff.
+const (
+	NodeStarting NodeState = "starting"
+	NodeRunning  NodeState = "running"
+	NodeFailed   NodeState = "failed"
+	NodeStopped  NodeState = "stopped"
+)
+
+// LocalNode is a node on this host, as `proa node list -o json` prints it.
+type LocalNode struct {
+	Name    string    `json:"name"`
+	Server  bool      `json:"server"` // it is the server's own node
+	State   NodeState `json:"state"`
+	Address string    `json:"address,omitempty"` // at which the host reaches it
+	PID     int       `json:"pid,omitempty"`
+	DataDir string    `json:"dataDir"`
+	Problem string    `json:"problem,omitempty"` // why it has failed
+}
+
+// NodeRemoval asks for a local node to be removed.
+type NodeRemoval struct {
+	Name          string `json:"name"`
+	DeleteVolumes bool   `json:"deleteVolumes"` // otherwise a node with volumes stays
+}
+
+// NodeVolume is a local-path volume of a local node.
+type NodeVolume struct {
+	Name  string `json:"name"`
+	Claim string `json:"claim,omitempty"` // namespace/name
+}
+
+func (v NodeVolume) String() string {
+	if v.Claim == "" {
+		return v.Name
+	}
+	return v.Name + " (claim " + v.Claim + ")"
+}
+
+const localNodesPath = "/local-nodes/"
+
+// HandleLocalNodes adds POST /local-nodes/METHOD to mux, with the argument and the result as JSON.
+func HandleLocalNodes(mux *http.ServeMux, get func() (LocalNodes, error)) {
+	handleNodes(mux, "list", get, func(n LocalNodes, ctx context.Context, _ any) ([]LocalNode, error) { return n.List(ctx) })
+	handleNodes(mux, "ensure", get, withoutResult(LocalNodes.Ensure))
+	handleNodes(mux, "add", get, LocalNodes.Add)
+	handleNodes(mux, "start", get, withoutResult(LocalNodes.Start))
+	handleNodes(mux, "stop", get, withoutResult(LocalNodes.Stop))
+	handleNodes(mux, "remove", get, LocalNodes.Remove)
+}
+
+func withoutResult[In any](method func(LocalNodes, context.Context, In) error) func(LocalNodes, context.Context, In) (any, error) {
+	return func(n LocalNodes, ctx context.Context, in In) (any, error) { return nil, method(n, ctx, in) }
+}
+
+func handleNodes[In, Out any](mux *http.ServeMux, name string, get func() (LocalNodes, error), method func(LocalNodes, context.Context, In) (Out, error)) {
+	mux.HandleFunc("POST "+localNodesPath+name, func(w http.ResponseWriter, r *http.Request) {
+		var in In
+		var out Out
+		nodes, err := get()
+		if err = errors.Join(err, json.NewDecoder(r.Body).Decode(&in)); err == nil {
+			out, err = method(nodes, r.Context(), in)
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		writeJSON(w, out)
+	})
+}
+
+// LocalNodes returns the server's local nodes.
+func (c *Client) LocalNodes() LocalNodes { return nodesClient{c} }
+
+type nodesClient struct{ client *Client }
+
+func (c nodesClient) List(ctx context.Context) (nodes []LocalNode, err error) {
+	err = c.call(ctx, "list", nil, &nodes)
+	return nodes, err
+}
+
+func (c nodesClient) Ensure(ctx context.Context, total int) error {
+	return c.call(ctx, "ensure", total, new(any))
+}
+
+func (c nodesClient) Add(ctx context.Context, n NodeSpec) (name string, err error) {
+	err = c.call(ctx, "add", n, &name)
+	return name, err
+}
+
+func (c nodesClient) Start(ctx context.Context, name string) error {
+	return c.call(ctx, "start", name, new(any))
+}
+
+func (c nodesClient) Stop(ctx context.Context, name string) error {
+	return c.call(ctx, "stop", name, new(any))
+}
+
+func (c nodesClient) Remove(ctx context.Context, r NodeRemoval) (deleted []NodeVolume, err error) {
+	err = c.call(ctx, "remove", r, &deleted)
+	return deleted, err
+}
+
+func (c nodesClient) call(ctx context.Context, method string, in, out any) error {
+	request, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	response, err := c.client.post(ctx, localNodesPath+method, bytes.NewReader(request))
+	if status, ok := errors.AsType[*statusError](err); ok && status.code == http.StatusNotFound {
+		return errors.New("the server runs a release without local nodes: run `proa restart` first")
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(response, out)
+}

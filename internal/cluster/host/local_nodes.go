@@ -1,0 +1,49 @@
+package host
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// nodesDir is the subdirectory of a data directory that has those of its local nodes.
+const nodesDir = "nodes"
+
+// LocalNode returns the layout of a cluster's local node, which need not exist.
+func LocalNode(l layout.Layout, name string) (layout.Layout, error) {
+	foreign, err := l.ForeignFiles()
+	if err != nil {
+		return layout.Layout{}, err
+	}
+	if slices.Contains(foreign, nodesDir) {
+		return layout.Layout{}, fmt.Errorf("%s existed before the cluster, so it cannot hold local nodes", filepath.Join(l.Data, nodesDir))
+	}
+	return layout.For(filepath.Join(l.Data, nodesDir, name))
+}
+
+// LocalNodes returns the layouts of a cluster's local nodes, including running ones whose data directory was deleted.
+func LocalNodes(l layout.Layout) (nodes []layout.Layout) {
+	parent := filepath.Join(l.Data, nodesDir)
+	var names []string
+	entries, _ := os.ReadDir(parent) // most clusters have none
+	for _, e := range entries {
+		if e.IsDir() && (layout.Layout{Data: filepath.Join(parent, e.Name())}).Used() {
+			names = append(names, e.Name())
+		}
+	}
+	running, _ := layout.DataDirs(filepath.Dir(l.Run))
+	for _, dir := range running {
+		if filepath.Dir(dir) == parent && !slices.Contains(names, filepath.Base(dir)) {
+			names = append(names, filepath.Base(dir))
+		}
+	}
+	for _, name := range names {
+		if node, err := LocalNode(l, name); err == nil {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,58 @@
+package localnode
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/httpproxy"
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+const (
+	// AgentCommand is the hidden command that runs a local node, with the input of ReadConfig.
+	AgentCommand = "local-node"
+	// Label is on the Node of every local node.
+	Label = "proa.dev/local-node"
+)
+
+// agentConfig is what the server passes to a node's process.
+type agentConfig struct {
+	Layout, Owner layout.Layout
+	Server        string
+	Node          config.Node
+	Network       config.NetworkFlags
+	Proxy         httpproxy.Settings
+}
+
+// agentConfig returns the server's node settings, except for those that identify a node or give it static pods.
+func (c Config) agentConfig(n control.NodeSpec, l layout.Layout, server string) agentConfig {
+	node := c.Node
+	node.Name, node.Taints, node.MaxPods = n.Name, n.Taints, cmp.Or(n.MaxPods, node.MaxPods)
+	node.Labels = append([]string{Label + "=true"}, n.Labels...)
+	node.File = config.FileOrDefault(node.File, c.Layout.Kubelet())
+	node.ManifestPath, node.ManifestURL, node.ManifestURLHeaders = filepath.Join(l.Data, "manifests"), "", nil
+	network := config.NetworkFlags{PodMTU: "auto", Encryption: "auto"}
+	if mtu := c.Cluster.Network.PodMTU; mtu != 0 {
+		network.PodMTU = strconv.Itoa(mtu)
+	}
+	if c.Cluster.Network.RequireEncryption {
+		network.Encryption = "required"
+	}
+	return agentConfig{Layout: l, Owner: c.Layout, Server: server, Node: node, Network: network, Proxy: c.Proxy}
+}
+
+// ReadConfig reads the configuration of a local node's process. It also resets the proxy variables to those that the
+// server was started with.
+func ReadConfig(r io.Reader) (config.Config, error) {
+	var a agentConfig
+	if err := json.NewDecoder(r).Decode(&a); err != nil {
+		return config.Config{}, fmt.Errorf("read the configuration from the server: %w", err)
+	}
+	return config.Config{Layout: a.Layout, Owner: a.Owner, Join: config.Join{Server: a.Server}, Node: a.Node, Network: a.Network}, a.Proxy.Export()
+}

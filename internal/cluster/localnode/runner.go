@@ -1,0 +1,99 @@
+package localnode
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+)
+
+// The delay before a restart doubles with each start that fails.
+const minBackoff, maxBackoff = time.Second, 30 * time.Second
+
+var errStopped = errors.New("it was stopped")
+
+// runFunc runs a process until it exits, and returns why. It may call ready once, before it returns.
+type runFunc func(ctx context.Context, ready func(pid int)) error
+
+// runner keeps one node's process running.
+type runner struct {
+	cancel  context.CancelFunc
+	exited  chan struct{}
+	current atomic.Pointer[attempt]
+}
+
+// attempt is one start of the process. Either pid or err is set when done is closed.
+type attempt struct {
+	done chan struct{}
+	pid  int
+	err  error
+}
+
+func startRunner(ctx context.Context, run runFunc, log *slog.Logger) *runner {
+	r := &runner{exited: make(chan struct{})}
+	ctx, r.cancel = context.WithCancel(ctx)
+	r.next()
+	go r.loop(ctx, run, log)
+	return r
+}
+
+func (r *runner) next() { r.current.Store(&attempt{done: make(chan struct{})}) }
+
+func (r *runner) loop(ctx context.Context, run runFunc, log *slog.Logger) {
+	defer close(r.exited)
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		a := r.current.Load()
+		err := run(ctx, func(pid int) { a.pid = pid; close(a.done) })
+		if ctx.Err() != nil {
+			return
+		}
+		log.Warn("Restarting a local node", "err", err)
+		failed := a.pid == 0
+		if failed { // this stays the result until the next attempt
+			a.err = err
+			close(a.done)
+		} else {
+			backoff = minBackoff
+			r.next()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(backoff):
+		}
+		if failed {
+			r.next()
+		}
+	}
+}
+
+// result returns the PID of a node that has become Ready, or why its start has failed. While it starts, both are zero.
+func (r *runner) result() (pid int, err error) {
+	a := r.current.Load()
+	select {
+	case <-a.done:
+		return a.pid, a.err
+	default:
+		return 0, nil
+	}
+}
+
+// await returns nil when the node is Ready, or why its start has failed.
+func (r *runner) await(ctx context.Context) error {
+	a := r.current.Load()
+	select {
+	case <-a.done:
+		return a.err
+	case <-r.exited:
+		return errStopped
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// stop returns when the process has exited.
+func (r *runner) stop() {
+	r.cancel()
+	<-r.exited
+}
