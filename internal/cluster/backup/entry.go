@@ -8,10 +8,14 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
 // xattrRecord is the prefix of PAX records with extended attributes, as GNU tar writes them.
@@ -19,38 +23,40 @@ const xattrRecord = "SCHILY.xattr."
 
 type inode struct{ dev, ino uint64 }
 
-// entry archives one file of a volume. A file that is removed meanwhile is skipped. One that shrinks is padded with
-// zeros, because its header is already written.
+// tree writes the files below dir, with owners, times and extended attributes. dir may be a link to another disk.
+func (a *archive) tree(dir, name string) error {
+	target, err := filepath.EvalSymlinks(dir)
+	if errors.Is(err, fs.ErrNotExist) { // there is no volume yet
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return a.entry(target, name)
+}
+
+// entry archives a file, or a directory with its contents. Pods may replace the last element of path at any time, but
+// none of the others. A file that is removed or changes its type meanwhile is skipped.
 func (a *archive) entry(path, name string) error {
-	info, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+	if err := a.ctx.Err(); err != nil {
 		return err
 	}
-	if info.Mode()&fs.ModeSocket != 0 { // belongs to a running process
+	info, f, header, err := openEntry(path, name)
+	switch {
+	case isReplaced(err):
 		return nil
+	case err != nil:
+		return fmt.Errorf("%q: %w", name, err)
+	case header == nil:
+		return nil
+	case f == nil:
+		return a.tar.WriteHeader(header)
 	}
-	target := ""
-	if info.Mode()&fs.ModeSymlink != 0 {
-		if target, err = os.Readlink(path); err != nil {
-			return err
-		}
-	}
-	header, err := tar.FileInfoHeader(info, target)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	header.Name, header.Format = name, tar.FormatPAX
-	header.Uname, header.Gname = "", "" // owners are numbers: users of the containers
+	defer f.Close()
 	if info.IsDir() {
-		header.Name += "/"
+		return a.directory(f, header)
 	}
-	if header.PAXRecords, err = xattrs(path); err != nil {
-		return err
-	}
-	if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink > 1 && info.Mode().IsRegular() {
+	if stat := info.Sys().(*syscall.Stat_t); stat.Nlink > 1 {
 		id := inode{stat.Dev, stat.Ino}
 		if first, ok := a.links[id]; ok {
 			header.Typeflag, header.Linkname, header.Size = tar.TypeLink, first, 0
@@ -58,35 +64,87 @@ func (a *archive) entry(path, name string) error {
 		}
 		a.links[id] = name
 	}
-	if !info.Mode().IsRegular() {
-		return a.tar.WriteHeader(header)
-	}
-	return a.content(path, header)
+	return a.content(f, header)
 }
 
-func (a *archive) content(path string, header *tar.Header) error {
-	// A pod may have replaced the file or a parent by now, with a link to a file of the host or with a FIFO.
-	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_RDONLY | unix.O_NONBLOCK | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS})
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ELOOP) {
-		return nil
+func isReplaced(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, safeopen.ErrNotRegular) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)
+}
+
+// openEntry returns the metadata of path, and the open file if it is regular or a directory. The header is nil for a
+// socket, which belongs to a running process.
+func openEntry(path, name string) (info fs.FileInfo, f *os.File, header *tar.Header, err error) {
+	if len(name) >= unix.PathMax {
+		return nil, nil, nil, unix.ENAMETOOLONG
 	}
-	if err != nil {
-		return &fs.PathError{Op: "open", Path: path, Err: err}
+	if info, err = os.Lstat(path); err != nil || info.Mode()&fs.ModeSocket != 0 {
+		return nil, nil, nil, err
 	}
-	f := os.NewFile(uintptr(fd), path)
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return err
+	switch {
+	case info.IsDir():
+		f, err = safeopen.Dir(filepath.Split(path))
+	case info.Mode().IsRegular():
+		f, err = safeopen.Regular(filepath.Split(path))
 	}
+	if f != nil { // a rename may have replaced the file with one of another size
+		info, err = f.Stat()
+	}
+	if err == nil {
+		header, err = headerOf(info, path, name)
+	}
+	if err != nil && f != nil {
+		f.Close()
+	}
+	return info, f, header, err
+}
+
+func headerOf(info fs.FileInfo, path, name string) (header *tar.Header, err error) {
+	target := ""
+	if info.Mode()&fs.ModeSymlink != 0 {
+		if target, err = os.Readlink(path); errors.Is(err, unix.EINVAL) { // it is no longer a link
+			return nil, fs.ErrNotExist
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if header, err = tar.FileInfoHeader(info, target); err != nil {
+		return nil, err
+	}
+	header.Name, header.Format = name, tar.FormatPAX
+	header.Uname, header.Gname = "", "" // the owners are users of the containers
+	header.PAXRecords, err = xattrs(path)
+	return header, err
+}
+
+// directory archives dir and its contents. It addresses them through the descriptor, so that a pod cannot redirect the
+// walk to the host's files by replacing a parent with a link.
+func (a *archive) directory(dir *os.File, header *tar.Header) error {
+	header.Name += "/"
 	if err := a.tar.WriteHeader(header); err != nil {
 		return err
 	}
-	n, err := io.Copy(a.tar, io.LimitReader(f, header.Size))
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+	names, err := dir.Readdirnames(-1)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%q: %w", header.Name, err)
 	}
-	_, err = io.CopyN(a.tar, zeros{}, header.Size-n)
-	return err
+	slices.Sort(names)
+	for _, name := range names {
+		if err := a.entry(fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), name), header.Name+name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// content archives a regular file. If the file shrinks, it is padded with zeros, because its header is already written.
+func (a *archive) content(f *os.File, header *tar.Header) error {
+	if err := a.tar.WriteHeader(header); err != nil {
+		return err
+	}
+	if _, err := io.CopyN(a.tar, io.MultiReader(f, zeros{}), header.Size); err != nil {
+		return fmt.Errorf("%q: %w", header.Name, err)
+	}
+	return nil
 }
 
 type zeros struct{}
@@ -103,18 +161,18 @@ func xattrs(path string) (map[string]string, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("extended attributes of %s: %w", path, err)
+		return nil, fmt.Errorf("extended attributes: %w", err)
 	}
 	names := make([]byte, size)
 	if size, err = unix.Llistxattr(path, names); err != nil {
-		return nil, fmt.Errorf("extended attributes of %s: %w", path, err)
+		return nil, fmt.Errorf("extended attributes: %w", err)
 	}
 	records := map[string]string{}
 	for name := range bytes.SplitSeq(bytes.TrimRight(names[:size], "\x00"), []byte{0}) {
 		value := make([]byte, 64<<10) // the kernel's limit
 		n, err := unix.Lgetxattr(path, string(name), value)
 		if err != nil {
-			return nil, fmt.Errorf("extended attribute %s of %s: %w", name, path, err)
+			return nil, fmt.Errorf("extended attribute %q: %w", name, err)
 		}
 		records[xattrRecord+string(name)] = string(value[:n])
 	}

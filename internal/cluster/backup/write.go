@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -166,27 +165,4 @@ func (a *archive) file(path, name string) error {
 		return err
 	}
 	return a.bytes(name, data)
-}
-
-// tree writes the files below dir, with owners, times and extended attributes.
-func (a *archive) tree(dir, name string) error {
-	if target, err := filepath.EvalSymlinks(dir); err == nil { // it may be a link to another disk
-		dir = target
-	}
-	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		if err == nil {
-			err = a.ctx.Err()
-		}
-		if errors.Is(err, fs.ErrNotExist) { // removed while we read, or no volume yet
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(dir, path)
-		if err != nil {
-			return err
-		}
-		return a.entry(path, filepath.Join(name, rel))
-	})
 }

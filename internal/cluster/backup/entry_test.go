@@ -1,0 +1,45 @@
+package backup
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// tripwire calls do when the trigger is written to it.
+type tripwire struct {
+	written bytes.Buffer
+	trigger string
+	do      func() error
+}
+
+func (w *tripwire) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(w.trigger)) {
+		if err := w.do(); err != nil {
+			return 0, err
+		}
+	}
+	return w.written.Write(p)
+}
+
+func TestAPodCannotRedirectABackupToTheHost(t *testing.T) {
+	storage, host := t.TempDir(), t.TempDir()
+	dir := filepath.Join(storage, "pv", "dir")
+	write(t, filepath.Join(dir, "a"), "first file")
+	write(t, filepath.Join(dir, "b", "c"), "last file")
+	write(t, filepath.Join(host, "b", "host-directory", "c"), "secret")
+	out := &tripwire{trigger: "first file", do: func() error { return errors.Join(os.Rename(dir, dir+".old"), os.Symlink(host, dir)) }}
+	a := &archive{ctx: t.Context(), tar: tar.NewWriter(out), links: map[inode]string{}}
+	if err := a.tree(storage, volumesName); err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]bool{"host-directory": false, "secret": false, "last file": true} {
+		if got := strings.Contains(out.written.String(), text); got != want {
+			t.Errorf("the archive contains %q: %t, want %t", text, got, want)
+		}
+	}
+}
