@@ -77,7 +77,7 @@ func namesIn(parent string) (names []string) {
 
 // NameOf returns the name of the cluster in a data directory, which need not exist; "" if it has none.
 func NameOf(data string) string {
-	if IsDefault(data) {
+	if l, _ := layout.For(layout.DefaultData); IsDefault(data) || data != "" && data == l.Data { // it may be a link to another disk
 		return DefaultName
 	}
 	for _, parent := range Parents() {
