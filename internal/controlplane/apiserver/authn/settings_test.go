@@ -1,10 +1,6 @@
 package authn
 
 import (
-	"encoding/base64"
-	"encoding/json"
-	"encoding/pem"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -14,38 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/authn/oidctest"
 )
 
 const settingsHeader = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n"
-
-// localIssuer serves OIDC discovery on loopback. It returns its entry in the file, and a signer of alice's tokens.
-func localIssuer(t *testing.T) (entry string, sign func(audience string, validity time.Duration) string) {
-	key := newKey(t)
-	point, err := key.PublicKey.Bytes()
-	if err != nil {
-		t.Fatal(err)
-	}
-	encode := base64.RawURLEncoding.EncodeToString
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(map[string]any{
-			"issuer": "https://" + r.Host, "jwks_uri": "https://" + r.Host + "/keys",
-			"keys": []map[string]string{{"kty": "EC", "crv": "P-256", "x": encode(point[1:33]), "y": encode(point[33:])}},
-		})
-	}))
-	t.Cleanup(server.Close)
-	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	entry = fmt.Sprintf("- issuer: {url: %q, audiences: [proa], certificateAuthority: %q}\n  claimMappings: {username: {claim: sub, prefix: 'oidc:'}}\n", server.URL, ca)
-	return entry, func(audience string, validity time.Duration) string {
-		token, err := jwt.NewWithClaims(jwt.SigningMethodES256, jwt.MapClaims{"iss": server.URL, "sub": "alice", "aud": audience, "exp": time.Now().Add(validity).Unix()}).SignedString(key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return token
-	}
-}
 
 func writeSettings(t *testing.T, path, text string) {
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -60,8 +30,8 @@ func loadSettings(t *testing.T, text string) (*Settings, error) {
 }
 
 func TestTokensOfAnIssuerFollowTheFile(t *testing.T) {
-	first, signFirst := localIssuer(t)
-	second, signSecond := localIssuer(t)
+	first, signFirst := oidctest.Issuer(t)
+	second, signSecond := oidctest.Issuer(t)
 	s, err := loadSettings(t, "\ufeff"+strings.ReplaceAll(settingsHeader+"jwt:\n"+first, "\n", "\r\n"))
 	if err != nil {
 		t.Fatal(err)
