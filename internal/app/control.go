@@ -53,9 +53,7 @@ func (s *system) serverSettings(context.Context) ([]byte, error) {
 	case !ready:
 		return nil, errStarting
 	}
-	return enroll.ServerSettings(s.config, s.cluster, func() (int, error) {
-		return etcdmember.OpenToPeers(s.controlPlane.etcd.get(), s.layout, &s.clusterFile)
-	})
+	return enroll.ServerSettings(s.config, s.cluster, s.openToPeers)
 }
 
 // addRemoteCommands adds the routes to the node's HTTPS server that commands on other hosts use.

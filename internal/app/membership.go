@@ -57,9 +57,16 @@ func (s *system) takePart(ctx context.Context, components *errgroup.Group) error
 	if err := store.Promote(ctx); err != nil {
 		return err
 	}
+	if s.cluster.Etcd == nil {
+		s.controlPlane.api.get().Handle(enroll.FencePath, enroll.FenceHandler(store, s.openToPeers))
+	}
 	enroll.UpdateAddress(ctx, s.config, store, s.log)
 	components.Go(func() error { enroll.FollowAddress(ctx, s.config, store, s.log); return nil })
 	return nil
+}
+
+func (s *system) openToPeers() (port int, err error) {
+	return etcdmember.OpenToPeers(s.controlPlane.etcd.get(), s.layout, &s.clusterFile)
 }
 
 // agentProblem returns why an agent is not a working part of its cluster, or nil.

@@ -36,6 +36,26 @@ func TestRepairs(t *testing.T) {
 	}
 }
 
+func TestAFirstServerFromBeforeItHadPeersIsFenced(t *testing.T) {
+	s := newSite(t, currentRelease(t))
+	first := s.servers[0]
+	s.must(first, "proa up")
+	s.started(first)
+	s.copyData(first, "alone")
+	s.create()
+	s.verifyWrites()
+	s.rejected(first, "kubectl create --raw /proa/fence -f /dev/null", "conflict")
+	s.rejected(first, "kubectl create --raw /proa/fence -f /dev/null --as alice --as-group proa:cluster-admins", "Forbidden")
+
+	s.rollBack(first, &operation{file: "alone", variant: 1})
+	split := time.Now()
+	_, _ = s.run(first, "proa up") // it may be fenced before the command returns
+	s.awaitOutput(first, "proa status", "not running")
+	s.ledger.forgive(split) // as the runbook says
+	s.rejected(first, "proa up", "before the other servers joined")
+	s.repair(&operation{})
+}
+
 func deletedAgentReturns(s *site) {
 	saved, err := config.ReadCluster(s.file(s.agent, "cluster.json"))
 	s.check(err)

@@ -81,15 +81,15 @@ func (h lostLogHook) OnWrite(entry *zapcore.CheckedEntry, _ []zapcore.Field) {
 	select {}
 }
 
-// halt fences the member's state and stops it.
-func (s *Store) halt(reason string) {
+// Halt fences the embedded member's state and stops it.
+func (s *Store) Halt(reason string) {
 	s.end(Outdate(s.dir, reason))
 	if member := s.witness.member.Load(); member != nil && !s.stuck.Load() {
 		member.HardStop()
 	}
 }
 
-// haltStuck is halt for a member whose raft goroutine is blocked.
+// haltStuck is Halt for a member whose raft goroutine is blocked.
 func (s *Store) haltStuck() {
 	s.stuck.Store(true)
 	s.end(fmt.Errorf("%w: %w", ErrStuck, Outdate(s.dir, rolledBack)))

@@ -137,7 +137,7 @@ func (a Applicant) rejoinWithToken(ctx context.Context) (*etcd.Store, error) {
 
 // rejoin is joinEtcd for a server that already has pod CIDRs. It fails if the cluster does not leave it those.
 func (a Applicant) rejoin(ctx context.Context, server string, peerPort int) (*etcd.Store, error) {
-	api, err := a.adminAt(server)
+	api, err := adminAt(a.Config.Layout, server)
 	if err != nil {
 		return nil, err
 	}

@@ -112,7 +112,7 @@ func (a Applicant) joinAsServer(ctx context.Context, got newServerSettings, atte
 	if err := writeShared(a.Config.Layout, got.Files); err != nil {
 		return err
 	}
-	api, err := a.adminAt(at)
+	api, err := adminAt(a.Config.Layout, at)
 	if err != nil {
 		return err
 	}
@@ -170,8 +170,8 @@ func localEtcd(l layout.Layout, c *config.Etcd) *config.Etcd {
 }
 
 // adminAt returns an administrator's client for another server.
-func (a Applicant) adminAt(url string) (kubernetes.Interface, error) {
-	authority, err := pki.OpenExisting(a.Config.Layout.PKI())
+func adminAt(l layout.Layout, url string) (kubernetes.Interface, error) {
+	authority, err := pki.OpenExisting(l.PKI())
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ const superviseInterval = 5 * time.Second
 
 // SuperviseIncarnation returns etcd.ErrSuperseded as soon as another server is in a later incarnation, and nil when ctx
 // is cancelled. complete reports whether all servers are in this incarnation; while it returns true, no server is
-// probed.
+// probed. It also fences strays.
 func SuperviseIncarnation(ctx context.Context, l layout.Layout, complete func() bool) error {
 	if err := awaitSuperseded(ctx, l, complete); err != nil {
 		return fmt.Errorf("%w\n%s", err, etcdmember.RejoinAdvice)
@@ -34,9 +34,11 @@ func awaitSuperseded(ctx context.Context, l layout.Layout, complete func() bool)
 		if complete() {
 			continue
 		}
-		if err := checkIncarnation(l, survey(ctx, l, join.OtherServers(l.Node()))); errors.Is(err, etcd.ErrSuperseded) {
+		seen := survey(ctx, l, join.OtherServers(l.Node()))
+		if err := checkIncarnation(l, seen); errors.Is(err, etcd.ErrSuperseded) {
 			return err
 		}
+		fenceStrays(ctx, l, seen)
 	}
 	return nil
 }

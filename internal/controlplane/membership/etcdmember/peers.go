@@ -71,7 +71,6 @@ func Join(ctx context.Context, cfg config.Config, saved *config.Cluster, remote 
 // OpenToPeers lets the etcd members of other servers connect, now and after every start. It
 // returns the peer port.
 func OpenToPeers(store *etcd.Store, l layout.Layout, file *config.ClusterFile) (port int, err error) {
-
 	var listener net.Listener
 	err = file.Update(func(c *config.Cluster) (err error) {
 		if port = c.EtcdPort; port != 0 {
