@@ -9,6 +9,8 @@ TAGS := kustomize_disable_go_plugin_support,fieldsv1string,netgo,osusergo
 # The same build from any folder, so that checkouts and tests share one cache. The linker
 # drops the information for debuggers, which takes an eighth of the compiler's time.
 export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TAGS)
+# Tests neither fill the host's image cache nor depend on it.
+export PROA_IMAGE_CACHE := off
 
 VERSION   ?= $(shell hack/version.sh)
 # The built-in kubectl takes its version from the linker, too.
@@ -101,7 +103,7 @@ fix: ## format, and what the linter can mend itself
 # ONLY=scale simulates a large cluster; NODES=n and PODS=n are its size.
 # ONLY=churn measures the memory that stays after 1,800 pods.
 # ONLY=podman and ONLY=containerd compare with these and runc, in turns; they are installed if they are missing.
-# ONLY=pull compares image pulls with podman and a shell pipeline.
+# ONLY=pull compares image pulls with podman and a shell pipeline; ONLY=cache runs that image in a second cluster.
 # ONLY=kube-apiserver compares with the official API server and etcd, which are built first: some minutes, once.
 # AGAINST=file compares with the program of another release, in turns, and says what is worse: for every release, with the last one.
 # ONLY=network compares services with those of kube-proxy, which is built first: some minutes, once.

@@ -7,6 +7,15 @@ if [ -d /run/systemd/system ]; then
 fi
 [ "$1" = purge ] || exit 0
 data=$(readlink -f /var/lib/proa)
+# The image cache is deleted last, unless another cluster has layers in it.
+remove_cache() {
+	for store in /var/lib/proa-images/v1/users/*/root; do
+		[ ! -e "$store" ] || return 0
+	done
+	rm -rf /var/lib/proa-images/v1
+	rmdir /var/lib/proa-images 2>/dev/null || true
+}
+trap remove_cache EXIT
 [ -d "$data" ] || exit 0
 # What is mounted there may be a volume with somebody's files.
 if [ -e "$data/run/" ] || grep -qF " $data/" /proc/self/mountinfo; then

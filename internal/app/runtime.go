@@ -9,6 +9,7 @@ import (
 
 	"github.com/proa-project/proa/internal/app/adapter"
 	"github.com/proa-project/proa/internal/cluster/binaries"
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/runtime/cri"
@@ -84,7 +85,7 @@ func (s *system) openRuntime(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() (err error) {
-		err = s.containers.images.fill(images.Open(ctx, images.Config{Root: s.layout.Images(), RegistriesConfigPath: s.config.NodeFiles().Registries(), Proxy: s.proxy.Effective, Log: s.log}))
+		err = s.containers.images.fill(images.Open(ctx, images.Config{Root: s.layout.Images(), Cache: datadir.ImageCache(), RegistriesConfigPath: s.config.NodeFiles().Registries(), Proxy: s.proxy.Effective, Log: s.log}))
 		if err != nil {
 			return err
 		}

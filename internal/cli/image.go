@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config/httpproxy"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/runtime/images"
@@ -32,7 +33,7 @@ other nodes of the cluster.`,
 		Example: `  proa image ls
   proa image pull nginx:1.29`,
 	}
-	cmd.AddCommand(newImageImport(findCluster), newImagePull(findCluster), newImageList(findCluster), newImageRemove(findCluster))
+	cmd.AddCommand(newImageImport(findCluster), newImagePull(findCluster), newImageList(findCluster), newImageRemove(findCluster), newImageCache())
 	return cmd
 }
 
@@ -68,7 +69,7 @@ func withStore(ctx context.Context, l layout.Layout, root string, fn func(images
 	if client, ok := images.Dial(l.ImagesSocket()); ok {
 		return fn(client)
 	}
-	store, err := images.Open(ctx, images.Config{Root: root, RegistriesConfigPath: l.Registries(), Proxy: func() (httpproxy.Settings, error) {
+	store, err := images.Open(ctx, images.Config{Root: root, Cache: datadir.ImageCache(), RegistriesConfigPath: l.Registries(), Proxy: func() (httpproxy.Settings, error) {
 		saved, err := httpproxy.Load(httpproxy.Path(l.Data), httpproxy.Settings{})
 		return saved.WithEnvironment(), err
 	}})

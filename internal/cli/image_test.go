@@ -44,6 +44,7 @@ localhost:5000/y          <none>   fedcba987654   linux/arm64   3m    0.9kB
 
 // The commands do the same on a directory and through a server.
 func TestImageCommands(t *testing.T) {
+	t.Setenv("PROA_IMAGE_CACHE", t.TempDir())
 	built, err := imagetest.Build(imagetest.Image{Layers: []imagetest.Layer{{{Path: "hello", Body: []byte("hi")}}}})
 	if err != nil {
 		t.Fatal(err)

@@ -99,6 +99,9 @@ func newRootlessCommands() []*cobra.Command {
 func imagesWithRootless(group *cobra.Command, findCluster clusterFinder) *cobra.Command {
 	for _, sub := range group.Commands() {
 		run := sub.RunE
+		if run == nil { // the cache belongs to no cluster
+			continue
+		}
 		sub.RunE = func(cmd *cobra.Command, args []string) error {
 			l, err := findCluster()
 			if os.Geteuid() == 0 || err != nil || datadir.NeedsRoot(l) || cmd.Flags().Changed("kubeconfig") {

@@ -86,6 +86,7 @@ func TestPod(t *testing.T) {
 
 // TestMain finds the binary that `make build` produced.
 func TestMain(m *testing.M) {
+	os.Setenv("PROA_IMAGE_CACHE", "off") // tests never use the host's
 	if os.Getenv("PROA") == "" {
 		built, err := filepath.Abs("../../bin/proa")
 		if err != nil {

@@ -28,6 +28,8 @@ type bench struct {
 	client  kubernetes.Interface
 	status  control.Status
 
+	registry *pullRegistry // started on first use
+
 	mu    sync.Mutex
 	ready map[string]time.Time // by name
 	gone  map[string]time.Time

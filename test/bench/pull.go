@@ -19,80 +19,88 @@ const (
 )
 
 var pullMethod = fmt.Sprintf("An image of %d gzip layers is pulled from a registry on loopback. The pipeline is `curl | igzip -d | tar -x` for all layers at once, then a sync; it checks\n"+
-	"no digests. The download is `curl` alone. Each result is the median of %d alternating rounds, and includes a sync. proa also uses `igzip`, because it is installed.", pullLayers, pullRounds)
+	"no digests. The download is `curl` alone. Each result is the median of %d alternating rounds, or one round on the slow link, and includes a sync. proa also uses `igzip`, because it is installed.", pullLayers, pullRounds)
 
 // puller is a way to get the image onto the disk.
 type puller struct {
 	pull, clean func(context.Context) error
-	seconds     []float64
+	name        string
+	goal        float64 // the highest ratio of proa's time to this one's; 0 = none
 }
 
-func (p *puller) median() float64 { return quantile(p.seconds, 0.5) }
-
 // pulls compares `proa image pull` with podman and a shell pipeline, and on a slow link with the download alone.
-func (b *bench) pulls(ctx context.Context, unpackedMiB int) (figures []Figure, err error) {
+func (b *bench) pulls(ctx context.Context, o options) (figures []Figure, err error) {
 	dir := filepath.Join(filepath.Dir(b.cluster.Data), "pull")
-	registry, err := newPullRegistry(b.cluster.Binary, unpackedMiB)
+	registry, err := b.pullRegistry(o.imageMiB)
 	if err != nil {
 		return nil, err
 	}
-	defer registry.Close()
 	var cpu []float64
-	own, pipeline := b.ownPuller(registry.ref(), &cpu), pipelinePuller(registry, filepath.Join(dir, "pipeline"))
-	other, err := podmanPuller(registry.ref(), filepath.Join(dir, "podman"))
+	own := b.ownPuller(registry.ref(), &cpu)
+	var others []*puller
+	if !o.quick {
+		podman, err := podmanPuller(registry.ref(), filepath.Join(dir, "podman"))
+		if err != nil {
+			return nil, err
+		}
+		others = append(others, podman)
+	}
+	fast, err := comparePulls(ctx, "", pullRounds, own, append(others, pipelinePuller(registry, filepath.Join(dir, "pipeline"))))
 	if err != nil {
 		return nil, err
 	}
-	if err := alternate(ctx, own, pipeline, other); err != nil {
+	figures = append([]Figure{
+		{Name: "compressed size", Value: registry.compressedMiB(), Unit: "MiB"},
+		{Name: "unpacked size", Value: float64(o.imageMiB), Unit: "MiB"},
+		{Name: "server CPU per pull", Value: quantile(cpu, 0.5), Unit: "s"},
+	}, fast...)
+	registry.limit(linkMbits * 1e6 / 8)
+	defer registry.limit(0)
+	download := &puller{name: "the download", goal: 1.15, pull: forEachLayer(registry, `curl -fsS --noproxy '*' -o /dev/null "$1"`, dir), clean: func(context.Context) error { return nil }}
+	slow, err := comparePulls(ctx, fmt.Sprintf(" at %d Mbit/s", linkMbits), 1, own, append(others, download))
+	return append(figures, slow...), err
+}
+
+// comparePulls returns the time of each puller, and the ratio of own to each of the others.
+func comparePulls(ctx context.Context, suffix string, rounds int, own *puller, others []*puller) ([]Figure, error) {
+	seconds, err := alternate(ctx, rounds, append([]*puller{own}, others...))
+	if err != nil {
 		return nil, err
 	}
-	figures = []Figure{
-		{Name: "compressed size", Value: registry.compressedMiB(), Unit: "MiB"},
-		{Name: "unpacked size", Value: float64(unpackedMiB), Unit: "MiB"},
-		{Name: "proa image pull", Value: own.median(), Unit: "s"},
-		partOf(Figure{Name: "server CPU", Value: quantile(cpu, 0.5), Unit: "s"}),
-		{Name: "podman pull", Value: other.median(), Unit: "s"},
-		{Name: "the pipeline", Value: pipeline.median(), Unit: "s"},
-		atMost("proa / the pipeline", own.median()/pipeline.median(), "×", 1.4),
-		{Name: "proa / podman", Value: own.median() / other.median(), Unit: "×"},
+	median := func(p *puller) float64 { return quantile(seconds[p], 0.5) }
+	figures := []Figure{{Name: own.name + suffix, Value: median(own), Unit: "s"}}
+	for _, p := range others {
+		ratio := Figure{Name: "proa / " + p.name + suffix, Value: median(own) / median(p), Unit: "×"}
+		if p.goal > 0 {
+			ratio = atMost(ratio.Name, ratio.Value, ratio.Unit, p.goal)
+		}
+		figures = append(figures, Figure{Name: p.name + suffix, Value: median(p), Unit: "s"}, ratio)
 	}
-	registry.limit(linkMbits * 1e6 / 8)
-	download := &puller{pull: forEachLayer(registry, `curl -fsS --noproxy '*' -o /dev/null "$1"`, dir), clean: func(context.Context) error { return nil }}
-	own.seconds, other.seconds = nil, nil
-	if err := alternate(ctx, own, download, other); err != nil {
-		return figures, err
-	}
-	at := fmt.Sprintf(" at %d Mbit/s", linkMbits)
-	return append(figures,
-		Figure{Name: "proa image pull" + at, Value: own.median(), Unit: "s"},
-		Figure{Name: "podman pull" + at, Value: other.median(), Unit: "s"},
-		Figure{Name: "the download" + at, Value: download.median(), Unit: "s"},
-		atMost("proa / the download"+at, own.median()/download.median(), "×", 1.15),
-		Figure{Name: "proa / podman" + at, Value: own.median() / other.median(), Unit: "×"},
-	), nil
+	return figures, nil
 }
 
 // alternate measures the pullers in turns. Each starts and ends with no dirty pages.
-func alternate(ctx context.Context, pullers ...*puller) error {
-	for range pullRounds {
+func alternate(ctx context.Context, rounds int, pullers []*puller) (map[*puller][]float64, error) {
+	seconds := map[*puller][]float64{}
+	for range rounds {
 		for _, p := range pullers {
 			unix.Sync()
 			began := time.Now()
 			err := p.pull(ctx)
 			unix.Sync()
-			p.seconds = append(p.seconds, time.Since(began).Seconds())
+			seconds[p] = append(seconds[p], time.Since(began).Seconds())
 			if err := errors.Join(err, p.clean(context.WithoutCancel(ctx))); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	return nil
+	return seconds, nil
 }
 
 // ownPuller appends the server's CPU seconds for each pull to cpu.
 func (b *bench) ownPuller(ref string, cpu *[]float64) *puller {
 	layers := func() int {
-		entries, _ := os.ReadDir(filepath.Join(b.cluster.Data, "images", "snapshots", "snapshots"))
+		entries, _ := filepath.Glob(filepath.Join(b.cluster.ImageCache, "v1", "*", "*")) // including those that are being deleted
 		return len(entries)
 	}
 	spent := func() time.Duration {
@@ -101,6 +109,7 @@ func (b *bench) ownPuller(ref string, cpu *[]float64) *puller {
 	}
 	others := layers()
 	return &puller{
+		name: "proa image pull",
 		pull: func(ctx context.Context) error {
 			before := spent()
 			_, err := b.cluster.Proa(ctx, "image", "pull", ref)
@@ -123,6 +132,7 @@ func podmanPuller(ref, dir string) (*puller, error) {
 	p := &podman{dir: dir}
 	config := fmt.Appendf(nil, podmanConfig, dir)
 	return &puller{
+		name: "podman pull",
 		pull: func(ctx context.Context) error {
 			_, err := p.run(ctx, "pull", "--quiet", "--tls-verify=false", ref)
 			return err
@@ -137,6 +147,7 @@ func podmanPuller(ref, dir string) (*puller, error) {
 
 func pipelinePuller(registry *pullRegistry, dir string) *puller {
 	return &puller{
+		name: "the pipeline", goal: 1.4,
 		pull:  forEachLayer(registry, `mkdir -p "$2" && curl -fsS --noproxy '*' "$1" | igzip -d | tar -x -C "$2"`, dir),
 		clean: func(context.Context) error { return os.RemoveAll(dir) },
 	}

@@ -27,7 +27,15 @@ type pullRegistry struct {
 	idle time.Time // when the link has sent everything
 }
 
-// newPullRegistry builds the image from pieces of a binary.
+// pullRegistry returns the registry that all parts share, because its image takes long to build.
+func (b *bench) pullRegistry(unpackedMiB int) (_ *pullRegistry, err error) {
+	if b.registry == nil {
+		b.registry, err = newPullRegistry(b.cluster.Binary, unpackedMiB)
+	}
+	return b.registry, err
+}
+
+// newPullRegistry builds the image from busybox and pieces of a binary.
 func newPullRegistry(binary string, unpackedMiB int) (*pullRegistry, error) {
 	code, err := os.ReadFile(binary)
 	if err != nil {
@@ -37,6 +45,11 @@ func newPullRegistry(binary string, unpackedMiB int) (*pullRegistry, error) {
 	for n := range byte(pullLayers) {
 		img.Layers = append(img.Layers, pullLayer(n, code, unpackedMiB<<20/pullLayers))
 	}
+	busybox, err := imagetest.BusyboxLayer()
+	if err != nil {
+		return nil, err
+	}
+	img.Layers[0] = append(img.Layers[0], busybox...)
 	r := &pullRegistry{}
 	if r.image, err = imagetest.Build(img); err != nil {
 		return nil, err

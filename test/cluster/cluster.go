@@ -14,6 +14,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -43,6 +44,8 @@ type Cluster struct {
 	Manifests string
 	// Machine is where the cluster runs; nil means the host itself.
 	Machine *Machine
+	// ImageCache is the directory of the image cache, or "" for none. Tests never use the host's.
+	ImageCache string
 }
 
 // New chooses a data directory under dir and a free port. It starts nothing.
@@ -56,6 +59,7 @@ func New(dir string) (*Cluster, error) {
 		return nil, err
 	}
 	c := &Cluster{Binary: binary, Data: filepath.Join(dir, "data"), Port: ports[0], Manifests: filepath.Join(dir, "manifests")}
+	c.ImageCache = filepath.Join(dir, "image-cache")
 	c.Args = []string{"--pod-manifest-path", c.Manifests}
 	return c, os.MkdirAll(c.Manifests, 0o755)
 }
@@ -119,7 +123,7 @@ func (c *Cluster) Apply(ctx context.Context, manifest string) (string, error) {
 
 func (c *Cluster) command(ctx context.Context, stdin []byte, args ...string) (string, error) {
 	cmd := c.Machine.Command(ctx, c.Binary, args...)
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+filepath.Join(c.Data, "kubeconfig"))
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+filepath.Join(c.Data, "kubeconfig"), "PROA_IMAGE_CACHE="+cmp.Or(c.ImageCache, "off"))
 	cmd.Stdin = bytes.NewReader(stdin)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out

@@ -29,6 +29,7 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	os.Setenv("PROA_IMAGE_CACHE", "off") // tests never use the host's
 	code, err := run(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "e2e:", err)

@@ -169,6 +169,8 @@ func TestOrdinaryUser(t *testing.T) {
 	u.expect("is Ready", "proa up")
 	u.expect("web condition met", "proa kubectl wait --for=condition=Ready pod/client pod/web --timeout=60s")
 	u.expect("is removed", "proa down --purge")
+	u.expect("layers restored", "proa image cache save - >cache && proa image cache prune && proa image cache restore cache")
+	u.expect("deleted", "proa image cache prune && rm -r .local/share/proa-images && echo deleted")
 	if left := u.run("ls -A .local/share"); left != "" {
 		t.Errorf("left behind: %s", left)
 	}

@@ -94,7 +94,7 @@ var procedures = map[string]struct{ why, imports string }{
 	"cluster/host":    {"clusters share the host's addresses and directories", "network/cni network/podnet node"},
 	"cluster/service": {"it names a unit after the data directory and follows its startup", "cluster/datadir cluster/startup"},
 	"cluster/startup": {"it polls a starting server", "cluster/control"},
-	"cluster/datadir": {"a rootless cluster has another default", "cluster/rootless"},
+	"cluster/datadir": {"a rootless cluster has other defaults, and the container image no image cache", "cluster/container cluster/rootless runtime"},
 	"cluster/userconfig": {"it writes kubeconfigs that name the servers and have registered credentials",
 		"cluster/control cluster/datadir cluster/kubeconfig controlplane/credentials controlplane/membership/join"},
 	"cluster/inventory":  {"it finds clusters by their names, in the host's list and in kubeconfigs", "cluster/datadir cluster/host cluster/kubeconfig"},

@@ -60,6 +60,7 @@ func newCluster(t *testing.T, prepare ...func(t *testing.T, dir string)) *cluste
 		t.Fatal(err)
 	}
 	for _, p := range prepare {
+		c.ImageCache = filepath.Join(c.Data, "images", "cache") // on the disk that fails
 		p(t, c.Data)
 	}
 	t.Cleanup(func() {

@@ -64,7 +64,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	}
 	_ = os.Remove(filepath.Dir(l.Run)) // succeeds for the last cluster of the host
 	if purge {
-		return errors.Join(removeData(l), host.Forget(l))
+		return errors.Join(removeData(ctx, l), host.Forget(l))
 	}
 	return nil
 }

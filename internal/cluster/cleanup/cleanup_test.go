@@ -45,7 +45,7 @@ func TestUsersDisksStayMounted(t *testing.T) {
 	if mounted(ours) {
 		t.Errorf("%s is still mounted", ours)
 	}
-	if err := removeData(l); err != nil {
+	if err := removeData(t.Context(), l); err != nil {
 		t.Fatal(err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(data, "*")); !slices.Equal(left, []string{l.Images()}) {
@@ -67,7 +67,7 @@ func TestPurgeRemovesOnlyClusterFolders(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := removeData(l); err == nil {
+	if err := removeData(t.Context(), l); err == nil {
 		t.Error("a folder without a cluster was removed")
 	}
 	if _, err := os.Stat(path); err != nil {

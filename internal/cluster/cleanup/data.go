@@ -1,9 +1,11 @@
 package cleanup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
@@ -47,7 +50,7 @@ func CheckPurge(l layout.Layout) error {
 }
 
 // removeData deletes the data directory, except for the files that were there before proa and the user's mount points.
-func removeData(l layout.Layout) error {
+func removeData(ctx context.Context, l layout.Layout) error {
 	if err := CheckPurge(l); err != nil {
 		return err
 	}
@@ -61,6 +64,11 @@ func removeData(l layout.Layout) error {
 	}
 	if paths, err = withoutMounts(l, paths, mounted); err != nil {
 		return err
+	}
+	if slices.Contains(paths, l.Images()) {
+		if err := images.LeaveCache(ctx, l.Images()); err != nil { // the cache notices the deletion later
+			slog.Warn("Failed to release layers in the image cache", "err", err)
+		}
 	}
 	for _, path := range paths {
 		err = errors.Join(err, tree.Purge(path))

@@ -42,7 +42,7 @@ func TestPurgeKeepsADirectoryThatProaNeverUsed(t *testing.T) {
 	for _, name := range []string{"deploy.yaml", "registries.yaml", "images/cat.jpg", "bin/tool", "log/app.log", "cluster.json", "snapshots/monday"} {
 		l := isolatedLayout(t)
 		create(t, l, name)
-		_ = removeData(l) // it may or may not be evident that this is no data directory
+		_ = removeData(t.Context(), l) // it may or may not be evident that this is no data directory
 		expect(t, l, true, name)
 	}
 }
@@ -54,7 +54,7 @@ func TestPurgeKeepsWhatWasThereBeforeTheCluster(t *testing.T) {
 	must(t, l.Make())
 	create(t, l, ours...)
 	must(t, l.Make())
-	must(t, removeData(l))
+	must(t, removeData(t.Context(), l))
 	expect(t, l, true, theirs...)
 	expect(t, l, false, append(ours, "kubelet.yaml", ".proa")...)
 }
@@ -73,7 +73,7 @@ func TestPurgeRemovesImportedImagesAndDirectoriesOfOlderReleases(t *testing.T) {
 	} {
 		l := isolatedLayout(t)
 		fill(l)
-		if err := removeData(l); err != nil || fspath.Exists(l.Data) {
+		if err := removeData(t.Context(), l); err != nil || fspath.Exists(l.Data) {
 			t.Errorf("a directory with %s is left: %v", name, err)
 		}
 	}
@@ -86,7 +86,7 @@ func TestUsersMountsInTheDataDirectorySurvive(t *testing.T) {
 		mountAt(t, "tmpfs", filepath.Join(l.Data, dir), 0)
 		create(t, l, "cluster.json", dir+"/precious", "storage/pvc-2/file")
 		must(t, unmountData(l))
-		if err := removeData(l); (err == nil) != purges {
+		if err := removeData(t.Context(), l); (err == nil) != purges {
 			t.Errorf("purge with a mount at %s: %v", dir, err)
 		}
 		expect(t, l, true, dir+"/precious")

@@ -23,7 +23,7 @@ func TestAMistypedDataDirectoryKeepsItsMountsAndFiles(t *testing.T) {
 			t.Fatalf("with %s: the host's mount is gone", lookalike)
 		}
 		must(t, unix.Unmount(share, 0))
-		if err := removeData(l); err == nil {
+		if err := removeData(t.Context(), l); err == nil {
 			t.Errorf("with %s: the directory was purged", lookalike)
 		}
 	}

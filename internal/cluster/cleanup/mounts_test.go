@@ -79,7 +79,7 @@ func TestPurgeNeverEmptiesAMountedVolume(t *testing.T) {
 					t.Error("unmountBelow reported success")
 				}
 			}
-			if removeData(l) == nil {
+			if removeData(t.Context(), l) == nil {
 				t.Error("removeData reported success")
 			}
 			_, err = os.Stat(file)

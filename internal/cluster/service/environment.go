@@ -11,7 +11,7 @@ import (
 
 // forwardedVariables are the variables that a server started from a terminal would see, and needs. The other
 // proxy variables are saved in proxy.yaml.
-var forwardedVariables = []string{"ALL_PROXY", "all_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR", "PROA_DEBUG", memory.LimitEnv}
+var forwardedVariables = []string{"ALL_PROXY", "all_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR", "PROA_DEBUG", "PROA_IMAGE_CACHE", memory.LimitEnv}
 
 // writeEnvironment writes the service's environment file with this process's forwardedVariables and the join token, if
 // any. Only the owner can read it, because proxy URLs may contain credentials.

@@ -22,6 +22,11 @@ type Images interface {
 	RemoveImage(context.Context, *runtimeapi.RemoveImageRequest) (*runtimeapi.RemoveImageResponse, error)
 }
 
+// Cache is implemented by Images that also keep layers that belong to no image.
+type Cache interface {
+	PruneCache(context.Context) error
+}
+
 // Runtime lists the containers, and so the images that are in use.
 type Runtime interface {
 	ListContainers(context.Context, *runtimeapi.ListContainersRequest) (*runtimeapi.ListContainersResponse, error)
@@ -153,6 +158,13 @@ func (c *Collector) collect(ctx context.Context, need int64) (freed, missing int
 	}
 	plan := Decide(images, disk, c.cfg.Policy, need, now)
 	var errs []error
+	if cache, ok := c.cfg.Images.(Cache); ok && plan.Need > 0 {
+		errs = append(errs, cache.PruneCache(ctx))
+		if disk, err = c.cfg.Disk(); err != nil {
+			return 0, 0, err
+		}
+		plan = Decide(images, disk, c.cfg.Policy, need, now)
+	}
 	for _, image := range plan.Remove {
 		if _, err := c.cfg.Images.RemoveImage(ctx, &runtimeapi.RemoveImageRequest{Image: &runtimeapi.ImageSpec{Image: image.ID}}); err != nil {
 			errs = append(errs, fmt.Errorf("remove image %s: %w", image.ID, err))

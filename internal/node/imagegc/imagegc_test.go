@@ -130,3 +130,30 @@ func TestSize(t *testing.T) {
 		}
 	}
 }
+
+type cachingStore struct {
+	store
+	disk   Disk
+	unused int64
+}
+
+func (s *cachingStore) PruneCache(context.Context) error {
+	s.disk.Available, s.unused = s.disk.Available+s.unused, 0
+	return nil
+}
+
+func TestUnusedCachedLayersAreDeletedBeforeImages(t *testing.T) {
+	s := &cachingStore{store: store{images: []*runtimeapi.Image{{Id: "1", Size: 10}}}, disk: Disk{100, 50}, unused: 30}
+	at := now
+	c, err := New(Config{Images: s, Runtime: s, Disk: func() (Disk, error) { return s.disk, nil }, Now: func() time.Time { return at }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Collect(t.Context(), 0); err != nil || s.unused == 0 {
+		t.Errorf("pruned without need: %v", err)
+	}
+	at, s.disk.Available = at.Add(time.Hour), 5
+	if _, err := c.Collect(t.Context(), 0); err != nil || s.unused > 0 || s.removed != nil {
+		t.Errorf("%d unused bytes are left, removed %v: %v", s.unused, s.removed, err)
+	}
+}

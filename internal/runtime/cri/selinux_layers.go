@@ -1,6 +1,7 @@
 package cri
 
 import (
+	"path/filepath"
 	"strings"
 
 	"github.com/containerd/containerd/v2/core/mount"
@@ -13,6 +14,10 @@ import (
 func labelLayers(mounts []mount.Mount) error {
 	readOnly := selinux.ROFileLabel() //nolint:staticcheck // the only way to read this label of the policy
 	for _, dir := range layerDirs(mounts) {
+		dir, err := filepath.EvalSymlinks(dir) // into the image cache; relabel does not follow links
+		if err != nil {
+			return err
+		}
 		if have, _ := selinux.FileLabel(dir); have == readOnly { // the top directory is labelled last
 			continue
 		}

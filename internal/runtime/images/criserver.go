@@ -133,6 +133,9 @@ func (c *CRIServer) RemoveImage(ctx context.Context, req *runtimeapi.RemoveImage
 	return &runtimeapi.RemoveImageResponse{}, nil
 }
 
+// PruneCache deletes the cached layers of deleted clusters, which the CRI cannot list.
+func (c *CRIServer) PruneCache(ctx context.Context) error { return c.store.PruneCache(ctx) }
+
 // ImageFsInfo returns the disk use of image layers and of the writable layers of containers.
 func (c *CRIServer) ImageFsInfo(ctx context.Context, _ *runtimeapi.ImageFsInfoRequest) (*runtimeapi.ImageFsInfoResponse, error) {
 	layers, err := c.store.LayersUsage(ctx)

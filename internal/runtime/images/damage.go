@@ -19,8 +19,10 @@ func (s *Store) metadataPath() string { return filepath.Join(s.config.Root, "met
 func (s *Store) layersPath() string   { return filepath.Join(s.config.Root, "snapshots") }
 func (s *Store) contentPath() string  { return filepath.Join(s.config.Root, "content") }
 
-// setAsidePath is the directory with the files of a store whose metadata was corrupt.
-func (s *Store) setAsidePath() string { return filepath.Join(s.config.Root, "damaged") }
+// setAsideDir is the directory with the files of a store whose metadata was corrupt.
+const setAsideDir = "damaged"
+
+func (s *Store) setAsidePath() string { return filepath.Join(s.config.Root, setAsideDir) }
 
 // quarantineCorrupt resets the store to empty if its metadata is corrupt; images can be pulled or imported again. It moves
 // the layers aside instead of removing them, because running containers may use them.

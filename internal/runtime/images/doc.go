@@ -5,11 +5,11 @@
 //
 // On disk, below Config.Root:
 //
-//	content/          manifests and configs by digest; layers during an import
+//	content/          manifests and configs by digest; layers of imported images
 //	meta.db           names → images → blobs and layers; leases of unfinished pulls
-//	snapshots/        one directory for each layer, shared by all images that have it
+//	snapshots/        for each layer its files, or a link to them in the host's cache (see package layercache)
 //	containers/<key>/ writable layer of a container (fs, work) and the ID of its image
-//	corrupt/          layers of a store whose metadata was lost, while containers run on them
+//	damaged/          layers of a store whose metadata was lost, while containers run on them
 //	archives.json     archives that ImportDir has imported
 //	ballast           disk space that is freed so that a full disk can be cleaned up
 //
@@ -29,5 +29,6 @@
 //
 // A layer is downloaded into an unnamed file, in ranges if it is large, and extracted from there as it arrives. Layers are
 // extracted concurrently, and committed from the bottom up once both their digests are verified and their files are
-// flushed. Compressed layers are not kept.
+// flushed. A layer that another store has put into the host's cache is not extracted again, but this store must prove
+// its access to it (see proof.go). Compressed layers are kept only to restore imported images without that cache.
 package images

@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +45,8 @@ type download struct {
 	*downloads
 	desc   ocispec.Descriptor
 	spool  *spool
-	ctx    context.Context // of the readers
+	source atomic.Pointer[source] // of the end of the blob
+	ctx    context.Context        // of the readers
 	cancel context.CancelCauseFunc
 	tasks  sync.WaitGroup
 	err    error // of the verification, which fails if the download does
@@ -136,12 +138,15 @@ func (l *download) fetchRange(ctx context.Context, r *byteRange) error {
 	defer opened()
 	for attempt := 1; ; attempt++ {
 		before := r.next
-		body, err := l.remote.open(context.WithValue(ctx, byteRangeKey{}, r), l.desc, r.next)
+		body, source, err := l.remote.open(context.WithValue(ctx, byteRangeKey{}, r), l.desc, r.next)
 		if err != nil {
 			return err
 		}
 		if attempt == 1 && r.extends && !r.honored.Load() {
 			r.end = r.size
+		}
+		if r.end == r.size {
+			l.source.Store(source)
 		}
 		opened()
 		err = l.copyRange(body, r)
@@ -190,15 +195,10 @@ func requestRange(req *http.Request) *byteRange {
 	if r == nil || req.Header.Get("Accept") == "" {
 		return nil
 	}
-	if r.end < r.size || req.Header.Get("Range") != "" {
+	// The last range has an end too, because go-containerregistry's registry rejects an open one.
+	if from := req.Header.Get("Range"); r.end < r.size || from != "" {
 		req.Header.Set("Accept-Encoding", "identity") // a range of an encoded response cannot be decoded
-	}
-	if r.end < r.size {
-		from := "bytes=0-"
-		if given := req.Header.Get("Range"); given != "" {
-			from = given
-		}
-		req.Header.Set("Range", fmt.Sprint(from, r.end-1))
+		req.Header.Set("Range", fmt.Sprint(cmp.Or(from, "bytes=0-"), r.end-1))
 	}
 	return r
 }

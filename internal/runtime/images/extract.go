@@ -8,15 +8,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/containerd/containerd/v2/core/diff"
-	"github.com/containerd/containerd/v2/core/mount"
 	"github.com/containerd/containerd/v2/pkg/archive"
 	"github.com/containerd/continuity/fs"
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
-	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
 // errNeedsParent stops the extraction of a layer whose result depends on the layers below it.
@@ -29,33 +28,17 @@ type extraction struct {
 	options []archive.ApplyOpt
 }
 
-// newExtraction takes the mounts of an active snapshot of the overlay snapshotter, which are a bind mount if it has no
-// parent yet. The lowest layer needs no whiteouts in the format of overlayfs.
-func newExtraction(mounts []mount.Mount, lowest bool) (extraction, error) {
-	if len(mounts) != 1 {
-		return extraction{}, fmt.Errorf("layer with %d mounts", len(mounts))
-	}
-	m, whiteouts := mounts[0], archive.WithConvertWhiteout(convertWhiteout)
+// newExtraction takes the directories of the layers below, or nil if they are not committed yet. The lowest layer needs no
+// whiteouts in the format of overlayfs.
+func newExtraction(dir string, lowest bool, parents []string) extraction {
+	whiteouts := archive.WithConvertWhiteout(layercache.ConvertWhiteout)
 	switch {
 	case lowest:
-		return extraction{dir: m.Source}, nil
-	case m.Type == "bind":
-		return extraction{m.Source, []archive.ApplyOpt{whiteouts, archive.WithFilter(requireExplicitParents(m.Source))}}, nil
+		return extraction{dir: dir}
+	case parents == nil:
+		return extraction{dir, []archive.ApplyOpt{whiteouts, archive.WithFilter(requireExplicitParents(dir))}}
 	}
-	var upper string
-	var lower []string
-	for _, o := range m.Options {
-		if dir, ok := strings.CutPrefix(o, "upperdir="); ok {
-			upper = dir
-		}
-		if dirs, ok := strings.CutPrefix(o, "lowerdir="); ok {
-			lower = strings.Split(dirs, ":")
-		}
-	}
-	if upper == "" {
-		return extraction{}, fmt.Errorf("layer's %s mount has no upper directory", m.Type)
-	}
-	return extraction{upper, []archive.ApplyOpt{whiteouts, archive.WithParents(lower)}}, nil
+	return extraction{dir, []archive.ApplyOpt{whiteouts, archive.WithParents(parents)}}
 }
 
 // requireExplicitParents returns a filter that fails with errNeedsParent at an entry whose directory does not exist yet.
@@ -83,6 +66,14 @@ func requireExplicitParents(root string) archive.Filter {
 
 // run extracts a compressed layer and returns its diff ID.
 func (e extraction) run(ctx context.Context, desc ocispec.Descriptor, compressed io.Reader) (digest.Digest, error) {
+	return readLayer(ctx, desc, compressed, func(r io.Reader) error {
+		_, err := archive.Apply(ctx, e.dir, r, e.options...)
+		return err
+	})
+}
+
+// readLayer passes the uncompressed archive of a layer to consume, and returns its diff ID.
+func readLayer(ctx context.Context, desc ocispec.Descriptor, compressed io.Reader, consume func(io.Reader) error) (digest.Digest, error) {
 	plain, err := decompress(ctx, desc, compressed)
 	if err != nil {
 		return "", err
@@ -91,7 +82,7 @@ func (e extraction) run(ctx context.Context, desc ocispec.Descriptor, compressed
 	defer ahead.close()
 	digester := digest.Canonical.Digester()
 	hashed := io.TeeReader(ahead, digester.Hash())
-	if _, err := archive.Apply(ctx, e.dir, hashed, e.options...); err != nil {
+	if err := consume(hashed); err != nil {
 		return "", err
 	}
 	// The digest includes the padding after the end of the archive.
@@ -117,17 +108,4 @@ func decompress(ctx context.Context, desc ocispec.Descriptor, r io.Reader) (io.R
 			return p, nil
 		}
 	}
-}
-
-// syncFS flushes the file system of dir. Syncing the thousands of files of a layer one by one takes longer.
-func syncFS(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := unix.Syncfs(int(f.Fd())); err != nil {
-		return fmt.Errorf("flush %s: %w", dir, err)
-	}
-	return nil
 }

@@ -19,10 +19,12 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/proa-project/proa/internal/runtime/images"
-	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/runtime/images/imagetest"
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
 // fakeRegistry serves one image and misbehaves as told.
@@ -302,7 +304,7 @@ func TestMain(m *testing.M) {
 }
 
 func pullForever(root, ref string) {
-	s, err := images.Open(context.Background(), images.Config{Root: root, NoSync: true})
+	s, err := images.Open(context.Background(), images.Config{Root: root, Cache: layercache.Setting{Selected: os.Getenv(layercache.Env)}, NoSync: true})
 	if err != nil {
 		fmt.Println(err)
 		os.Exit(1)
@@ -317,7 +319,13 @@ func pullForever(root, ref string) {
 // TestKilledPull checks that a kill in the middle of a pull leaves nothing visible, and all of it is collected after the next
 // start.
 func TestKilledPull(t *testing.T) {
-	root := t.TempDir()
+	root, h := t.TempDir(), newHost(t)
+	testKilledPull(t, images.Config{Root: root}, root+"/snapshots/snapshots/*/new/big")
+	testKilledPull(t, images.Config{Root: t.TempDir(), Cache: h.setting}, h.cache.Dir()+"/tmp/*/fs/big")
+}
+
+func testKilledPull(t *testing.T, config images.Config, unfinished string) {
+	root := config.Root
 	img := big(t, 4<<20)
 	reg := newFakeRegistry(t, img)
 	half := make(chan struct{})
@@ -337,7 +345,7 @@ func TestKilledPull(t *testing.T) {
 		}
 	})
 	cmd := exec.Command("/proc/self/exe")
-	cmd.Env = append(os.Environ(), "PROA_TEST_PULL_ROOT="+root, "PROA_TEST_PULL_REF="+reg.ref())
+	cmd.Env = append(os.Environ(), "PROA_TEST_PULL_ROOT="+root, "PROA_TEST_PULL_REF="+reg.ref(), layercache.Env+"="+config.Cache.Selected)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
@@ -348,7 +356,7 @@ func TestKilledPull(t *testing.T) {
 	// The first layer is unpacked, the second half there: the moment to be killed.
 	eventually(t, func() bool {
 		found, _ := filepath.Glob(filepath.Join(root, "snapshots/snapshots/*/fs/small"))
-		partial, _ := filepath.Glob(filepath.Join(root, "snapshots/snapshots/*/fs/big"))
+		partial, _ := filepath.Glob(unfinished)
 		return len(found) == 1 && len(partial) == 1
 	}, func() string { return "the pull did not come this far: " + out.String() })
 	if err := cmd.Process.Kill(); err != nil {
@@ -356,8 +364,12 @@ func TestKilledPull(t *testing.T) {
 	}
 	cmd.Wait()
 
-	s := openAt(t, images.Config{Root: root})
+	s := openAt(t, config)
 	checkEmpty(t, s)
+	eventually(t, func() bool {
+		left, _ := filepath.Glob(unfinished)
+		return len(left) == 0
+	}, func() string { return "the unfinished layer stays" })
 	reg.set(func() { reg.blob = nil })
 	got, err := s.Pull(t.Context(), reg.ref(), images.PullOptions{})
 	if err != nil || got.ID != img.ID() {
@@ -368,7 +380,12 @@ func TestKilledPull(t *testing.T) {
 // TestDiskFull checks that a disk that is too small ends a pull with its reason, and is as empty after it as before; a smaller
 // image still fits.
 func TestDiskFull(t *testing.T) {
+	testDiskFull(t, t.TempDir(), layercache.Setting{})
 	dir := t.TempDir()
+	testDiskFull(t, dir, layercache.Setting{Selected: dir})
+}
+
+func testDiskFull(t *testing.T, dir string, cache layercache.Setting) {
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=12m"); err != nil {
 		t.Fatal("this test needs root: ", err)
 	}
@@ -377,7 +394,7 @@ func TestDiskFull(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	s := openAt(t, images.Config{Root: filepath.Join(dir, "images")})
+	s := openAt(t, images.Config{Root: filepath.Join(dir, "images"), Cache: cache})
 	// The registry's blob fits but not the unpacked layer; then not even the blob.
 	for _, size := range []int{8 << 20, 32 << 20} {
 		reg := newFakeRegistry(t, big(t, size))

@@ -68,6 +68,9 @@ func (s *Store) runGC(ctx context.Context) error {
 	if _, err := s.db.GarbageCollect(ctx); err != nil {
 		return err
 	}
+	if err := s.holders.sync(ctx); err != nil {
+		return err
+	}
 	s.clearUnclean()
 	return nil
 }
@@ -152,6 +155,7 @@ func (s *Store) endLease(lease string, abort func(context.Context), failure erro
 		if errors.Is(failure, ErrDiskFull) {
 			os.Remove(s.reservePath())
 			defer func() { _ = s.reserveSpace() }() // a failure is retried next time
+			_ = s.PruneCache(ctx)                   // the collection below reports errors of the cache
 		}
 		abort(ctx)
 	}

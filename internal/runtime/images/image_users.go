@@ -47,15 +47,36 @@ func (u *imageUsers) drop(key string) (imageID string, last bool) {
 	return imageID, true
 }
 
-// acquire records that the container key uses the image, which protects it from removal.
-func (s *Store) acquire(ctx context.Context, key, imageID string) (*loadedImage, error) {
+// acquire records that the container key uses the image, which protects it from removal, and returns the directories of
+// its layers, the uppermost first.
+func (s *Store) acquire(ctx context.Context, key, imageID string, opts RootFSOptions) (dirs []string, err error) {
+	ctx = s.context(ctx)
+	if s.lacksLayers(ctx, imageID) {
+		if err := s.repair(ctx); err != nil {
+			return nil, err
+		}
+	}
+	img, err := s.addUser(ctx, key, imageID)
+	if err != nil {
+		return nil, err
+	}
+	if err = s.holders.hold(ctx, img.layers...); err == nil {
+		dirs, err = s.lowerDirs(ctx, img.layers, opts)
+	}
+	if err != nil {
+		s.release(ctx, key)
+	}
+	return dirs, err
+}
+
+func (s *Store) addUser(ctx context.Context, key, imageID string) (*loadedImage, error) {
 	if !isKey(key) {
 		return nil, fmt.Errorf("key %q: %w", key, errdefs.ErrInvalidArgument)
 	}
 	s.users.mu.Lock()
 	defer s.users.mu.Unlock()
 	_, inUse := s.users.images[key]
-	img, err := s.load(s.context(ctx), imageID, inUse)
+	img, err := s.load(ctx, imageID, inUse)
 	if err != nil {
 		return nil, err
 	}

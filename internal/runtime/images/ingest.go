@@ -83,7 +83,11 @@ func (in ingestion) visit(ctx context.Context, desc ocispec.Descriptor) ([]ocisp
 	if err := s.checkSize(ctx, desc); err != nil {
 		return nil, err
 	}
-	return cimages.SetChildrenMappedLabels(s.content, cimages.ChildrenHandler(s.content), cimages.ChildGCLabelsFilterLayers)(ctx, desc)
+	labels := cimages.ChildGCLabelsFilterLayers
+	if in.fetch == nil && s.keepsBlobs() {
+		labels = cimages.ChildGCLabels
+	}
+	return cimages.SetChildrenMappedLabels(s.content, cimages.ChildrenHandler(s.content), labels)(ctx, desc)
 }
 
 // choose returns the entry of an index that suits the platform best.

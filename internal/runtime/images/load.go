@@ -21,7 +21,7 @@ type loadedImages struct {
 // loadedImage is never changed after load.
 type loadedImage struct {
 	config ocispec.Image
-	dirs   []string // of the layers, the uppermost first
+	layers []snapshot // the uppermost first
 }
 
 func (l *loadedImages) get(id string) *loadedImage {
@@ -45,7 +45,7 @@ func (l *loadedImages) drop(id string) {
 	delete(l.all, id)
 }
 
-// load returns the config and the layers' directories of an image, from the cache if possible. With retained it also
+// load returns the config and the layers of an image, from the cache if possible. With retained it also
 // finds an image that was removed while in use.
 func (s *Store) load(ctx context.Context, id string, retained bool) (*loadedImage, error) {
 	if img := s.loaded.get(id); img != nil {
@@ -66,13 +66,8 @@ func (s *Store) load(ctx context.Context, id string, retained bool) (*loadedImag
 		return nil, fmt.Errorf("image %s: %w", id, err)
 	}
 	img := &loadedImage{config: p.config}
-	for chain := identity.ChainID(slices.Clone(p.config.RootFS.DiffIDs)).String(); chain != ""; {
-		info, err := s.layers.Stat(ctx, chain)
-		if err != nil {
-			return nil, fmt.Errorf("image %s: layer %s: %w", id, chain, err)
-		}
-		img.dirs = append(img.dirs, info.Labels["containerd.io/snapshot/overlay.upperdir"])
-		chain = info.Parent
+	if img.layers, err = s.chain(ctx, identity.ChainID(slices.Clone(p.config.RootFS.DiffIDs)).String()); err != nil {
+		return nil, fmt.Errorf("image %s: %w", id, err)
 	}
 	if !strings.HasPrefix(rec.Name, retainedPrefix) {
 		s.loaded.put(id, img)

@@ -13,14 +13,14 @@ import (
 )
 
 // mounts returns the mounts of a container's writable root file system.
-func (s *Store) mounts(key string, img *loadedImage, opts RootFSOptions) []mount.Mount {
+func (s *Store) mounts(key string, dirs []string, opts RootFSOptions) []mount.Mount {
 	dir := s.containerDir(key)
 	upper := filepath.Join(dir, "fs")
-	if len(img.dirs) == 0 {
+	if len(dirs) == 0 {
 		// overlayfs needs a lower layer, and an image without layers has none. The directory's owner is mapped already.
 		return []mount.Mount{{Type: "bind", Source: upper, Options: []string{"rw", "rbind"}}}
 	}
-	options := append(mappingOptions(opts), "workdir="+filepath.Join(dir, "work"), "upperdir="+upper, "lowerdir="+strings.Join(img.dirs, ":"))
+	options := append(mappingOptions(opts), "workdir="+filepath.Join(dir, "work"), "upperdir="+upper, "lowerdir="+strings.Join(dirs, ":"))
 	options = append(options, overlayOptions()...)
 	if volatileSupported() {
 		options = append(options, "volatile")

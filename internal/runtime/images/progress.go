@@ -98,6 +98,12 @@ func (t *tracker) done() {
 	})
 }
 
+func (t *tracker) current() Progress {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.progress
+}
+
 func (t *tracker) change(tell bool, fn func(*Progress)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -105,7 +105,7 @@ func (p *pull) present(ctx context.Context, target ocispec.Descriptor) (Image, b
 		return Image{}, false, err
 	}
 	had, err := platforms.Parse(img.Platform)
-	if err != nil || !p.platform.Match(had) {
+	if err != nil || !p.platform.Match(had) || s.lacksLayers(ctx, img.ID) {
 		return Image{}, false, err
 	}
 	names := p.names(target.Digest)
@@ -131,7 +131,7 @@ func (p *pull) transfer(ctx context.Context, target ocispec.Descriptor, r *remot
 	var fetched []digest.Digest // any of them may be unfinished
 	img, err := ingestion{
 		store: s, platform: p.platform, tracker: t,
-		layers: &downloads{remote: r, dir: s.config.Root, connections: semaphore.NewWeighted(pullConnections), partial: partial, tracker: t},
+		layers: &downloads{remote: r, dir: s.unpackDir(), connections: semaphore.NewWeighted(pullConnections), partial: partial, tracker: t},
 		fetch: func(ctx context.Context, desc ocispec.Descriptor) ([]ocispec.Descriptor, error) {
 			fetched = append(fetched, desc.Digest)
 			return remotes.FetchHandler(s.content, r)(ctx, desc)

@@ -28,12 +28,13 @@ type remote struct {
 // source is the image on one endpoint. Each has its own resolver, because containerd's cannot rewrite names, and reports
 // a mirror's 404 in place of the registry's error.
 type source struct {
-	ref       string
-	host      string // as users know it
-	resolver  remotes.Resolver
-	transport *transport
-	resolves  bool // is trusted to resolve ref
-	failed    bool // did not resolve ref, so it is not asked for content
+	ref        string
+	host       string // as users know it
+	repository string // with the endpoint
+	resolver   remotes.Resolver
+	transport  *transport
+	resolves   bool // is trusted to resolve ref
+	failed     bool // did not resolve ref, so it is not asked for content
 }
 
 // newRemote reads the current settings. auth is for the registry itself, and is never sent to a mirror.
@@ -70,12 +71,14 @@ func newSource(n network, e endpoint, named reference.Named, auth *Auth) *source
 		Authorizer:   docker.NewDockerAuthorizer(docker.WithAuthClient(client), docker.WithAuthCreds(creds.forEndpoint(e))),
 	}
 	_, byDigest := named.(reference.Digested)
+	name := reference.Domain(named) + "/" + e.repository(reference.Path(named))
 	return &source{
-		ref:       reference.Domain(named) + "/" + e.repository(reference.Path(named)) + strings.TrimPrefix(named.String(), named.Name()),
-		host:      canonicalHost(e.Scheme, e.Host),
-		resolver:  docker.NewResolver(docker.ResolverOptions{Hosts: func(string) ([]docker.RegistryHost, error) { return []docker.RegistryHost{host}, nil }}),
-		transport: t,
-		resolves:  byDigest || !e.Mirror || !e.Settings.DigestsOnly,
+		ref:        name + strings.TrimPrefix(named.String(), named.Name()),
+		repository: fmt.Sprintf("%s://%s%s %s", e.Scheme, e.Host, e.Path, name),
+		host:       canonicalHost(e.Scheme, e.Host),
+		resolver:   docker.NewResolver(docker.ResolverOptions{Hosts: func(string) ([]docker.RegistryHost, error) { return []docker.RegistryHost{host}, nil }}),
+		transport:  t,
+		resolves:   byDigest || !e.Mirror || !e.Settings.DigestsOnly,
 	}
 }
 
@@ -136,11 +139,12 @@ func mostRelevant(failures []*causeError) error {
 
 // Fetch implements remotes.Fetcher.
 func (r *remote) Fetch(ctx context.Context, desc ocispec.Descriptor) (io.ReadCloser, error) {
-	return r.open(ctx, desc, 0)
+	body, _, err := r.open(ctx, desc, 0)
+	return body, err
 }
 
 // open returns a blob from offset on, from the first source that has it.
-func (r *remote) open(ctx context.Context, desc ocispec.Descriptor, offset int64) (io.ReadCloser, error) {
+func (r *remote) open(ctx context.Context, desc ocispec.Descriptor, offset int64) (io.ReadCloser, *source, error) {
 	var failures []*causeError
 	for _, s := range r.sources {
 		if s.failed {
@@ -148,11 +152,11 @@ func (r *remote) open(ctx context.Context, desc ocispec.Descriptor, offset int64
 		}
 		body, err := s.open(ctx, desc, offset, r.stall)
 		if err == nil || ctx.Err() != nil {
-			return body, err
+			return body, s, err
 		}
 		failures = append(failures, s.explain(err))
 	}
-	return nil, mostRelevant(failures)
+	return nil, nil, mostRelevant(failures)
 }
 
 func (s *source) open(ctx context.Context, desc ocispec.Descriptor, offset int64, stall time.Duration) (io.ReadCloser, error) {

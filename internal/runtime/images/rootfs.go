@@ -60,20 +60,20 @@ func (s *Store) containerDir(key string) string { return filepath.Join(s.Contain
 // Prepare creates a writable root file system on top of an image for the container key, and
 // returns its mounts. A second call returns the same mounts.
 func (s *Store) Prepare(ctx context.Context, key, imageID string, opts RootFSOptions) ([]mount.Mount, error) {
-	img, err := s.acquire(ctx, key, imageID)
+	dirs, err := s.acquire(ctx, key, imageID, opts)
 	if err != nil {
 		return nil, fmt.Errorf("prepare root file system %s: %w", key, err)
 	}
-	if err := s.createContainerDir(key, imageID, img, opts); err != nil {
+	if err := s.createContainerDir(key, imageID, dirs, opts); err != nil {
 		s.release(ctx, key)
 		return nil, fmt.Errorf("prepare root file system %s: %w", key, err)
 	}
-	return s.mounts(key, img, opts), nil
+	return s.mounts(key, dirs, opts), nil
 }
 
 // View is Prepare for a read-only root file system.
 func (s *Store) View(ctx context.Context, key, imageID string, opts RootFSOptions) ([]mount.Mount, error) {
-	img, err := s.acquire(ctx, key, imageID)
+	dirs, err := s.acquire(ctx, key, imageID, opts)
 	if err != nil {
 		return nil, fmt.Errorf("prepare view %s: %w", key, err)
 	}
@@ -82,7 +82,7 @@ func (s *Store) View(ctx context.Context, key, imageID string, opts RootFSOption
 		return nil, fmt.Errorf("prepare view %s: %w", key, err)
 	}
 	options := append([]string{"ro"}, mappingOptions(opts)...)
-	switch len(img.dirs) {
+	switch len(dirs) {
 	case 0:
 		// An image without layers: mount an empty directory.
 		empty := filepath.Join(s.containerDir(key), "fs")
@@ -91,18 +91,18 @@ func (s *Store) View(ctx context.Context, key, imageID string, opts RootFSOption
 		}
 		return []mount.Mount{{Type: "bind", Source: empty, Options: append(options, "rbind")}}, nil
 	case 1:
-		return []mount.Mount{{Type: "bind", Source: img.dirs[0], Options: append(options, "rbind")}}, nil
+		return []mount.Mount{{Type: "bind", Source: dirs[0], Options: append(options, "rbind")}}, nil
 	}
-	options = append(append(options, "lowerdir="+strings.Join(img.dirs, ":")), overlayOptions()...)
+	options = append(append(options, "lowerdir="+strings.Join(dirs, ":")), overlayOptions()...)
 	return []mount.Mount{{Type: "overlay", Source: "overlay", Options: options}}, nil
 }
 
 // createContainerDir creates the writable directories. Mode and owner are those of the image's root directory.
-func (s *Store) createContainerDir(key, imageID string, img *loadedImage, opts RootFSOptions) error {
+func (s *Store) createContainerDir(key, imageID string, dirs []string, opts RootFSOptions) error {
 	return s.createDir(key, imageID, func(dir string) error {
 		mode, uid, gid := fs.FileMode(0o755), 0, 0
-		if len(img.dirs) > 0 {
-			fi, err := os.Stat(img.dirs[0])
+		if len(dirs) > 0 {
+			fi, err := os.Stat(dirs[0])
 			if err != nil {
 				return err
 			}

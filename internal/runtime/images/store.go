@@ -25,6 +25,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/proa-project/proa/internal/config/httpproxy"
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
@@ -43,6 +44,8 @@ var ErrInUse = errors.New("the image store is in use by another process")
 type Config struct {
 	// Root is the directory of the store, D/images.
 	Root string
+	// Cache selects the directory for unpacked layers, which other stores may share.
+	Cache layercache.Setting
 	// RegistriesConfigPath is the file that configures registry access (see Registries). It need not exist;
 	// /etc/proa/registries.yaml is read when it does not.
 	RegistriesConfigPath string
@@ -90,6 +93,9 @@ type Store struct {
 	db      *metadata.DB
 	content content.Store
 	layers  snapshots.Snapshotter
+	cache   *layercache.Cache // for new layers; nil = the store itself
+	holder  *layercache.User  // of cache
+	holders *holders
 	names   cimages.Store
 	leases  leases.Manager
 	closers []io.Closer
@@ -115,7 +121,7 @@ func Open(ctx context.Context, config Config) (*Store, error) {
 	if err := config.setDefaults(); err != nil {
 		return nil, err
 	}
-	s := &Store{config: config, workers: make(chan struct{}, sharedWorkers), blobs: newKeyedLock()}
+	s := &Store{config: config, workers: make(chan struct{}, sharedWorkers), blobs: newKeyedLock(), holders: newHolders(config.Root)}
 	s.pulls.tasks = &s.tasks
 	s.ctx, s.cancel = context.WithCancel(s.context(context.WithoutCancel(ctx)))
 	if err := s.open(); err != nil {
@@ -127,6 +133,10 @@ func Open(ctx context.Context, config Config) (*Store, error) {
 		s.Close()
 		return nil, fmt.Errorf("open image store %s: %w", config.Root, err)
 	}
+	if err := s.repair(s.ctx); err != nil { // retried when a container needs the image
+		s.config.Log.Error("Failed to restore layers that are missing from the image cache", "err", err)
+	}
+	s.background(s.maintainCache)
 	return s, nil
 }
 
@@ -161,10 +171,10 @@ func (s *Store) open() error {
 		return err
 	}
 	s.content = s.db.ContentStore()
-	s.layers = s.db.Snapshotter(snapshotter)
+	s.layers = linkingSnapshotter{s.db.Snapshotter(snapshotter)}
 	s.names = metadata.NewImageStore(s.db)
 	s.leases = metadata.NewLeaseManager(s.db)
-	return nil
+	return s.openCache(s.ctx)
 }
 
 // Close cancels running operations, waits for them and closes the files.

@@ -164,17 +164,18 @@ func TestALargeLayerIsFetchedInRanges(t *testing.T) {
 	body := randomBytes(0, 20<<20)
 	built := build(t, imagetest.Image{Plain: true, Layers: []imagetest.Layer{{{Path: "big", Body: body}}}})
 	var cutOnce atomic.Bool
+	last := fmt.Sprint("bytes=16777216-", len(body)+3*512-1) // a header and the end of the archive
 	for name, c := range map[string]struct {
 		blob func(http.ResponseWriter, *http.Request, []byte) bool
 		want []string
 	}{
-		"supported": {want: []string{"bytes=0-8388607", "bytes=16777216-", "bytes=8388608-16777215"}},
+		"supported": {want: []string{"bytes=0-8388607", last, "bytes=8388608-16777215"}},
 		"ignored": {want: []string{"bytes=0-8388607"}, blob: func(w http.ResponseWriter, _ *http.Request, data []byte) bool {
 			w.Write(data)
 			return true
 		}},
 		"interrupted": {
-			want: []string{"bytes=0-8388607", "bytes=16777216-", "bytes=8388608-16777215", "bytes=8388708-16777215"},
+			want: []string{"bytes=0-8388607", last, "bytes=8388608-16777215", "bytes=8388708-16777215"},
 			blob: func(w http.ResponseWriter, r *http.Request, data []byte) bool {
 				if !strings.HasPrefix(r.Header.Get("Range"), "bytes=8388608-") || cutOnce.Swap(true) {
 					return false

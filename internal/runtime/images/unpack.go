@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/containerd/containerd/v2/core/content"
 	"github.com/containerd/containerd/v2/core/snapshots"
@@ -15,10 +17,18 @@ import (
 	"github.com/opencontainers/image-spec/identity"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
 // sharedWorkers is the number of layers that all pulls and imports together may work on, in addition to one layer each.
 const sharedWorkers = 6
+
+// During a download the disk is flushed at most once per flushInterval, and per flushBytes of compressed data.
+const (
+	flushInterval = time.Second
+	flushBytes    = 16 << 20
+)
 
 // layerSource provides the compressed layers of an image.
 type layerSource interface {
@@ -44,8 +54,8 @@ type layer struct {
 	parent    string          // chain ID of the layer below; "" for the lowest
 	below     <-chan struct{} // closed when the parent is committed
 	committed chan struct{}
-
-	key string // of the active snapshot; "" if there is none
+	dir       snapshotDir
+	idle      func() // releases the worker, when only waiting and committing remain
 }
 
 // unpack unpacks the missing layers concurrently, commits them from the bottom up, and returns the chain ID of the top
@@ -60,6 +70,7 @@ func (in ingestion) unpack(ctx context.Context, descs []ocispec.Descriptor, diff
 		return "", fmt.Errorf("%w: the config has an invalid diff ID", ErrCorrupt)
 	}
 	g, ctx := errgroup.WithContext(ctx)
+	in.store.background(func(context.Context) { in.flushWhileDownloading(ctx) })
 	own := make(chan struct{}, 1)
 	parent, below := "", make(chan struct{})
 	close(below)
@@ -70,10 +81,10 @@ func (in ingestion) unpack(ctx context.Context, descs []ocispec.Descriptor, diff
 			g.Go(func() error { return err })
 			break
 		}
-		l := &layer{ingestion: in, desc: descs[i], diffID: diffIDs[i], chainID: chainID.String(), parent: parent, below: below, committed: make(chan struct{})}
+		l := &layer{ingestion: in, desc: descs[i], diffID: diffIDs[i], chainID: chainID.String(), parent: parent, below: below, committed: make(chan struct{}), idle: release}
 		g.Go(func() error {
 			defer release()
-			if err := l.run(ctx, release); err != nil {
+			if err := l.run(ctx); err != nil {
 				return err
 			}
 			in.tracker.unpacked()
@@ -83,6 +94,27 @@ func (in ingestion) unpack(ctx context.Context, descs []ocispec.Descriptor, diff
 		parent, below = l.chainID, l.committed
 	}
 	return parent, g.Wait()
+}
+
+// flushWhileDownloading writes unpacked files to the disk while the network is the bottleneck, so that little is left to
+// flush when the download ends.
+func (in ingestion) flushWhileDownloading(ctx context.Context) {
+	var flushed int64
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(flushInterval):
+		}
+		p := in.tracker.current()
+		if p.Stage != Downloading {
+			return
+		}
+		if p.Downloaded-flushed >= flushBytes {
+			flushed = p.Downloaded
+			_ = in.store.flush(in.store.unpackDir()) // committing a layer reports errors
+		}
+	}
 }
 
 // acquireWorker takes a slot of either semaphore. release may be called more than once, from one goroutine.
@@ -104,85 +136,62 @@ func acquireWorker(ctx context.Context, own, shared chan struct{}) (release func
 	}, nil
 }
 
-// run returns when the layer is committed. It calls extracted when only waiting and committing remain.
-func (l *layer) run(ctx context.Context, extracted func()) error {
+// run returns when the layer is committed.
+func (l *layer) run(ctx context.Context) error {
 	s := l.store
 	if err := s.blobs.Lock(ctx, l.chainID); err != nil {
 		return err
 	}
 	defer s.blobs.Unlock(l.chainID)
-	defer l.discard(ctx)
-	target, err := l.prepare(ctx)
+	key, err := l.prepare(ctx)
 	if errdefs.IsAlreadyExists(err) {
-		l.tracker.downloaded(l.desc.Size)
-		return nil
+		return l.reuse(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	blob, err := l.layers.open(ctx, l.desc)
+	labels, err := l.obtain(ctx)
 	if err != nil {
+		_ = s.layers.Remove(context.WithoutCancel(ctx), key) // otherwise it is collected with the lease
 		return err
 	}
-	if err = l.fill(ctx, target, blob); err == nil {
-		extracted()
-		err = l.awaitParent(ctx)
+	if err := l.awaitParent(ctx); err != nil {
+		return err // until the lease ends, the snapshot holds the cached files for the next attempt
 	}
-	blob.release(err == nil) // before the flush, which would write it to the disk
-	if err != nil {
-		return err
-	}
-	return l.commit(ctx)
-}
-
-// prepare creates the active snapshot, on top of the parent if that is committed. If the layer exists, prepare adds it to
-// the lease and returns an error that satisfies errdefs.IsAlreadyExists.
-func (l *layer) prepare(ctx context.Context) (extraction, error) {
-	parent := ""
-	select {
-	case <-l.below:
-		parent = l.parent
-	default:
-	}
-	key := fmt.Sprintf(snapshots.UnpackKeyFormat, rand.Text(), l.chainID)
-	mounts, err := l.store.layers.Prepare(ctx, key, parent, snapshots.WithLabels(map[string]string{snapshots.LabelSnapshotRef: l.chainID}))
-	if err != nil {
-		return extraction{}, err
-	}
-	l.key = key
-	return newExtraction(mounts, l.parent == "")
-}
-
-// fill extracts the blob and verifies both digests. A layer that turns out to depend on the layers below it starts again
-// when they are committed.
-func (l *layer) fill(ctx context.Context, target extraction, blob layerBlob) error {
-	diffID, err := target.run(ctx, l.desc, blob.reader())
-	if errors.Is(err, errNeedsParent) {
-		l.discard(ctx)
-		if err := l.awaitParent(ctx); err != nil {
-			return err
-		}
-		if target, err = l.prepare(ctx); err != nil {
-			return err
-		}
-		diffID, err = target.run(ctx, l.desc, blob.reader())
-	}
-	if isDiskFull(err) || errors.Is(err, ErrUnsupported) {
-		return err
-	}
-	// A failed or corrupt download is the cause of any other error.
-	if err := blob.verify(); err != nil {
-		return err
-	}
-	switch {
-	case errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: layer %s: %w", ErrCorrupt, l.desc.Digest, err)
-	case err != nil:
-		return fmt.Errorf("unpack layer %s: %w", l.desc.Digest, err)
-	case diffID != l.diffID:
-		return fmt.Errorf("%w: layer %s has the diff ID %s, and the config specifies %s", ErrCorrupt, l.desc.Digest, diffID, l.diffID)
+	if err := s.layers.Commit(ctx, l.chainID, key, snapshots.WithParent(l.parent), snapshots.WithLabels(labels)); err != nil {
+		return fmt.Errorf("commit layer %s: %w", l.desc.Digest, err)
 	}
 	return nil
+}
+
+// prepare creates an empty active snapshot. If the store has the layer, prepare adds
+// it to the lease and returns an error that satisfies errdefs.IsAlreadyExists.
+func (l *layer) prepare(ctx context.Context) (key string, err error) {
+	key = fmt.Sprintf(snapshots.UnpackKeyFormat, rand.Text(), l.chainID)
+	mounts, err := l.store.layers.Prepare(ctx, key, "", snapshots.WithLabels(map[string]string{snapshots.LabelSnapshotRef: l.chainID}))
+	if err != nil {
+		return "", err
+	}
+	l.dir = snapshotDir(filepath.Dir(mounts[0].Source)) // without a parent it is one bind mount
+	return key, nil
+}
+
+// reuse takes a layer that the store has, and obtains its files again if the cache has lost them.
+func (l *layer) reuse(ctx context.Context) error {
+	info, err := l.store.layers.Stat(ctx, l.chainID)
+	if err != nil {
+		return err
+	}
+	if info.Parent != l.parent {
+		return fmt.Errorf("%w: the config has a chain ID in place of a diff ID", ErrCorrupt)
+	}
+	if err = l.store.holders.hold(ctx, snapshotOf(info)); errors.Is(err, layercache.ErrMissing) {
+		l.dir = snapshotOf(info).dir
+		_, err = l.obtain(ctx)
+		return err
+	}
+	l.tracker.downloaded(l.desc.Size)
+	return err
 }
 
 func (l *layer) awaitParent(ctx context.Context) error {
@@ -191,29 +200,6 @@ func (l *layer) awaitParent(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// commit makes the layer usable. Its files must be on the disk first.
-func (l *layer) commit(ctx context.Context) error {
-	s := l.store
-	if !s.config.NoSync {
-		if err := syncFS(s.layersPath()); err != nil {
-			return err
-		}
-	}
-	if err := s.layers.Commit(ctx, l.chainID, l.key, snapshots.WithParent(l.parent)); err != nil {
-		return fmt.Errorf("commit layer %s: %w", l.desc.Digest, err)
-	}
-	l.key = ""
-	return nil
-}
-
-// discard removes the active snapshot, if there is one.
-func (l *layer) discard(ctx context.Context) {
-	if l.key != "" {
-		_ = l.store.layers.Remove(context.WithoutCancel(ctx), l.key) // otherwise it is collected with the lease
-		l.key = ""
 	}
 }
 

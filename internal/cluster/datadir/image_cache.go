@@ -1,0 +1,21 @@
+package datadir
+
+import (
+	"cmp"
+	"os"
+
+	"github.com/proa-project/proa/internal/cluster/container"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
+)
+
+// ImageCache returns the image cache of this process's user. The default is next to the default data directory, and not
+// in /var/cache or ~/.cache, whose files other programs delete: containers run on these. The container image has no
+// default, because only its data directory persists.
+func ImageCache() layercache.Setting {
+	s := layercache.Setting{Selected: os.Getenv(layercache.Env)}
+	if os.Getenv(container.Env) == "" {
+		s.Default = cmp.Or(User(), layout.DefaultData) + "-images"
+	}
+	return s
+}

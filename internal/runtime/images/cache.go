@@ -1,0 +1,185 @@
+package images
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/containerd/containerd/v2/core/snapshots"
+
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
+)
+
+const (
+	// The size of a layer in the cache, which the snapshotter cannot measure.
+	labelLayerBytes  = "proa.dev/cached.bytes"
+	labelLayerInodes = "proa.dev/cached.inodes"
+
+	labelUpperDir = "containerd.io/snapshot/overlay.upperdir"
+
+	// cacheInterval is how often the cache is checked against its limits.
+	cacheInterval = time.Minute
+)
+
+// snapshot is a committed layer of the store.
+type snapshot struct {
+	chainID, parent string
+	dir             snapshotDir
+}
+
+func snapshotOf(info snapshots.Info) snapshot {
+	return snapshot{chainID: info.Name, parent: info.Parent, dir: snapshotDir(filepath.Dir(info.Labels[labelUpperDir]))}
+}
+
+// chain returns a layer and all below it, the uppermost first.
+func (s *Store) chain(ctx context.Context, chainID string) (layers []snapshot, err error) {
+	for chainID != "" {
+		info, err := s.layers.Stat(ctx, chainID)
+		if err != nil {
+			return nil, fmt.Errorf("layer %s: %w", chainID, err)
+		}
+		layers, chainID = append(layers, snapshotOf(info)), info.Parent
+	}
+	return layers, nil
+}
+
+// cachedSnapshots returns the layers that have their files in the cache.
+func (s *Store) cachedSnapshots(ctx context.Context) (layers []snapshot, err error) {
+	err = s.layers.Walk(ctx, func(_ context.Context, info snapshots.Info) error {
+		if l := snapshotOf(info); info.Kind == snapshots.KindCommitted && !l.dir.hasOwnFiles() {
+			layers = append(layers, l)
+		}
+		return nil
+	})
+	return layers, err
+}
+
+// linkingSnapshotter is a snapshotter whose snapshots may link to the cache.
+type linkingSnapshotter struct{ snapshots.Snapshotter }
+
+// Usage returns the disk use of a layer, whether or not other stores share it.
+func (s linkingSnapshotter) Usage(ctx context.Context, chainID string) (snapshots.Usage, error) {
+	info, err := s.Stat(ctx, chainID)
+	if err != nil || info.Labels[labelLayerBytes] == "" {
+		return s.Snapshotter.Usage(ctx, chainID)
+	}
+	size, sizeErr := strconv.ParseInt(info.Labels[labelLayerBytes], 10, 64)
+	inodes, inodesErr := strconv.ParseInt(info.Labels[labelLayerInodes], 10, 64)
+	return snapshots.Usage{Size: size, Inodes: inodes}, errors.Join(sizeErr, inodesErr)
+}
+
+// openCache chooses the cache for new layers. If it is turned off, the store stops depending on any.
+func (s *Store) openCache(ctx context.Context) (err error) {
+	if s.cache, err = s.config.Cache.Choose(s.config.Root); err != nil {
+		return err
+	}
+	if s.cache != nil {
+		s.cache.NoSync = s.config.NoSync
+		s.holder, err = s.holders.in(s.cache)
+		return err
+	}
+	if s.config.Cache.Selected != layercache.Off {
+		return nil
+	}
+	layers, err := s.cachedSnapshots(ctx)
+	if err != nil {
+		return err
+	}
+	for _, l := range layers {
+		if err := s.copyFromCache(ctx, l); err != nil && !errors.Is(err, layercache.ErrMissing) { // see repair
+			return fmt.Errorf("%s=%s: %w", layercache.Env, layercache.Off, err)
+		}
+	}
+	return nil
+}
+
+// copyFromCache gives the store its own files of a layer. It keeps holding the cached ones, on which containers may run.
+func (s *Store) copyFromCache(ctx context.Context, l snapshot) error {
+	if err := s.blobs.Lock(ctx, l.chainID); err != nil {
+		return err
+	}
+	defer s.blobs.Unlock(l.chainID)
+	if err := s.holders.hold(ctx, l); err != nil || l.dir.hasOwnFiles() {
+		return err
+	}
+	from, err := os.Readlink(l.dir.cached())
+	if err := errors.Join(err, os.RemoveAll(l.dir.staged())); err != nil {
+		return err
+	}
+	defer os.RemoveAll(l.dir.staged())
+	if err := copyLayer(from, l.dir.staged()); err != nil {
+		return fmt.Errorf("copy a layer from the image cache: %w", err)
+	}
+	return s.useStaged(l.dir)
+}
+
+// unpackDir returns a directory on the file system to which new layers are written.
+func (s *Store) unpackDir() string {
+	if s.cache != nil {
+		return s.cache.Dir()
+	}
+	return s.config.Root
+}
+
+// keepsBlobs reports whether imported images keep their layer blobs, from which repair restores them on another host.
+func (s *Store) keepsBlobs() bool { return s.cache != nil && !layercache.InMemory(s.config.Root) }
+
+// PruneCache deletes the cached layers that no store holds.
+func (s *Store) PruneCache(ctx context.Context) error {
+	return s.holders.each(func(cache *layercache.Cache, _ *layercache.User) error { return cache.Prune(ctx) })
+}
+
+// maintainCache removes what a crash has left in the cache, and keeps it within its limits.
+func (s *Store) maintainCache(ctx context.Context) {
+	for {
+		if err := s.holders.sync(ctx); err != nil && ctx.Err() == nil {
+			s.config.Log.Warn("Failed to clean up the image cache", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(cacheInterval):
+		}
+	}
+}
+
+// lowerDirs returns the directories of the layers for a mount. They are the links, whose common prefix lets the paths of
+// 128 layers fit into the mount options.
+//
+// An idmapped mount maps the common parent of its layers, out of which links would lead. Its layers must be either all in
+// one cache or all in the store.
+func (s *Store) lowerDirs(ctx context.Context, layers []snapshot, opts RootFSOptions) (dirs []string, err error) {
+	mapped := mappingOptions(opts) != nil
+	if mapped || len(layers) == 1 {
+		if dirs, ok := inOneCache(layers); ok {
+			return dirs, nil
+		}
+	}
+	for _, l := range layers {
+		if mapped {
+			if err := s.copyFromCache(ctx, l); err != nil {
+				return nil, err
+			}
+		}
+		dirs = append(dirs, l.dir.files())
+	}
+	return dirs, nil
+}
+
+// inOneCache returns the directories of the layers if they are all in the same cache.
+func inOneCache(layers []snapshot) (dirs []string, ok bool) {
+	caches := map[string]bool{}
+	for _, l := range layers {
+		target, err := os.Readlink(l.dir.cached())
+		if err != nil || l.dir.hasOwnFiles() {
+			return nil, false
+		}
+		cache, _ := layercache.Split(target)
+		dirs, caches[cache] = append(dirs, target), true
+	}
+	return dirs, len(caches) == 1
+}

@@ -1,0 +1,198 @@
+package images
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	cfs "github.com/containerd/continuity/fs"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/tree"
+)
+
+const (
+	cloneAttempts = 100
+	cloneBackoff  = 50 * time.Millisecond
+)
+
+// databases are the bbolt files of a store. Without the last one, it is not a store.
+var databases = []string{"snapshots/metadata.db", "meta.db"}
+
+// Clone gives the missing or empty directory to all images of the store in from, without its containers. A process may
+// have that store open; it is only read. A missing store has no images.
+//
+// Layers in a cache are shared, and others are copied. Files in from that are not the store's are left out.
+func Clone(ctx context.Context, from, to string) error {
+	if _, err := os.Stat(filepath.Join(from, "meta.db")); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := cloneStore(ctx, from, to); err != nil {
+		return fmt.Errorf("copy the images in %s: %w", from, err)
+	}
+	return nil
+}
+
+func cloneStore(ctx context.Context, from, to string) error {
+	if entries, _ := os.ReadDir(to); len(entries) > 0 {
+		return fmt.Errorf("%s is not empty", to)
+	}
+	from, err := filepath.Abs(from)
+	if err := errors.Join(err, tree.MakePrivate(to)); err != nil {
+		return err
+	}
+	for range cloneAttempts {
+		c := cloner{from: from, to: to}
+		changed, err := c.attempt(ctx)
+		if !changed && err == nil {
+			return nil
+		}
+		if clearErr := c.undo(ctx); !changed || clearErr != nil {
+			return errors.Join(err, clearErr)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(cloneBackoff):
+		}
+	}
+	return errors.New("they keep changing")
+}
+
+// cloner is one attempt to copy a store. If no transaction was committed meanwhile, the copy is in a state that a killed
+// process could have left, from which Open recovers.
+type cloner struct {
+	from, to string
+	wrote    bool // data that must be flushed
+}
+
+func (c *cloner) attempt(ctx context.Context) (changed bool, err error) {
+	contents := make([][]byte, len(databases))
+	for i, name := range databases {
+		if contents[i], err = os.ReadFile(filepath.Join(c.from, name)); errors.Is(err, fs.ErrNotExist) {
+			contents[i] = nil // the snapshotter creates its database on first use
+		} else if err != nil {
+			return false, err
+		}
+	}
+	err = errors.Join(c.copyBlobs(), c.copySnapshots(ctx))
+	if err == nil {
+		err = newHolders(c.to).sync(ctx)
+	}
+	for i, name := range databases {
+		if committedSince(filepath.Join(c.from, name), contents[i]) {
+			return true, nil
+		}
+	}
+	if err == nil && c.wrote {
+		err = layercache.SyncFS(c.to)
+	}
+	if err == nil {
+		err = os.WriteFile(filepath.Join(c.to, uncleanFile), nil, 0o600)
+	}
+	for i, name := range databases {
+		if err == nil && contents[i] != nil {
+			err = atomicfile.Write(filepath.Join(c.to, name), contents[i], 0o600)
+		}
+	}
+	return false, err
+}
+
+// committedSince reports whether a bbolt file has had a commit since it had that content. A commit ends by writing one of
+// the first two pages, and until then changes only free pages.
+func committedSince(path string, content []byte) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return content != nil
+	}
+	defer f.Close()
+	size := 2 * os.Getpagesize()
+	head, err := io.ReadAll(io.LimitReader(f, int64(size)))
+	return err != nil || !bytes.Equal(head, content[:min(size, len(content))])
+}
+
+func (c *cloner) undo(ctx context.Context) error {
+	err := LeaveCache(context.WithoutCancel(ctx), c.to)
+	entries, readErr := os.ReadDir(c.to)
+	for _, e := range entries {
+		err = errors.Join(err, tree.Remove(filepath.Join(c.to, e.Name())))
+	}
+	return errors.Join(err, readErr)
+}
+
+func (c *cloner) copyBlobs() error {
+	blobs := blobsDir(c.from)
+	if err := os.MkdirAll(filepath.Join(c.to, "content"), 0o700); err != nil {
+		return err
+	}
+	return filepath.WalkDir(blobs, func(path string, e fs.DirEntry, err error) error {
+		target := filepath.Join(c.to, path[len(c.from):])
+		if err == nil && e.IsDir() {
+			err = os.Mkdir(target, 0o700)
+		} else if err == nil {
+			err = c.copyBlob(path, target)
+		}
+		if errors.Is(err, fs.ErrNotExist) { // it was garbage
+			return nil
+		}
+		return err
+	})
+}
+
+// copyBlob links a blob if possible. A store in memory only refers to the blob of a large layer, which it needs only if
+// the cache is deleted.
+func (c *cloner) copyBlob(from, to string) error {
+	from, err := filepath.EvalSymlinks(from)
+	if err != nil {
+		return err
+	}
+	var st unix.Stat_t
+	if err := unix.Stat(from, &st); err != nil || os.Link(from, to) == nil {
+		return err
+	}
+	if st.Size > maxMetadataSize && layercache.InMemory(c.to) {
+		return os.Symlink(from, to)
+	}
+	c.wrote = true
+	return cfs.CopyFile(to, from)
+}
+
+func (c *cloner) copySnapshots(ctx context.Context) error {
+	dirs, err := subdirs(snapshotDirs(c.from))
+	if err := errors.Join(err, os.MkdirAll(snapshotDirs(c.to), 0o700)); err != nil {
+		return err
+	}
+	for _, dir := range dirs {
+		from := snapshotDir(dir)
+		err := c.copySnapshot(from, snapshotDir(filepath.Join(snapshotDirs(c.to), filepath.Base(dir))))
+		// A snapshot that vanishes was garbage, or else a transaction has been committed.
+		if _, statErr := os.Lstat(from.files()); err != nil && !errors.Is(statErr, fs.ErrNotExist) || ctx.Err() != nil {
+			return errors.Join(err, ctx.Err())
+		}
+	}
+	return nil
+}
+
+// copySnapshot copies a layer's files, or its links. Links need no flush, because repair handles their loss.
+func (c *cloner) copySnapshot(from, to snapshotDir) error {
+	if err := os.Mkdir(string(to), 0o700); err != nil {
+		return err
+	}
+	if from.hasOwnFiles() {
+		c.wrote = true
+		return copyLayer(from.files(), to.files())
+	}
+	target, err := os.Readlink(from.cached())
+	if err != nil {
+		return err
+	}
+	return errors.Join(to.link(target), os.Symlink(cachedEntry, to.files()))
+}

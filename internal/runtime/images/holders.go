@@ -1,0 +1,108 @@
+package images
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
+)
+
+// holders keeps a store's references in caches equal to its links. Layers stay in the cache that was selected when they
+// were unpacked, so there can be several.
+type holders struct {
+	root string
+
+	mu    sync.Mutex
+	users map[string]*layercache.User // by the directory of the cache
+}
+
+func newHolders(root string) *holders {
+	return &holders{root: root, users: map[string]*layercache.User{}}
+}
+
+// in returns the store's user of a cache.
+func (h *holders) in(cache *layercache.Cache) (*layercache.User, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if user := h.users[cache.Dir()]; user != nil {
+		return user, nil
+	}
+	user, err := cache.User(h.root)
+	if err == nil {
+		h.users[cache.Dir()] = user
+	}
+	return user, err
+}
+
+// hold makes sure that the files of the layers stay. It returns layercache.ErrMissing if some are gone.
+func (h *holders) hold(ctx context.Context, layers ...snapshot) error {
+	for _, l := range layers {
+		if l.dir.hasOwnFiles() {
+			continue
+		}
+		target, linkErr := os.Readlink(l.dir.cached())
+		_, err := os.Lstat(l.dir.files())
+		if err := errors.Join(err, linkErr); isNoLink(err) {
+			return layercache.ErrMissing
+		} else if err != nil {
+			return err
+		}
+		dir, _ := layercache.Split(target)
+		user, err := h.in(layercache.New(dir))
+		if err != nil {
+			return err
+		}
+		if err := user.Hold(ctx, l.chainID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// each calls fn for the existing caches that the store links to, or has used since it was opened.
+func (h *holders) each(fn func(*layercache.Cache, *layercache.User) error) error {
+	linked, err := linkedLayers(h.root)
+	for dir := range linked {
+		_, userErr := h.in(layercache.New(dir))
+		err = errors.Join(err, userErr)
+	}
+	h.mu.Lock()
+	users := maps.Clone(h.users)
+	h.mu.Unlock()
+	for _, user := range users {
+		if user.Cache().Check() == nil {
+			err = errors.Join(err, fn(user.Cache(), user))
+		}
+	}
+	return err
+}
+
+// sync holds the layers that the store links to, releases all others, and keeps the caches within their limits.
+func (h *holders) sync(ctx context.Context) error {
+	return h.each(func(cache *layercache.Cache, user *layercache.User) error {
+		return user.Sync(ctx, func() (names []string, err error) {
+			linked, err := linkedLayers(h.root)
+			for dir, layers := range linked {
+				if cache.IsAt(dir) {
+					names = append(names, layers...)
+				}
+			}
+			return names, err
+		})
+	})
+}
+
+// LeaveCache begins the deletion of the store in root, whose containers must be gone. Its layers stay in the cache as
+// unused ones. A missing store is not an error.
+func LeaveCache(ctx context.Context, root string) error {
+	return newHolders(root).each(func(_ *layercache.Cache, user *layercache.User) error {
+		// The cache keeps a blob for as long as a store has a hard link to it.
+		return errors.Join(os.RemoveAll(blobsDir(root)), user.Leave(ctx))
+	})
+}
+
+func blobsDir(root string) string { return filepath.Join(root, "content", "blobs") }

@@ -1,0 +1,241 @@
+package layercache
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/filelock"
+	"github.com/proa-project/proa/internal/sys/tree"
+)
+
+const (
+	filesDir   = "fs"
+	layerFile  = "layer.json"
+	originsDir = "origins"
+
+	// lockTimeout limits the wait for a process that was suspended while it had the lock.
+	lockTimeout = time.Minute
+)
+
+// ErrMissing means that the cache does not have a layer.
+var ErrMissing = errors.New("the layer is not in the image cache")
+
+// Layer describes a layer. The chain ID alone does not identify it: the diff ID of a lowest layer is its chain ID, and an
+// image can claim any.
+type Layer struct {
+	ChainID string `json:"chainID"`
+	Parent  string `json:"parent,omitempty"` // chain ID
+	Bytes   int64  `json:"bytes"`
+	Inodes  int64  `json:"inodes"`
+}
+
+// Name returns the name of a layer's directory. It is short, because the paths of 128 layers must fit into one page of
+// mount options.
+func Name(chainID string) string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(chainID))) }
+
+// Cache is a directory of layers. All methods are safe for concurrent use, also by several processes.
+type Cache struct {
+	// NoSync does not flush layers to the disk, so a power failure may corrupt them.
+	NoSync bool
+
+	dir    string
+	locked chan struct{} // a semaphore, so that goroutines do not poll for the lock
+}
+
+// New returns the cache in dir. The directory is created on first use.
+func New(dir string) *Cache { return &Cache{dir: dir, locked: make(chan struct{}, 1)} }
+
+// Split returns the directory of the cache and the name of the layer for which Files has returned path.
+func Split(path string) (dir, name string) {
+	return filepath.Join(path, "..", "..", ".."), filepath.Base(filepath.Dir(path))
+}
+
+// IsAt reports whether dir is the cache's directory, possibly by another path.
+func (c *Cache) IsAt(dir string) bool {
+	own, ownErr := os.Stat(c.dir)
+	other, err := os.Stat(dir)
+	return dir == c.dir || ownErr == nil && err == nil && os.SameFile(own, other)
+}
+
+// Dir returns the directory of the cache.
+func (c *Cache) Dir() string { return c.dir }
+
+// Files returns the directory with the files of a layer.
+func (c *Cache) Files(chainID string) string { return filepath.Join(c.entry(Name(chainID)), filesDir) }
+
+func (c *Cache) layersDir() string        { return filepath.Join(c.dir, "layers") }
+func (c *Cache) usersDir() string         { return filepath.Join(c.dir, "users") }
+func (c *Cache) tmpDir() string           { return filepath.Join(c.dir, "tmp") }
+func (c *Cache) entry(name string) string { return filepath.Join(c.layersDir(), name) }
+
+// Check returns an error unless the cache exists and belongs to this process's user.
+func (c *Cache) Check() error {
+	info, err := os.Lstat(c.dir)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
+		return fmt.Errorf("%s is not a directory of this user", c.dir)
+	}
+	return nil
+}
+
+// Create creates the directories that are missing. Only the owner can enter the cache.
+func (c *Cache) Create() error {
+	if err := os.MkdirAll(filepath.Dir(c.dir), 0o755); err != nil {
+		return err
+	}
+	if err := mkdir(c.dir); err != nil {
+		return err
+	}
+	if err := c.Check(); err != nil {
+		return err
+	}
+	return errors.Join(tree.MakePrivate(c.dir), mkdir(c.layersDir()), mkdir(c.usersDir()), mkdir(c.tmpDir()), mkdir(c.blobsDir()))
+}
+
+func mkdir(dir string) error {
+	if err := os.Mkdir(dir, 0o700); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
+}
+
+// locking runs fn with the lock on the cache, which is created again if it has been deleted. fn must be quick.
+func (c *Cache) locking(ctx context.Context, fn func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
+	defer cancel()
+	select {
+	case c.locked <- struct{}{}:
+		defer func() { <-c.locked }()
+	case <-ctx.Done():
+		return fmt.Errorf("lock %s: %w", c.dir, ctx.Err())
+	}
+	if err := c.Create(); err != nil {
+		return err
+	}
+	f, err := os.Open(c.dir)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := filelock.Wait(ctx, f); err != nil {
+		return fmt.Errorf("lock %s: %w", c.dir, errors.Join(err, ctx.Err()))
+	}
+	return fn()
+}
+
+// Lookup returns a layer, or ErrMissing. It may be deleted at any time unless it is held.
+func (c *Cache) Lookup(chainID, parent string) (Layer, error) {
+	l, err := c.read(Name(chainID))
+	if err == nil && (l.ChainID != chainID || l.Parent != parent) {
+		return Layer{}, ErrMissing
+	}
+	return l, err
+}
+
+// read returns the layer with that name, or ErrMissing.
+func (c *Cache) read(name string) (l Layer, err error) {
+	if err := c.has(name); err != nil {
+		return Layer{}, err
+	}
+	data, err := os.ReadFile(filepath.Join(c.entry(name), layerFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Layer{}, err
+	}
+	if json.Unmarshal(data, &l) != nil {
+		return Layer{}, ErrMissing
+	}
+	return l, nil
+}
+
+// has returns ErrMissing for a layer that is absent, or that an interrupted `rm -r` has left incomplete.
+func (c *Cache) has(name string) error {
+	for _, file := range []string{layerFile, filesDir} {
+		if _, err := os.Lstat(filepath.Join(c.entry(name), file)); errors.Is(err, fs.ErrNotExist) {
+			return ErrMissing
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Proof returns what AddProof has recorded for a layer and an origin, or "".
+func (c *Cache) Proof(chainID, origin string) string {
+	proof, _ := os.ReadFile(filepath.Join(c.entry(Name(chainID)), originsDir, originName(origin)))
+	return string(proof)
+}
+
+// AddProof records that a layer was downloaded from origin, with a value by which the origin can later show that it
+// still serves the layer. A crash may lose the record.
+func (c *Cache) AddProof(chainID, origin, proof string) error {
+	return c.addProof(Name(chainID), originName(origin), proof)
+}
+
+func (c *Cache) addProof(name, origin, proof string) error {
+	dir := filepath.Join(c.entry(name), originsDir)
+	if err := mkdir(dir); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, origin), []byte(proof), 0o600)
+}
+
+func originName(origin string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(origin))) }
+
+// names lists a directory. A missing one is empty.
+func names(dir string) ([]string, error) {
+	f, err := os.Open(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return f.Readdirnames(0)
+}
+
+// flush flushes the file system of the cache.
+func (c *Cache) flush() error {
+	if c.NoSync {
+		return nil
+	}
+	return SyncFS(c.dir)
+}
+
+// flushRenames makes the appearance and disappearance of layers durable.
+func (c *Cache) flushRenames() error {
+	if c.NoSync {
+		return nil
+	}
+	return SyncDir(c.layersDir())
+}
+
+// SyncDir flushes the entries of dir.
+func SyncDir(dir string) error { return flushDir(dir, unix.Fsync) }
+
+// SyncFS flushes the file system of dir. Syncing the thousands of files of a layer one by one takes longer.
+func SyncFS(dir string) error { return flushDir(dir, unix.Syncfs) }
+
+func flushDir(dir string, flush func(fd int) error) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := flush(int(f.Fd())); err != nil {
+		return fmt.Errorf("flush %s: %w", dir, err)
+	}
+	return nil
+}

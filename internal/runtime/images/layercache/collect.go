@@ -1,0 +1,221 @@
+package layercache
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/filelock"
+)
+
+const (
+	maxUnusedBytes = 10 << 30
+	maxUnusedAge   = 30 * 24 * time.Hour
+
+	// missingGrace is how long a store that cannot be found keeps its layers. It may be in another
+	// mount namespace, with running containers.
+	missingGrace = 24 * time.Hour
+)
+
+// unusedLayer is a layer that no store holds.
+type unusedLayer struct {
+	name     string
+	bytes    int64
+	lastUsed time.Time
+}
+
+// evictable returns the unused layers to delete, least recently used first. Unused layers give way before the disk is as
+// full as a node's image garbage collection allows by default: a fifth of at most 40 GiB stays free.
+func evictable(unused []unusedLayer, diskSize, diskFree int64, now time.Time) (evict []string) {
+	unused = slices.SortedFunc(slices.Values(unused), func(a, b unusedLayer) int { return a.lastUsed.Compare(b.lastUsed) })
+	var total int64
+	for _, l := range unused {
+		total += l.bytes
+	}
+	excess := max(total-maxUnusedBytes, min(diskSize, 40<<30)/5-diskFree)
+	for _, l := range unused {
+		if excess <= 0 && now.Sub(l.lastUsed) <= maxUnusedAge {
+			break
+		}
+		evict, excess = append(evict, l.name), excess-l.bytes
+	}
+	return evict
+}
+
+// Prune deletes all layers that no store holds.
+func (c *Cache) Prune(ctx context.Context) error {
+	if errors.Is(c.Check(), fs.ErrNotExist) {
+		return nil
+	}
+	return c.collect(ctx, true, func() ([]string, error) { return nil, nil })
+}
+
+// collect calls change with the lock held. It then deletes the remains of crashed processes, and of the unused layers
+// either all, or the evictable ones and those that change has returned.
+func (c *Cache) collect(ctx context.Context, all bool, change func() (dropped []string, err error)) error {
+	var t trash
+	err := c.locking(ctx, func() error {
+		dropped, err := change()
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(t.addAbandoned(c), c.forgetMissingUsers(), c.removeUnusedBlobs()); err != nil {
+			return err
+		}
+		doomed, err := c.unused()
+		if err == nil && !all {
+			doomed, err = c.chooseEvictions(doomed, dropped)
+		}
+		if err != nil {
+			return err
+		}
+		for _, name := range doomed {
+			err = errors.Join(err, t.add(c, name))
+		}
+		return err
+	})
+	return errors.Join(err, t.empty(c))
+}
+
+func (c *Cache) chooseEvictions(unused, dropped []string) ([]string, error) {
+	spare := without(unused, dropped)
+	var disk unix.Statfs_t
+	if err := unix.Statfs(c.dir, &disk); err != nil {
+		return nil, &fs.PathError{Op: "statfs", Path: c.dir, Err: err}
+	}
+	if disk.Ffree < disk.Files/10 { // a node evicts pods at a twentieth
+		return unused, nil
+	}
+	layers := make([]unusedLayer, len(spare))
+	for i, name := range spare {
+		layers[i].name = name // an incomplete layer keeps the zero time, which evicts it
+		l, err := c.read(name)
+		if info, statErr := os.Lstat(c.entry(name)); err == nil && statErr == nil {
+			layers[i].bytes, layers[i].lastUsed = l.Bytes, info.ModTime()
+		}
+	}
+	block := int64(disk.Bsize) //nolint:unconvert // its type depends on the architecture
+	return append(without(unused, spare), evictable(layers, int64(disk.Blocks)*block, int64(disk.Bavail)*block, time.Now())...), nil
+}
+
+// unused returns the names of the layers that no store holds.
+func (c *Cache) unused() ([]string, error) {
+	users, err := names(c.usersDir())
+	if err != nil {
+		return nil, err
+	}
+	var held []string
+	for _, id := range users {
+		layers, err := references(filepath.Join(c.usersDir(), id))
+		if err != nil {
+			return nil, err
+		}
+		held = append(held, layers...)
+	}
+	all, err := names(c.layersDir())
+	return without(all, held), err
+}
+
+// forgetMissingUsers releases the layers of stores that were deleted without Leave.
+func (c *Cache) forgetMissingUsers() error {
+	users, err := names(c.usersDir())
+	for _, id := range users {
+		if dir := filepath.Join(c.usersDir(), id); isGone(dir) {
+			err = errors.Join(err, c.forget(dir))
+		}
+	}
+	return err
+}
+
+// trash collects directories while the cache is locked, to delete them afterwards.
+type trash []scratch
+
+// add removes a layer from the cache, unless it is missing or being saved.
+func (t *trash) add(c *Cache, name string) error {
+	s, err := lockScratch(c.entry(name))
+	if errors.Is(err, filelock.ErrLocked) || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	s.dir = filepath.Join(c.tmpDir(), "old-"+rand.Text())
+	if err := os.Rename(c.entry(name), s.dir); err != nil {
+		s.lock.Close()
+		return err
+	}
+	*t = append(*t, s)
+	return nil
+}
+
+// addAbandoned adds the temporary directories whose process has exited.
+func (t *trash) addAbandoned(c *Cache) error {
+	all, err := names(c.tmpDir())
+	for _, name := range all {
+		if s, err := lockScratch(filepath.Join(c.tmpDir(), name)); err == nil {
+			*t = append(*t, s)
+		}
+	}
+	return err
+}
+
+// empty deletes the directories, once a power failure can no longer bring them back as layers.
+func (t *trash) empty(c *Cache) (err error) {
+	if len(*t) == 0 {
+		return nil
+	}
+	syncErr := c.flushRenames()
+	for _, s := range *t {
+		if syncErr != nil {
+			s.lock.Close()
+			continue
+		}
+		err = errors.Join(err, s.remove())
+	}
+	return errors.Join(syncErr, err)
+}
+
+// Usage summarizes a cache.
+type Usage struct {
+	Directory    string   `json:"directory"` // as a Setting selects it
+	Layers       int      `json:"layers"`
+	Bytes        int64    `json:"bytes"`
+	UnusedLayers int      `json:"unusedLayers"`
+	UnusedBytes  int64    `json:"unusedBytes"`
+	Stores       []string `json:"stores"` // directories of the image stores that hold layers
+}
+
+// Usage returns what the cache contains. It changes nothing, and a missing cache is empty.
+func (c *Cache) Usage() (Usage, error) {
+	u := Usage{Directory: filepath.Dir(c.dir), Stores: []string{}}
+	all, layersErr := names(c.layersDir())
+	users, usersErr := names(c.usersDir())
+	unused, err := c.unused()
+	if err := errors.Join(layersErr, usersErr, err); err != nil {
+		return u, err
+	}
+	for _, name := range all {
+		l, err := c.read(name)
+		if err != nil {
+			continue // deleted meanwhile
+		}
+		u.Layers, u.Bytes = u.Layers+1, u.Bytes+l.Bytes
+		if slices.Contains(unused, name) {
+			u.UnusedLayers, u.UnusedBytes = u.UnusedLayers+1, u.UnusedBytes+l.Bytes
+		}
+	}
+	for _, id := range users {
+		if root, err := os.Readlink(filepath.Join(c.usersDir(), id, rootLink)); err == nil {
+			u.Stores = append(u.Stores, root)
+		}
+	}
+	slices.Sort(u.Stores)
+	return u, nil
+}

@@ -1,0 +1,97 @@
+package layercache
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// Env is the environment variable that selects the host's cache: a directory, or Off.
+	Env = "PROA_IMAGE_CACHE"
+	// Off keeps all layers of a store in the store.
+	Off = "off"
+
+	// formatDir is the cache within the directory that the user selects, whose mode and other files are left alone.
+	formatDir = "v1"
+)
+
+// Setting selects the cache of a store. With the zero value a new store shares nothing.
+type Setting struct {
+	Selected string // a directory, Off or ""
+	Default  string // a directory or ""
+}
+
+// Host returns the cache that the setting selects.
+func (s Setting) Host() (*Cache, error) {
+	dir := s.Selected
+	if dir == "" {
+		dir = s.Default
+	}
+	switch {
+	case dir == "" || dir == Off:
+		return nil, fmt.Errorf("the image cache is off: set %s to a directory", Env)
+	case !filepath.IsAbs(dir) || strings.ContainsAny(dir, ",:\\"): // which overlayfs cannot mount from
+		return nil, fmt.Errorf("%s: %q is neither %q nor an absolute path without commas, colons and backslashes", Env, dir, Off)
+	}
+	return New(filepath.Join(dir, formatDir)), nil
+}
+
+// Choose returns the cache for the new layers of the store in the directory root, or nil. It creates nothing.
+//
+// The default is used only for a store on the same file system, which is the one that its node watches, or in memory.
+func (s Setting) Choose(root string) (*Cache, error) {
+	if s.Selected == Off {
+		return nil, nil
+	}
+	c, err := s.Host()
+	if err == nil {
+		err = c.checkUsable()
+	}
+	if s.Selected == "" && (err != nil || !InMemory(root) && !sameFileSystem(root, c.nearestDir())) {
+		return nil, nil //nolint:nilerr // the default is optional
+	}
+	return c, err
+}
+
+// nearestDir returns the cache's directory, or else the one in which Create would begin.
+func (c *Cache) nearestDir() string {
+	for dir := c.dir; ; dir = filepath.Dir(dir) {
+		if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) {
+			return dir
+		}
+	}
+}
+
+// checkUsable returns an error unless layers can be unpacked in the cache.
+func (c *Cache) checkUsable() error {
+	err := c.Check()
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		err = unix.Access(c.nearestDir(), unix.W_OK)
+	}
+	if err == nil && fileSystemType(c.nearestDir()) == unix.OVERLAYFS_SUPER_MAGIC {
+		err = errors.New("layers cannot be stored on overlayfs")
+	}
+	if err != nil {
+		return fmt.Errorf("image cache %s (%s): %w", filepath.Dir(c.dir), Env, err)
+	}
+	return nil
+}
+
+// InMemory reports whether a directory is on tmpfs.
+func InMemory(dir string) bool { return fileSystemType(dir) == unix.TMPFS_MAGIC }
+
+func fileSystemType(dir string) int64 {
+	var st unix.Statfs_t
+	_ = unix.Statfs(dir, &st) // 0 is no type
+	return int64(st.Type)     //nolint:unconvert // its type depends on the architecture
+}
+
+func sameFileSystem(a, b string) bool {
+	var sa, sb unix.Stat_t
+	return unix.Stat(a, &sa) == nil && unix.Stat(b, &sb) == nil && sa.Dev == sb.Dev
+}

@@ -1,0 +1,206 @@
+package layercache
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// The entries of a user's directory that are not references to layers.
+const (
+	rootLink    = "root"
+	parentsFile = "parents" // the userID of each directory above the store
+	missingFile = "missing" // was created when another process first failed to find the store
+)
+
+// User is an image store that holds layers. Its references are files in the cache, so they also protect the layers while
+// no process has the store open. They are not flushed: no container outlives a power failure.
+type User struct {
+	cache *Cache
+	root  string
+	dir   string
+	mu    sync.Mutex // held while references are dropped
+}
+
+// User returns the user for the image store in the directory root.
+func (c *Cache) User(root string) (*User, error) {
+	root, err := filepath.Abs(root)
+	if err != nil {
+		return nil, err
+	}
+	if root, err = filepath.EvalSymlinks(root); err != nil {
+		return nil, err
+	}
+	id, err := userID(root)
+	if err != nil {
+		return nil, err
+	}
+	return &User{cache: c, root: root, dir: filepath.Join(c.usersDir(), id)}, nil
+}
+
+// Cache returns the cache in which the user holds layers.
+func (u *User) Cache() *Cache { return u.cache }
+
+// userID distinguishes stores that have the same path at different times or in different mount namespaces.
+func userID(root string) (string, error) {
+	info, err := os.Stat(root)
+	if err != nil {
+		return "", err
+	}
+	st := info.Sys().(*syscall.Stat_t)
+	return fmt.Sprintf("%.12x", sha256.Sum256(fmt.Appendf(nil, "%d %d %s", st.Dev, st.Ino, root))), nil
+}
+
+// Hold protects a layer until Sync no longer lists it, or returns ErrMissing. It takes microseconds if the layer is held
+// already.
+func (u *User) Hold(ctx context.Context, chainID string) error {
+	if u.cache.Check() != nil {
+		return ErrMissing
+	}
+	name := Name(chainID)
+	u.mu.Lock()
+	_, err := os.Lstat(filepath.Join(u.dir, name))
+	u.mu.Unlock()
+	if err == nil {
+		return u.cache.has(name)
+	}
+	return u.cache.locking(ctx, func() error {
+		if err := u.cache.has(name); err != nil {
+			return err
+		}
+		return u.addReference(name)
+	})
+}
+
+// addReference needs the lock.
+func (u *User) addReference(name string) error {
+	if err := mkdir(u.dir); err != nil {
+		return err
+	}
+	if err := os.Symlink(u.root, filepath.Join(u.dir, rootLink)); err == nil {
+		_ = os.WriteFile(filepath.Join(u.dir, parentsFile), []byte(strings.Join(parentIDs(u.root), "\n")), 0o600) // see wasDeleted
+	} else if !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return os.WriteFile(filepath.Join(u.dir, name), nil, 0o600)
+}
+
+// references returns the names of the layers in a user's directory.
+func references(dir string) ([]string, error) {
+	all, err := names(dir)
+	return slices.DeleteFunc(all, func(name string) bool { return name == rootLink || name == parentsFile || name == missingFile }), err
+}
+
+func (u *User) addReferences(layers []string) error {
+	for _, name := range layers {
+		if u.cache.has(name) != nil {
+			continue
+		}
+		if err := u.addReference(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Sync makes the user hold exactly the layers whose names inUse returns, deletes those that it was the last to hold, and
+// collects the garbage of the cache. inUse must list a layer from before it is held or published.
+//
+// A running store must call Sync regularly, in case other processes cannot see its directory.
+func (u *User) Sync(ctx context.Context, inUse func() ([]string, error)) error {
+	return u.cache.collect(ctx, false, func() (dropped []string, err error) {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		used, err := inUse()
+		if err != nil {
+			return nil, err
+		}
+		held, err := references(u.dir)
+		if err != nil {
+			return nil, err
+		}
+		dropped = without(held, used)
+		for _, name := range append(dropped, missingFile) {
+			if err := os.Remove(filepath.Join(u.dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
+			}
+		}
+		if len(used) == 0 {
+			return dropped, os.RemoveAll(u.dir)
+		}
+		return dropped, u.addReferences(without(used, held))
+	})
+}
+
+// without returns the elements of a that are not in b.
+func without(a, b []string) []string {
+	b = slices.Sorted(slices.Values(b))
+	return slices.DeleteFunc(slices.Clone(a), func(name string) bool {
+		_, found := slices.BinarySearch(b, name)
+		return found
+	})
+}
+
+// Leave releases all layers of a store whose containers are gone. They stay in the cache as unused layers.
+func (u *User) Leave(ctx context.Context) error {
+	return u.cache.collect(ctx, false, func() ([]string, error) { return nil, u.cache.forget(u.dir) })
+}
+
+// forget removes a user's directory, and records the time of last use in its layers. It needs the lock.
+func (c *Cache) forget(dir string) error {
+	held, err := references(dir)
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	for _, name := range held {
+		_ = os.Chtimes(c.entry(name), now, now) // it may be missing
+	}
+	return os.RemoveAll(dir)
+}
+
+// parentIDs returns the userID of each existing directory above path, the nearest first.
+func parentIDs(path string) (ids []string) {
+	for path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+		if id, err := userID(path); err == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// wasDeleted reports whether the missing store of a user's directory is certainly gone: the nearest directory above it is
+// still the same one. That is not so for a store on an unmounted disk or in another mount namespace.
+func wasDeleted(dir, root string) bool {
+	recorded, _ := os.ReadFile(filepath.Join(dir, parentsFile))
+	ids := parentIDs(root)
+	return len(ids) > 0 && slices.Contains(strings.Fields(string(recorded)), ids[0])
+}
+
+// isGone reports whether the store of a user's directory was deleted, or has been missing for missingGrace.
+func isGone(dir string) bool {
+	marker := filepath.Join(dir, missingFile)
+	root, _ := os.Readlink(filepath.Join(dir, rootLink))
+	switch found, err := userID(root); {
+	case found == filepath.Base(dir):
+		_ = os.Remove(marker)
+		return false
+	case errors.Is(err, fs.ErrNotExist) && wasDeleted(dir, root):
+		return true
+	}
+	info, err := os.Lstat(marker)
+	if err != nil {
+		_ = os.WriteFile(marker, nil, 0o600) // a full disk must not stop the collection
+	}
+	return err == nil && time.Since(info.ModTime()) > missingGrace
+}

@@ -1,0 +1,150 @@
+package layercache
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/filelock"
+	"github.com/proa-project/proa/internal/sys/tree"
+)
+
+const (
+	// claimTimeout limits the wait for another process's download, which a slow or hostile registry can prolong.
+	claimTimeout = 2 * time.Minute
+	claimPoll    = 20 * time.Millisecond
+)
+
+// Claim waits while another process downloads the layer, and makes others wait until release is first called. It only
+// avoids duplicate work, so it gives up after claimTimeout.
+func (c *Cache) Claim(ctx context.Context, chainID string) (release func(), err error) {
+	if err := c.Create(); err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(filepath.Join(c.dir, "claims"), os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	hash := sha256.Sum256([]byte(chainID))
+	lock := unix.Flock_t{Type: unix.F_WRLCK, Start: int64(binary.BigEndian.Uint64(hash[:]) >> 2), Len: 1}
+	for range claimTimeout / claimPoll {
+		if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lock); !errors.Is(err, unix.EAGAIN) {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			f.Close()
+			return nil, ctx.Err()
+		case <-time.After(claimPoll):
+		}
+	}
+	return func() { f.Close() }, nil
+}
+
+// scratch is a directory below tmp. Its lock keeps other processes from deleting it as the remains of a crash.
+type scratch struct {
+	dir  string
+	lock *os.File
+}
+
+// lockScratch locks a directory, or returns filelock.ErrLocked.
+func lockScratch(dir string) (scratch, error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return scratch{}, err
+	}
+	if err := filelock.TryLock(f); err != nil {
+		f.Close()
+		return scratch{}, err
+	}
+	return scratch{dir, f}, nil
+}
+
+func (s scratch) remove() error {
+	defer s.lock.Close()
+	return tree.Remove(s.dir)
+}
+
+// Work is a layer that is being unpacked. The caller must call Close.
+type Work struct {
+	cache *Cache
+	user  *User // holds the layer once it is published; may be nil
+	scratch
+}
+
+// Begin returns an empty layer for the user.
+func (u *User) Begin(ctx context.Context) (*Work, error) { return u.cache.begin(ctx, u) }
+
+func (c *Cache) begin(ctx context.Context, u *User) (*Work, error) {
+	w := &Work{cache: c, user: u}
+	err := c.locking(ctx, func() error {
+		dir := filepath.Join(c.tmpDir(), "new-"+rand.Text())
+		err := os.Mkdir(dir, 0o700)
+		if err == nil {
+			w.scratch, err = lockScratch(dir)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(mkdir(w.Dir()), os.Chmod(w.Dir(), 0o755)); err != nil {
+		w.Close()
+		return nil, err
+	}
+	return w, nil
+}
+
+// Dir returns the directory for the layer's files.
+func (w *Work) Dir() string { return filepath.Join(w.dir, filesDir) }
+
+// Close deletes the files unless they have been published.
+func (w *Work) Close() { _ = w.remove() } // otherwise the next collection does
+
+// Publish flushes the files and adds them to the cache, unless another process was faster. They must be verified.
+func (w *Work) Publish(ctx context.Context, chainID, parent string) (Layer, error) {
+	c, name := w.cache, Name(chainID)
+	used, err := tree.Measure(ctx, w.Dir())
+	if err != nil {
+		return Layer{}, err
+	}
+	l := Layer{ChainID: chainID, Parent: parent, Bytes: int64(used.Bytes), Inodes: int64(used.Inodes)}
+	data, err := json.Marshal(l)
+	if err != nil {
+		return Layer{}, err
+	}
+	if err := os.WriteFile(filepath.Join(w.dir, layerFile), data, 0o600); err != nil {
+		return Layer{}, err
+	}
+	if err := c.flush(); err != nil {
+		return Layer{}, err
+	}
+	var replaced trash
+	err = c.locking(ctx, func() error {
+		switch other, err := c.read(name); {
+		case errors.Is(err, ErrMissing):
+			if err := errors.Join(replaced.add(c, name), os.Rename(w.dir, c.entry(name))); err != nil {
+				return err
+			}
+			w.lock.Close()
+		case err != nil:
+			return err
+		case other.ChainID != chainID || other.Parent != parent:
+			return fmt.Errorf("layers %s and %s have the same name in the image cache", chainID, other.ChainID)
+		}
+		if w.user == nil {
+			return nil
+		}
+		return w.user.addReference(name)
+	})
+	return l, errors.Join(err, c.flushRenames(), replaced.empty(c))
+}

@@ -1,0 +1,140 @@
+package images
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	cfs "github.com/containerd/continuity/fs"
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// The entries of a snapshot's directory.
+const (
+	filesEntry  = "fs"     // the files of the layer, or a link to cachedEntry
+	cachedEntry = "cached" // a link into a cache; the store holds that layer for as long as the link exists
+	stagedEntry = "new"    // the next filesEntry, until it is complete
+)
+
+// snapshotDir is the directory in which the snapshotter keeps a layer.
+type snapshotDir string
+
+func (d snapshotDir) files() string  { return filepath.Join(string(d), filesEntry) }
+func (d snapshotDir) cached() string { return filepath.Join(string(d), cachedEntry) }
+func (d snapshotDir) staged() string { return filepath.Join(string(d), stagedEntry) }
+
+// snapshotDirs returns the parent of a store's snapshot directories.
+func snapshotDirs(root string) string { return filepath.Join(root, "snapshots", "snapshots") }
+
+// hasOwnFiles reports whether the layer's files are in the store itself.
+func (d snapshotDir) hasOwnFiles() bool {
+	info, err := os.Lstat(d.files())
+	return err == nil && info.IsDir()
+}
+
+// link points cachedEntry to target.
+func (d snapshotDir) link(target string) error {
+	if current, _ := os.Readlink(d.cached()); current == target {
+		return nil
+	}
+	if err := fspath.RemoveIfExists(d.cached()); err != nil {
+		return err
+	}
+	return os.Symlink(target, d.cached())
+}
+
+// useCached replaces the empty or lost files of a snapshot by those in the cache.
+func (s *Store) useCached(d snapshotDir) error {
+	if err := fspath.RemoveIfExists(d.files()); err != nil {
+		return err
+	}
+	if err := os.Symlink(cachedEntry, d.files()); err != nil || s.config.NoSync {
+		return err
+	}
+	return layercache.SyncDir(string(d))
+}
+
+// useStaged flushes the staged files of a snapshot, and atomically makes them its files.
+func (s *Store) useStaged(d snapshotDir) error {
+	if err := s.flush(string(d)); err != nil {
+		return err
+	}
+	err := unix.Rename(d.staged(), d.files())
+	if errors.Is(err, unix.ENOTDIR) { // it is a link
+		if err = unix.Renameat2(unix.AT_FDCWD, d.staged(), unix.AT_FDCWD, d.files(), unix.RENAME_EXCHANGE); err == nil {
+			err = unix.Unlink(d.staged())
+		}
+	}
+	if err != nil {
+		return &fs.PathError{Op: "replace", Path: d.files(), Err: err}
+	}
+	if s.config.NoSync {
+		return nil
+	}
+	return layercache.SyncDir(string(d))
+}
+
+// flush flushes the file system of dir.
+func (s *Store) flush(dir string) error {
+	if s.config.NoSync {
+		return nil
+	}
+	return layercache.SyncFS(dir)
+}
+
+// copyLayer copies the files of a layer, with reflinks where possible. Hard links would show in containers, where
+// programs such as cron and gzip reject a file that has several.
+func copyLayer(from, to string) error {
+	return cfs.CopyDir(to, from, cfs.WithXAttrExclude("security.selinux"), cfs.WithXAttrErrorHandler(func(_, _, _ string, err error) error {
+		if errors.Is(err, unix.ENOTSUP) { // as when a layer is unpacked
+			return nil
+		}
+		return err
+	}))
+}
+
+// linkedLayers returns the names of the layers that the store in root links to, by the directory of their cache. It
+// includes the snapshots that quarantineCorrupt has moved.
+func linkedLayers(root string) (map[string][]string, error) {
+	moved, err := subdirs(filepath.Join(root, setAsideDir))
+	if err != nil {
+		return nil, err
+	}
+	layers := map[string][]string{}
+	for _, parent := range append(moved, filepath.Join(root, "snapshots")) {
+		dirs, err := subdirs(filepath.Join(parent, "snapshots"))
+		if err != nil {
+			return nil, err
+		}
+		for _, dir := range dirs {
+			if target, err := os.Readlink(snapshotDir(dir).cached()); err == nil {
+				cache, name := layercache.Split(target)
+				layers[cache] = append(layers[cache], name)
+			} else if !isNoLink(err) {
+				return nil, err
+			}
+		}
+	}
+	return layers, nil
+}
+
+// isNoLink reports whether Readlink has found nothing, or a directory that `cp -L` has made of the link.
+func isNoLink(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.EINVAL) }
+
+// subdirs returns the paths of the directories in dir. A missing one is empty.
+func subdirs(dir string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if e.IsDir() {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths, err
+}

@@ -1,0 +1,198 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/proa-project/proa/internal/runtime/images/layercache"
+)
+
+// obtain gives the layer's snapshot its verified and flushed files, and returns its labels.
+func (l *layer) obtain(ctx context.Context) (labels map[string]string, err error) {
+	defer l.idle()
+	s := l.store
+	if s.cache == nil {
+		return nil, l.obtainOwn(ctx)
+	}
+	if err := l.dir.link(s.cache.Files(l.chainID)); err != nil {
+		return nil, err
+	}
+	files, err := l.obtainCached(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if l.fetch == nil && s.keepsBlobs() {
+		s.cache.ShareBlob(filepath.Join(blobsDir(s.config.Root), l.desc.Digest.Algorithm().String(), l.desc.Digest.Encoded()))
+	}
+	return map[string]string{labelLayerBytes: fmt.Sprint(files.Bytes), labelLayerInodes: fmt.Sprint(files.Inodes)}, s.useCached(l.dir)
+}
+
+// obtainOwn extracts the layer into the store.
+func (l *layer) obtainOwn(ctx context.Context) error {
+	blob, err := l.layers.open(ctx, l.desc)
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(l.dir.staged())
+	if err = l.extract(ctx, blob, l.dir.staged()); err == nil {
+		l.idle()
+		err = l.awaitParent(ctx) // if that fails, the next attempt needs the blob
+	}
+	blob.release(err == nil) // before the flush, which would write it to the disk
+	if err != nil {
+		return err
+	}
+	return l.store.useStaged(l.dir)
+}
+
+// obtainCached makes the store hold the layer's files in the cache. It takes those of another store if it can prove its
+// access to the layer, and otherwise extracts them.
+func (l *layer) obtainCached(ctx context.Context) (layercache.Layer, error) {
+	cache := l.store.cache
+	release, err := cache.Claim(ctx, l.chainID)
+	if err != nil {
+		return layercache.Layer{}, err
+	}
+	defer release()
+	err = l.store.holder.Hold(ctx, l.chainID)
+	var files layercache.Layer
+	if err == nil {
+		files, err = cache.Lookup(l.chainID, l.parent)
+	}
+	switch {
+	case errors.Is(err, layercache.ErrMissing):
+		return l.publish(ctx)
+	case err != nil:
+		return files, err
+	}
+	release()
+	return files, l.proveAccess(ctx)
+}
+
+// publish extracts the layer into the cache.
+func (l *layer) publish(ctx context.Context) (layercache.Layer, error) {
+	work, err := l.store.holder.Begin(ctx)
+	if err != nil {
+		return layercache.Layer{}, err
+	}
+	defer work.Close()
+	record, err := l.consume(ctx, func(blob layerBlob) error { return l.extract(ctx, blob, work.Dir()) })
+	if err != nil {
+		return layercache.Layer{}, err
+	}
+	l.idle()
+	// Without the blob, an interrupted pull can resume only from the cache.
+	files, err := work.Publish(context.WithoutCancel(ctx), l.chainID, l.parent)
+	if err == nil {
+		record()
+	}
+	return files, err
+}
+
+// proveAccess returns an error unless the store may use the cached files of the layer (see proof.go).
+func (l *layer) proveAccess(ctx context.Context) error {
+	recorded := func(origin string) string { return l.store.cache.Proof(l.chainID, origin) }
+	if p, ok := l.layers.(prover); ok && p.prove(ctx, l.desc, recorded) {
+		l.tracker.downloaded(l.desc.Size)
+		return nil
+	}
+	record, err := l.consume(ctx, func(blob layerBlob) error {
+		if l.desc.Digest == l.diffID { // it is not compressed
+			return blob.verify()
+		}
+		diffID, err := readLayer(ctx, l.desc, blob.reader(), func(io.Reader) error { return nil })
+		return l.verify(blob, diffID, err)
+	})
+	if err == nil {
+		record()
+	}
+	return err
+}
+
+// consume passes the layer's blob to verify, and releases it, so that a later flush does not write it to the disk. record
+// adds the blob's origin to the cached layer.
+func (l *layer) consume(ctx context.Context, verify func(layerBlob) error) (record func(), err error) {
+	blob, err := l.layers.open(ctx, l.desc)
+	if err != nil {
+		return nil, err
+	}
+	err = verify(blob)
+	defer blob.release(err == nil)
+	var origin, proof string
+	if p, ok := blob.(provable); ok && err == nil && l.desc.Digest != l.diffID { // an uncompressed layer ends in zeros
+		origin, proof = p.proof()
+	}
+	return func() {
+		if origin != "" {
+			_ = l.store.cache.AddProof(l.chainID, origin, proof) // without it, the next store downloads the layer
+		}
+	}, err
+}
+
+// extract replaces dir by the files of the blob, and verifies both digests. A layer that turns out to depend on the layers
+// below it starts again when they are committed.
+func (l *layer) extract(ctx context.Context, blob layerBlob, dir string) error {
+	parents, err := l.parentDirs(ctx)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o755), os.Chmod(dir, 0o755)); err != nil {
+		return err
+	}
+	diffID, err := newExtraction(dir, l.parent == "", parents).run(ctx, l.desc, blob.reader())
+	if !errors.Is(err, errNeedsParent) {
+		return l.verify(blob, diffID, err)
+	}
+	if err := l.awaitParent(ctx); err != nil {
+		return err
+	}
+	return l.extract(ctx, blob, dir)
+}
+
+// parentDirs returns the directories of the layers below, or nil if they are not committed yet.
+func (l *layer) parentDirs(ctx context.Context) (dirs []string, err error) {
+	select {
+	case <-l.below:
+	default:
+		return nil, nil
+	}
+	parents, err := l.store.chain(ctx, l.parent)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range parents {
+		dir, err := filepath.EvalSymlinks(p.dir.files())
+		if err != nil {
+			return nil, err
+		}
+		dirs = append(dirs, dir)
+	}
+	return dirs, nil
+}
+
+// verify checks both digests, given the result of reading the blob.
+func (l *layer) verify(blob layerBlob, diffID digest.Digest, err error) error {
+	if isDiskFull(err) || errors.Is(err, ErrUnsupported) {
+		return err
+	}
+	// A failed or corrupt download is the cause of any other error.
+	if err := blob.verify(); err != nil {
+		return err
+	}
+	switch {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return fmt.Errorf("%w: layer %s: %w", ErrCorrupt, l.desc.Digest, err)
+	case err != nil:
+		return fmt.Errorf("unpack layer %s: %w", l.desc.Digest, err)
+	case diffID != l.diffID:
+		return fmt.Errorf("%w: layer %s has the diff ID %s, and the config specifies %s", ErrCorrupt, l.desc.Digest, diffID, l.diffID)
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package images
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/opencontainers/go-digest"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+)
+
+// A manifest proves nothing about a cached layer: anybody can write one that names the digests of a private image, and
+// run a registry that confirms them. A store therefore gets a cached layer in one of two ways:
+//
+//   - It has the whole blob, and the blob has the layer's diff ID.
+//   - A repository from which the blob was downloaded before serves the end of it to this pull's credentials. Those
+//     bytes contain the checksum of a compressed stream, so another server at the same address cannot guess them.
+
+// tailSize is the length of the end of a blob that is compared, in bytes.
+const tailSize = 64
+
+// prover is a layerSource that can prove access to a layer without downloading it.
+type prover interface {
+	// prove reports whether an origin still gives the proof that recorded returns for it.
+	prove(ctx context.Context, desc ocispec.Descriptor, recorded func(origin string) string) bool
+}
+
+// provable is a verified layerBlob that can tell where it came from.
+type provable interface {
+	// proof returns "" as the origin if there is none.
+	proof() (origin, proof string)
+}
+
+var (
+	_ prover   = (*downloads)(nil)
+	_ provable = (*download)(nil)
+)
+
+// originOf identifies a blob in the source's repository. A blob with URLs has no origin, since it may come from anywhere.
+func (s *source) originOf(desc ocispec.Descriptor) string {
+	if len(desc.URLs) > 0 {
+		return ""
+	}
+	return fmt.Sprint(s.repository, " ", desc.Digest, " ", desc.Size)
+}
+
+func (d *downloads) prove(ctx context.Context, desc ocispec.Descriptor, recorded func(origin string) string) bool {
+	for _, s := range d.remote.sources {
+		want := recorded(s.originOf(desc))
+		if s.failed || want == "" {
+			continue
+		}
+		start := max(0, desc.Size-tailSize)
+		r := &byteRange{start: start, next: start, end: desc.Size, size: desc.Size}
+		body, err := s.open(context.WithValue(ctx, byteRangeKey{}, r), desc, start, d.remote.stall)
+		if err != nil {
+			continue // the download reports it
+		}
+		got, err := digest.FromReader(io.LimitReader(body, tailSize))
+		body.Close()
+		if err == nil && got.String() == want {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *download) proof() (origin, proof string) {
+	s := l.source.Load()
+	tail, err := digest.FromReader(io.NewSectionReader(l.spool.file, max(0, l.desc.Size-tailSize), tailSize))
+	if s == nil || err != nil {
+		return "", ""
+	}
+	return s.originOf(l.desc), tail.String()
+}
