@@ -6,10 +6,10 @@ import (
 	"github.com/proa-project/proa/internal/network/proxy/localhost"
 )
 
-// openLocalhost returns what serves load balancer ports on a server's loopback addresses, and nil on an agent.
+// openLocalhost returns what serves load balancer ports on a server's loopback addresses, or nil.
 func (s *system) openLocalhost() *localhost.Forwarder {
 	switch {
-	case !s.role.hasControlPlane():
+	case !s.role.hasControlPlane() || !s.config.LocalhostPorts:
 	case rootless.Inside():
 		s.network.localhost.set(localhost.New(rootless.HostSocket))
 	default:

@@ -30,8 +30,9 @@ func newDown(findCluster clusterFinder) *cobra.Command {
 Objects, images and volumes are kept for the next "proa up" unless --purge is set.`,
 		Example: `  proa down
   proa down --purge
-  proa down --keep-pods && proa up --max-pods 200    # change a flag`,
-		Args: cobra.NoArgs,
+  proa down --purge --name dev`,
+		Args:     cobra.NoArgs,
+		PostRunE: func(*cobra.Command, []string) error { return unregisterCluster(findCluster) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {
@@ -54,7 +55,7 @@ Objects, images and volumes are kept for the next "proa up" unless --purge is se
 		},
 	}
 	cmd.Flags().BoolVar(&purge, "purge", false, "also delete the data directory, including the volumes of this host's nodes")
-	cmd.Flags().BoolVar(&keepPods, keepPodsFlag, false, "stop only the proa process, so that it can be started with other flags")
+	cmd.Flags().BoolVar(&keepPods, keepPodsFlag, false, "stop only the proa process, and leave the pods running")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "with --purge, do not ask on a terminal before deleting the volumes of a node that has joined a cluster")
 	cmd.Flags().BoolVar(&force, "force", false, "with --purge, remove a server even if the others have no quorum without it")
 	cmd.MarkFlagsMutuallyExclusive("purge", keepPodsFlag)

@@ -35,6 +35,9 @@ func upEphemeral(cmd *cobra.Command, c config.Config) error {
 	args := append(serverArguments("server", c.Layout, cmd.Flags()), fmt.Sprintf("--%s=%d", parentFlag, c.Parent))
 	err := up(ctx, cmd.OutOrStdout(), progress, c, args)
 	if err == nil {
+		err = preloadImages(ctx, progress, c)
+	}
+	if err == nil {
 		return nil
 	}
 	return errors.Join(err, lifecycle.AbortEphemeral(ctx, c))

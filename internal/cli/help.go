@@ -15,7 +15,7 @@ type helpGroup struct{ title, names string }
 
 // commandGroups are the sections of `proa --help`. Commands that are not listed come last.
 var commandGroups = []helpGroup{
-	{"Cluster commands", "up down list restart status quickstart kubectl kubeconfig image"},
+	{"Cluster commands", "up down list restart status settings quickstart kubectl kubeconfig image"},
 	{"Troubleshooting commands", "why timeline ui doctor support-bundle resume"},
 	{"Multi-node commands", "token join node pod-cidr"},
 	{"Access commands", "credential keys"},
@@ -26,9 +26,9 @@ var commandGroups = []helpGroup{
 // flagGroups are the sections in the help of commands that start a node. Flags that are not listed come first.
 var flagGroups = []helpGroup{
 	{"Ephemeral cluster flags", "ephemeral api-only"},
-	{"Network flags", "api-port cluster-cidr service-cidr node-ip pod-mtu pod-encryption cni-conf-dir cni-bin-dir"},
+	{"Network flags", "api-port cluster-cidr service-cidr node-ip localhost-ports pod-mtu pod-encryption cni-conf-dir cni-bin-dir"},
 	{"Node flags", "config node-name node-labels register-with-taints max-pods eviction-hard pod-manifest-path manifest-url manifest-url-header"},
-	{"Container runtime flags", "container-runtime-endpoint image-credential-provider-config image-credential-provider-bin-dir"},
+	{"Container runtime flags", "images container-runtime-endpoint image-credential-provider-config image-credential-provider-bin-dir"},
 	{"Control plane flags", "addons controllers snapshot-interval authentication-config encryption-provider-config etcd-servers etcd-cafile etcd-certfile etcd-keyfile"},
 	{"Audit flags", "audit-policy-file audit-log-path audit-log-maxsize audit-log-maxage audit-log-maxbackup audit-webhook-config-file"},
 }

@@ -67,7 +67,7 @@ func TestHelpOfUpGroupsEveryFlag(t *testing.T) {
 		t.Fatal(err)
 	}
 	up.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if got := strings.Count(help, "\n      --"+f.Name+" "); got != 1 {
+		if got := len(regexp.MustCompile(`\n  (-\w,|   ) --`+f.Name+`[ \[]`).FindAllString(help, -1)); got != 1 {
 			t.Errorf("--%s is listed %d times", f.Name, got)
 		}
 	})

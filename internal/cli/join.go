@@ -36,6 +36,9 @@ func newJoin(findCluster clusterFinder) *cobra.Command {
 			if err := completeJoin(&c, findCluster); err != nil {
 				return err
 			}
+			if err := errors.Join(validateFlags(c), exportProxyFlags(cmd.Flags()), inheritSettings(cmd, &c, nil)); err != nil {
+				return err
+			}
 			if err := enroll.CheckRejoin(cmd.Context(), c); err != nil {
 				return err
 			}
@@ -43,6 +46,7 @@ func newJoin(findCluster clusterFinder) *cobra.Command {
 		},
 	}
 	joinFlags(cmd.Flags(), &c)
+	proxyFlags(cmd.Flags())
 	serviceFlag(cmd.Flags(), &c)
 	return cmd
 }
@@ -65,6 +69,7 @@ func newAgent(findCluster clusterFinder, run func(context.Context, config.Config
 		},
 	}
 	joinFlags(cmd.Flags(), &c)
+	secretsFlag(cmd.Flags())
 	return cmd
 }
 

@@ -18,37 +18,27 @@ import (
 
 const apiPortFlag = "api-port"
 
-// withNewCluster wraps `up` or `server`. It registers a cluster other than the default one, and gives a new one a free
-// port. That happens outside the namespaces of a rootless cluster, where the host's ports are.
-func withNewCluster(cmd *cobra.Command, findCluster clusterFinder) *cobra.Command {
-	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		l, err := findCluster()
-		if err != nil {
-			return err
-		}
-		name, isUp := datadir.NameOf(l.Data), cmd.Name() == "up"
-		if name == datadir.DefaultName || name == "" && !isUp || rootless.Inside() || os.Geteuid() != 0 && datadir.NeedsRoot(l) {
-			return run(cmd, args)
-		}
-		if isUp {
-			defer inventory.AwaitTurn(cmd.Context(), l)()
-		}
-		if err := inventory.Register(l); err != nil {
-			fmt.Fprintln(cmd.ErrOrStderr(), "Warning: `proa list` may not show this cluster:", err)
-		}
-		defer inventory.Unregister(l) // after a failure
-		if ephemeral, _ := cmd.Flags().GetBool("ephemeral"); ephemeral || cmd.Flags().Changed(parentFlag) || cmd.Flags().Changed(apiPortFlag) || l.HoldsCluster() {
-			return run(cmd, args)
-		}
-		reservation, err := choosePort(cmd, l, name == "")
-		if err != nil {
-			return err
-		}
-		defer reservation.Close()
-		return run(cmd, args)
+// registerCluster registers a cluster other than the default one, and gives a new one a free port. That happens outside
+// the namespaces of a rootless cluster, where the host's ports are. The caller calls release when the command ends.
+func registerCluster(cmd *cobra.Command, c *config.Config) (release func(), err error) {
+	l := c.Layout
+	name := datadir.NameOf(l.Data)
+	if name == datadir.DefaultName || name == "" && cmd.Name() != "up" || rootless.Inside() || os.Geteuid() != 0 && datadir.NeedsRoot(l) {
+		return func() {}, nil
 	}
-	return cmd
+	var reservation io.Closer = io.NopCloser(nil)
+	if !c.Ephemeral && c.Parent == 0 && c.APIPort == 0 && !l.HoldsCluster() {
+		if reservation, err = choosePort(cmd, l, name == ""); err != nil {
+			return nil, err
+		}
+	}
+	if err := inventory.Register(l); err != nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning: `proa list` may not show this cluster:", err)
+	}
+	return func() {
+		reservation.Close()
+		inventory.Unregister(l) // only if no cluster was created
+	}, nil
 }
 
 // choosePort sets --api-port to a free port.
@@ -63,18 +53,14 @@ func choosePort(cmd *cobra.Command, l layout.Layout, orDefault bool) (reservatio
 	if port == config.DefaultAPIPort {
 		return reservation, nil
 	}
-	os.Args = append(os.Args, fmt.Sprintf("--%s=%d", apiPortFlag, port)) // a rootless command runs them again
 	return reservation, cmd.Flags().Set(apiPortFlag, strconv.Itoa(port))
 }
 
-// withUnregister wraps `down`, which may delete the cluster.
-func withUnregister(cmd *cobra.Command, findCluster clusterFinder) *cobra.Command {
-	cmd.PostRunE = func(*cobra.Command, []string) error {
-		l, err := findCluster()
-		if err == nil && !rootless.Inside() {
-			inventory.Unregister(l)
-		}
-		return err
+// unregisterCluster removes a cluster from `proa list` if it was deleted.
+func unregisterCluster(findCluster clusterFinder) error {
+	l, err := findCluster()
+	if err == nil && !rootless.Inside() {
+		inventory.Unregister(l)
 	}
-	return cmd
+	return err
 }

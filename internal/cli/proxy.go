@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/proa-project/proa/internal/config/httpproxy"
 )
@@ -16,28 +16,24 @@ const (
 	noProxyFlag   = "no-proxy"
 )
 
-// withProxyFlags adds the proxy flags to a command that starts a server in the background. They stand for the variables
+// proxyFlags adds the proxy flags to a command that starts a server in the background. They stand for the variables
 // that sudo drops, and which that command saves.
-func withProxyFlags(cmd *cobra.Command) *cobra.Command {
-	f := cmd.Flags()
-	proxy := f.String(httpProxyFlag, "", `URL of the proxy for HTTP and HTTPS, or "none" (default: $HTTPS_PROXY and $HTTP_PROXY, or the previous value)`)
-	exempt := f.String(noProxyFlag, "", "hosts, domains and CIDRs that bypass the proxy, separated by commas (default: $NO_PROXY, or the previous value)")
-	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		// Not in the flags' Set methods, whose errors quote the value.
-		if f.Changed(httpProxyFlag) {
-			if err := setProxyVariables(*proxy); err != nil {
-				return fmt.Errorf("--%s: %w", httpProxyFlag, err)
-			}
+func proxyFlags(f *pflag.FlagSet) {
+	f.String(httpProxyFlag, "", `URL of the proxy for HTTP and HTTPS, or "none" (default: $HTTPS_PROXY and $HTTP_PROXY, or the previous value)`)
+	f.String(noProxyFlag, "", "hosts, domains and CIDRs that bypass the proxy, separated by commas (default: $NO_PROXY, or the previous value)")
+}
+
+// exportProxyFlags sets the variables. The flags' Set methods cannot, because their errors quote the value.
+func exportProxyFlags(f *pflag.FlagSet) error {
+	if proxy := f.Lookup(httpProxyFlag); proxy.Changed {
+		if err := setProxyVariables(proxy.Value.String()); err != nil {
+			return fmt.Errorf("--%s: %w", httpProxyFlag, err)
 		}
-		if f.Changed(noProxyFlag) {
-			if err := setVariables(*exempt, "NO_PROXY"); err != nil {
-				return err
-			}
-		}
-		return run(cmd, args)
 	}
-	return cmd
+	if exempt := f.Lookup(noProxyFlag); exempt.Changed {
+		return setVariables(exempt.Value.String(), "NO_PROXY")
+	}
+	return nil
 }
 
 func setProxyVariables(value string) error {

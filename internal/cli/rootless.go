@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +22,7 @@ import (
 func withRootless(cmd *cobra.Command, findCluster clusterFinder, lifetime rootless.Lifetime) *cobra.Command {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if os.Geteuid() == 0 || slices.ContainsFunc([]string{"ephemeral", "api-only", parentFlag}, cmd.Flags().Changed) {
+		if os.Geteuid() == 0 {
 			return run(cmd, args)
 		}
 		l, err := findCluster()
@@ -43,12 +42,7 @@ func withRootless(cmd *cobra.Command, findCluster clusterFinder, lifetime rootle
 			}
 			return lifecycle.RunRootless(cmd.Context(), l, rootless.Config{Lifetime: lifetime})
 		}
-		c := config.Config{Layout: l}
-		c.APIPort, _ = cmd.Flags().GetInt("api-port") // not every command has it
-		if cmd.Name() == "server" {
-			return lifecycle.ExecRootless(cmd.ErrOrStderr(), c)
-		}
-		return lifecycle.StartRootless(cmd.Context(), cmd.ErrOrStderr(), c)
+		return lifecycle.StartRootless(cmd.Context(), cmd.ErrOrStderr(), config.Config{Layout: l})
 	}
 	return cmd
 }

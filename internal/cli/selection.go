@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/inventory"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
@@ -23,6 +25,8 @@ const (
 	clusterFlag = "cluster" // the same as --name, for commands where that has another meaning
 	dataDirFlag = "data-dir"
 )
+
+var selectingFlags = []string{nameFlag, clusterFlag, dataDirFlag}
 
 // clusterFinder returns the layout of the cluster that the command is for.
 type clusterFinder func() (layout.Layout, error)
@@ -39,9 +43,9 @@ func newSelection(root *cobra.Command) *selection {
 	s.flags.String(nameFlag, "", "name of the cluster (default: $"+datadir.NameEnv+", or "+datadir.DefaultName+")")
 	s.flags.String(clusterFlag, "", "same as --name, also for commands that have a --name of their own")
 	s.flags.String(dataDirFlag, layout.DefaultData, "select the cluster by its data directory instead")
-	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		s.cmd = cmd
-		return s.adoptOwnName()
+		s.warnOfOwnName()
 	}
 	return s
 }
@@ -72,7 +76,7 @@ func (s *selection) value(flag string) (string, bool) {
 
 // given reports whether the user has selected a cluster.
 func (s *selection) given() bool {
-	return os.Getenv(datadir.NameEnv) != "" || slices.ContainsFunc([]string{nameFlag, clusterFlag, dataDirFlag}, s.flags.Changed)
+	return os.Getenv(datadir.NameEnv) != "" || slices.ContainsFunc(selectingFlags, s.flags.Changed)
 }
 
 // name returns the selected name and where it comes from; no source if there is none. Flags override the environment.
@@ -148,9 +152,15 @@ func (s *selection) implicit() (string, error) {
 		return datadir.Default(), nil
 	}
 	if name := userconfig.DroppedBySudo(datadir.NameEnv); name != "" && name != datadir.DefaultName {
-		return "", fmt.Errorf("sudo did not pass on %s=%s: add --name %[2]s, or run `sudo --preserve-env=%[1]s`", datadir.NameEnv, name)
+		return "", fmt.Errorf("sudo did not pass on %s=%s: add --cluster %[2]s, or run `sudo --preserve-env=%[1]s`", datadir.NameEnv, name)
 	}
 	dir, notice, err := inventory.Select(inventory.List(userconfig.CallersFiles()), intentOf(s.cmd))
+	if ownNameFlag(s.cmd) != nil {
+		notice = strings.ReplaceAll(notice, "--"+nameFlag, "--"+clusterFlag)
+		if err != nil {
+			err = errors.New(strings.ReplaceAll(err.Error(), "--"+nameFlag, "--"+clusterFlag))
+		}
+	}
 	if notice != "" {
 		fmt.Fprintln(s.cmd.ErrOrStderr(), printable.Line(notice))
 	}
@@ -160,7 +170,7 @@ func (s *selection) implicit() (string, error) {
 // intentOf classifies a command. Those that are not listed never follow the kubeconfig context.
 func intentOf(cmd *cobra.Command) inventory.Intent {
 	switch {
-	case slices.Contains([]string{"status", "list", "ls", "why", "timeline", "ui", "doctor", "support-bundle", "kubectl"}, cmd.Name()):
+	case slices.Contains([]string{"status", "settings", "list", "ls", "why", "timeline", "ui", "doctor", "support-bundle", "kubectl"}, cmd.Name()):
 		return inventory.Read
 	case strings.HasPrefix(cmd.CommandPath(), "proa image "):
 		return inventory.StoreImages
@@ -176,33 +186,17 @@ func ownNameFlag(cmd *cobra.Command) *pflag.Flag {
 	return nil
 }
 
-// adoptOwnName lets a command's own --name select the cluster if there is one of exactly that name, and no other flag
-// selects one. The default cluster always exists, so that name keeps the command's own meaning.
-func (s *selection) adoptOwnName() error {
+// warnOfOwnName warns if a command's own --name is that of a cluster, which the user has probably meant to select.
+func (s *selection) warnOfOwnName() {
 	own := ownNameFlag(s.cmd)
-	if own == nil || !own.Changed || s.flags.Changed(clusterFlag) {
-		return nil
+	if own == nil || !own.Changed || slices.ContainsFunc(selectingFlags, s.flags.Changed) {
+		return
 	}
-	values := []string{own.Value.String()}
-	list, isList := own.Value.(pflag.SliceValue)
-	if isList {
-		values = list.GetSlice()
+	for _, name := range settings.FromFlags(s.cmd.Flags())[nameFlag] {
+		if name != datadir.DefaultName && s.selects(name) {
+			fmt.Fprintf(s.cmd.ErrOrStderr(), "Warning: in `%s`, --name does not select the cluster; --cluster %s does\n", s.cmd.CommandPath(), name)
+		}
 	}
-	i := slices.IndexFunc(values, func(name string) bool { return name != datadir.DefaultName && s.selects(name) })
-	if i < 0 {
-		return nil
-	}
-	name := values[i]
-	if !s.flags.Changed(dataDirFlag) {
-		fmt.Fprintf(s.cmd.ErrOrStderr(), "Using the cluster %q. For the other meaning of --name in this command, select the cluster with --cluster\n", name)
-	}
-	if err := s.flags.Set(clusterFlag, name); err != nil {
-		return err
-	}
-	if isList {
-		return list.Replace(slices.Delete(slices.Clone(values), i, i+1))
-	}
-	return own.Value.Set(own.DefValue)
 }
 
 // selects reports whether name is an existing cluster that --data-dir does not contradict. A rootless command gets both.

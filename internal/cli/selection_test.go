@@ -70,7 +70,7 @@ func TestFlagsAndEnvironmentSelectTheCluster(t *testing.T) {
 		"import --name app:1":                  "t-env app:1",
 		"import --name default":                "t-env default",
 		"import --cluster default":             "proa",
-		"import --name t-dev --name app:1":     "t-dev app:1",
+		"import --name t-dev --name app:1":     "t-env t-dev app:1",
 		"--name t-dev import --name app":       "t-dev app",
 		"import --cluster t-env --name t-dev":  "t-env t-dev",
 		"import --data-dir /srv --name t-dev":  "srv t-dev",
@@ -102,7 +102,7 @@ func TestFlagsAndEnvironmentSelectTheCluster(t *testing.T) {
 func TestAMistypedNameCreatesNothing(t *testing.T) {
 	parent := withNamedClusters(t, "t-dev")
 	for _, line := range []string{
-		"down", "restart", "status", "resume", "quickstart", "kubectl get pods", "kubeconfig", "image import -", "image pull x", "image ls", "image rm x",
+		"down", "restart", "status", "settings", "resume", "quickstart", "kubectl get pods", "kubeconfig", "image import -", "image pull x", "image ls", "image rm x",
 		"why x", "timeline x", "doctor", "support-bundle", "token create", "join", "agent", "runtime", "backup x", "restore x", "recover", "keys rotate",
 	} {
 		root := newRoot(Servers{})

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
@@ -33,15 +35,23 @@ container. Readiness is reported with sd_notify. Pods keep running when it exits
 			if c.Layout, err = findCluster(); err != nil {
 				return err
 			}
+			release, err := registerCluster(cmd, &c)
+			if err != nil {
+				return err
+			}
+			defer release()
 			switch {
 			case c.Ephemeral || c.Parent != 0:
 				return lifecycle.ServeEphemeral(cmd.Context(), cmd.ErrOrStderr(), c, servers.All)
 			case c.APIOnly:
 				return errAPIOnly
+			case os.Geteuid() != 0:
+				return lifecycle.ExecRootless(cmd.ErrOrStderr(), c)
 			}
 			return lifecycle.Foreground(cmd.Context(), &c, servers.All)
 		},
 	}
+	secretsFlag(cmd.Flags())
 	serverFlags(cmd, &c)
 	ephemeralFlags(cmd.Flags(), &c)
 	cmd.Flags().IntVar(&c.Parent, parentFlag, 0, "ID of the process whose exit stops and deletes the cluster")
@@ -78,6 +88,8 @@ var _ pflag.Value = (*file)(nil)
 func (f *file) String() string { return string(*f) }
 
 func (f *file) Type() string { return "file" }
+
+func (f *file) IsPath(value string) bool { return value != "-" }
 
 func (f *file) Set(path string) error {
 	if path == "" || path == "-" {
@@ -131,12 +143,14 @@ func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 	f.StringSliceVar(&server.CNI.PluginDirs, "cni-bin-dir", nil, "directories of CNI plugins (default: /opt/cni/bin,/usr/lib/cni)")
 	f.StringVar(&server.Network.PodMTU, "pod-mtu", "", "MTU of new pods, or \"auto\" to follow the host's default route (default: the previous value, or auto)")
 	f.StringVar(&server.Network.Encryption, "pod-encryption", "", "\"required\" to reach other nodes only by WireGuard, or \"auto\" to allow unencrypted VXLAN as a fallback (default: the previous value, or auto)")
+	f.BoolVar(&server.LocalhostPorts, "localhost-ports", true, "on a server, listen on the ports of LoadBalancer Services at 127.0.0.1 and ::1")
 	f.TextVar(&server.NodeIP, "node-ip", netip.Addr{}, "IP address at which other hosts reach this one (default: the source address of the route to the server)")
 	f.Var((*file)(&c.File), "config", "path to a KubeletConfiguration file (default: kubelet.yaml in the data directory, if present)")
 	f.StringVar(&c.Name, "node-name", "", "name of a new node (default: the hostname)")
 	f.Var((*file)(&c.ManifestPath), "pod-manifest-path", "directory or file with static pod manifests (default: /etc/kubernetes/manifests)")
 	f.StringVar(&c.ManifestURL, "manifest-url", "", "URL to fetch static pod manifests from")
 	f.StringSliceVar(&c.ManifestURLHeaders, "manifest-url-header", nil, "HTTP header for --manifest-url, as name:value")
+	keepSecret(f, "manifest-url")
 	keepSecret(f, "manifest-url-header")
 	f.IntVar(&c.MaxPods, "max-pods", 0, "maximum number of pods on the node (default: 110)")
 	f.StringSliceVar(&c.EvictionHard, "eviction-hard", nil, "hard eviction thresholds, such as memory.available<100Mi,nodefs.available<10%")
@@ -146,24 +160,17 @@ func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 	f.StringSliceVar(&c.Taints, "register-with-taints", nil, "taints of a new node, as key=value:effect")
 }
 
-// serverArguments returns the arguments for a background server with the flags of this
-// command. The token is left out because every user can read the arguments of a process;
-// --kubeconfig, --service and the proxy flags are handled by this command itself.
+// commandFlags are handled by the command that starts a background server, so they are neither passed on nor saved. The
+// token is passed in the environment, because every user can read the arguments of a process.
+var commandFlags = []string{
+	dataDirFlag, nameFlag, clusterFlag, fileFlag, resetFlag,
+	tokenFlag, "kubeconfig", "service", "ephemeral", "images", "nodes", httpProxyFlag, noProxyFlag,
+}
+
+// serverArguments returns the arguments for a background server with the flags of this command.
 func serverArguments(command string, l layout.Layout, flags *pflag.FlagSet) []string {
-	args := []string{command, "--data-dir", l.Data}
-	flags.Visit(func(f *pflag.Flag) {
-		if slices.Contains([]string{dataDirFlag, nameFlag, clusterFlag, tokenFlag, "kubeconfig", "service", "ephemeral", "nodes", httpProxyFlag, noProxyFlag}, f.Name) {
-			return
-		}
-		if list, ok := f.Value.(pflag.SliceValue); ok {
-			for _, v := range list.GetSlice() {
-				args = append(args, "--"+f.Name+"="+v)
-			}
-			return
-		}
-		args = append(args, "--"+f.Name+"="+f.Value.String())
-	})
-	return args
+	forServer := settings.FromFlags(flags).Only(func(name string) bool { return !slices.Contains(commandFlags, name) })
+	return settings.Command{Name: command, Flags: forServer}.Arguments(l)
 }
 
 // flagsOf returns the flags that /flagz shows.

@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +15,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/inventory"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
+	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
@@ -21,37 +25,71 @@ import (
 
 func newUp(findCluster clusterFinder) *cobra.Command {
 	var c config.Config
+	var sources settingSources
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Start the cluster and wait until its node is Ready",
 		Long: `Start the cluster in the background, creating it if necessary, and wait until its
 node is Ready. The cluster is added to your kubeconfig as the current context.
 
+Settings are saved for later starts; "proa settings" shows them. If they change while
+the cluster is running, the server is restarted, and pods keep running.
+
 On a host with systemd, the cluster runs as a service and starts at boot. Without
 root, it runs rootless in your own user namespace.`,
 		Example: `  proa up
-  proa up --data-dir /srv/test --api-port 7443             # a second cluster
+  proa up --name dev                                       # a second cluster
+  proa up -f proa.yaml
   proa up --cluster-cidr 10.42.0.0/16,fd00:10:42::/56      # dual-stack
   proa up --ephemeral > kubeconfig                         # for a CI job`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if c.Layout, err = findCluster(); err != nil {
-				return err
-			}
-			switch {
-			case c.Ephemeral:
-				return upEphemeral(cmd, c)
-			case c.APIOnly:
-				return errAPIOnly
-			}
-			return up(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), c, serverArguments("server", c.Layout, cmd.Flags()))
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return runUp(cmd, &c, sources, findCluster) },
 	}
+	sources.addFlags(cmd.Flags())
+	proxyFlags(cmd.Flags())
+	imagesFlag(cmd.Flags(), &c)
 	serverFlags(cmd, &c)
 	serviceFlag(cmd.Flags(), &c)
 	ephemeralFlags(cmd.Flags(), &c)
 	cmd.Flags().Var((*nodeCount)(&c.Nodes), "nodes", "number of nodes on this host, including the server's; missing ones are added (default: the existing ones, or 1)")
 	return cmd
+}
+
+// runUp completes the flags, which are bound to c, from proa.yaml and the saved settings, and starts the cluster.
+func runUp(cmd *cobra.Command, c *config.Config, sources settingSources, findCluster clusterFinder) (err error) {
+	ctx, progress := cmd.Context(), cmd.ErrOrStderr()
+	if err := errors.Join(sources.load(cmd, c), exportProxyFlags(cmd.Flags())); err != nil {
+		return err
+	}
+	if c.Layout, err = findCluster(); err != nil {
+		return err
+	}
+	if !c.Ephemeral && !rootless.Inside() {
+		defer inventory.AwaitTurn(ctx, c.Layout)()
+	}
+	release, err := registerCluster(cmd, c)
+	if err != nil {
+		return err
+	}
+	defer release()
+	switch {
+	case c.Ephemeral:
+		return upEphemeral(cmd, *c)
+	case c.APIOnly:
+		return errAPIOnly
+	case os.Geteuid() != 0:
+		if err := sources.checkRereadable(); err != nil {
+			return err
+		}
+		return lifecycle.StartRootless(ctx, progress, *c)
+	}
+	if err := inheritSettings(cmd, c, sources.reset); err != nil {
+		return err
+	}
+	if err := up(ctx, cmd.OutOrStdout(), progress, *c, serverArguments("server", c.Layout, cmd.Flags())); err != nil {
+		return err
+	}
+	return preloadImages(ctx, progress, *c)
 }
 
 // serviceFlag adds --service to a command that starts a server in the background.
@@ -63,7 +101,7 @@ func serviceFlag(f *pflag.FlagSet, c *config.Config) {
 	})
 }
 
-// up starts the server with args unless it is running, waits until the node is Ready, and updates the user's
+// up starts the server with args unless it runs with them, waits until the node is Ready, and updates the user's
 // kubeconfig.
 func up(ctx context.Context, out, progress io.Writer, c config.Config, args []string) error {
 	layout.ResetUmask()

@@ -49,6 +49,12 @@ type Config struct {
 	Nodes int
 	// Owner is the server of a local node, and zero for any other process.
 	Owner layout.Layout
+	// LocalhostPorts serves the ports of LoadBalancer Services on a server's loopback addresses.
+	LocalhostPorts bool
+	// Registries replaces the registries.yaml of an earlier proa.yaml, or removes it if it points to nil; nil = as before.
+	Registries *[]byte
+	// Images are the names and archives of images that `proa up` puts on the node.
+	Images []string
 	// Flags are those of the command, for /flagz.
 	Flags flagz.Reader
 	// Progress is called with a short description of each stage of the start.

@@ -2,5 +2,5 @@
 //
 // Config holds the flags of one start. Cluster is cluster.json, which records what must stay the same
 // across starts. LoadCluster combines the two and rejects changes that would break the cluster.
-// Paths are in the subpackage layout.
+// Paths are in the subpackage layout; proa.yaml and saved flags are in settings.
 package config

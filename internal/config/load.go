@@ -41,10 +41,8 @@ func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
 	return c.apply(path, want)
 }
 
-// apply applies the flags that differ from before, or returns an error for one that can't
-// change.
-func (c Cluster) apply(path string, want Config) (Cluster, error) {
-	before := c
+// with applies the flags that differ from before, or returns an error for one that can't change.
+func (c Cluster) with(want Config) (Cluster, error) {
 	c.Mark = layout.CurrentMark()
 	if name := want.Node.Name; name != "" && name != c.Node {
 		return Cluster{}, fmt.Errorf("the node here is %s and can't become %s: pods are bound to it by its name", c.Node, name)
@@ -75,7 +73,15 @@ func (c Cluster) apply(path string, want Config) (Cluster, error) {
 		c.Etcd = &want.Etcd
 	}
 	var err error
-	if c.Network, err = c.Network.with(want.Network); err != nil {
+	c.Network, err = c.Network.with(want.Network)
+	return c, err
+}
+
+// apply saves the result of with, if it differs.
+func (c Cluster) apply(path string, want Config) (Cluster, error) {
+	before := c
+	c, err := c.with(want)
+	if err != nil {
 		return Cluster{}, err
 	}
 	if reflect.DeepEqual(c, before) {

@@ -45,8 +45,9 @@ func TestIngressAddonIsInstalledAndRemoved(t *testing.T) {
 		t.Fatalf("an unknown addon: %v\n%s", err, out)
 	}
 	flags := c.Args
-	c.Args = append(flags, "--addons=ingress")
 	s := onCluster(t, c)
+	c.Args = append(flags, "--addons=ingress")
+	up(t, c) // while it is running
 	s.until("the Gateway exists", func() bool {
 		_, err := c.Kubectl(t.Context(), "get", "--namespace=proa-ingress", "gateway/traefik", "deployment/traefik", "ingressclass/traefik")
 		return err == nil

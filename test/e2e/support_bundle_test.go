@@ -66,7 +66,7 @@ func TestASupportBundleHasNoSecrets(t *testing.T) {
 			}
 		}
 	}
-	bundle(`"name":"leaks"`, `"reason":"Unhealthy"`, `"reason":"Quoted"`, `"podCIDR"`, `"ready": true`, "--manifest-url-header=")
+	bundle(`"name":"leaks"`, `"reason":"Unhealthy"`, `"reason":"Quoted"`, `"podCIDR"`, `"ready": true`, "--secret-flags=")
 	if _, err := c.Proa(t.Context(), "down", "--keep-pods"); err != nil {
 		t.Fatal(err)
 	}

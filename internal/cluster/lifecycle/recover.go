@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
@@ -53,6 +54,9 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 	if err := ctx.Err(); err != nil { // the survey was cut short
 		return nil, err
 	}
+	if args, err = argumentsOf(ctx, status.PID, l); err != nil {
+		return nil, err
+	}
 	fmt.Fprintln(progress, "This server becomes the only one. Changes that only the others had are lost, and they must join again (`proa token create --server`).")
 	before, _ := etcd.Incarnation(l.Etcd()) // the start reports an unreadable one
 	marker := fmt.Append(nil, before)
@@ -62,7 +66,6 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 	if err := atomicfile.Write(l.ForceNewCluster(), marker, 0o600); err != nil {
 		return nil, errors.Join(err, process.ErrNotRoot)
 	}
-	args = argumentsOf(status.PID, l)
 	if err := stopServer(ctx, l); err != nil { // a later restart must not recover unexpectedly
 		return nil, errors.Join(err, fspath.RemoveIfExists(l.ForceNewCluster()))
 	}
@@ -84,13 +87,14 @@ func checkRecovery(superseded error, local, others []join.Sighting) error {
 func isReady(s join.Sighting) bool { return s.Ready }
 
 // argumentsOf returns the arguments of the background server with the given PID, so that a restart keeps its flags. For
-// any other process it returns the defaults: a foreground server's flags may have paths relative to its working
+// any other process it returns the saved ones: a foreground server's flags may have paths relative to its working
 // directory.
-func argumentsOf(pid int, l layout.Layout) []string {
+func argumentsOf(ctx context.Context, pid int, l layout.Layout) ([]string, error) {
 	if dir, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)); dir == "/" {
 		if args := process.Arguments(pid); isServer(args) {
-			return args[1:]
+			return args[1:], nil
 		}
 	}
-	return []string{"server", "--data-dir", l.Data}
+	current, err := Settings(ctx, l)
+	return settings.Command{Name: "server", Flags: current.Only(settings.IsSaved)}.Arguments(l), err
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/startup"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -158,6 +159,9 @@ func (p serverProcess) startCommand() string {
 		words[1] = "join"
 	}
 	for _, arg := range p.args[1:] {
+		if strings.HasPrefix(arg, "--"+settings.SecretsFlag) { // they are saved
+			continue
+		}
 		if strings.ContainsAny(arg, " \t\n'\"\\$`<>|&;()*?[]{}#~!") {
 			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
 		}

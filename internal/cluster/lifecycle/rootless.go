@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/cluster/service"
 	"github.com/proa-project/proa/internal/config"
@@ -33,7 +34,7 @@ func StartRootless(ctx context.Context, progress io.Writer, c config.Config) err
 	if err != nil {
 		return err
 	}
-	if err := RunRootless(ctx, c.Layout, config); err != nil {
+	if err := RunRootless(ctx, c.Layout, config, portFlag(c)...); err != nil {
 		return err
 	}
 	if rootless.ManagedBySystemd() && !rootless.Lingers() {
@@ -49,7 +50,7 @@ func ExecRootless(progress io.Writer, c config.Config) error {
 	if err != nil {
 		return err
 	}
-	command, err := rootlessCommand(c.Layout, config)
+	command, err := rootlessCommand(c.Layout, config, portFlag(c))
 	if err != nil {
 		return err
 	}
@@ -60,9 +61,20 @@ func ExecRootless(progress io.Writer, c config.Config) error {
 	return unix.Exec(binary, command, os.Environ())
 }
 
+// portFlag passes on the API server's port, which may have been chosen outside the namespaces.
+func portFlag(c config.Config) []string {
+	if c.APIPort == 0 {
+		return nil
+	}
+	return []string{fmt.Sprint("--api-port=", c.APIPort)}
+}
+
 // checkRootless prints the failed preflight checks of a rootless cluster. If there are none, it
 // returns the configuration of the server's namespaces.
 func checkRootless(progress io.Writer, c config.Config) (rootless.Config, error) {
+	if datadir.NeedsRoot(c.Layout) {
+		return rootless.Config{}, process.ErrNotRoot
+	}
 	config := rootless.Config{Lifetime: rootless.Lasting, APIPort: config.APIPortOf(c)}
 	if namespacesOf(c.Layout, config).Exist() {
 		return config, nil
@@ -87,13 +99,13 @@ func namespacesOf(l layout.Layout, c rootless.Config) rootless.Config {
 }
 
 // rootlessCommand returns a command that reruns this process's command line as root in the cluster's namespaces.
-func rootlessCommand(l layout.Layout, c rootless.Config) ([]string, error) {
+func rootlessCommand(l layout.Layout, c rootless.Config, flags []string) ([]string, error) {
 	encoded, err := json.Marshal(namespacesOf(l, c))
 	if err != nil {
 		return nil, err
 	}
 	binary := process.Executable()
-	again := append([]string{binary}, os.Args[1:]...)
+	again := slices.Concat([]string{binary}, os.Args[1:], flags)
 	if !slices.Contains(again, l.Data) { // the directory is a relative one, or the default
 		again = slices.Insert(again, 1, "--data-dir", l.Data)
 	}
@@ -103,9 +115,9 @@ func rootlessCommand(l layout.Layout, c rootless.Config) ([]string, error) {
 	return rootless.InScope(append([]string{binary, RootlessRunCommand, string(encoded)}, again...), service.For(l).Name), nil
 }
 
-// RunRootless runs the command line of this process again, as root in the cluster's user namespace.
-func RunRootless(ctx context.Context, l layout.Layout, c rootless.Config) error {
-	command, err := rootlessCommand(l, c)
+// RunRootless runs the command line of this process again with additional flags, as root in the cluster's user namespace.
+func RunRootless(ctx context.Context, l layout.Layout, c rootless.Config, flags ...string) error {
+	command, err := rootlessCommand(l, c, flags)
 	if err != nil {
 		return err
 	}

@@ -3,38 +3,38 @@ package lifecycle
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// reportDifference prints how the running server differs from the requested one, and how to restart it.
-func reportDifference(w io.Writer, l layout.Layout, running control.Status, args []string) {
-	if unused := unusedFlags(process.Arguments(running.PID), args); len(unused) > 0 {
-		fmt.Fprintf(w, "The server is already running without %s. To apply the change, run %s, then repeat this command (pods keep running)\n", strings.Join(unused, " "), stopCommand(l))
+// reportDifference prints how the running server differs from the requested one. Its flags differ only if they are not
+// proa's to choose.
+func reportDifference(w io.Writer, l layout.Layout, running control.Status, wanted settings.Values) {
+	args := process.Arguments(running.PID)
+	if command, ok := settings.ParseCommand(l, args[min(1, len(args)):]); ok {
+		args = command.Arguments(l) // with the secrets
+	}
+	if unused := unusedFlags(args, settings.Changes(nil, recordedSettings(l), wanted)); len(unused) > 0 {
+		fmt.Fprintf(w, "Warning: the server is already running without %s, and this command cannot change its flags. Restart it with them where it was started\n", unused)
 	} else if running.Version != version.Proa {
 		fmt.Fprintf(w, "The server is still running %s. To switch to %s, run `%s restart%s` (pods keep running)\n", running.Version, version.Proa, process.CommandName(), datadir.Flag(l.Data))
 	}
 }
 
-// unusedFlags returns the flags in args that are missing from running, the arguments of the running server. It returns
-// nil if running is unknown, and ignores --api-port, which is persisted.
-func unusedFlags(running, args []string) []string {
-	if running == nil {
-		return nil
-	}
+// unusedFlags returns the wanted flags that are missing from running, the arguments of the running server. It returns
+// none if running is unknown.
+func unusedFlags(running []string, wanted settings.Values) settings.Values {
 	known := "=" + strings.Join(running, "=") + "=" // a flag's value may be an argument of its own
-	var unused []string
-	for _, arg := range args {
-		if strings.HasPrefix(arg, "--") && !strings.HasPrefix(arg, "--api-port=") && !strings.Contains(known, "="+arg+"=") {
-			unused = append(unused, arg)
-		}
-	}
-	return unused
+	return wanted.Only(func(name string) bool {
+		return running != nil && slices.ContainsFunc(wanted[name], func(value string) bool { return !strings.Contains(known, "=--"+name+"="+value+"=") })
+	})
 }
 
 // stopCommand returns the shell command that stops the server and leaves its pods running.

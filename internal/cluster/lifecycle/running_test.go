@@ -1,28 +1,25 @@
 package lifecycle
 
 import (
-	"slices"
 	"testing"
+
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
-// A server that runs already doesn't take other flags: `proa up` has to say which.
+// `proa up` cannot restart a foreground server, so it reports the flags that have no effect.
 func TestFlagsThatARunningServerDoesNotHave(t *testing.T) {
 	running := []string{"proa", "server", "--data-dir", "/data", "--max-pods=50", "--node-labels=a=b", "--node-name", "one"}
-	for name, test := range map[string]struct {
-		running, args, want []string
-	}{
-		"the same flags":        {running, []string{"server", "--data-dir", "/data", "--max-pods=50"}, nil},
-		"a value apart":         {running, []string{"server", "--data-dir", "/data", "--node-name=one"}, nil},
-		"no flags":              {running, []string{"server", "--data-dir", "/data"}, nil},
-		"another value":         {running, []string{"server", "--data-dir", "/data", "--max-pods=60"}, []string{"--max-pods=60"}},
-		"one more":              {running, []string{"server", "--data-dir", "/data", "--node-labels=a=b", "--node-labels=c=d"}, []string{"--node-labels=c=d"}},
-		"the port it remembers": {running, []string{"server", "--data-dir", "/data", "--api-port=7000"}, nil},
-		"unknown arguments":     {nil, []string{"server", "--data-dir", "/data", "--max-pods=60"}, nil},
+	for want, flags := range map[string]settings.Values{
+		"":                        {"max-pods": {"50"}, "node-name": {"one"}},
+		"--max-pods=60":           {"max-pods": {"60"}},
+		"--node-labels=a=b,c=d":   {"node-labels": {"a=b", "c=d"}},
+		"--manifest-url=(hidden)": {"manifest-url": {"http://u:s3cret@127.0.0.1"}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			if got := unusedFlags(test.running, test.args); !slices.Equal(got, test.want) {
-				t.Errorf("got %q, want %q", got, test.want)
-			}
-		})
+		if got := unusedFlags(running, flags).String(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if got := unusedFlags(nil, flags); len(got) > 0 {
+			t.Errorf("got %q for a server whose arguments are unknown", got)
+		}
 	}
 }

@@ -22,15 +22,16 @@ import (
 	"github.com/proa-project/proa/internal/cluster/startup"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/diagnose/doctor"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// Start runs `proa ARGS` in the background unless the cluster is already running, and waits until
+// startUntilStable runs `proa ARGS` in the background unless the cluster is already running, and waits until
 // its node is Ready. A server that crashes meanwhile is started again, so that it reaches safe mode.
-func Start(ctx context.Context, progress io.Writer, c config.Config, args []string) (control.Status, error) {
+func startUntilStable(ctx context.Context, progress io.Writer, c config.Config, args, env []string) (control.Status, error) {
 	for starts := 1; ; starts++ {
-		status, err := startOnce(ctx, progress, c, args)
+		status, err := startOnce(ctx, progress, c, args, env)
 		if !errors.Is(err, startup.ErrExited) || starts == safemode.MaxStarts || !safemode.Crashed(c.Layout.Run) {
 			return status, err
 		}
@@ -38,47 +39,63 @@ func Start(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	}
 }
 
-func startOnce(ctx context.Context, progress io.Writer, c config.Config, args []string) (control.Status, error) {
+// checkRequest returns an error for flags that neither a start nor a restart can apply.
+func checkRequest(ctx context.Context, c config.Config) error {
 	if c.Kubeconfig != "" && c.Kubeconfig != "-" {
 		if err := kubeconfig.Check(c.Kubeconfig); err != nil {
-			return control.Status{}, err
+			return err
 		}
 	}
-	client := control.Dial(c.Layout.Control())
-	status, err := client.Status(ctx)
+	status, err := control.Dial(c.Layout.Control()).Status(ctx)
 	switch {
-	case err == nil && c.Join.Server != "" && status.Kubeconfig != "":
-		return control.Status{}, fmt.Errorf("a server already runs in %s. To join it to its cluster again: %s, then the same command again (pods keep running). "+
+	case errors.Is(err, control.ErrNotRunning):
+	case err != nil:
+		return err
+	case status.APIServer == "": // it is starting
+	case c.Join.Server != "" && status.Kubeconfig != "":
+		return fmt.Errorf("a server already runs in %s. To join it to its cluster again: %s, then the same command again (pods keep running). "+
 			"For another cluster, name another directory with --data-dir, or run `proa down --purge` first", c.Layout.Data, stopCommand(c.Layout))
-	case err == nil && c.Join.Server != "" && status.APIServer != "" && status.APIServer != c.Join.Server: // "" while it starts
-		return control.Status{}, fmt.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods go on). "+
+	case c.Join.Server != "" && status.APIServer != c.Join.Server:
+		return fmt.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods go on). "+
 			"For another cluster, choose another directory with --data-dir, or run `proa down --purge` first",
 			status.APIServer, c.Layout.Data, c.Join.Server, stopCommand(c.Layout))
-	case err == nil && c.APIPort != 0 && !strings.HasSuffix(status.APIServer, fmt.Sprintf(":%d", c.APIPort)):
-		return control.Status{}, fmt.Errorf("the cluster in %s runs already, with its API server at %s; run `proa down` first to change --api-port", c.Layout.Data, status.APIServer)
-	case errors.Is(err, control.ErrNotRunning):
-		if err := checkHost(progress, c); err != nil {
-			return control.Status{}, err
-		}
-		if err := saveProxy(progress, c.Layout, false); err != nil {
-			return control.Status{}, err
-		}
-		start := startDetached
-		if !c.NoService && service.For(c.Layout).Available() {
-			start = service.Start
-		}
-		if err := start(ctx, progress, c, args); err != nil {
-			return control.Status{}, err
-		}
-	case err != nil:
-		return control.Status{}, err
-	default:
-		if err := saveProxy(progress, c.Layout, true); err != nil {
-			return control.Status{}, err
-		}
-		reportDifference(progress, c.Layout, status, args)
+	case c.APIPort != 0 && !strings.HasSuffix(status.APIServer, fmt.Sprintf(":%d", c.APIPort)):
+		return fmt.Errorf("the cluster in %s runs already, with its API server at %s; run `proa down` first to change --api-port", c.Layout.Data, status.APIServer)
 	}
-	status, err = startup.AwaitReady(ctx, progress, client)
+	return nil
+}
+
+// launch starts a server that is not running, as a systemd service if possible.
+func launch(ctx context.Context, progress io.Writer, c config.Config, args, env []string) error {
+	if err := checkHost(progress, c); err != nil {
+		return err
+	}
+	if err := saveProxy(progress, c.Layout, false); err != nil {
+		return err
+	}
+	args, err := settings.HideSecrets(c.Layout, args)
+	if err != nil {
+		return err
+	}
+	if !c.NoService && service.For(c.Layout).Available() {
+		return service.Start(ctx, progress, c, args)
+	}
+	return startDetached(ctx, progress, c, args, env)
+}
+
+func startOnce(ctx context.Context, progress io.Writer, c config.Config, args, env []string) (control.Status, error) {
+	client := control.Dial(c.Layout.Control())
+	_, err := client.Status(ctx)
+	switch {
+	case errors.Is(err, control.ErrNotRunning):
+		err = launch(ctx, progress, c, args, env)
+	case err == nil:
+		err = saveProxy(progress, c.Layout, true)
+	}
+	if err != nil {
+		return control.Status{}, err
+	}
+	status, err := startup.AwaitReady(ctx, progress, client)
 	if errors.Is(err, startup.ErrExited) {
 		log := c.Layout.ServerLog()
 		if s, known := service.Lookup(ctx, c.Layout); known {
@@ -118,8 +135,8 @@ const abortTimeout = time.Minute
 
 // startDetached starts the server as a background process in a new session, and
 // returns when the node is Ready or the start has failed.
-func startDetached(ctx context.Context, progress io.Writer, c config.Config, args []string) error {
-	cmd, r, err := spawn(c.Layout, args, append(os.Environ(), config.TokenEnv+"="+c.Join.Token))
+func startDetached(ctx context.Context, progress io.Writer, c config.Config, args, env []string) error {
+	cmd, r, err := spawn(c.Layout, args, append(slices.Clone(env), config.TokenEnv+"="+c.Join.Token))
 	if err != nil {
 		return err
 	}

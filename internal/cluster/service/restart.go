@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 
 	"github.com/proa-project/proa/internal/sys/process"
@@ -30,9 +29,8 @@ func (s Unit) Restart(ctx context.Context, progress io.Writer) error {
 
 // useBinary rewrites a unit file that proa wrote, so that it runs binary with the same arguments.
 func (s Unit) useBinary(binary string) error {
-	text, _ := os.ReadFile(s.path()) // a package's unit is elsewhere, and stays as it is
-	if args := argumentsOf(string(text), nil); len(args) > 0 {
-		return s.install(binary, args[:1]) // without flags, install keeps the unit's
+	if args := s.Arguments(); len(args) > 0 {
+		return s.install(binary, args)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func TestRestartSwitchesTheBinaryOfOwnUnitsOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	data, _ := os.ReadFile(s.path())
-	if text := string(data); strings.Contains(text, "/old/proa") || !strings.Contains(text, "/new/proa") || !slices.Equal(argumentsOf(text, nil), args) {
+	if text := string(data); strings.Contains(text, "/old/proa") || !strings.Contains(text, "/new/proa") || !slices.Equal(argumentsOf(text), args) {
 		t.Errorf("want the new binary with the old arguments:\n%s", text)
 	}
 }

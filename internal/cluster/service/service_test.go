@@ -76,9 +76,7 @@ func TestConditionsOfAUnit(t *testing.T) {
 	}
 }
 
-// TestFlagsHoldOn: what `proa up` was told is in the unit until it is told otherwise, also
-// when another build of the binary runs it.
-func TestFlagsHoldOn(t *testing.T) {
+func TestUnitHasTheFlagsOfTheLastStart(t *testing.T) {
 	s := testService(t, "/srv/cluster")
 	plain := []string{"server", "--data-dir", "/srv/cluster"}
 	expect := func(binary string, args, want []string) {
@@ -90,14 +88,14 @@ func TestFlagsHoldOn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := argumentsOf(string(text), nil); !slices.Equal(got, want) || !strings.Contains(string(text), `ExecStart="`+binary+`" "server"`) {
+		if got := s.Arguments(); !slices.Equal(got, want) || !strings.Contains(string(text), `ExecStart="`+binary+`" "server"`) {
 			t.Errorf("arguments %q, want %q in\n%s", got, want, text)
 		}
 	}
 	expect("/bin/a", plain, plain)
 	flags := append(slices.Clone(plain), "--max-pods=7")
 	expect("/bin/a", flags, flags)
-	expect("/bin/b", plain, flags)
+	expect("/bin/b", plain, plain)
 	other := append(slices.Clone(plain), "--api-port=7")
 	expect("/bin/b", other, other)
 }

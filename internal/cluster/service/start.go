@@ -25,7 +25,7 @@ func Start(ctx context.Context, progress io.Writer, c config.Config, args []stri
 		return err
 	}
 	s := For(c.Layout)
-	existed := fspath.Exists(s.path())
+	existed, previous := fspath.Exists(s.path()), s.Arguments()
 	if err := errors.Join(s.install(process.Executable(), args), s.writeEnvironment(c.Join.Token)); err != nil {
 		return err
 	}
@@ -39,11 +39,23 @@ func Start(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	}
 	var stopErr error
 	if existed {
-		_, stopErr = s.systemctl(ctx, "stop", s.Name)
+		stopErr = errors.Join(s.Pause(ctx), s.revert(ctx, previous))
 	} else {
 		stopErr = s.remove(ctx)
 	}
 	return errors.Join(fmt.Errorf("%w\nThe server's log: %s", err, s.Log()), stopErr)
+}
+
+// revert restores the unit's arguments, so that those of a failed start do not apply at the next boot.
+func (s Unit) revert(ctx context.Context, args []string) error {
+	if args == nil {
+		return nil
+	}
+	if err := s.install(process.Executable(), args); err != nil {
+		return err
+	}
+	_, err := s.systemctl(ctx, "daemon-reload")
+	return err
 }
 
 // follow starts or restarts the unit, and follows the progress that the server reports on a socket. A start also

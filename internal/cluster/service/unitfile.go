@@ -94,20 +94,16 @@ func userUnit(binary string) unitKind {
 // escapeSpecifiers escapes systemd specifiers in a value that is not split into words.
 func escapeSpecifiers(value string) string { return strings.ReplaceAll(value, "%", "%%") }
 
-// install writes the unit file unless an identical one exists. If args has no flags, those of the
-// previous start are kept.
+// install writes the unit file unless an identical one exists.
 func (s Unit) install(binary string, args []string) error {
-	flags := len(args) > 3 // COMMAND --data-dir DIR
-	old, err := os.ReadFile(s.path())
-	switch {
-	case err == nil && !strings.HasPrefix(string(old), unitMark):
-		if flags {
+	if s.WrittenByUser() {
+		if len(args) > 3 { // COMMAND --data-dir DIR
 			return fmt.Errorf("%s was not written by proa: put the flags into its ExecStart", s.path())
 		}
 		return nil
-	case err == nil && !flags:
-		args = argumentsOf(string(old), args)
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
+	}
+	old, err := os.ReadFile(s.path())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read unit: %w", err)
 	}
 	text, err := s.unitFile(binary, args)
@@ -126,13 +122,27 @@ func (s Unit) install(binary string, args []string) error {
 	return atomicfile.Write(s.path(), []byte(text), 0o644)
 }
 
-// argumentsOf returns the arguments that a unit of ours was written with.
-func argumentsOf(unit string, otherwise []string) []string {
+// WrittenByUser reports whether there is a unit file that proa must not replace.
+func (s Unit) WrittenByUser() bool {
+	text, err := os.ReadFile(s.path())
+	return err == nil && !strings.HasPrefix(string(text), unitMark)
+}
+
+// Arguments returns the server's arguments in the unit file that proa wrote, or nil.
+func (s Unit) Arguments() []string {
+	text, _ := os.ReadFile(s.path()) // a package's unit is elsewhere, and has no flags
+	if !strings.HasPrefix(string(text), unitMark) {
+		return nil
+	}
+	return argumentsOf(string(text))
+}
+
+// argumentsOf returns the arguments in the text of a unit that proa wrote, or nil.
+func argumentsOf(unit string) (args []string) {
 	_, rest, _ := strings.Cut(unit, "\n"+argumentsKey)
 	line, _, _ := strings.Cut(rest, "\n")
-	var args []string
-	if json.Unmarshal([]byte(line), &args) != nil || len(args) == 0 {
-		return otherwise
+	if json.Unmarshal([]byte(line), &args) != nil {
+		return nil
 	}
 	return args
 }

@@ -43,6 +43,14 @@ func CheckNames(names []string) error {
 	return nil
 }
 
+// Installed returns the names of the built-in addons in a directory.
+func Installed(dir string) []string {
+	if _, err := os.Stat(filepath.Join(dir, ingressFile)); err != nil {
+		return nil
+	}
+	return []string{Ingress}
+}
+
 // Builtin installs the built-in addons as files in a Directory, and removes them.
 type Builtin struct {
 	// Names selects the addons. If it is empty, those that are installed stay as they are.

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -90,13 +91,14 @@ var secretName = regexp.MustCompile(`(?i)password|token|secret|^auth$|header|^va
 func (s secrets) addHost(l layout.Layout, pid int) {
 	files, _ := filepath.Glob(filepath.Join(l.Data, "*.yaml"))
 	for _, file := range files {
-		var settings any
-		if data, err := os.ReadFile(file); err == nil && yaml.Unmarshal(data, &settings) == nil {
-			s.addSettings(settings, false)
+		var content any
+		if data, err := os.ReadFile(file); err == nil && yaml.Unmarshal(data, &content) == nil {
+			s.addSettings(content, false)
 		}
 	}
 	_, hidden := splitFlags(process.Arguments(pid))
-	for _, value := range hidden {
+	passed, _ := settings.Load(settings.SecretsPath(l))
+	for _, value := range append(hidden, passed["manifest-url-header"]...) {
 		for _, word := range strings.FieldsFunc(value, func(r rune) bool { return r == ':' || r == ',' || r == ' ' }) {
 			s.add(word)
 		}

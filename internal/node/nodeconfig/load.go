@@ -71,6 +71,19 @@ func Load(c config.Node, l layout.Layout, log *slog.Logger) (*settings.Settings,
 	return s, err
 }
 
+// CheckFlags returns an error for flags that are invalid regardless of the configuration file.
+func CheckFlags(c config.Node) error {
+	var config kubelet.KubeletConfiguration
+	if err := applyFlags(&config, c); err != nil {
+		return err
+	}
+	if _, err := settings.New(config, false); err != nil {
+		return err
+	}
+	_, err := parseLabels(c.Labels)
+	return err
+}
+
 // applyFlags overrides the configuration file with the flags that were set.
 func applyFlags(to *kubelet.KubeletConfiguration, c config.Node) error {
 	var errs []error
@@ -83,7 +96,7 @@ func applyFlags(to *kubelet.KubeletConfiguration, c config.Node) error {
 	for _, h := range c.ManifestURLHeaders {
 		name, value, ok := strings.Cut(h, ":")
 		if !ok {
-			errs = append(errs, fmt.Errorf("--manifest-url-header %q: want name:value", h))
+			errs = append(errs, errors.New("--manifest-url-header: want name:value")) // the value may be a credential
 			continue
 		}
 		if to.StaticPodURLHeader == nil {

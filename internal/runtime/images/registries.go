@@ -87,6 +87,12 @@ func loadRegistries(paths []string) (Registries, error) {
 	return Registries{}, nil
 }
 
+// CheckRegistries returns an error if data is not a valid registries.yaml.
+func CheckRegistries(data []byte) error {
+	_, err := parseRegistries(data, "")
+	return err
+}
+
 // parseRegistries parses either format. Relative paths are relative to dir.
 func parseRegistries(data []byte, dir string) (Registries, error) {
 	var file struct {

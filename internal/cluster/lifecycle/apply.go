@@ -1,0 +1,115 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/host"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/settings"
+)
+
+// Start runs `proa ARGS` in the background, and waits until its node is Ready. A server that is running with other
+// settings is restarted, while its pods keep running. The settings are saved only if the start succeeds; otherwise the
+// previous ones stay in effect.
+func Start(ctx context.Context, progress io.Writer, c config.Config, args []string) (control.Status, error) {
+	if err := checkRequest(ctx, c); err != nil {
+		return control.Status{}, err
+	}
+	if c.Registries == nil {
+		return apply(ctx, progress, c, args)
+	}
+	previous, err := settings.ReplaceRegistries(c.Layout, *c.Registries)
+	if err != nil {
+		return control.Status{}, err
+	}
+	status, err := apply(ctx, progress, c, args)
+	if err != nil {
+		_, revertErr := settings.ReplaceRegistries(c.Layout, previous)
+		err = errors.Join(err, revertErr)
+	}
+	return status, err
+}
+
+// apply starts or restarts the server as necessary, and saves its settings.
+func apply(ctx context.Context, progress io.Writer, c config.Config, args []string) (status control.Status, err error) {
+	wanted, parsed := settings.ParseCommand(c.Layout, args)
+	running, managed := findManaged(ctx, c.Layout)
+	var changes settings.Values
+	if running != nil && parsed {
+		changes = running.changesFor(c, wanted)
+	}
+	if len(changes) > 0 {
+		status, err = running.replace(ctx, progress, c, args, changes)
+	} else {
+		status, err = startOrRevert(ctx, progress, c, args, os.Environ())
+	}
+	if err != nil {
+		return status, err
+	}
+	if running != nil && running.inUnit && c.NoService {
+		fmt.Fprintln(progress, "The server still runs as a systemd service. To apply --service=false, run `proa down` first")
+	}
+	reportDifference(progress, c.Layout, status, wanted.Flags)
+	if managed && parsed && c.Parent == 0 {
+		saveSettings(progress, c.Layout, wanted)
+	}
+	return status, nil
+}
+
+// changesFor returns the settings for which the server must restart.
+func (s *managedServer) changesFor(c config.Config, wanted settings.Command) settings.Values {
+	flags := wanted.Flags
+	if wanted.Name == "agent" { // it resets nothing
+		flags = s.command.Flags.With(flags)
+	}
+	return settings.Changes(s.command.Flags, recordedSettings(c.Layout), flags)
+}
+
+// replace restarts the server with other arguments or, if that fails, with its own.
+func (s *managedServer) replace(ctx context.Context, progress io.Writer, c config.Config, args []string, changes settings.Values) (control.Status, error) {
+	cluster, err := config.ReadCluster(c.Layout.Cluster())
+	if err == nil {
+		err = cluster.CheckRestart(c)
+	}
+	if err != nil {
+		return control.Status{}, fmt.Errorf("%w\nNothing was changed", err)
+	}
+	fmt.Fprintf(progress, "Restarting the server to apply %s (pods keep running)\n", changes)
+	c.NoService = !s.inUnit
+	uninterrupted := context.WithoutCancel(ctx)
+	if err := StopKeepingPods(uninterrupted, c.Layout); err != nil {
+		return control.Status{}, err
+	}
+	status, err := startOrRevert(ctx, progress, c, args, s.env)
+	if err == nil {
+		return status, nil
+	}
+	fmt.Fprintln(progress, "That failed; restoring the previous settings")
+	previous := config.Config{Layout: c.Layout, NoService: c.NoService}
+	if _, restoreErr := startUntilStable(uninterrupted, progress, previous, s.command.Arguments(c.Layout), s.env); restoreErr != nil {
+		return status, fmt.Errorf("%w\nThe server does not start with its previous settings either, though pods keep running: %w", err, restoreErr)
+	}
+	return status, fmt.Errorf("%w\nThe cluster is running with its previous settings", err)
+}
+
+// startOrRevert starts the server. If that fails, it reverts the flags that the server has already recorded.
+func startOrRevert(ctx context.Context, progress io.Writer, c config.Config, args, env []string) (control.Status, error) {
+	before := config.PeekCluster(c.Layout)
+	status, err := startUntilStable(ctx, progress, c, args, env)
+	if err == nil || host.Owner(c.Layout) != 0 {
+		return status, err
+	}
+	if _, readErr := config.ReadCluster(c.Layout.Cluster()); readErr != nil { // then it has recorded nothing
+		return status, err
+	}
+	file := config.ClusterFile{Path: c.Layout.Cluster()}
+	return status, errors.Join(err, file.Update(func(now *config.Cluster) error {
+		now.RevertFlags(c, before)
+		return nil
+	}))
+}

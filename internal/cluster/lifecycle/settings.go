@@ -1,0 +1,85 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/service"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/sys/process"
+)
+
+// Settings returns the settings that a cluster has at its next start. If the saved ones cannot be read, it returns the
+// others with the error.
+func Settings(ctx context.Context, l layout.Layout) (settings.Values, error) {
+	recorded := recordedSettings(l)
+	running, managed := findManaged(ctx, l)
+	if !managed {
+		return recorded, nil
+	}
+	saved, err := settings.Load(settings.Path(l))
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return nil, process.ErrNotRoot
+	case err != nil:
+		err = fmt.Errorf("%w\nTo start with the defaults, run `proa up --reset%s`", err, datadir.Flag(l.Data))
+	case running != nil && (saved == nil || hasStarted(ctx, l)): // `proa up` was killed before it saved them, or was older
+		saved = saved.With(running.command.Flags)
+	case saved == nil: // older releases kept them only in the unit
+		command, _ := settings.ParseCommand(l, service.For(l).Arguments())
+		saved = command.Flags
+	}
+	return saved.Only(settings.IsSaved).With(recorded), err
+}
+
+func hasStarted(ctx context.Context, l layout.Layout) bool {
+	status, err := control.Dial(l.Control()).Status(ctx)
+	return err == nil && status.Ready
+}
+
+func recordedSettings(l layout.Layout) settings.Values {
+	return settings.Recorded(config.PeekCluster(l), addons.Installed(l.Addons()))
+}
+
+// saveSettings saves the flags of a server that has started. A failure is only a warning, because the cluster runs.
+func saveSettings(warnings io.Writer, l layout.Layout, started settings.Command) {
+	flags := started.Flags.Only(settings.IsSaved)
+	if started.Name == "agent" { // it lacks the control plane's flags, which a server that rejoins must not lose
+		before, _ := settings.Load(settings.Path(l)) // Settings has reported an error
+		flags = before.With(flags)
+	}
+	if err := flags.Save(settings.Path(l)); err != nil {
+		fmt.Fprintln(warnings, "Warning: the settings are not saved for the next start:", err)
+	}
+}
+
+// managedServer is a running server that `proa up` or `proa join` has started.
+type managedServer struct {
+	serverProcess
+	command settings.Command
+	inUnit  bool
+}
+
+// findManaged returns the running server, or nil. managed is false if proa cannot choose its flags: it is ephemeral, runs
+// in the foreground, or has a unit that the user wrote.
+func findManaged(ctx context.Context, l layout.Layout) (running *managedServer, managed bool) {
+	unit := service.For(l)
+	p, err := findServer(l)
+	if err != nil {
+		return nil, errors.Is(err, control.ErrNotRunning) && !unit.WrittenByUser()
+	}
+	command, ok := settings.ParseCommand(l, p.args)
+	inUnit := unit.Available() && unit.Runs(ctx, p.pid)
+	if !ok || unit.WrittenByUser() || !inUnit && p.checkDetached() != nil {
+		return nil, false
+	}
+	return &managedServer{p, command, inUnit}, true
+}

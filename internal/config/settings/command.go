@@ -1,0 +1,66 @@
+package settings
+
+import (
+	"strings"
+
+	"github.com/proa-project/proa/internal/config/layout"
+)
+
+// SecretsFlag names the server's flag with the file of its secret settings. Every user can read the arguments of a
+// process, and a systemd unit.
+const SecretsFlag = "secret-flags"
+
+// Command is the command line of a background server.
+type Command struct {
+	Name  string // "server" or "agent"
+	Flags Values
+}
+
+// Arguments returns the command line for a cluster, secrets included.
+func (c Command) Arguments(l layout.Layout) []string {
+	args := []string{c.Name, "--data-dir", l.Data}
+	for _, name := range c.Flags.Names() {
+		for _, element := range c.Flags[name] {
+			args = append(args, "--"+name+"="+element)
+		}
+	}
+	return args
+}
+
+// ParseCommand is the inverse of Arguments and HideSecrets. It reports false for arguments of another form, such as
+// those that a user has typed.
+func ParseCommand(l layout.Layout, args []string) (Command, bool) {
+	if len(args) < 3 || args[1] != "--data-dir" {
+		return Command{}, false
+	}
+	c := Command{Name: args[0], Flags: Values{}}
+	for _, arg := range args[3:] {
+		flag, value, joined := strings.Cut(arg, "=")
+		name, isFlag := strings.CutPrefix(flag, "--")
+		if !joined || !isFlag {
+			return Command{}, false
+		}
+		c.Flags[name] = append(c.Flags[name], value)
+	}
+	if c.Flags[SecretsFlag] != nil {
+		secrets, _ := Load(SecretsPath(l)) // if they are lost, they count as a change
+		c.Flags = c.Flags.With(secrets)
+		delete(c.Flags, SecretsFlag)
+	}
+	return c, true
+}
+
+// HideSecrets moves the secret settings from a server's arguments into a file.
+func HideSecrets(l layout.Layout, args []string) ([]string, error) {
+	c, _ := ParseCommand(l, args)
+	secrets := c.Flags.Only(IsSecret)
+	if len(secrets) == 0 {
+		return args, nil
+	}
+	if err := l.Make(); err != nil {
+		return nil, err
+	}
+	c.Flags = c.Flags.Only(func(name string) bool { return !IsSecret(name) })
+	c.Flags[SecretsFlag] = []string{SecretsPath(l)}
+	return c.Arguments(l), secrets.Save(SecretsPath(l))
+}

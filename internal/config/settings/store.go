@@ -1,0 +1,43 @@
+package settings
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// Path returns the file with a cluster's saved settings.
+func Path(l layout.Layout) string { return filepath.Join(l.Data, "settings.json") }
+
+// SecretsPath returns the file from which a background server reads its secret settings.
+func SecretsPath(l layout.Layout) string { return filepath.Join(l.Node(), "secret-flags.json") }
+
+// Load reads a file that Save has written. It returns nil if there is none.
+func Load(path string) (v Values, err error) {
+	if err := atomicfile.ReadJSON(path, &v); err != nil {
+		return nil, fmt.Errorf("read the settings in %s: %w", path, err)
+	}
+	return v, nil
+}
+
+// Save writes the settings to a file that only its owner can read.
+func (v Values) Save(path string) error {
+	data, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	return writeIfChanged(path, append(data, '\n'))
+}
+
+// writeIfChanged lets a cluster with unchanged settings start on a full disk.
+func writeIfChanged(path string, data []byte) error {
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
+		return nil
+	}
+	return atomicfile.Write(path, data, 0o600)
+}
