@@ -18,11 +18,11 @@ func (s *system) openLocalhost() *localhost.Forwarder {
 	return s.network.localhost.get()
 }
 
-func (s *system) localhostForwards() (all []control.Forward) {
+func (s *system) addLocalhostStatus(st *control.Status) {
 	if forwarder := s.network.localhost.get(); forwarder != nil {
+		st.NotOnLocalhost = forwarder.Failures()
 		for _, f := range forwarder.Forwards() {
-			all = append(all, control.Forward{Service: f.Service, Protocol: string(f.Protocol), Port: f.Number, LocalPort: f.Local})
+			st.Localhost = append(st.Localhost, control.Forward{Service: f.Service, Protocol: string(f.Protocol), Port: f.Number, LocalPort: f.Local})
 		}
 	}
-	return all
 }

@@ -51,8 +51,8 @@ func (s *system) statusWithoutProblem() control.Status {
 		CRISocket: s.layout.CRI(),
 		Version:   version.Proa,
 		Expiry:    s.expiry(),
-		Localhost: s.localhostForwards(),
 	}
+	s.addLocalhostStatus(&st)
 	if s.node.member.get() != nil {
 		st.APIServer = s.cluster.URL()
 	}

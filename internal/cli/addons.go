@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -13,12 +14,14 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/sys/printable"
 )
 
 const (
 	// ingressTimeout is how long `up` waits for the ingress addon's Service, which does not need Traefik's image.
 	ingressTimeout = 20 * time.Second
 	httpPort       = 80
+	httpsPort      = 443
 )
 
 // addonNames is the value of --addons.
@@ -46,20 +49,20 @@ func (a *addonNames) Set(text string) error {
 
 // printIngress says where the ingress addon responds, if it is selected.
 func printIngress(ctx context.Context, out, warnings io.Writer, c config.Config) {
-	if !slices.Contains(c.Addons, addons.Ingress) {
+	if !slices.Contains(c.Addons, addons.Ingress) || !c.LocalhostPorts {
 		return
 	}
 	var local uint16
 	err := wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, ingressTimeout, true, func(ctx context.Context) (bool, error) {
 		status, err := control.Dial(c.Layout.Control()).Status(ctx)
-		for _, f := range status.Localhost {
-			if f.Service == addons.IngressService && f.Port == httpPort {
-				local = f.LocalPort
-			}
+		if err == nil {
+			local, err = ingressPort(status)
 		}
 		return local != 0, err
 	})
 	switch {
+	case err != nil && !wait.Interrupted(err):
+		fmt.Fprintln(warnings, "Warning: the ingress addon is not reachable on localhost:", printable.Line(err.Error()))
 	case err != nil:
 		fmt.Fprintln(warnings, "Warning: the ingress addon is not reachable on localhost. To see why: kubectl describe service --namespace proa-ingress traefik")
 	case local == httpPort:
@@ -67,6 +70,26 @@ func printIngress(ctx context.Context, out, warnings io.Writer, c config.Config)
 	default:
 		fmt.Fprintf(out, "Ingresses respond at http://NAME.localhost:%d, because port %d is not available\n", local, httpPort)
 	}
+}
+
+// ingressPort returns the addon's HTTP port on localhost. If it has none, an error means that waiting will not help.
+func ingressPort(status control.Status) (uint16, error) {
+	for _, f := range status.Localhost {
+		switch {
+		case f.Protocol != "TCP":
+		case f.Service == addons.IngressService && f.Port == httpPort:
+			return f.LocalPort, nil
+		case f.Service != addons.IngressService && (f.Port == httpPort || f.Port == httpsPort):
+			return 0, fmt.Errorf("the Service %s has port %d", f.Service, f.Port)
+		}
+	}
+	if reason := status.NotOnLocalhost[addons.IngressService]; reason != "" {
+		return 0, errors.New(reason)
+	}
+	if status.SafeMode != nil {
+		return 0, errors.New("the cluster is in safe mode")
+	}
+	return 0, nil
 }
 
 // localhostText lists the ports that are served on localhost.

@@ -52,7 +52,7 @@ func containerCommand(args []string) (command []string, serves bool) {
 		return args, false
 	case len(args) == 0 || strings.HasPrefix(args[0], "-"):
 		return append([]string{"server"}, args...), true
-	case args[0] == "up":
+	case args[0] == "up" || args[0] == "start":
 		return append([]string{"server"}, args[1:]...), true
 	}
 	return args, args[0] == "server" || args[0] == "agent"

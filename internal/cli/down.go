@@ -24,14 +24,15 @@ import (
 func newDown(findCluster clusterFinder) *cobra.Command {
 	var purge, keepPods, yes, force bool
 	cmd := &cobra.Command{
-		Use:   "down",
-		Short: "Stop the cluster and all its pods",
+		Use:     "down",
+		Aliases: []string{"stop"},
+		Short:   "Stop the cluster and all its pods",
 		Long: `Stop the cluster and all its pods on this host, and disable its systemd service.
 Objects, images and volumes are kept for the next "proa up" unless --purge is set.`,
 		Example: `  proa down
   proa down --purge
   proa down --purge --name dev`,
-		Args:     cobra.NoArgs,
+		Args:     noOperands,
 		PostRunE: func(*cobra.Command, []string) error { return unregisterCluster(findCluster) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()

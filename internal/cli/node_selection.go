@@ -10,6 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/userconfig"
 )
 
 // nodeSelection holds the flags that point a command at other nodes.
@@ -61,7 +63,7 @@ func kubeconfigFlag(cmd *cobra.Command, file *string) {
 }
 
 // openAccess connects with a kubeconfig file or, without one, through the process on this host. If the local server is
-// down, it fails over to another one.
+// down, it fails over to another one. An unprivileged user gets the access that their own kubeconfig has.
 func openAccess(ctx context.Context, findCluster clusterFinder, kubeconfig string) (*connect.Cluster, error) {
 	if kubeconfig != "" {
 		return connect.FromKubeconfig(kubeconfig, "")
@@ -70,5 +72,9 @@ func openAccess(ctx context.Context, findCluster clusterFinder, kubeconfig strin
 	if err != nil {
 		return nil, err
 	}
-	return connect.Local(ctx, l)
+	access, err := connect.Local(ctx, l)
+	if errors.Is(err, control.ErrNotRoot) {
+		return connect.AsCaller(userconfig.CallersFiles(), l)
+	}
+	return access, err
 }

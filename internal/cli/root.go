@@ -35,7 +35,10 @@ func Main(args []string, servers Servers) int {
 	defer stop()
 	root := newRoot(servers)
 	root.SetArgs(protectLeadingName(root, args[1:]))
-	err := root.ExecuteContext(ctx)
+	err := explainUnknown(root, args[1:])
+	if err == nil {
+		err = root.ExecuteContext(ctx)
+	}
 	var exit process.ExitCode
 	switch {
 	case err == nil:
@@ -100,6 +103,7 @@ scheduler, controllers, node agent, container runtime and network.`,
 	)
 	root.AddCommand(newRootlessCommands()...)
 	rejectUnknownCommands(root)
+	addCompletions(root, selected)
 	root.SetUsageFunc(printUsage)
 	return root
 }

@@ -75,8 +75,10 @@ func (s *selection) value(flag string) (string, bool) {
 }
 
 // given reports whether the user has selected a cluster.
-func (s *selection) given() bool {
-	return os.Getenv(datadir.NameEnv) != "" || slices.ContainsFunc(selectingFlags, s.flags.Changed)
+func (s *selection) given() bool { return selectsCluster(s.flags) }
+
+func selectsCluster(flags *pflag.FlagSet) bool {
+	return os.Getenv(datadir.NameEnv) != "" || slices.ContainsFunc(selectingFlags, flags.Changed)
 }
 
 // name returns the selected name and where it comes from; no source if there is none. Flags override the environment.

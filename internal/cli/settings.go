@@ -15,9 +15,8 @@ import (
 func newSettings(findCluster clusterFinder) *cobra.Command {
 	var format output
 	cmd := &cobra.Command{
-		Use:        "settings",
-		SuggestFor: []string{"config"},
-		Short:      "Show the saved settings of the cluster",
+		Use:   "settings",
+		Short: "Show the saved settings of the cluster",
 		Long: `Show the settings that "proa up" keeps, in the format of proa.yaml. Credentials are
 hidden. To change a setting, pass its flag to "proa up"; to restore its default, use
 "proa up --reset=NAME".`,

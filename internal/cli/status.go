@@ -10,8 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/userconfig"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -29,7 +32,7 @@ selected nodes are ready.`,
 		Example: `  proa status
   proa status --wait 1m
   proa status --all-nodes -o json`,
-		Args: cobra.NoArgs,
+		Args: noOperands,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if nodes.given() && wait > 0 {
 				return errors.New("--wait applies only to this host's node; for others, use `kubectl wait --for=condition=Ready node/NAME`")
@@ -41,7 +44,7 @@ selected nodes are ready.`,
 			if err != nil {
 				return err
 			}
-			status, err := awaitStatus(cmd.Context(), control.Dial(l.Control()), wait)
+			status, err := awaitStatus(cmd.Context(), l, wait)
 			if errors.Is(err, control.ErrNotRunning) {
 				status = control.Status{DataDir: l.Data, Version: version.Proa}
 			} else if err != nil {
@@ -64,13 +67,26 @@ selected nodes are ready.`,
 }
 
 // awaitStatus returns the node's status once it is ready, or after the timeout.
-func awaitStatus(ctx context.Context, client *control.Client, timeout time.Duration) (control.Status, error) {
+func awaitStatus(ctx context.Context, l layout.Layout, timeout time.Duration) (control.Status, error) {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(50 * time.Millisecond) {
-		status, err := client.Status(ctx)
+		status, err := hostStatus(ctx, l)
 		if err == nil && status.Ready && !status.NoQuorum || ctx.Err() != nil || !time.Now().Before(deadline) {
 			return status, err
 		}
 	}
+}
+
+// hostStatus returns the status of this host's node. An unprivileged user gets it through the API server.
+func hostStatus(ctx context.Context, l layout.Layout) (control.Status, error) {
+	status, err := control.Dial(l.Control()).Status(ctx)
+	if !errors.Is(err, control.ErrNotRoot) {
+		return status, err
+	}
+	access, err := connect.AsCaller(userconfig.CallersFiles(), l)
+	if err != nil {
+		return status, err
+	}
+	return access.HostStatus(ctx, l)
 }
 
 func printStatus(w io.Writer, s control.Status, format output) error {

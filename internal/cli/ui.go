@@ -38,7 +38,7 @@ credentials in $KUBECONFIG or, if that is unset, those of the cluster on this ho
 			if err != nil {
 				return err
 			}
-			access, err := uiAccess(l, cmd.Flags().Changed("data-dir"))
+			access, err := uiAccess(l, selectsCluster(cmd.Flags()))
 			if err != nil {
 				return err
 			}

@@ -27,8 +27,9 @@ func newUp(findCluster clusterFinder) *cobra.Command {
 	var c config.Config
 	var sources settingSources
 	cmd := &cobra.Command{
-		Use:   "up",
-		Short: "Start the cluster and wait until its node is Ready",
+		Use:     "up",
+		Aliases: []string{"start"},
+		Short:   "Start the cluster and wait until its node is Ready",
 		Long: `Start the cluster in the background, creating it if necessary, and wait until its
 node is Ready. The cluster is added to your kubeconfig as the current context.
 
@@ -42,7 +43,7 @@ root, it runs rootless in your own user namespace.`,
   proa up -f proa.yaml
   proa up --cluster-cidr 10.42.0.0/16,fd00:10:42::/56      # dual-stack
   proa up --ephemeral > kubeconfig                         # for a CI job`,
-		Args: cobra.NoArgs,
+		Args: noOperands,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runUp(cmd, &c, sources, findCluster) },
 	}
 	sources.addFlags(cmd.Flags())

@@ -55,6 +55,8 @@ type Status struct {
 
 	Localhost []Forward `json:"localhost,omitempty"` // the ports of LoadBalancer Services
 	SafeMode  *SafeMode `json:"safeMode,omitempty"`  // Problem describes it too
+	// NotOnLocalhost has the reason for each Service (namespace/name) with a port that is not in Localhost.
+	NotOnLocalhost map[string]string `json:"notOnLocalhost,omitempty"`
 }
 
 // Forward is a Service's port that is served on localhost.

@@ -54,9 +54,6 @@ func (c Cluster) Flag() string {
 // kubeconfigs are the caller's files.
 func List(kubeconfigs []string) []Cluster {
 	contexts := kubeconfig.Entries(kubeconfigs)
-	slices.SortFunc(contexts, func(a, b kubeconfig.Entry) int {
-		return cmp.Or(order.TrueFirst(a.Current, b.Current), cmp.Compare(a.Context, b.Context))
-	})
 	return describe(candidates(contexts), contexts)
 }
 

@@ -1,11 +1,15 @@
 package kubeconfig
 
 import (
+	"cmp"
 	"encoding/json"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/proa-project/proa/internal/sys/order"
 )
 
 // mark is the content of the extension.
@@ -27,7 +31,7 @@ type Entry struct {
 	Current bool
 }
 
-// Entries returns the contexts of the files, merged as kubectl does. It skips files that cannot be read.
+// Entries returns the contexts of the files, merged as kubectl does, with the current one first. It skips files that cannot be read.
 func Entries(paths []string) (entries []Entry) {
 	config, _ := (&clientcmd.ClientConfigLoadingRules{Precedence: paths}).Load() // the result has the readable files
 	if config == nil {
@@ -45,5 +49,8 @@ func Entries(paths []string) (entries []Entry) {
 		access := Access{DataDir: m.DataDir, Server: cluster.Server, CA: cluster.CertificateAuthorityData}
 		entries = append(entries, Entry{access, name, name == config.CurrentContext})
 	}
+	slices.SortFunc(entries, func(a, b Entry) int {
+		return cmp.Or(order.TrueFirst(a.Current, b.Current), cmp.Compare(a.Context, b.Context))
+	})
 	return entries
 }

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -20,9 +21,10 @@ import (
 )
 
 const (
-	// maxPorts and maxFlows bound the descriptors that Services and local clients can take from the server.
-	maxPorts = 256
-	maxFlows = 4096
+	// These limits bound the descriptors that Services and local clients can take from the server.
+	maxPorts       = 256
+	maxConnections = 4096 // TCP
+	maxSessions    = 2048 // UDP
 
 	// An unavailable port below firstUnprivileged is replaced by itself plus fallbackOffset, as 80 by 8080.
 	firstUnprivileged = 1024
@@ -57,10 +59,11 @@ type SocketFunc func(domain, typ int) (fd int, err error)
 // Forwarder holds the listeners of all Services. It is safe for concurrent use.
 type Forwarder struct {
 	socket SocketFunc
-	flows  chan struct{} // a semaphore for TCP connections and UDP sessions
+	flows  map[v1.Protocol]chan struct{} // a semaphore per protocol, so that idle UDP sessions cannot starve TCP
 
 	mu     sync.Mutex
 	relays map[Port]*relay
+	failed map[string]string // by Service, the error of its last Set
 }
 
 type relay struct {
@@ -75,7 +78,8 @@ func New(socket SocketFunc) *Forwarder {
 	if socket == nil {
 		socket = func(domain, typ int) (int, error) { return unix.Socket(domain, typ|unix.SOCK_CLOEXEC, 0) }
 	}
-	return &Forwarder{socket: socket, flows: make(chan struct{}, maxFlows), relays: map[Port]*relay{}}
+	flows := map[v1.Protocol]chan struct{}{v1.ProtocolTCP: make(chan struct{}, maxConnections), v1.ProtocolUDP: make(chan struct{}, maxSessions)}
+	return &Forwarder{socket: socket, flows: flows, relays: map[Port]*relay{}, failed: map[string]string{}}
 }
 
 // Set replaces the routes of a Service, and returns an error for those that it cannot serve. A port that another
@@ -104,7 +108,18 @@ func (f *Forwarder) Set(service string, routes []Route) error {
 		r.Service = service
 		r.target.Store(&target)
 	}
+	delete(f.failed, service)
+	if failed != nil {
+		f.failed[service] = failed.Error()
+	}
 	return failed
+}
+
+// Failures returns the reason for each Service with a port that is not served.
+func (f *Forwarder) Failures() map[string]string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return maps.Clone(f.failed)
 }
 
 func (f *Forwarder) open(port Port, target netip.AddrPort) (*relay, error) {
@@ -120,7 +135,7 @@ func (f *Forwarder) open(port Port, target netip.AddrPort) (*relay, error) {
 	}
 	var err error
 	for _, local := range candidates {
-		r := &relay{Forward: Forward{Port: port, Local: local}, flows: f.flows}
+		r := &relay{Forward: Forward{Port: port, Local: local}, flows: f.flows[port.Protocol]}
 		r.target.Store(&target)
 		if err = r.listen(f.socket); err == nil {
 			return r, nil

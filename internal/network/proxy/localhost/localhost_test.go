@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -112,6 +113,9 @@ func TestHostProcessKeepsItsPort(t *testing.T) {
 	if err := f.Set("default/db", route(v1.ProtocolTCP, 5432, "127.0.0.2")); !errors.Is(err, syscall.EADDRINUSE) {
 		t.Errorf("a route for a port in use: %v", err)
 	}
+	if got := f.Failures(); len(got) != 1 || !strings.Contains(got["default/db"], "in use") {
+		t.Errorf("failures are %v", got)
+	}
 	wantResponse(t, "127.0.0.1:5432", "host")
 	if got, want := f.Forwards(), []Forward{{"default/web", Port{v1.ProtocolTCP, 81}, 8081}}; !slices.Equal(got, want) {
 		t.Errorf("forwards are %v, want %v", got, want)
@@ -184,5 +188,40 @@ func TestEachUDPClientGetsItsOwnResponse(t *testing.T) {
 		if n, err := conn.Read(buffer); err != nil || string(buffer[:n]) != name {
 			t.Errorf("%s got %q, %v", name, buffer[:n], err)
 		}
+	}
+}
+
+func TestIdleUDPSessionsHoldNoBuffersAndLeaveRoomForTCP(t *testing.T) {
+	server, err := net.ListenPacket("udp", "127.0.0.2:54")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	_ = server.SetDeadline(time.Now().Add(time.Minute))
+	f := forwarder(t, "default/dns", route(v1.ProtocolUDP, 54, "127.0.0.2"))
+	inUse := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc + m.StackInuse)
+	}
+	const clients = 200
+	before := inUse()
+	for range clients {
+		conn, err := net.Dial("udp", "127.0.0.1:54")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		_, _ = conn.Write([]byte("x"))
+		if _, _, err := server.ReadFrom(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if each := (inUse() - before) / clients; each > maxDatagram/2 {
+		t.Errorf("a session takes %d bytes", each)
+	}
+	if taken := len(f.flows[v1.ProtocolTCP]); taken > 0 {
+		t.Errorf("UDP takes %d of the TCP connections", taken)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -109,15 +110,33 @@ func (r *relay) session(local *net.UDPConn, client netip.AddrPort, sessions *syn
 
 // relayResponses returns when the session is idle, the target rejects it, or the listener is closed.
 func relayResponses(local, server *net.UDPConn, client netip.AddrPort) {
-	buffer := make([]byte, maxDatagram)
-	for {
-		n, err := server.Read(buffer)
-		if err != nil {
-			return
-		}
-		if _, err := local.WriteToUDPAddrPort(buffer[:n], client); err != nil {
-			return
-		}
+	for awaitDatagram(server) == nil && relayDatagram(local, server, client) == nil {
 		_ = server.SetReadDeadline(time.Now().Add(udpIdle))
 	}
+}
+
+// awaitDatagram waits until a datagram can be read. Unlike Read it needs no buffer, so an idle session holds none.
+func awaitDatagram(conn *net.UDPConn) error {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var peekErr error
+	err = raw.Read(func(fd uintptr) bool {
+		_, _, peekErr = syscall.Recvfrom(int(fd), nil, syscall.MSG_PEEK)
+		return !errors.Is(peekErr, syscall.EAGAIN)
+	})
+	return errors.Join(err, peekErr)
+}
+
+var datagramBuffers = sync.Pool{New: func() any { return new([maxDatagram]byte) }}
+
+func relayDatagram(local, server *net.UDPConn, client netip.AddrPort) error {
+	buffer := datagramBuffers.Get().(*[maxDatagram]byte)
+	defer datagramBuffers.Put(buffer)
+	n, err := server.Read(buffer[:])
+	if err == nil {
+		_, err = local.WriteToUDPAddrPort(buffer[:n], client)
+	}
+	return err
 }

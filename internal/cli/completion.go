@@ -1,0 +1,149 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/distribution/reference"
+	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+// completionTimeout keeps a cluster that does not respond from blocking the shell.
+const completionTimeout = 5 * time.Second
+
+// addCompletions adds shell completion to cmd and the commands below it.
+func addCompletions(cmd *cobra.Command, selected *selection) {
+	pods := selected.completeFrom(podCompletions)
+	flags := map[string]cobra.CompletionFunc{
+		clusterFlag: completeClusters,
+		"from":      completeClusters,
+		"namespace": selected.completeFrom(namespaceCompletions),
+		"node":      selected.completeFrom(nodeCompletions),
+		"addons":    cobra.FixedCompletions([]string{addons.Ingress, addons.None}, cobra.ShellCompDirectiveNoFileComp),
+	}
+	switch cmd.CommandPath() {
+	case "proa":
+		flags[nameFlag] = completeClusters
+	case "proa why", "proa timeline":
+		cmd.ValidArgsFunction, flags["from"], flags["to"] = firstArgument(pods), pods, pods
+	case "proa image rm":
+		cmd.ValidArgsFunction = selected.completeFrom(selected.imageCompletions)
+	case "proa node remove", "proa node start", "proa node stop":
+		cmd.ValidArgsFunction = flags["node"]
+	}
+	for name, complete := range flags {
+		_ = cmd.RegisterFlagCompletionFunc(name, complete) // fails if the command lacks the flag, or inherits it
+	}
+	for _, sub := range cmd.Commands() {
+		addCompletions(sub, selected)
+	}
+}
+
+func completeClusters(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	return offer(append(datadir.Names(), datadir.DefaultName), typed)
+}
+
+// offer returns the candidates that continue what was typed.
+func offer(candidates []string, typed string) ([]string, cobra.ShellCompDirective) {
+	candidates = slices.DeleteFunc(candidates, func(c string) bool { return !strings.HasPrefix(c, typed) || printable.Line(c) != c })
+	slices.Sort(candidates)
+	return slices.Compact(candidates), cobra.ShellCompDirectiveNoFileComp
+}
+
+func firstArgument(complete cobra.CompletionFunc) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return offer(nil, typed)
+		}
+		return complete(cmd, args, typed)
+	}
+}
+
+// completionQuery is a request for candidates from a running cluster.
+type completionQuery struct {
+	*connect.Cluster
+	namespace, typed string
+}
+
+// completeFrom completes with names from the cluster that the command would use. After an error it offers nothing.
+func (s *selection) completeFrom(list func(context.Context, completionQuery) ([]string, error)) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+		s.cmd = cmd
+		cmd.SetErr(io.Discard)
+		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
+		defer cancel()
+		file, _ := cmd.Flags().GetString("kubeconfig") // not every command has these flags
+		namespace, _ := cmd.Flags().GetString("namespace")
+		var names []string
+		if access, err := openAccess(ctx, s.find, file); err == nil && access.API != nil {
+			names, _ = list(ctx, completionQuery{access, cmp.Or(namespace, metav1.NamespaceDefault), typed})
+		}
+		return offer(names, typed)
+	}
+}
+
+func podCompletions(ctx context.Context, q completionQuery) (names []string, err error) {
+	prefix := ""
+	if namespace, _, qualified := strings.Cut(q.typed, "/"); qualified {
+		if prefix = namespace + "/"; !slices.Contains([]string{"po", "pod", "pods"}, namespace) {
+			q.namespace = namespace
+		}
+	}
+	pods, err := q.API.CoreV1().Pods(q.namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for i := range pods.Items {
+		names = append(names, prefix+pods.Items[i].Name)
+	}
+	return names, nil
+}
+
+func namespaceCompletions(ctx context.Context, q completionQuery) (names []string, err error) {
+	namespaces, err := q.API.CoreV1().Namespaces().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for i := range namespaces.Items {
+		names = append(names, namespaces.Items[i].Name)
+	}
+	return names, nil
+}
+
+func nodeCompletions(ctx context.Context, q completionQuery) ([]string, error) {
+	return q.NodeNames(ctx)
+}
+
+// imageCompletions returns the tags on this host's node, in their short form unless the long one is being typed.
+func (s *selection) imageCompletions(ctx context.Context, q completionQuery) (names []string, err error) {
+	l, err := s.find()
+	if err != nil {
+		return nil, err
+	}
+	status, err := hostStatus(ctx, l)
+	if err != nil {
+		return nil, err
+	}
+	all, err := images.Through(q.Proxy(status.Node, control.ImageStorePath)).List(ctx)
+	for _, image := range all {
+		for _, tag := range image.Tags {
+			if name, err := reference.ParseDockerRef(tag); err == nil && strings.HasPrefix(reference.FamiliarString(name), q.typed) {
+				tag = reference.FamiliarString(name)
+			}
+			names = append(names, tag)
+		}
+	}
+	return names, err
+}

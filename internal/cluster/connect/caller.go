@@ -1,0 +1,81 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// AsCaller connects to a cluster on this host with its context in the caller's kubeconfig files, for a user who may not
+// open the control socket. It prefers the current context, and never uses that of another cluster.
+func AsCaller(files []string, l layout.Layout) (*Cluster, error) {
+	if datadir.NeedsRoot(l) && !fspath.Exists(l.Control()) { // every user can see the socket of a running server
+		return nil, control.ErrNotRunning
+	}
+	contexts := slices.DeleteFunc(kubeconfig.Entries(files), func(e kubeconfig.Entry) bool { return e.DataDir != l.Data })
+	if len(contexts) == 0 {
+		return nil, fmt.Errorf("your kubeconfig has no context that `proa up` wrote for the cluster in %s, and %w", l.Data, control.ErrNotRoot)
+	}
+	rules, overrides := &clientcmd.ClientConfigLoadingRules{Precedence: files}, &clientcmd.ConfigOverrides{CurrentContext: contexts[0].Context}
+	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides).ClientConfig()
+	if err != nil {
+		return nil, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	return FromConfig(config)
+}
+
+// HostStatus returns the status of the node that runs on this host in l, through the API server.
+func (a *Cluster) HostStatus(ctx context.Context, l layout.Layout) (control.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*Timeout)
+	defer cancel()
+	names, err := a.nodesOnThisHost(ctx)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return control.Status{}, control.ErrNotRunning
+	}
+	if err != nil {
+		return control.Status{}, err
+	}
+	found := make(chan control.Status, len(names))
+	_, errs := OnNodes(names, func(name string) (control.Status, error) {
+		status, err := a.Node(name).Status(ctx)
+		if err == nil && status.DataDir == l.Data {
+			found <- status
+			cancel() // other nodes may be stopped
+		}
+		return status, err
+	})
+	if len(found) == 0 {
+		return control.Status{}, errors.Join(errors.New("cannot get the node's status through the API server: run it again with sudo"), JoinByNode(names, errs))
+	}
+	return <-found, nil
+}
+
+func (a *Cluster) nodesOnThisHost(ctx context.Context) (names []string, err error) {
+	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := a.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for i := range nodes.Items {
+		if nodes.Items[i].Status.NodeInfo.BootID == strings.TrimSpace(string(boot)) {
+			names = append(names, nodes.Items[i].Name)
+		}
+	}
+	return names, nil
+}

@@ -1,0 +1,44 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestReadingCommandsAndCompletionWorkWithoutSudo(t *testing.T) {
+	s := begin(t)
+	s.apply(busybox("watched", shell, ""))
+	s.ready("watched")
+	home, err := os.MkdirTemp("", "proa-home-") // only root may enter t.TempDir
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(home)
+	const prepare = `cp "$0" "$1/proa"; "$0" up --data-dir "$2" --kubeconfig - >"$1/config"; chown -R 65534 "$1"`
+	if out, err := exec.Command("sh", "-ec", prepare, s.cluster.Binary, home, s.cluster.Data).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	asNobody := func(kubeconfig, line string) string {
+		cmd := exec.CommandContext(t.Context(), filepath.Join(home, "proa"), strings.Fields(strings.NewReplacer("DIR", "--data-dir="+s.cluster.Data, "NS", s.namespace).Replace(line))...)
+		cmd.Dir, cmd.Env = home, []string{"HOME=" + home, "KUBECONFIG=" + filepath.Join(home, kubeconfig)}
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+		out, _ := cmd.CombinedOutput()
+		return string(out)
+	}
+	for line, want := range map[string]string{
+		"status DIR":                       "(ready)",
+		"why DIR -n NS watched":            "Running",
+		"timeline DIR -n NS watched":       "sandbox",
+		"__complete timeline DIR -n NS wa": "watched\n",
+		"__complete why DIR NS/":           s.namespace + "/watched\n",
+		"__complete image rm DIR busy":     "busybox:",
+	} {
+		s.contains(asNobody("config", line), want)
+	}
+	s.contains(asNobody("missing", "status DIR"), "no context", "sudo")
+	s.contains(asNobody("config", "settings DIR"), "sudo")
+}
