@@ -64,10 +64,11 @@ func TestAProxyPasswordIsNeverAnArgument(t *testing.T) {
 		t.Setenv(name, "")
 	}
 	run := func(proxy string) (args []string, err error) {
-		cmd := withProxyFlags(&cobra.Command{SilenceErrors: true, SilenceUsage: true, RunE: func(cmd *cobra.Command, _ []string) error {
+		cmd := &cobra.Command{SilenceErrors: true, SilenceUsage: true, RunE: func(cmd *cobra.Command, _ []string) error {
 			args = serverArguments("server", layout.Layout{}, cmd.Flags())
-			return nil
-		}})
+			return exportProxyFlags(cmd.Flags())
+		}}
+		proxyFlags(cmd.Flags())
 		cmd.SetArgs([]string{"--http-proxy", proxy})
 		err = cmd.Execute()
 		return args, err

@@ -51,7 +51,7 @@ func TestVolumesThatABackupLacksOrAPurgeDeletesAreNamed(t *testing.T) {
 	if got := describeAbsent(absentVolumes(volumes, nil, "near-node", l.Storage())); !strings.Contains(got, "pvc-far (claim default/far) on node far-node, in /data/storage/pvc-far") || strings.Contains(got, "near") {
 		t.Errorf("backup: %s", got)
 	}
-	reportDeletedVolumes(t.Context(), &purge, l)
+	reportDeletedVolumes(t.Context(), &purge, l, l)
 	if !strings.Contains(purge.String(), "pvc-near") {
 		t.Errorf("purge: %s", purge.String())
 	}
