@@ -201,7 +201,7 @@ func TestAllocation(t *testing.T) {
 	r.has(t, "0 of 4")
 	stop()
 	r, _ = start(t, dir)
-	r.has(t, "0 of 4")
+	r.has(t, "0 of 0")
 	plugin.start(t, r.cfg.Dir)
 	plugin.devices <- devices
 	r.has(t, "3 of 4")

@@ -48,6 +48,7 @@ type Manager struct {
 	tasks sync.WaitGroup
 
 	admission sync.Mutex // held while a pod is admitted, so that no two get the same device
+	reporting sync.Mutex // held during Config.Changed, so that an older report cannot overwrite a newer one
 
 	mu      sync.Mutex
 	ctx     context.Context // Run's context; nil until Run is called
@@ -71,9 +72,6 @@ func New(cfg Config) (*Manager, error) {
 func (m *Manager) Run(ctx context.Context) error {
 	m.mu.Lock()
 	m.ctx = ctx
-	for name, p := range m.plugins {
-		m.removeCapacityLater(name, p)
-	}
 	known := len(m.plugins) > 0
 	m.mu.Unlock()
 	if known {
@@ -150,7 +148,11 @@ func (m *Manager) publish(name string, steps ...func()) {
 }
 
 // report passes the resources of all plugins to Config.Changed.
-func (m *Manager) report() { m.cfg.Changed(m.resources()) }
+func (m *Manager) report() {
+	m.reporting.Lock()
+	defer m.reporting.Unlock()
+	m.cfg.Changed(m.resources())
+}
 
 func (m *Manager) resources() (capacity, allocatable v1.ResourceList) {
 	capacity, allocatable = v1.ResourceList{}, v1.ResourceList{}

@@ -64,18 +64,14 @@ type state struct {
 	Pods      map[types.UID]podDevices `json:"pods"`
 }
 
-// load reads the state file. Devices are unhealthy until their plugin has registered again.
+// load reads the state file. As upstream, a resource has a capacity of zero until its plugin has registered again.
 func (m *Manager) load() error {
 	var s state
 	if err := atomicfile.ReadJSON(m.cfg.State, &s); err != nil {
 		return fmt.Errorf("allocated devices: %w", err)
 	}
-	for resource, ids := range s.Resources {
-		p := &plugin{devices: map[string]bool{}}
-		for _, id := range ids {
-			p.devices[id] = false
-		}
-		m.plugins[resource] = p
+	for resource := range s.Resources {
+		m.plugins[resource] = &plugin{}
 	}
 	if s.Pods != nil {
 		m.pods = s.Pods
