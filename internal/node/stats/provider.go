@@ -68,7 +68,7 @@ type Provider struct {
 	started time.Time
 
 	mu           sync.Mutex
-	older, newer Host
+	host, system window // system has only the samples with system containers
 
 	measuring sync.Mutex // held while directories are walked
 	disks     map[string]measuredPod
@@ -98,7 +98,7 @@ func New(cfg Config) (*Provider, error) {
 
 // Summary samples everything, or CPU and memory only.
 func (p *Provider) Summary(ctx context.Context, onlyCPUAndMemory bool) (*statsapi.Summary, error) {
-	host, before, err := p.sample()
+	host, before, err := p.sample(true)
 	if err != nil {
 		return nil, err
 	}
@@ -115,9 +115,9 @@ func (p *Provider) Summary(ctx context.Context, onlyCPUAndMemory bool) (*statsap
 	return Summarize(in), nil
 }
 
-// Node samples only the host and its file system, not the pods. It is cheap enough for frequent calls.
+// Node samples only the host and its file system, not the pods or system containers. It is cheap enough for frequent calls.
 func (p *Provider) Node(context.Context) (*statsapi.NodeStats, error) {
-	host, before, err := p.sample()
+	host, before, err := p.sample(false)
 	if err != nil {
 		return nil, err
 	}
@@ -146,19 +146,33 @@ func (p *Provider) addFileSystems(in *Input) error {
 	return nil
 }
 
-// sample samples the host and also returns an earlier sample that is old enough for a rate.
-func (p *Provider) sample() (now, before Host, err error) {
+// sample samples the host and also returns an earlier sample that is old enough for a rate. The first sample always
+// includes the system containers, so that the first summary has their rates.
+func (p *Provider) sample(system bool) (now, before Host, err error) {
 	now, err = ReadHost(p.cfg.Root, time.Now())
 	if err != nil {
 		return Host{}, Host{}, err
 	}
-	p.addCgroups(&now)
+	p.addRootCgroup(&now)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.newer.At.IsZero() || now.At.Sub(p.newer.At) >= minRateInterval {
-		p.older, p.newer = p.newer, now
+	before = p.host.add(now)
+	if system || p.system.newer.At.IsZero() {
+		p.addSystemContainers(&now)
+		before.System = p.system.add(now).System
 	}
-	return now, p.older, nil
+	return now, before, nil
+}
+
+// window holds two samples that are at least minRateInterval apart.
+type window struct{ older, newer Host }
+
+// add offers a new sample, and returns the one to compute rates from.
+func (w *window) add(now Host) Host {
+	if w.newer.At.IsZero() || now.At.Sub(w.newer.At) >= minRateInterval {
+		w.older, w.newer = w.newer, now
+	}
+	return w.older
 }
 
 func (p *Provider) addDisk(ctx context.Context, in *Input) error {

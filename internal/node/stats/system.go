@@ -16,15 +16,21 @@ import (
 // are empty or missing are left out.
 type Cgroups struct{ Pods, Runtime, Misc string }
 
-// addCgroups samples the system containers. Like upstream, it takes the node's memory usage from the root cgroup, so
-// that a node in a container reports the container's usage. The real root of cgroup v2 has no such counters.
-func (p *Provider) addCgroups(h *Host) {
+// addRootCgroup takes the node's memory usage from the root cgroup, like upstream, so that a node in a container
+// reports the container's usage. The real root of cgroup v2 has no such counters.
+func (p *Provider) addRootCgroup(h *Host) {
 	if p.cfg.ReadCgroup == nil {
 		return
 	}
 	if root, err := p.cfg.ReadCgroup("/"); err == nil && root.GetMemory().GetUsageBytes().GetValue() > 0 {
 		m := root.Memory
 		h.Used, h.WorkingSet, h.RSS = m.GetUsageBytes().GetValue(), m.GetWorkingSetBytes().GetValue(), m.GetRssBytes().GetValue()
+	}
+}
+
+func (p *Provider) addSystemContainers(h *Host) {
+	if p.cfg.ReadCgroup == nil {
+		return
 	}
 	h.System = map[string]*runtimeapi.ContainerStats{}
 	for name, path := range map[string]string{

@@ -30,11 +30,33 @@ func nodeWithCgroups(t *testing.T, files map[string]string, workingSets map[stri
 		}
 		return &runtimeapi.ContainerStats{Memory: &runtimeapi.MemoryUsage{UsageBytes: number64(n), WorkingSetBytes: number64(n)}}, nil
 	}
-	node, err := p.Node(t.Context())
+	summary, err := p.Summary(t.Context(), false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return node
+	return &summary.Node
+}
+
+func TestOnlyTheSummaryKeepsReadingSystemContainers(t *testing.T) {
+	p, reads := newProvider(t, fakeRuntime{}), map[string]int{}
+	p.cfg.Cgroups.Pods = "/pods"
+	p.cfg.ReadCgroup = func(path string) (*runtimeapi.ContainerStats, error) {
+		reads[path]++
+		return &runtimeapi.ContainerStats{Cpu: &runtimeapi.CpuUsage{Timestamp: int64(reads[path]), UsageCoreNanoSeconds: number64(1)}}, nil
+	}
+	for range 3 {
+		if _, err := p.Node(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.system.newer.At = p.system.newer.At.Add(-minRateInterval)
+	summary, err := p.Summary(t.Context(), true)
+	if err != nil || reads["/"] != 4 || reads["/pods"] != 2 {
+		t.Fatalf("reads %v, error %v", reads, err)
+	}
+	if summary.Node.SystemContainers[0].CPU.UsageNanoCores == nil {
+		t.Error("the first summary has no CPU rate")
+	}
 }
 
 func TestSummaryListsSystemContainers(t *testing.T) {
