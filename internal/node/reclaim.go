@@ -29,6 +29,9 @@ func (a *Agent) EvictOverLimit(uid types.UID, reason, message string, grace time
 	}
 }
 
+// Releasing reports whether a pod has terminated but still holds volumes or a cgroup.
+func (a *Agent) Releasing(uid types.UID) bool { return a.running() && a.loop.Releasing(uid) }
+
 // RemoveDeadContainers removes the containers of terminal pods with their writable layers and logs,
 // which otherwise stay until the pods are deleted. The pods' statuses do not change.
 func (a *Agent) RemoveDeadContainers(ctx context.Context) error {

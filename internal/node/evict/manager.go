@@ -34,6 +34,8 @@ type Config struct {
 	PodsMemory func() (Observation, bool)
 	// Pods returns the pods of the node.
 	Pods func() []*v1.Pod
+	// Releasing reports whether a terminal pod still has volumes or a cgroup. It may be nil.
+	Releasing func(types.UID) bool
 	// Evict terminates a pod and marks it as failed.
 	Evict func(*v1.Pod, Eviction)
 	// Reclaim removes unused images and dead containers. May be nil.
@@ -96,6 +98,7 @@ func (m *Manager) Run(ctx context.Context) error {
 // reconcile reads the signals, decides and acts. Decide may ask for the pods' usage and for a removal of images, so it is called up to
 // three times.
 func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
+	waiting := m.awaitsEvicted(now) // first, so that the signals include what a finished pod has freed
 	node, err := m.cfg.Node(ctx)
 	if err != nil {
 		return err
@@ -106,7 +109,6 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
 			return err
 		}
 	}
-	waiting := m.awaitsEvicted(now)
 	for range 3 {
 		out := Decide(in)
 		m.memory = out.Memory
@@ -153,12 +155,13 @@ func (m *Manager) candidates() []*v1.Pod {
 	return slices.DeleteFunc(slices.Clone(m.cfg.Pods()), func(p *v1.Pod) bool { return terminal(p) || !m.evicted[p.UID].IsZero() })
 }
 
-// awaitsEvicted reports whether an evicted pod is still stopping. The signals do not yet reflect what it frees, so
-// another eviction could be unnecessary.
+// awaitsEvicted reports whether an evicted pod is still stopping, or its volumes are being removed. The signals do not
+// yet reflect what it frees, so another eviction could be unnecessary.
 func (m *Manager) awaitsEvicted(now time.Time) (waiting bool) {
 	all := m.cfg.Pods()
 	for uid, until := range m.evicted {
-		if !slices.ContainsFunc(all, func(p *v1.Pod) bool { return p.UID == uid && !terminal(p) }) {
+		stopping := slices.ContainsFunc(all, func(p *v1.Pod) bool { return p.UID == uid && !terminal(p) })
+		if !stopping && (m.cfg.Releasing == nil || !m.cfg.Releasing(uid)) {
 			delete(m.evicted, uid)
 		} else if now.Before(until) {
 			waiting = true

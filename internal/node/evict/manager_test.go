@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 )
 
@@ -45,6 +46,10 @@ func TestPodsLimitEvictsOnePodAtATime(t *testing.T) {
 	reconcile(1)
 	reconcile(1) // the first pod is still stopping
 	all[1].Status.Phase = v1.PodFailed
+	releasing := true
+	m.cfg.Releasing = func(types.UID) bool { return releasing }
+	reconcile(1) // its emptyDir is being removed
+	releasing = false
 	reconcile(2)
 	first := evictions[0]
 	if first.UID != "large" || evictions[1].UID != "small" || first.Annotations["starved_resource"] != "memory" || first.Annotations["offending_containers_usage"] != "2Mi" {

@@ -299,6 +299,14 @@ func (l *Loop) Active(uid types.UID) bool {
 	return pod == nil || pod.Status.Phase != v1.PodSucceeded && pod.Status.Phase != v1.PodFailed
 }
 
+// Releasing reports whether a pod has terminated but has not reached the phase podlife.Done.
+func (l *Loop) Releasing(uid types.UID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w := l.workers[uid]
+	return w != nil && w.terminal.Load() && !w.ended.Load()
+}
+
 // Pods returns all pods with their newest status. The caller must not modify them.
 func (l *Loop) Pods() []*v1.Pod {
 	l.mu.Lock()

@@ -56,7 +56,7 @@ type worker struct {
 	deviceReports    int                   // number of calls of Loop.DevicesChanged
 	status           v1.PodStatus
 	reported         bool
-	ended            bool         // the watchers were notified that the pod has terminated
+	ended            atomic.Bool  // the pod has reached podlife.Done; safe for concurrent use
 	reportedInputs   statusInputs // what status was last computed from
 	probedContainers []ProbedContainer
 	volumePod        *v1.Pod // the version that downward API volumes were written from
@@ -144,8 +144,7 @@ func (w *worker) sync(ctx context.Context) bool {
 		w.loop.updateReservation(w.pod, w.memory)
 	}
 	w.updateStatus(changed)
-	if w.memory.Phase == podlife.Done && !w.ended {
-		w.ended = true
+	if w.memory.Phase == podlife.Done && !w.ended.Swap(true) {
 		w.loop.podEnded(w)
 	}
 	w.startActions(ctx, out)

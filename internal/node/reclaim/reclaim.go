@@ -80,6 +80,7 @@ func (c Config) enforceAllocatable() {
 func (c Config) eviction(images *imagegc.Collector) evict.Config {
 	e := c.Settings.Eviction
 	e.Node, e.Pods, e.Evict, e.Event, e.Log = c.Stats.Node, c.Agent.Pods, c.evict, c.Warn, c.Log
+	e.Releasing = c.Agent.Releasing
 	e.Summary = func(ctx context.Context) (*statsapi.Summary, error) { return c.Stats.Summary(ctx, false) }
 	e.PodsMemory = func() (evict.Observation, bool) {
 		limit, used, ok := c.Cgroups.AllMemory()
