@@ -223,7 +223,7 @@ func (p *nodeAgent) makeAgent() (err error) {
 		Log:            p.log,
 
 		CredentialProviders: p.node.credentialProviders,
-		ShareImages:         p.node.settings.ShareImages,
+		ImagePolicy:         p.node.settings.ImagePolicy,
 	})
 	p.node.agent.set(p.agent)
 	return err

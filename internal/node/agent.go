@@ -166,29 +166,17 @@ func (a *Agent) newLoop(ctx context.Context, runtimeName string, kept map[types.
 	return err
 }
 
-// imageAccess opens the records of pulled images. A nil result means that any pod may use any image.
+// imageAccess opens the records of pulled images. Pulls are recorded under every policy, since it may become stricter.
 func (a *Agent) imageAccess(ctx context.Context) (execute.ImageAccess, error) {
-	if a.cfg.ShareImages {
-		return nil, nil
-	}
-	return imageaccess.Open(a.cfg.imagesDir(), func() ([]*runtimeapi.Image, error) {
+	records, err := imageaccess.Open(a.cfg.imagesDir(), func() ([]*runtimeapi.Image, error) {
 		list, err := a.cfg.Images.ListImages(ctx, &runtimeapi.ListImagesRequest{})
 		return list.GetImages(), err
 	})
-}
-
-// actionFinished counts the actions on cgroups and volumes.
-func (a *Agent) actionFinished(kind podlife.Kind, took time.Duration, failed bool) {
-	switch kind {
-	case podlife.EnsureCgroup:
-		a.cfg.Metrics.CgroupChanged("create", took)
-	case podlife.RemoveCgroup:
-		a.cfg.Metrics.CgroupChanged("destroy", took)
-	case podlife.MountVolumes:
-		a.cfg.Metrics.VolumesChanged("volume_mount", took, failed)
-	case podlife.UnmountVolumes:
-		a.cfg.Metrics.VolumesChanged("volume_unmount", took, failed)
+	if err != nil {
+		return nil, err
 	}
+	records.Policy = a.cfg.ImagePolicy
+	return records, nil
 }
 
 // recursiveReadOnly reports whether the runtime's default handler supports recursive read-only

@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/execute"
+	"github.com/proa-project/proa/internal/node/imageaccess"
 	"github.com/proa-project/proa/internal/node/metrics"
 	"github.com/proa-project/proa/internal/node/podlife"
 )
@@ -49,8 +50,8 @@ type Config struct {
 	Claims Claims
 	// CredentialProviders supply registry credentials; may be nil.
 	CredentialProviders execute.CredentialProviders
-	// ShareImages lets pods use private images that others have pulled, without credentials of their own.
-	ShareImages bool
+	// ImagePolicy specifies which images pods may use without credentials.
+	ImagePolicy imageaccess.Policy
 
 	// DataDir is the cluster's data directory, for pods' data, logs and the journal.
 	DataDir    string

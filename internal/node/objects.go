@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	listers "k8s.io/client-go/listers/core/v1"
 
+	"github.com/proa-project/proa/internal/node/credentialprovider"
 	"github.com/proa-project/proa/internal/node/execute"
 )
 
@@ -34,6 +35,10 @@ func (o *objects) ConfigMap(ctx context.Context, namespace, name string) (*v1.Co
 func (o *objects) Secret(ctx context.Context, namespace, name string) (*v1.Secret, error) {
 	found, err := o.client.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
 	return found, asKubeletError(err, "secret", name)
+}
+
+func (o *objects) ServiceAccounts(namespace string) credentialprovider.ServiceAccounts {
+	return o.client.CoreV1().ServiceAccounts(namespace)
 }
 
 // asKubeletError changes the error for a missing object to the kubelet's text, which users search for: `configmap "x" not found`.

@@ -2,64 +2,78 @@ package credentialprovider
 
 import (
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
 	"github.com/distribution/reference"
 	credentialprovider "k8s.io/kubelet/pkg/apis/credentialprovider/v1"
+	"k8s.io/utils/keymutex"
 )
 
 type auths map[string]credentialprovider.AuthConfig
 
-// cache holds the responses of a plugin. Its lock is held while the plugin runs, so that pods that start concurrently
-// trigger only one call.
+// scopeLocks bounds the concurrent runs of a plugin.
+const scopeLocks = 32
+
+// cache holds the responses of a plugin, separately for each identity's scope.
 type cache struct {
-	mu      sync.Mutex
-	entries map[string]entry
+	running keymutex.KeyMutex // by scope, so that pods that start concurrently trigger only one run
 	now     func() time.Time
+
+	mu      sync.Mutex
+	entries map[cacheKey]entry
 }
+
+// cacheKey identifies a response. covers is a repository, a registry, or empty for all images.
+type cacheKey struct{ scope, covers string }
 
 type entry struct {
 	auth    auths
 	expires time.Time
 }
 
-func newCache() *cache { return &cache{entries: map[string]entry{}, now: time.Now} }
+func newCache() *cache {
+	return &cache{running: keymutex.NewHashed(scopeLocks), entries: map[cacheKey]entry{}, now: time.Now}
+}
 
-// get returns the credentials for an image from a cached plugin response that covers it, or else from ask.
-func (c *cache) get(p provider, image reference.Named, ask func() (*credentialprovider.CredentialProviderResponse, error)) (auths, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	now := c.now()
-	for key, e := range c.entries {
-		if !now.Before(e.expires) {
-			delete(c.entries, key)
-		}
+// get returns the credentials for an image from a cached plugin response that covers it, or else from run.
+func (c *cache) get(scope string, image reference.Named, run func() (*credentialprovider.CredentialProviderResponse, error)) (auths, error) {
+	c.running.LockKey(scope)
+	defer c.running.UnlockKey(scope)
+	if auth, ok := c.lookup(scope, image); ok {
+		return auth, nil
 	}
-	keys := map[credentialprovider.PluginCacheKeyType]string{
-		credentialprovider.ImagePluginCacheKeyType:    image.Name(),
-		credentialprovider.RegistryPluginCacheKeyType: reference.Domain(image),
-		credentialprovider.GlobalPluginCacheKeyType:   "",
-	}
-	for _, key := range keys {
-		if e, has := c.entries[key]; has {
-			return e.auth, nil
-		}
-	}
-	response, err := ask()
+	response, err := run()
 	if err != nil {
 		return nil, err
 	}
-	key, known := keys[response.CacheKeyType]
+	covers, known := map[credentialprovider.PluginCacheKeyType]string{
+		credentialprovider.ImagePluginCacheKeyType:    image.Name(),
+		credentialprovider.RegistryPluginCacheKeyType: reference.Domain(image),
+		credentialprovider.GlobalPluginCacheKeyType:   "",
+	}[response.CacheKeyType]
 	if !known {
-		return nil, fmt.Errorf("%s returned the unknown cacheKeyType %q", p.binary, response.CacheKeyType)
+		return nil, fmt.Errorf("the plugin returned the unknown cacheKeyType %q", response.CacheKeyType)
 	}
-	duration := p.DefaultCacheDuration.Duration
-	if response.CacheDuration != nil {
-		duration = response.CacheDuration.Duration
-	}
-	if duration > 0 {
-		c.entries[key] = entry{auth: response.Auth, expires: c.now().Add(duration)}
+	if duration := response.CacheDuration.Duration; duration > 0 {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.entries[cacheKey{scope, covers}] = entry{auth: response.Auth, expires: c.now().Add(duration)}
 	}
 	return response.Auth, nil
+}
+
+// lookup drops expired responses, and returns the most specific one that covers the image.
+func (c *cache) lookup(scope string, image reference.Named) (auths, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	maps.DeleteFunc(c.entries, func(_ cacheKey, e entry) bool { return !now.Before(e.expires) })
+	for _, covers := range []string{image.Name(), reference.Domain(image), ""} {
+		if e, ok := c.entries[cacheKey{scope, covers}]; ok {
+			return e.auth, true
+		}
+	}
+	return nil, false
 }

@@ -83,6 +83,8 @@ func check(c kubelet.CredentialProvider) error {
 	}
 	reject(c.DefaultCacheDuration == nil, "defaultCacheDuration is required")
 	reject(c.DefaultCacheDuration != nil && c.DefaultCacheDuration.Duration < 0, "defaultCacheDuration must not be negative")
-	reject(c.TokenAttributes != nil, "tokenAttributes are not supported: the plugin receives no service account token")
+	if c.TokenAttributes != nil {
+		checkTokenAttributes(c.TokenAttributes, reject)
+	}
 	return errors.Join(errs...)
 }

@@ -6,6 +6,7 @@
 //
 //	config.go    PURE  file → Providers, with all its errors
 //	provider.go        runs a plugin: request on standard input, response on standard output
+//	account.go         passes a pod's service account token to a plugin
 //	files.go           reads the node's own config.json
 //	cache.go           caches responses for the duration that they specify
 //	match.go     PURE  whether a registry's pattern covers an image

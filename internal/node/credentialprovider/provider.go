@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/distribution/reference"
+	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	kubelet "k8s.io/kubelet/config/v1"
 	credentialprovider "k8s.io/kubelet/pkg/apis/credentialprovider/v1"
 )
@@ -27,6 +29,9 @@ type Providers struct {
 	all  []provider
 	dirs []string // see WithFiles
 	log  *slog.Logger
+
+	pod      *v1.Pod // see ForPod
+	accounts ServiceAccounts
 }
 
 type provider struct {
@@ -40,6 +45,8 @@ type Credential struct {
 	Provider, File                    string // where they are from; one is set
 	Registry                          string
 	Username, Password, IdentityToken string
+	// ServiceAccount is the account that they were issued for. If empty, they are valid for all pods.
+	ServiceAccount types.UID
 }
 
 // Credentials runs the plugins whose patterns match the image and returns their credentials for all registries, in
@@ -55,23 +62,37 @@ func (p *Providers) Credentials(ctx context.Context, image string) []Credential 
 		if !slices.ContainsFunc(provider.MatchImages, func(pattern string) bool { return Matches(pattern, named.Name()) }) {
 			continue
 		}
-		auth, err := provider.cache.get(provider, named, func() (*credentialprovider.CredentialProviderResponse, error) { return provider.run(ctx, named.Name()) })
+		credentials, err := p.fromPlugin(ctx, provider, named)
 		if err != nil {
 			p.log.Warn("A credential provider failed", "provider", provider.Name, "image", image, "err", err)
-			continue
 		}
-		for registry, a := range auth {
-			found = append(found, Credential{Provider: provider.Name, Registry: registry, Username: a.Username, Password: a.Password})
-		}
+		found = append(found, credentials...)
 	}
 	return found
 }
 
-// run executes the plugin with a request for the image. As upstream, the image name has no tag or digest.
-func (p provider) run(ctx context.Context, image string) (*credentialprovider.CredentialProviderResponse, error) {
-	request, err := json.Marshal(credentialprovider.CredentialProviderRequest{
-		TypeMeta: metav1.TypeMeta{APIVersion: p.APIVersion, Kind: "CredentialProviderRequest"}, Image: image,
+// fromPlugin returns a plugin's credentials for an image. As upstream, the plugin gets the name without a tag or digest.
+func (p *Providers) fromPlugin(ctx context.Context, plugin provider, image reference.Named) (found []Credential, err error) {
+	id, err := p.identify(ctx, plugin.TokenAttributes)
+	if id == nil {
+		return nil, err
+	}
+	auth, err := plugin.cache.get(id.scope, image, func() (*credentialprovider.CredentialProviderResponse, error) {
+		if id.account != "" {
+			return p.runWithToken(ctx, plugin, id, image.Name())
+		}
+		return plugin.run(ctx, credentialprovider.CredentialProviderRequest{Image: image.Name()})
 	})
+	for registry, a := range auth {
+		found = append(found, Credential{Provider: plugin.Name, Registry: registry, Username: a.Username, Password: a.Password, ServiceAccount: id.account})
+	}
+	return found, err
+}
+
+// run executes the plugin. The response always has a CacheDuration.
+func (p provider) run(ctx context.Context, request credentialprovider.CredentialProviderRequest) (*credentialprovider.CredentialProviderResponse, error) {
+	request.TypeMeta = metav1.TypeMeta{APIVersion: p.APIVersion, Kind: "CredentialProviderRequest"}
+	input, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +103,7 @@ func (p provider) run(ctx context.Context, image string) (*credentialprovider.Cr
 	for _, e := range p.Env {
 		cmd.Env = append(cmd.Env, e.Name+"="+e.Value)
 	}
-	cmd.Stdin = bytes.NewReader(request)
+	cmd.Stdin = bytes.NewReader(input)
 	cmd.WaitDelay = time.Second // a child of the program may hold its output open
 	out, err := cmd.Output()
 	var exit *exec.ExitError
@@ -100,6 +121,9 @@ func (p provider) run(ctx context.Context, image string) (*credentialprovider.Cr
 	}
 	if response.APIVersion != p.APIVersion || response.Kind != "CredentialProviderResponse" {
 		return nil, fmt.Errorf("%s returned a %q of %q, not a CredentialProviderResponse of %s", p.binary, response.Kind, response.APIVersion, p.APIVersion)
+	}
+	if response.CacheDuration == nil {
+		response.CacheDuration = new(*p.DefaultCacheDuration)
 	}
 	return &response, nil
 }

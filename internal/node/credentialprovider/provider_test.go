@@ -104,7 +104,9 @@ func TestConfigurationErrors(t *testing.T) {
 		{"  defaultCacheDuration: 10m\n", "", "defaultCacheDuration is required"},
 		{`"*.registry.example"`, `"https://r.example"`, `matchImages: "https://r.example" must have the form`},
 		{"args", "arg", `unknown field "arg"`},
-		{"  args: [get]\n", "  tokenAttributes: {serviceAccountTokenAudience: a}\n", "tokenAttributes are not supported"},
+		{"  args: [get]\n", "  tokenAttributes: {serviceAccountTokenAudience: a}\n", "tokenAttributes.requireServiceAccount is required"},
+		{"  args: [get]\n", "  tokenAttributes: {cacheType: Pod}\n", "cacheType must be Token or ServiceAccount"},
+		{"  args: [get]\n", "  tokenAttributes: {optionalServiceAccountAnnotationKeys: [a, a]}\n", "listed twice"},
 	} {
 		text := strings.Replace(good, c.old, c.new, 1)
 		if _, err := parse([]byte(text), "/bin"); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -33,19 +33,19 @@ func (e *Executor) credentials(ctx context.Context, pod *v1.Pod, image string) p
 		}
 		t.secrets = append(t.secrets, parseSecret(secret)...)
 	}
-	t.matching = append(matchingCredentials(t.secrets, image), e.providedCredentials(ctx, image)...)
+	t.matching = append(matchingCredentials(t.secrets, image), e.providedCredentials(ctx, pod, image)...)
 	return t
 }
 
 // providedCredentials returns what the node's credential providers have for the image.
-func (e *Executor) providedCredentials(ctx context.Context, image string) []credential {
+func (e *Executor) providedCredentials(ctx context.Context, pod *v1.Pod, image string) []credential {
 	if e.CredentialProviders == nil {
 		return nil
 	}
 	var all []credential
-	for _, c := range e.CredentialProviders.Credentials(ctx, image) {
+	for _, c := range e.CredentialProviders.ForPod(pod, e.Objects.ServiceAccounts(pod.Namespace)).Credentials(ctx, image) {
 		all = append(all, credential{
-			provider: cmp.Or(c.File, "credential provider "+c.Provider), registry: dockerconfig.Normalize(c.Registry),
+			provider: cmp.Or(c.File, "credential provider "+c.Provider), uid: c.ServiceAccount, registry: dockerconfig.Normalize(c.Registry),
 			auth: &runtimeapi.AuthConfig{Username: c.Username, Password: c.Password, IdentityToken: c.IdentityToken},
 		})
 	}
@@ -54,18 +54,21 @@ func (e *Executor) providedCredentials(ctx context.Context, image string) []cred
 
 // credential is one entry of a Docker config file, or one that a credential provider has returned.
 type credential struct {
-	secret   string // name of the Secret; "": of a provider
-	uid      types.UID
-	provider string // describes the plugin or the node's file
-	registry string // host[:port][/path]; "*" matches a part of the host between dots
+	secret   string    // name of the Secret; "": of a provider
+	uid      types.UID // of the Secret, or of the service account for which a provider returned it
+	provider string    // describes the plugin or the node's file
+	registry string    // host[:port][/path]; "*" matches a part of the host between dots
 	auth     *runtimeapi.AuthConfig
 }
 
 // keys identifies a credential from a pull secret in two ways: by its password, and by its Secret, whose password may
-// change. Node-wide credentials have no keys.
+// change. A provider's credential is identified by its service account. Node-wide credentials have no keys.
 func (c credential) keys() []string {
-	if c.secret == "" {
+	if c.secret == "" && c.uid == "" {
 		return nil
+	}
+	if c.secret == "" {
+		return []string{string(c.uid)}
 	}
 	password := sha256.Sum256(fmt.Appendf(nil, "%q", []string{c.auth.Username, c.auth.Password, c.auth.IdentityToken, c.auth.RegistryToken}))
 	return []string{string(c.uid), hex.EncodeToString(password[:])}

@@ -36,21 +36,23 @@ type Cgroups interface {
 type Objects interface {
 	ConfigMap(ctx context.Context, namespace, name string) (*v1.ConfigMap, error)
 	Secret(ctx context.Context, namespace, name string) (*v1.Secret, error)
+	ServiceAccounts(namespace string) credentialprovider.ServiceAccounts
 	// Services returns the Services of all namespaces, and an error while they are not known yet.
 	Services(ctx context.Context) ([]*v1.Service, error)
 	// RuntimeHandler returns the handler of a RuntimeClass; "" is the default one.
 	RuntimeHandler(ctx context.Context, class string) (string, error)
 }
 
-// CredentialProviders returns credentials for the registry of an image; *credentialprovider.Providers implements it.
+// CredentialProviders supplies registry credentials for pods; *credentialprovider.Providers implements it.
 type CredentialProviders interface {
-	Credentials(ctx context.Context, image string) []credentialprovider.Credential
+	ForPod(*v1.Pod, credentialprovider.ServiceAccounts) *credentialprovider.Providers
 }
 
 // ImageAccess records which credentials pulled each image; *imageaccess.Records implements it.
 type ImageAccess interface {
 	Begin(image string) (end func(), err error)
 	Allow(image, id string, keys []string) error
+	Exempts(image string, preloaded bool) bool
 	May(image, id string, keys func() []string) bool
 }
 
@@ -83,7 +85,7 @@ type Config struct {
 	Delete func(context.Context, *v1.Pod) error
 	HTTP   *http.Client // for hooks
 	// Finished is called after every action; may be nil.
-	Finished func(kind podlife.Kind, took time.Duration, failed bool)
+	Finished func(r Request, out podlife.Outcome, took time.Duration)
 	Clock    clock.Clock
 	Log      *slog.Logger
 }
@@ -106,11 +108,11 @@ func (e *Executor) Do(ctx context.Context, r Request) podlife.Outcome {
 	began := e.Clock.Now()
 	out := e.do(ctx, r)
 	out.Action, out.At = r.Action, e.Clock.Now()
-	if e.Finished != nil {
-		e.Finished(r.Action.Kind, out.At.Sub(began), out.Failed)
-	}
 	if out.Failed && ctx.Err() != nil && out.Reason != runContainerError {
 		out.Reason = podlife.Cancelled
+	}
+	if e.Finished != nil {
+		e.Finished(r, out, out.At.Sub(began))
 	}
 	return out
 }

@@ -48,7 +48,7 @@ func (e *Executor) pullImage(ctx context.Context, r Request) podlife.Outcome {
 // mayUse reports whether a pod may use an image that is present without contacting its registry. A pod that may not
 // gets the same result as if the image were absent.
 func (e *Executor) mayUse(ctx context.Context, pod *v1.Pod, name string, image *runtimeapi.Image) bool {
-	return e.ImageAccess == nil || image.Pinned || e.ImageAccess.May(name, image.Id, func() (keys []string) {
+	return e.ImageAccess == nil || e.ImageAccess.Exempts(name, image.Pinned) || e.ImageAccess.May(name, image.Id, func() (keys []string) {
 		for _, c := range e.credentials(ctx, pod, name).matching {
 			keys = append(keys, c.keys()...)
 		}

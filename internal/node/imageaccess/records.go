@@ -24,9 +24,12 @@ const maxKeys = 200
 // Records keeps a file for each image that pods have pulled, and one for each pull in progress. It is safe for
 // concurrent use.
 type Records struct {
+	Policy // must be set before the first use
+
 	pulled, pulling string // directories
 
-	mu sync.Mutex
+	mu    sync.Mutex
+	pulls map[string]int // the number in progress, by image name
 }
 
 // record specifies who may use an image, by the repository that it was pulled from.
@@ -41,7 +44,7 @@ type users struct {
 // other images are removed. An image whose pull was interrupted by the previous process's exit is denied to all pods
 // until it is pulled again.
 func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, error) {
-	r := &Records{pulled: filepath.Join(dir, "pulled"), pulling: filepath.Join(dir, "pulling")}
+	r := &Records{pulled: filepath.Join(dir, "pulled"), pulling: filepath.Join(dir, "pulling"), pulls: map[string]int{}}
 	if err := errors.Join(os.MkdirAll(r.pulled, 0o700), os.MkdirAll(r.pulling, 0o700)); err != nil {
 		return nil, fmt.Errorf("records of pulled images: %w", err)
 	}
@@ -78,18 +81,28 @@ func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, err
 	return r, errors.Join(errs...)
 }
 
-// Begin records that an image is being pulled, so that it does not become available to all pods if this process exits
-// before Allow. The caller must call end after the pull and Allow.
+// Begin records that an image is being pulled, so that it does not become available to all pods before Allow, even if
+// this process exits. The caller must call end after the pull and Allow.
 func (r *Records) Begin(image string) (end func(), err error) {
 	name, _, err := parse(image)
 	if err != nil {
 		return nil, err
 	}
 	file := filepath.Join(r.pulling, fileName(name))
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		return nil, fmt.Errorf("record of a pull: %w", err)
 	}
-	return func() { _ = os.Remove(file) }, nil
+	r.pulls[name]++
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.pulls[name]--; r.pulls[name] == 0 {
+			delete(r.pulls, name)
+			_ = os.Remove(file)
+		}
+	}, nil
 }
 
 // Allow records that the registry grants an image to holders of one of the keys or, without keys, to everyone. id is
@@ -130,18 +143,22 @@ func (r *Records) add(id, repository string, keys []string) error {
 // May reports whether a pod may use an image that is present. keys returns those of the pod's credentials for the image;
 // it is called only if they matter.
 func (r *Records) May(image, id string, keys func() []string) bool {
-	_, repository, err := parse(image)
+	name, repository, err := parse(image)
 	if err != nil {
 		return false
 	}
 	r.mu.Lock()
 	all, err := r.read(id)
+	preloaded := err == nil && all == nil && r.pulls[name] == 0
 	r.mu.Unlock()
+	if r.Exempts(image, preloaded) {
+		return true
+	}
 	if err != nil {
 		return false
 	}
 	u := all[repository]
-	return all == nil || u.All || len(u.Keys) > 0 && slices.ContainsFunc(keys(), func(key string) bool { return slices.Contains(u.Keys, key) })
+	return u.All || len(u.Keys) > 0 && slices.ContainsFunc(keys(), func(key string) bool { return slices.Contains(u.Keys, key) })
 }
 
 // read returns the record of an image, nil if there is none.

@@ -83,3 +83,23 @@ func TestOpen(t *testing.T) {
 		t.Errorf("%v, %v", left, err)
 	}
 }
+
+func TestAnImageIsNotPreloadedWhileAnyPullOfItRuns(t *testing.T) {
+	const image = "r.example/app:1"
+	dir := t.TempDir()
+	r := open(t, dir)
+	if _, err := r.Begin(image); err != nil {
+		t.Fatal(err)
+	}
+	end, err := r.Begin(image)
+	if err != nil {
+		t.Fatal(err)
+	}
+	end()
+	if r.May(image, "id", keys()) {
+		t.Error("all pods may use the image before its pull is recorded")
+	}
+	if open(t, dir, &runtimeapi.Image{Id: "id", RepoTags: []string{image}}).May(image, "id", keys()) {
+		t.Error("all pods may use the image after a crash")
+	}
+}

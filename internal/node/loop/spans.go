@@ -74,13 +74,17 @@ func (w *worker) recordExits(before, now []podlife.Instance) {
 			w.loop.explanations.addSpan(w.uid, exitSpan(inst, k != nil && k.ID == inst.ID))
 			// Exits from before this run of the agent were already counted, or are irrelevant.
 			if count := w.loop.cfg.Terminated; count != nil && inst.FinishedAt.After(w.loop.began) {
-				count(containerTypes[pods.ContainerField(&w.pod.Spec, inst.Name)], inst.ExitCode, inst.Reason)
+				count(ContainerType(w.pod, inst.Name), inst.ExitCode, inst.Reason)
 			}
 		}
 	}
 }
 
-// containerTypes maps each container field of a pod spec to its container type in kubelet metrics.
+// ContainerType returns a container's type in kubelet metrics.
+func ContainerType(pod *v1.Pod, name string) string {
+	return containerTypes[pods.ContainerField(&pod.Spec, name)]
+}
+
 var containerTypes = map[string]string{"containers": "container", "initContainers": "init_container", "ephemeralContainers": "ephemeral_container"}
 
 // exitSpan returns the span of an instance that has exited. An exit that the agent caused is not a failure.

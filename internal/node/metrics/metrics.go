@@ -14,6 +14,7 @@ import (
 type Metrics struct {
 	// Agent is served at /metrics, and Probes at /metrics/probes.
 	Agent, Probes *prometheus.Registry
+	Starts        *Starts
 
 	podStart, podWorker                              prometheus.ObserverVec
 	runtimeOperations, runtimeErrors                 *prometheus.CounterVec
@@ -34,6 +35,7 @@ func New(others ...prometheus.Collector) *Metrics {
 	m.Agent.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	m.Agent.MustRegister(others...)
 
+	m.Starts = newStarts(m.Agent)
 	m.podStart = histogram(m.Agent, "kubelet_pod_start_duration_seconds", "Duration in seconds from kubelet seeing a pod for the first time to the pod starting to run", podStartBuckets)
 	m.podStart.WithLabelValues() // it is served before the first pod starts
 	m.podWorker = histogram(m.Agent, "kubelet_pod_worker_duration_seconds", "Duration in seconds to sync a single pod. Broken down by operation type: create, update, or sync", podStartBuckets, "operation_type")

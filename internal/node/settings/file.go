@@ -25,7 +25,7 @@ var supportedFields = []string{
 	"containerRuntimeEndpoint", "cpuCFSQuota", "crashLoopBackOff", "enableSystemLogHandler", "enableSystemLogQuery", "enforceNodeAllocatable", "evictionHard", "evictionMaxPodGracePeriod", "evictionMinimumReclaim",
 	"evictionPressureTransitionPeriod", "evictionSoft", "evictionSoftGracePeriod", "fileCheckFrequency", "httpCheckFrequency",
 	"imageGCHighThresholdPercent", "imageGCLowThresholdPercent", "imageMaximumGCAge", "imageMinimumGCAge", "imagePullCredentialsVerificationPolicy", "kubeReserved", "maxPods",
-	"memorySwap", "mergeDefaultEvictionSettings", "podPidsLimit", "port", "providerID", "registerWithTaints", "resolvConf", "seccompDefault",
+	"memorySwap", "mergeDefaultEvictionSettings", "podPidsLimit", "port", "preloadedImagesVerificationAllowlist", "providerID", "registerWithTaints", "resolvConf", "seccompDefault",
 	"shutdownGracePeriod", "shutdownGracePeriodByPodPriority", "shutdownGracePeriodCriticalPods", "singleProcessOOMKill", "staticPodPath",
 	"staticPodURL", "staticPodURLHeader", "systemCgroups", "systemReserved", "userNamespaces",
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/node/container"
 	"github.com/proa-project/proa/internal/node/evict"
 	"github.com/proa-project/proa/internal/node/execute"
+	"github.com/proa-project/proa/internal/node/imageaccess"
 	"github.com/proa-project/proa/internal/node/imagegc"
 	"github.com/proa-project/proa/internal/node/logrotate"
 	"github.com/proa-project/proa/internal/node/podlife"
@@ -53,7 +54,7 @@ type Settings struct {
 	RuntimeSocket string // "" = the built-in runtime
 	LogFiles      bool   // serve the node's log directory
 	LogQueries    bool   // serve the logs of the machine's services too
-	ShareImages   bool   // let pods use private images that others have pulled
+	ImagePolicy   imageaccess.Policy
 	// EnforceAllocatable limits all pods together to what is not reserved for the system.
 	EnforceAllocatable bool
 	// Configuration is the source of these settings, with the defaults filled in.
@@ -159,14 +160,8 @@ func (s *Settings) images(c *kubelet.KubeletConfiguration) (errs field.ErrorList
 	if s.Images.MaxAge != 0 && s.Images.MaxAge <= s.Images.MinAge {
 		errs = append(errs, field.Invalid(field.NewPath("imageMaximumGCAge"), s.Images.MaxAge.String(), "must be more than imageMinimumGCAge"))
 	}
-	switch policy := c.ImagePullCredentialsVerificationPolicy; policy {
-	case "", kubelet.NeverVerifyPreloadedImages:
-	case kubelet.NeverVerify:
-		s.ShareImages = true
-	default:
-		errs = append(errs, field.NotSupported(field.NewPath("imagePullCredentialsVerificationPolicy"), policy,
-			[]kubelet.ImagePullCredentialsVerificationPolicy{kubelet.NeverVerify, kubelet.NeverVerifyPreloadedImages}))
-	}
+	s.ImagePolicy = imageaccess.Policy{Mode: c.ImagePullCredentialsVerificationPolicy, Allowlist: c.PreloadedImagesVerificationAllowlist}
+	errs = append(errs, s.ImagePolicy.Validate()...)
 	return append(errs, notNegative("imageMinimumGCAge", c.ImageMinimumGCAge)...)
 }
 

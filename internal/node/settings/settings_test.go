@@ -107,7 +107,7 @@ userNamespaces: {idsPerPod: 131072}
 	if s.Static.Path != "/srv/pods" || s.Static.URL == "" || s.Static.Header.Get("Authorization") != "Bearer x" || s.Static.URLInterval != 3*time.Second {
 		t.Errorf("static: %+v", s.Static)
 	}
-	if s.Register.Pods.Max != 20 || s.PodPIDs != 500 || s.ResolvConf != "" || s.Logs.MaxSize != 1<<20 || s.Logs.MaxFiles != 3 || s.LogFiles || !s.LogQueries || !s.ShareImages || !s.Limits.NoCPUQuota || s.IDsPerPod != 131072 {
+	if s.Register.Pods.Max != 20 || s.PodPIDs != 500 || s.ResolvConf != "" || s.Logs.MaxSize != 1<<20 || s.Logs.MaxFiles != 3 || s.LogFiles || !s.LogQueries || s.ImagePolicy.Mode != "NeverVerify" || !s.Limits.NoCPUQuota || s.IDsPerPod != 131072 {
 		t.Errorf("%+v", s)
 	}
 	if s.Policy.RestartMax != 2*time.Second || s.Policy.RestartInitial != 2*time.Second {
