@@ -39,6 +39,10 @@ func testExecSyncTimeout(t *testing.T, s *suite) {
 	}
 	if s.Kernel {
 		eventually(t, "the command is killed", func() bool { return !strings.Contains(p.sh(id, "ps"), "sleep 1000") })
+		// Unlike containerd, which leaks the children of every probe that times out.
+		_, err = s.rt.ExecSync(within(t), &runtimeapi.ExecSyncRequest{ContainerId: id, Cmd: []string{"sh", "-c", "sleep 1000 & wait"}, Timeout: 1})
+		wantCode(t, err, codes.DeadlineExceeded, "a command whose child takes too long")
+		eventually(t, "the child is killed", func() bool { return !strings.Contains(p.sh(id, "ps"), "sleep 1000") })
 	}
 }
 
