@@ -197,6 +197,11 @@ func (l *Loop) RetryNow(uid types.UID) {
 	l.enqueue(uid, func(u *updates) { u.retryNow = true })
 }
 
+// ImageAdded reports that an image has arrived on the node, by its name in the pod's spec.
+func (l *Loop) ImageAdded(uid types.UID, image string) {
+	l.enqueue(uid, func(u *updates) { u.addedImages = append(u.addedImages, image) })
+}
+
 // DevicesChanged reports that the health of the pod's devices may have changed.
 func (l *Loop) DevicesChanged(uid types.UID) {
 	l.enqueue(uid, func(u *updates) { u.devices = true })

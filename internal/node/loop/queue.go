@@ -18,6 +18,7 @@ type updates struct {
 	mirrorDeleted bool
 	observe       bool // something changed in the runtime
 	retryNow      bool // see Loop.RetryNow
+	addedImages   []string
 	devices       bool // see Loop.DevicesChanged
 	snapshot      *observe.Snapshot
 	observeErr    error

@@ -388,6 +388,9 @@ func outcomes(u updates) []podlife.Outcome {
 	for _, e := range u.finished {
 		out = append(out, e.outcome)
 	}
+	for _, image := range u.addedImages {
+		out = append(out, podlife.Outcome{AddedImage: image})
+	}
 	if u.retryNow {
 		out = append(out, podlife.Outcome{RetryNow: true})
 	}

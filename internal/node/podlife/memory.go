@@ -177,6 +177,7 @@ type ImageMemory struct {
 	RetryAt         time.Time `json:"retryAt,omitzero"`
 	Error           *Waiting  `json:"error,omitempty"`
 	BackOffReported bool      `json:"backOff,omitempty"` // the BackOff event was recorded
+	AddedDuringPull bool      `json:"addedDuringPull,omitempty"`
 }
 
 // Hook is the state of the postStart hook of one instance.

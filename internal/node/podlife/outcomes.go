@@ -18,6 +18,10 @@ func (d *decision) applyOutcomes() {
 }
 
 func (d *decision) applyOutcome(o Outcome) {
+	if o.AddedImage != "" {
+		d.imageAdded(o.AddedImage)
+		return
+	}
 	if o.RetryNow {
 		d.retryNow()
 		return
@@ -136,6 +140,9 @@ func (d *decision) applyImage(m *ImageMemory, o Outcome, container string) {
 	m.Ref, m.Image, m.BackOffReported = "", o.Action.Image, false
 	m.FailedAt = o.At
 	m.RetryAt = d.in.Now.Add(backOff(d.in.Policy.ImageInitial, d.in.Policy.ImageMax, m.Failures))
+	if m.AddedDuringPull {
+		m.added(false)
+	}
 	m.Error = &Waiting{Reason: o.Reason, Message: o.Message, Hint: o.Hint}
 	d.log(container, "PullImage failed", fmt.Sprintf("%s: %s", o.Action.Image, o.Message))
 	switch o.Reason {

@@ -139,4 +139,6 @@ type Outcome struct {
 	// RetryNow marks a message that belongs to no action: failed actions are to be retried immediately, because the
 	// cause of the failure may be gone.
 	RetryNow bool
+	// AddedImage also marks such a message: the image with this name in the spec has arrived on the node.
+	AddedImage string
 }

@@ -168,6 +168,8 @@ func (w *world) command(t *testing.T, lines []string) {
 	case "reject":
 		w.want.Admission = &Admission{Reason: f[1], Message: strings.Join(f[2:], " ")}
 		return
+	case "added":
+		w.outcomes = append(w.outcomes, Outcome{AddedImage: f[1], At: w.now})
 	case "nudge":
 		w.outcomes = append(w.outcomes, Outcome{RetryNow: true, At: w.now})
 	case "lose":
