@@ -24,8 +24,8 @@ func newImageCommand(findCluster clusterFinder) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "image",
 		Aliases: []string{"images"},
-		Short:   "Import, pull, list and remove images",
-		Long: `Import, pull, list and remove the images of a node.
+		Short:   "Load, import, pull, list and remove images",
+		Long: `Load, import, pull, list and remove the images of a node.
 
 If proa is not running, these commands work directly on the data directory, so
 images can be preloaded before the first start. Use --node or --all-nodes for
@@ -33,7 +33,7 @@ other nodes of the cluster.`,
 		Example: `  proa image ls
   proa image pull nginx:1.29`,
 	}
-	cmd.AddCommand(newImageImport(findCluster), newImagePull(findCluster), newImageList(findCluster), newImageRemove(findCluster), newImageCache())
+	cmd.AddCommand(newImageLoad(findCluster), newImageImport(findCluster), newImagePull(findCluster), newImageList(findCluster), newImageRemove(findCluster), newImageCache())
 	return cmd
 }
 
@@ -87,57 +87,6 @@ func imageAccess(l layout.Layout, err error) error {
 		return fmt.Errorf("%w (the images in %s are owned by root: use sudo)", err, l.Data)
 	}
 	return err
-}
-
-func newImageImport(findCluster clusterFinder) *cobra.Command {
-	// Pinned: no registry may have the image, so it is not removed when the disk fills up.
-	opts := images.ImportOptions{Pinned: true}
-	cmd := &cobra.Command{
-		Use:     "import FILE|DIRECTORY|-",
-		Aliases: []string{"load"},
-		Short:   "Import images from an archive",
-		Long: `Import images from an OCI archive, a "docker save" archive (either may be
-compressed) or an OCI layout directory. Use - to read standard input.`,
-		Example: `  docker save app:1 | proa image import -
-  proa image import app.tar --name registry.example/app:1
-  proa image import app.tar --all-nodes`,
-		Args: cobra.ExactArgs(1),
-	}
-	stores := newImageStores(cmd, findCluster)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		archive, err := openArchive(cmd, args[0])
-		if err != nil {
-			return err
-		}
-		defer archive.Close()
-		reader, release, err := stores.archiveFor(archive)
-		if err != nil {
-			return err
-		}
-		defer release()
-		return stores.run(cmd, withImages, args[0], func(m images.Manager, progress func(images.Progress)) (lines []string, err error) {
-			opts := opts
-			opts.Progress = progress
-			imgs, err := m.Import(cmd.Context(), reader(), opts)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", args[0], err)
-			}
-			for _, img := range imgs {
-				lines = append(lines, strings.Join(append(img.Tags, img.ID), " "))
-			}
-			return lines, nil
-		})
-	}
-	cmd.Flags().StringArrayVar(&opts.Names, "name", nil, "name for the image, instead of the one in the archive; can be repeated")
-	cmd.Flags().StringVar(&opts.Platform, "platform", "", "platform to select from a multi-platform image, such as linux/arm64 (default: this host's)")
-	return cmd
-}
-
-func openArchive(cmd *cobra.Command, path string) (io.ReadCloser, error) {
-	if path == "-" {
-		return io.NopCloser(cmd.InOrStdin()), nil
-	}
-	return images.OpenArchive(path)
 }
 
 func newImagePull(findCluster clusterFinder) *cobra.Command {

@@ -70,10 +70,15 @@ func runAs(helper *exec.Cmd, user userconfig.Account, dir string) {
 		}
 		return
 	}
+	dropTo(helper, user)
+}
+
+// dropTo makes a command run as the user behind sudo, in that user's session.
+func dropTo(cmd *exec.Cmd, user userconfig.Account) {
 	runtimeDir := fmt.Sprintf("/run/user/%d", user.Owner.UID)
-	helper.Dir = "/"
-	helper.Env = append(os.Environ(), "HOME="+user.Home, "XDG_RUNTIME_DIR="+runtimeDir, "DBUS_SESSION_BUS_ADDRESS=unix:path="+runtimeDir+"/bus")
-	helper.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(user.Owner.UID), Gid: uint32(user.Owner.GID)}}
+	cmd.Dir = "/"
+	cmd.Env = append(os.Environ(), "HOME="+user.Home, "XDG_RUNTIME_DIR="+runtimeDir, "DBUS_SESSION_BUS_ADDRESS=unix:path="+runtimeDir+"/bus")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(user.Owner.UID), Gid: uint32(user.Owner.GID)}}
 }
 
 // pullWithLogin pulls with the credentials of docker login, if there are any. If they are denied it tries again without

@@ -12,6 +12,8 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/inventory"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/printable"
 )
@@ -35,7 +37,10 @@ type localStore func(ctx context.Context, findCluster clusterFinder, fn func(ima
 // inStores calls do for every selected store and returns the partial results and joined errors. For this host's store,
 // node is "".
 func inStores[T any](ctx context.Context, s *imageStores, local localStore, do func(node string, m images.Manager) ([]T, error)) (all []T, err error) {
-	if !s.given() {
+	if !s.namesNodes() {
+		if s.needsAPI() {
+			local = s.throughAPI
+		}
 		err = local(ctx, s.findCluster, func(m images.Manager) (err error) {
 			all, err = do("", m)
 			return err
@@ -50,6 +55,29 @@ func inStores[T any](ctx context.Context, s *imageStores, local localStore, do f
 		return do(node, images.Through(access.Proxy(node, control.ImageStorePath)))
 	})
 	return slices.Concat(results...), connect.JoinByNode(nodes, errs)
+}
+
+func (s *imageStores) namesNodes() bool { return s.all || len(s.names) > 0 }
+
+// needsAPI reports whether the caller reaches even this host's store with a kubeconfig.
+func (s *imageStores) needsAPI() bool {
+	if s.kubeconfig != "" {
+		return true
+	}
+	l, err := s.findCluster()
+	return err == nil && os.Geteuid() != 0 && datadir.NeedsRoot(l) && inventory.Running(l)
+}
+
+// throughAPI is a localStore that uses the API server's proxy.
+func (s *imageStores) throughAPI(ctx context.Context, _ clusterFinder, fn func(images.Manager) error) error {
+	access, nodes, err := s.openNodes(ctx)
+	if err != nil {
+		return err
+	}
+	_, errs := connect.OnNodes(nodes[:1], func(node string) (any, error) {
+		return nil, fn(images.Through(access.Proxy(node, control.ImageStorePath)))
+	})
+	return errs[0]
 }
 
 // run prints the lines that do returns for each store, prefixed with the node name. The progress callback passed to do

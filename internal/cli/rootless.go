@@ -97,8 +97,11 @@ func imagesWithRootless(group *cobra.Command, findCluster clusterFinder) *cobra.
 			continue
 		}
 		sub.RunE = func(cmd *cobra.Command, args []string) error {
+			if os.Geteuid() == 0 || cmd.Flags().Changed("kubeconfig") {
+				return run(cmd, args)
+			}
 			l, err := findCluster()
-			if os.Geteuid() == 0 || err != nil || datadir.NeedsRoot(l) || cmd.Flags().Changed("kubeconfig") {
+			if err != nil || datadir.NeedsRoot(l) {
 				return run(cmd, args)
 			}
 			if _, ok := images.Dial(l.ImagesSocket()); ok {

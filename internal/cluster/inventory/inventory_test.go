@@ -29,6 +29,7 @@ func TestSelect(t *testing.T) {
 		"no clusters":                       {intent: StoreImages},
 		"only the default one":              {clusters: []Cluster{stopped}, intent: StoreImages},
 		"the running default one wins":      {clusters: []Cluster{running, current}, intent: StoreImages, says: "add --data-dir /tmp/ci"},
+		"but not over an ephemeral one":     {clusters: []Cluster{running, {DataDir: "/e", Current: true, Ephemeral: true}}, intent: StoreImages, dir: "/e", says: "/e"},
 		"reading follows the context":       {clusters: []Cluster{stopped, dev, current}, intent: Read, dir: "/tmp/ci", says: "Using the cluster in /tmp/ci"},
 		"images follow the context":         {clusters: []Cluster{current}, intent: StoreImages, dir: "/tmp/ci", says: "current context"},
 		"changes never follow the context":  {clusters: []Cluster{current}, intent: Change, says: "Using the default cluster"},

@@ -60,7 +60,7 @@ func List(kubeconfigs []string) []Cluster {
 // candidates returns the directories that may hold a cluster.
 func candidates(contexts []kubeconfig.Entry) []string {
 	running, _ := layout.DataDirs(layout.RunDir) // a cluster that is just stopping is in the other lists
-	dirs := slices.Concat([]string{layout.DefaultData, datadir.Default()}, host.Listed(), running, remembered())
+	dirs := slices.Concat([]string{layout.DefaultData, datadir.Default()}, host.Listed(), running, remembered(), inMemory())
 	for _, parent := range datadir.Parents() {
 		for _, name := range datadir.Names() {
 			dirs = append(dirs, filepath.Join(parent, name))
@@ -116,7 +116,7 @@ func nested(dir string, found map[string]layout.Layout) bool {
 }
 
 func inspect(l layout.Layout, contexts []kubeconfig.Entry) Cluster {
-	c := Cluster{DataDir: l.Data, Running: Running(l), Ephemeral: inMemory(l.Data), Rootless: os.Geteuid() != 0 && !datadir.NeedsRoot(l)}
+	c := Cluster{DataDir: l.Data, Running: Running(l), Ephemeral: slices.Contains(inMemory(), l.Data), Rootless: os.Geteuid() != 0 && !datadir.NeedsRoot(l)}
 	if name := datadir.NameOf(l.Data); name != "" {
 		dir, _ := datadir.Named(name)
 		if named, err := layout.For(dir); err == nil && named.Data == l.Data { // otherwise a rootless cluster has the name
@@ -147,10 +147,13 @@ func Running(l layout.Layout) bool {
 	return errors.Is(err, fs.ErrPermission) && fspath.Exists(l.Control())
 }
 
-// inMemory reports whether dir is the file system of an ephemeral cluster.
-func inMemory(dir string) bool {
+// inMemory returns the data directories of ephemeral clusters. Every user can see their mounts.
+func inMemory() (dirs []string) {
 	found, _ := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { // without /proc nothing else works
-		return m.Mountpoint != dir || m.Source != layout.EphemeralSource, false
+		return m.Source != layout.EphemeralSource || m.FSType != "tmpfs" || m.Root != "/", false
 	})
-	return len(found) > 0
+	for _, m := range found {
+		dirs = append(dirs, m.Mountpoint)
+	}
+	return dirs
 }

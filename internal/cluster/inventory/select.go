@@ -18,7 +18,8 @@ const (
 	// Read is for commands that only read. Unless the default cluster is running, they follow the current context.
 	Read
 	// StoreImages is like Read. These commands succeed even without a cluster, so they are rejected if the default one
-	// is stopped while others are running: the image would end up where no pod finds it.
+	// is stopped while others are running: the image would end up where no pod finds it. For the same reason,
+	// they always follow the context of an ephemeral cluster.
 	StoreImages
 )
 
@@ -33,7 +34,7 @@ func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err erro
 	defaultRuns := slices.ContainsFunc(clusters, func(c Cluster) bool { return isDefault(c) && c.Running })
 	if i := slices.IndexFunc(others, func(c Cluster) bool { return c.Current }); i >= 0 {
 		current := others[i]
-		if intent != Change && !defaultRuns {
+		if intent != Change && !defaultRuns || intent == StoreImages && current.Ephemeral {
 			return current.DataDir, fmt.Sprintf("Using %s, which is kubectl's current context", current), nil
 		}
 		return "", fmt.Sprintf("Using the default cluster, but kubectl's current context is %s: for that one, add %s", current, current.Flag()), nil
@@ -41,7 +42,7 @@ func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err erro
 	running := slices.DeleteFunc(slices.Clone(others), func(c Cluster) bool { return !c.Running })
 	defaultIsCurrent := slices.ContainsFunc(clusters, func(c Cluster) bool { return isDefault(c) && c.Current })
 	if intent == StoreImages && !defaultRuns && !defaultIsCurrent && len(running) > 0 {
-		return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is none of this host's clusters (sudo does not pass $KUBECONFIG on): add %s, or --cluster default", flags(running))
+		return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is none of this host's clusters (is $KUBECONFIG exported?): add %s, or --cluster default", flags(running))
 	}
 	return "", "Using the default cluster; for another one, add " + flags(others), nil
 }

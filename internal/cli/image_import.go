@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/proa-project/proa/internal/runtime/images"
+)
+
+func newImageImport(findCluster clusterFinder) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "import FILE|DIRECTORY|-",
+		Short: "Import images from an archive",
+		Long: `Import images from an OCI archive, a "docker save" archive (either may be
+compressed) or an OCI layout directory. Use - to read standard input.`,
+		Example: `  docker save app:1 | proa image import -
+  proa image import app.tar --name registry.example/app:1
+  proa image import app.tar --all-nodes`,
+		Args: cobra.ExactArgs(1),
+	}
+	stores, opts := newImageStores(cmd, findCluster), importFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return stores.importFile(cmd, args[0], *opts) }
+	return cmd
+}
+
+func importFlags(cmd *cobra.Command) *images.ImportOptions {
+	// Pinned: no registry may have the image, so it is not removed when the disk fills up.
+	opts := &images.ImportOptions{Pinned: true}
+	cmd.Flags().StringArrayVar(&opts.Names, "name", nil, "name for the image, instead of the one that it has; can be repeated")
+	cmd.Flags().StringVar(&opts.Platform, "platform", "", "platform to select from a multi-platform image, such as linux/arm64 (default: this host's)")
+	return opts
+}
+
+func (s *imageStores) importFile(cmd *cobra.Command, path string, opts images.ImportOptions) error {
+	if path == "-" {
+		return s.importArchive(cmd, path, cmd.InOrStdin(), opts)
+	}
+	archive, err := images.OpenArchive(path)
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	return s.importArchive(cmd, path, archive, opts)
+}
+
+// importArchive prints the imported images, and the pods that will not run them.
+func (s *imageStores) importArchive(cmd *cobra.Command, source string, archive io.Reader, opts images.ImportOptions) error {
+	reader, release, err := s.archiveFor(archive)
+	if err != nil {
+		return err
+	}
+	defer release()
+	var first sync.Once
+	var imported []images.Image
+	err = s.run(cmd, withImages, source, func(m images.Manager, progress func(images.Progress)) (lines []string, err error) {
+		opts := opts
+		opts.Progress = progress
+		imgs, err := m.Import(cmd.Context(), reader(), opts)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", source, err)
+		}
+		first.Do(func() { imported = imgs })
+		for _, img := range imgs {
+			lines = append(lines, strings.Join(append(slices.Clip(img.Tags), img.ID), " "))
+		}
+		return lines, nil
+	})
+	if err == nil {
+		s.printObstacles(cmd.Context(), cmd.ErrOrStderr(), imported)
+	}
+	return err
+}

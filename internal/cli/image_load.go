@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/cluster/userconfig"
+	"github.com/proa-project/proa/internal/runtime/engine"
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+func newImageLoad(findCluster clusterFinder) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "load NAME|FILE...",
+		Short: "Load images from Docker or podman",
+		Long: `Copy images from Docker or podman to the node. Pods that wait for them start
+immediately, and pods that still run a previous image of that name are listed.
+Archives are accepted too, as by "proa image import".`,
+		Example: `  docker build -t shop:dev . && proa image load shop:dev
+  proa image load shop:dev --engine podman --all-nodes`,
+		Args: cobra.MinimumNArgs(1),
+	}
+	stores, opts := newImageStores(cmd, findCluster), importFlags(cmd)
+	only := cmd.Flags().String("engine", "", `"docker" or "podman" (default: the first of them that has the image)`)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		engines, err := callersEngines(*only)
+		if len(args) > 1 && len(opts.Names) > 0 {
+			err = errors.New("--name works with a single image")
+		}
+		for i := 0; err == nil && i < len(args); i++ {
+			if *only == "" && isArchive(args[i]) {
+				err = stores.importFile(cmd, args[i], *opts)
+			} else {
+				err = stores.load(cmd, engines, args[i], *opts)
+			}
+		}
+		return err
+	}
+	return cmd
+}
+
+// isArchive reports whether an argument is meant as a file. A project's directory and binary often have the image's name.
+func isArchive(arg string) bool {
+	if arg == "-" || strings.IndexAny(arg, "./") == 0 || slices.Contains([]string{".tar", ".tgz", ".gz", ".zst"}, filepath.Ext(arg)) {
+		return true
+	}
+	info, err := os.Stat(arg)
+	return err == nil && info.Mode()&0o111 == 0 || fspath.Exists(filepath.Join(arg, ocispec.ImageLayoutFile))
+}
+
+// callersEngines returns the engines to search. Each is tried as the user behind sudo first, who has built the image.
+func callersEngines(only string) (engines []engine.Engine, err error) {
+	user, _ := userconfig.CallingUser()
+	for _, binary := range []string{"docker", "podman"} {
+		if only != "" && only != binary {
+			continue
+		}
+		if os.Geteuid() == 0 && user.Owner.UID != 0 {
+			engines = append(engines, engine.Engine{Binary: binary, AsUser: func(cmd *exec.Cmd) { dropTo(cmd, user) }})
+		}
+		engines = append(engines, engine.Engine{Binary: binary})
+	}
+	if len(engines) == 0 {
+		return nil, fmt.Errorf("--engine: want docker or podman, not %q", only)
+	}
+	return engines, nil
+}
+
+// load imports an engine's image under the name that the user has typed, which podman would prefix with localhost/.
+func (s *imageStores) load(cmd *cobra.Command, engines []engine.Engine, name string, opts images.ImportOptions) error {
+	if rootless.Inside() { // the engines are not reachable from there
+		return errors.New("the cluster is not running: start it with `proa up`, or pipe `docker save` into `proa image import -`")
+	}
+	found, err := engine.Find(cmd.Context(), engines, name)
+	if err != nil {
+		return err
+	}
+	if len(opts.Names) == 0 {
+		if id := strings.TrimPrefix(name, "sha256:"); len(id) > 3 && strings.HasPrefix(found.ID, id) || strings.Contains(name, "@") {
+			return fmt.Errorf("%s is an ID or a digest: add --name NAME:TAG for pods to use", name)
+		}
+		opts.Names = []string{name}
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "Loading %s from %s\n", printable.Line(name), found.Binary)
+	archive, err := found.Save(cmd.Context())
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	return s.importArchive(cmd, name, archive, opts)
+}

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/kube/podimages"
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+var obstacleFormats = map[podimages.Obstacle]string{
+	podimages.NotRestarted: "Pods that still use the previous image: %s\n  → replace them, for example with `kubectl rollout restart deployment/NAME`\n",
+	podimages.AlwaysPulls: "Pods that ignore this image, because they always pull (the default for :latest): %s\n" +
+		"  → set imagePullPolicy: IfNotPresent, or push to the registry of `proa up --registry`\n",
+	podimages.OtherNode: "Pods on nodes that did not get this image: %s\n  → run the command with --all-nodes\n",
+}
+
+// printObstacles names the pods that do not run the imported images. It prints nothing if the caller cannot list pods.
+func (s *imageStores) printObstacles(ctx context.Context, w io.Writer, imported []images.Image) {
+	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
+	defer cancel()
+	access, nodes, err := s.openNodes(ctx)
+	if err != nil {
+		return
+	}
+	pods, err := access.API.CoreV1().Pods("").List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return
+	}
+	names := map[podimages.Obstacle][]string{}
+	for _, img := range imported {
+		loaded := podimages.Loaded{Tags: img.Tags, IDs: append([]string{img.ID}, img.Digests...), Nodes: nodes}
+		for i := range pods.Items {
+			pod := &pods.Items[i]
+			if obstacle := loaded.ObstacleOf(pod); obstacle != podimages.None {
+				names[obstacle] = append(names[obstacle], pod.Namespace+"/"+pod.Name)
+			}
+		}
+	}
+	for _, obstacle := range slices.Sorted(maps.Keys(names)) {
+		fmt.Fprintf(w, obstacleFormats[obstacle], printable.Line(firstNames(names[obstacle])))
+	}
+}
+
+// openNodes returns the nodes that an import reaches. Local nodes follow the server's node.
+func (s *imageStores) openNodes(ctx context.Context) (*connect.Cluster, []string, error) {
+	if s.namesNodes() {
+		return s.open(ctx, s.findCluster)
+	}
+	access, err := openAccess(ctx, s.findCluster, s.kubeconfig)
+	if err != nil {
+		return nil, nil, err
+	}
+	nodes, err := access.HostNodes(ctx)
+	return access, nodes, err
+}
+
+func firstNames(names []string) string {
+	const shown = 10
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if len(names) > shown {
+		names = append(names[:shown], fmt.Sprintf("and %d more", len(names)-shown))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,45 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const controlPlaneLabel, localNodeLabel = "node-role.kubernetes.io/control-plane", "proa.dev/local-node"
+
+// HostNodes returns the node of the server on this host, or the cluster's only node, followed by its local nodes.
+func (a *Cluster) HostNodes(ctx context.Context) ([]string, error) {
+	if err := a.RequireAPI(); err != nil {
+		return nil, err
+	}
+	nodes, err := a.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, no node is this host's
+	return hostNodes(nodes.Items, a.LocalStatus.Node, strings.TrimSpace(string(boot)))
+}
+
+// hostNodes finds the server's node by its name if that is known, and otherwise by the host's boot ID.
+func hostNodes(nodes []v1.Node, name, bootID string) ([]string, error) {
+	var servers, local []string
+	for i := range nodes {
+		n := &nodes[i]
+		here := n.Status.NodeInfo.BootID == bootID
+		switch {
+		case len(nodes) == 1, n.Name == name, name == "" && here && metav1.HasLabel(n.ObjectMeta, controlPlaneLabel):
+			servers = append(servers, n.Name)
+		case here && metav1.HasLabel(n.ObjectMeta, localNodeLabel):
+			local = append(local, n.Name)
+		}
+	}
+	if len(servers) != 1 {
+		return nil, errors.New("cannot tell which node is meant: the command needs --node or --all-nodes")
+	}
+	return append(servers, local...), nil
+}

@@ -1,0 +1,102 @@
+// Package engine reads images from Docker and podman, through their commands.
+package engine
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Engine is the image store that one user sees with one command.
+type Engine struct {
+	Binary string
+	// AsUser makes a command run as the user behind sudo; nil = as this process.
+	AsUser func(*exec.Cmd)
+}
+
+func (e Engine) command(ctx context.Context, args ...string) (cmd *exec.Cmd, explain func(error) error) {
+	var stderr bytes.Buffer
+	cmd = exec.CommandContext(ctx, e.Binary, args...)
+	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
+	if e.AsUser != nil {
+		e.AsUser(cmd)
+	}
+	return cmd, func(err error) error {
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, exec.ErrNotFound):
+			return fmt.Errorf("%s: not installed", e.Binary)
+		}
+		return fmt.Errorf("%s: %s", e.Binary, cmp.Or(strings.TrimSpace(stderr.String()), err.Error()))
+	}
+}
+
+// Image is an image in an engine.
+type Image struct {
+	Engine
+	ID string // hexadecimal
+}
+
+// Find returns the image of the first engine that has it. The error has a line for each different failure.
+func Find(ctx context.Context, engines []Engine, name string) (Image, error) {
+	var failures string
+	for _, e := range engines {
+		cmd, explain := e.command(ctx, "image", "inspect", "--format", "{{.Id}}", "--", name)
+		out, err := cmd.Output()
+		if err == nil {
+			return Image{e, strings.TrimPrefix(strings.TrimSpace(string(out)), "sha256:")}, nil
+		}
+		if line := "\n  " + explain(err).Error(); !strings.Contains(failures, line) {
+			failures += line
+		}
+	}
+	return Image{}, fmt.Errorf("found no image %q:%s", name, failures)
+}
+
+// Save streams the image as an archive without names. If the engine fails, the reader returns its message.
+func (i Image) Save(ctx context.Context) (io.ReadCloser, error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer w.Close()
+	cmd, explain := i.command(ctx, "image", "save", "--", i.ID)
+	cmd.Stdout = w
+	if attr := cmd.SysProcAttr; attr != nil && attr.Credential != nil { // podman reopens /dev/stdout
+		err = w.Chown(int(attr.Credential.Uid), -1)
+	}
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		r.Close()
+		return nil, err
+	}
+	return output{r, sync.OnceValue(func() error { return explain(cmd.Wait()) })}, nil
+}
+
+// output is the standard output of a running command.
+type output struct {
+	pipe *os.File
+	wait func() error
+}
+
+func (o output) Read(p []byte) (int, error) {
+	n, err := o.pipe.Read(p)
+	if errors.Is(err, io.EOF) {
+		err = cmp.Or(o.wait(), err)
+	}
+	return n, err
+}
+
+// Close waits for the command, which exits at its next write.
+func (o output) Close() error { return errors.Join(o.pipe.Close(), o.wait()) }
