@@ -68,7 +68,7 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 	go run ./test/machine -part '^(firewalls|start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= machine-test machine-test-trixie install-test torture critest compare kubectl-tests conformance node-conformance compare-pods
+SUITES ?= machine-test machine-test-trixie install-test torture critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
 	$(MAKE) --keep-going --jobs=1 $(SUITES)
 
@@ -114,6 +114,11 @@ bench: build ## measure start, pods, deletion, memory and services, beside the g
 critest: build ## the official tests of container runtimes: make critest [FOCUS=regexp] [SKIP=regexp]
 	@hack/setup.sh test
 	go run ./test/critest -focus '$(FOCUS)' -skip '$(SKIP)'
+
+.PHONY: registry-conformance
+registry-conformance: build ## run the OCI distribution conformance suite against the built-in registry
+	GOBIN=$(CURDIR)/bin/distribution go install github.com/opencontainers/distribution-spec/conformance@v0.0.0-20260831232431-97274622c111
+	go run ./test/distribution bin/distribution/conformance
 
 # FOCUS and SKIP are regular expressions; KEEP=1 leaves the cluster to the next run,
 # RERUN=1 runs only what has not passed, ANY=1 chooses among all of the suite's tests.

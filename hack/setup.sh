@@ -22,7 +22,7 @@ for what in "$@"; do
     test)
       want ip iproute2; want nft nftables; want iptables-nft-restore iptables; want crun; want wireguard-go
       want curl; want newuidmap uidmap; want pasta passt
-      want nginx nginx-light; want docker-registry; want dbus-daemon
+      want nginx nginx-light; want docker-registry; want podman; want dbus-daemon
       want chromium; want mmdebstrap; want mke2fs e2fsprogs; want ssh openssh-client; want qemu-system-x86_64 qemu-system-x86
       # Tests run these programs themselves, on free ports.
       services=([nginx-light]=nginx [docker-registry]=docker-registry)

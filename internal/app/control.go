@@ -13,6 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/runtime/registry"
 )
 
 var errStarting = errors.New("the cluster is still starting: try again when `proa status` reports ready")
@@ -63,6 +64,9 @@ func (s *system) addRemoteCommands(mux *http.ServeMux) {
 	control.HandleVolumes(mux, s.backupVolumes)
 	control.HandleWhy(mux, s.why)
 	control.HandleRejections(mux, s.controlPlane.pending.Rejections)
+	if hosted := s.containers.registry.get(); hosted != nil {
+		mux.Handle(registry.NodePath+"/", http.StripPrefix(registry.NodePath, hosted.ReadOnly()))
+	}
 	if s.builtInRuntime() {
 		mux.Handle(control.ImageStorePath+"/", http.StripPrefix(control.ImageStorePath, images.NewHandler(s.containers.images.get())))
 	}

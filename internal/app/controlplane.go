@@ -73,6 +73,9 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 	if err = s.controlPlane.api.fill(apiserver.New(ctx, c)); err == nil {
 		err = s.maintainAccess(ctx, components)
 	}
+	if err == nil {
+		err = s.startRegistry(ctx, components)
+	}
 	if err != nil {
 		listener.Close()
 		return err

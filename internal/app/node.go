@@ -81,6 +81,7 @@ func (s *system) startNode(ctx context.Context, clients *kubeClients, components
 		p.makeRegistrar,
 		p.makeShutdown,
 		p.makeAgent,
+		p.connectImageStore,
 		p.makeStorage,
 		p.makeStats,
 	} {

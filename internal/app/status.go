@@ -53,6 +53,7 @@ func (s *system) statusWithoutProblem() control.Status {
 		Expiry:    s.expiry(),
 	}
 	s.addLocalhostStatus(&st)
+	st.Registry, st.RegistryProblem = s.containers.registry.get().State()
 	if s.node.member.get() != nil {
 		st.APIServer = s.cluster.URL()
 	}

@@ -43,6 +43,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/cri"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/runtime/registry"
 )
 
 // system holds the components of one process, in slots that are set once during startup. It has no
@@ -101,6 +102,7 @@ type nodeSlots struct {
 type runtimeSlots struct {
 	keeper    slot[keeper.Client]
 	images    slot[images.Store]
+	registry  slot[registry.Registry]
 	service   slot[cri.Service]
 	keeperPID atomic.Int64 // changes when the keeper is restarted
 }

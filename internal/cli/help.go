@@ -29,7 +29,7 @@ var flagGroups = []helpGroup{
 	{"Network flags", "api-port cluster-cidr service-cidr node-ip localhost-ports pod-mtu pod-encryption cni-conf-dir cni-bin-dir"},
 	{"Node flags", "config node-name node-labels register-with-taints max-pods eviction-hard pod-manifest-path manifest-url manifest-url-header"},
 	{"Container runtime flags", "images container-runtime-endpoint image-credential-provider-config image-credential-provider-bin-dir"},
-	{"Control plane flags", "addons controllers snapshot-interval authentication-config encryption-provider-config etcd-servers etcd-cafile etcd-certfile etcd-keyfile"},
+	{"Control plane flags", "addons registry controllers snapshot-interval authentication-config encryption-provider-config etcd-servers etcd-cafile etcd-certfile etcd-keyfile"},
 	{"Audit flags", "audit-policy-file audit-log-path audit-log-maxsize audit-log-maxage audit-log-maxbackup audit-webhook-config-file"},
 }
 

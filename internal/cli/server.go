@@ -75,6 +75,7 @@ func serverFlags(cmd *cobra.Command, c *config.Config) {
 	f.DurationVar(&c.SnapshotInterval, "snapshot-interval", backup.Interval, "interval between automatic snapshots; 0 disables them")
 	f.StringSliceVar(&c.Controllers, "controllers", nil, "controllers to run, in kube-controller-manager's syntax, such as *,-job-controller (default: all)")
 	f.Var((*addonNames)(&c.Addons), "addons", `built-in addons: "ingress" for Traefik with the Gateway API, or "none" to remove it (default: those installed)`)
+	registryFlag(f, &c.Registry)
 	auditFlags(f, &c.Audit)
 	nodeFlags(f, c)
 }

@@ -118,13 +118,14 @@ func up(ctx context.Context, out, progress io.Writer, c config.Config, args []st
 		if err := upLocalNodes(ctx, progress, progress, c, began); err != nil {
 			return err
 		}
-		return userconfig.Print(ctx, out, c)
+		return errors.Join(awaitRegistry(ctx, progress, c), userconfig.Print(ctx, out, c))
 	}
 	printReady(out, status, began)
 	if err := upLocalNodes(ctx, out, progress, c, began); err != nil {
 		return err
 	}
 	printIngress(ctx, out, progress, c)
+	registryErr := awaitRegistry(ctx, out, c)
 	if c.Join.Server != "" && len(status.Servers) > 0 {
 		fmt.Fprintf(out, "it is also a server of the cluster, alongside %s\n", strings.Join(slices.DeleteFunc(slices.Clone(status.Servers), func(name string) bool { return name == status.Node }), ", "))
 	}
@@ -135,7 +136,7 @@ func up(ctx context.Context, out, progress io.Writer, c config.Config, args []st
 		fmt.Fprintf(out, "its cluster's server is %s\n", status.APIServer)
 		return nil
 	}
-	return userconfig.Configure(ctx, out, progress, c)
+	return errors.Join(userconfig.Configure(ctx, out, progress, c), registryErr)
 }
 
 func printReady(out io.Writer, status control.Status, began time.Time) {

@@ -25,6 +25,7 @@ type Config struct {
 	NodeIP     netip.Addr // address for other nodes; invalid = detected
 	Node       Node
 	Audit      Audit
+	Registry   Registry
 	// ClusterCIDRs and ServiceCIDRs are the ranges of pods and services, one for each IP
 	// family; none = as before, or free ones.
 	ClusterCIDRs []netip.Prefix

@@ -117,6 +117,7 @@ var parts = []part{
 	{name: "burst", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.allBursts(ctx, o.bursts) }},
 	{name: "growth", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.growth(ctx) }},
 	{name: "nodes", measure: localNodes},
+	{name: "push", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.pushes(ctx) }},
 	{name: "podman", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besidePodman(ctx) }},
 	{name: "containerd", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideContainerd(ctx) }},
 	{name: "kube-apiserver", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideOfficial(ctx) }, onRequest: true},

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
+	"github.com/proa-project/proa/internal/runtime/images/registrytest"
 )
 
 // ordinaryUser is a user of this machine who may not become root, with a home and cgroups of their own.
@@ -143,7 +144,7 @@ func TestOrdinaryUser(t *testing.T) {
 	}
 
 	u.expect("busybox:1", "proa image import busybox.tar") // before there is a cluster
-	u.expect("is Ready", fmt.Sprintf("proa up --api-port %d", port))
+	u.expect("is Ready", fmt.Sprintf("proa up --registry=15123 --api-port %d", port))
 	if t.Failed() {
 		t.Fatal(u.run("tail -n 20 .local/share/proa/log/*.log"))
 	}
@@ -159,6 +160,13 @@ func TestOrdinaryUser(t *testing.T) {
 	u.expect("web", byName)
 	u.expect("web", "curl -sS --max-time 10 http://127.0.0.1:32123")
 	u.expect("web", "curl -sS --max-time 10 --retry 10 --retry-all-errors http://localhost:18123")
+	registrytest.At("localhost:15123").Push(t, "pushed", busybox) // as root, like the Docker daemon
+	u.expect("localhost:15123/pushed@", "proa image pull localhost:15123/pushed")
+	const tags = "http://localhost:15123/v2/pushed/tags/list"
+	u.expect("latest", "curl -sS "+tags)
+	if out, err := exec.Command("setpriv", "--reuid", "65534", "curl", "-sS", tags).CombinedOutput(); !strings.Contains(string(out), "DENIED") {
+		t.Errorf("another user gets from the registry: %s, %v", out, err)
+	}
 	const sleeper = "pgrep -f '^sleep 100002'"
 	u.expect("same", "a=$("+sleeper+"); pkill -9 -f '^[^ ]*proa server'; proa up; [ $a = $("+sleeper+") ] && echo same")
 	u.expect("web", byName)

@@ -53,6 +53,9 @@ type Status struct {
 	Expiry    Expiry   `json:"expiry,omitzero"`
 	Problem   string   `json:"problem,omitempty"` // keeps a running cluster from doing its work, such as a full disk
 
+	Registry        string `json:"registry,omitempty"`        // HOST:PORT of the image registry that this server hosts
+	RegistryProblem string `json:"registryProblem,omitempty"` // keeps it from starting
+
 	Localhost []Forward `json:"localhost,omitempty"` // the ports of LoadBalancer Services
 	SafeMode  *SafeMode `json:"safeMode,omitempty"`  // Problem describes it too
 	// NotOnLocalhost has the reason for each Service (namespace/name) with a port that is not in Localhost.

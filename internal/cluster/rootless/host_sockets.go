@@ -121,7 +121,8 @@ func serveSockets(listener net.Listener) error {
 	}
 }
 
-// sendSocket creates only TCP and UDP sockets. The client notices a failure to respond.
+// sendSocket creates only TCP, UDP and sock_diag sockets; the last show the owners of connections with the host's user
+// IDs. The client notices a failure to respond.
 func sendSocket(conn *net.UnixConn) {
 	_ = conn.SetDeadline(time.Now().Add(brokerTimeout))
 	request := make([]byte, 2)
@@ -132,6 +133,9 @@ func sendSocket(conn *net.UnixConn) {
 	fd, err := -1, error(unix.EPERM)
 	if slices.Contains([]int{unix.AF_INET, unix.AF_INET6}, domain) && slices.Contains([]int{unix.SOCK_STREAM, unix.SOCK_DGRAM}, typ) {
 		fd, err = unix.Socket(domain, typ|unix.SOCK_CLOEXEC, 0)
+	}
+	if domain == unix.AF_NETLINK && typ == unix.SOCK_RAW {
+		fd, err = unix.Socket(domain, typ|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	}
 	if errno, failed := errors.AsType[unix.Errno](err); failed {
 		_, _ = conn.Write([]byte{byte(errno)})

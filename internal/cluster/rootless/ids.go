@@ -72,6 +72,13 @@ func mapping(own int, ranges []idRange) []string {
 	return args
 }
 
+// HostUID returns the host's ID of the user who is root inside the namespaces, or 0 if it is unknown.
+func HostUID() (uid int) {
+	text, _ := os.ReadFile("/proc/self/uid_map")
+	_, _ = fmt.Sscanf(strings.TrimSpace(string(text)), "0 %d", &uid)
+	return uid
+}
+
 // mapIDs writes the UID and GID mappings of a process's user namespace.
 func mapIDs(pid int) error {
 	u, err := user.Current()

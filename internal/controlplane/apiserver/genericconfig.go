@@ -29,9 +29,9 @@ func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	g.SkipOpenAPIInstallation = true
 	g.EnableProfiling = false
 	g.RequestTimeout = time.Minute
-	g.LongRunningFunc = filters.BasicLongRunningRequestCheck(
+	g.LongRunningFunc = orImagePull(filters.BasicLongRunningRequestCheck(
 		sets.NewString("watch", "proxy"),
-		sets.NewString("attach", "exec", "proxy", "log", "portforward"))
+		sets.NewString("attach", "exec", "proxy", "log", "portforward")))
 	g.AggregatedDiscoveryGroupManager = aggregated.NewResourceManager("apis")
 
 	g.SecureServing = &genericserver.SecureServingInfo{Listener: s.config.Listener, Cert: &s.serving}

@@ -73,7 +73,7 @@ func (p *pull) run(ctx context.Context, report func(Progress)) (Image, error) {
 
 func (p *pull) fetch(ctx context.Context, t *tracker) (Image, error) {
 	s := p.store
-	r, err := s.newRemote(p.named, p.auth)
+	r, err := s.openRemote(ctx, p.named, p.auth)
 	if err != nil {
 		return Image{}, err
 	}

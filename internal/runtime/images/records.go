@@ -69,6 +69,9 @@ func (s *Store) recordLocked(ctx context.Context, img *Image, names []string, pi
 	}
 	s.index.invalidate()
 	s.loaded.drop(img.ID)
+	if hooks := s.hooks.Load(); hooks != nil {
+		hooks.Added(names)
+	}
 	*img, err = s.Get(ctx, img.ID)
 	return err
 }
@@ -116,6 +119,14 @@ func (s *Store) Remove(ctx context.Context, ref string) error {
 // Untag removes one name, and the image if that was its last one. An image that is given by
 // ID or digest is removed with all its names, as by Remove. It returns the removed names.
 func (s *Store) Untag(ctx context.Context, ref string) (gone []string, err error) {
+	gone, err = s.untag(ctx, ref)
+	if hooks := s.hooks.Load(); hooks != nil && err == nil {
+		err = hooks.Untagged(gone)
+	}
+	return gone, err
+}
+
+func (s *Store) untag(ctx context.Context, ref string) (gone []string, err error) {
 	img, err := s.Get(ctx, ref)
 	if err != nil {
 		return nil, err

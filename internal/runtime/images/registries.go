@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -211,6 +212,7 @@ type endpoint struct {
 	Settings           Registry
 	Rewrite            map[string]string
 	Mirror             bool
+	via                http.RoundTripper // replaces the network; see Hooks.ClusterRegistry
 }
 
 // endpoints returns the servers for image names with that host, in the order to try them.

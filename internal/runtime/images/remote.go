@@ -21,6 +21,7 @@ import (
 
 // remote reads one image from its registry and mirrors. All requests of a pull share its connections and tokens.
 type remote struct {
+	network network
 	sources []*source // in the order to try them
 	stall   time.Duration
 }
@@ -51,7 +52,7 @@ func (s *Store) newRemote(named reference.Named, auth *Auth) (*remote, error) {
 		})
 	}
 	n := network{registries: registries, proxy: proxy.Func(), roots: sync.OnceValue(hostRoots)}
-	r := &remote{stall: s.config.StallTimeout}
+	r := &remote{network: n, stall: s.config.StallTimeout}
 	for _, e := range endpoints {
 		r.sources = append(r.sources, newSource(n, e, named, auth))
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/containerd/containerd/v2/core/content"
@@ -109,6 +110,7 @@ type Store struct {
 	resume  interruptedPulls
 
 	wildcardWarning sync.Once
+	hooks           atomic.Pointer[Hooks]
 
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc

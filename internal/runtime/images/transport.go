@@ -68,7 +68,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, t.failure(req, pullerror.BadSettings, err)
 	}
 	span := requestRange(req)
-	resp, err := sendPatiently(pool, req)
+	resp, err := sendPatiently(t.transportFor(own, pool), req)
 	if err != nil {
 		return nil, t.failure(req, networkClass(err), err)
 	}

@@ -181,12 +181,15 @@ var defaultRoles = []defaultRole{
 		read + ` | networking.k8s.io | servicecidrs networkpolicies`,
 		read + ` | "" | persistentvolumes persistentvolumeclaims`,
 		read + ` | storage.k8s.io | storageclasses`}},
-	{"proa:node", "", []string{`impersonate | "" | users | ` + nodeServices, `get | ` + pki.TrustPath}},
+	{"proa:node", "", []string{`impersonate | "" | users | ` + nodeServices, `get | ` + pki.TrustPath, `get head | ` + ImageRegistryPath + `*`}},
 	{pki.AdminGroup, "", []string{`* | * | *`, `* | *`}},
 	{"proa:kubelet-client", "", []string{`* | "" | nodes/proxy nodes/metrics nodes/stats nodes/log nodes/configz nodes/statusz`}},
 }
 
 const nodeServices = "proa:node-services"
+
+// ImageRegistryPath is the prefix of the paths at which nodes may read the cluster's image registry.
+const ImageRegistryPath = "/proa/registry/"
 
 // aggregatedRoles include the rules of the roles labeled for them. Each is itself aggregated into the next more
 // privileged one.

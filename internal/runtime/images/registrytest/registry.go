@@ -38,6 +38,9 @@ type Registry struct {
 	done chan struct{}
 }
 
+// At returns a client of a running registry, for Push and Upload.
+func At(host string) *Registry { return &Registry{Host: host} }
+
 // Start runs a registry that ends with the test.
 func Start(t testing.TB, opts Options) *Registry {
 	t.Helper()
@@ -191,6 +194,9 @@ func (r *Registry) Upload(name string, img *imagetest.Built) (string, error) {
 }
 
 func (r *Registry) pushBlob(repo string, b imagetest.Blob) error {
+	if _, err := r.do(http.MethodHead, "http://"+r.Host+"/v2/"+repo+"/blobs/"+b.Digest.String(), "", nil); err == nil {
+		return nil
+	}
 	header, err := r.do(http.MethodPost, "http://"+r.Host+"/v2/"+repo+"/blobs/uploads/", "", nil)
 	if err != nil {
 		return err

@@ -1,0 +1,78 @@
+package app
+
+import (
+	"context"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/rest"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/cluster/userconfig"
+	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/runtime/registry"
+)
+
+// startRegistry connects the API server to the cluster's registry, and hosts that if --registry is set. It must be
+// called before the API server serves, or nodes would conclude that there is no registry.
+func (s *system) startRegistry(ctx context.Context, components *errgroup.Group) error {
+	api := s.controlPlane.api.get()
+	cluster, err := connect.FromConfig(api.LoopbackConfig())
+	if err != nil {
+		return err
+	}
+	transport, err := rest.TransportFor(api.LoopbackConfig())
+	if err != nil {
+		return err
+	}
+	run := func(ctx context.Context) error { return registry.Withdraw(ctx, cluster.API, s.cluster.Node) }
+	if s.config.Registry.Enabled {
+		if !s.builtInRuntime() {
+			return errors.New("--registry needs a node with the built-in container runtime")
+		}
+		if err := s.containers.registry.fill(registry.Open(s.registryConfig(cluster))); err != nil {
+			return err
+		}
+		run = s.containers.registry.get().Run
+		components.Go(func() error { return s.containers.registry.get().Collect(ctx) })
+	}
+	api.HandleImageRegistry(registry.Gateway{Local: s.containers.registry.get(), Client: cluster.API, Transport: transport})
+	components.Go(func() error {
+		select {
+		case <-api.Bootstrapped():
+			return run(ctx)
+		case <-ctx.Done():
+			return nil
+		}
+	})
+	return nil
+}
+
+func (s *system) registryConfig(cluster *connect.Cluster) registry.Config {
+	caller, _ := userconfig.CallingUser()
+	c := registry.Config{
+		Layout: s.layout, Node: s.cluster.Node, Port: s.config.Registry.FirstPort(s.cluster.APIPort), AnyPort: s.config.Registry.Port == 0,
+		Owner: caller.Owner.UID, Client: cluster.API, Log: s.log,
+		Store: func(node string) images.Manager { return images.Through(cluster.Proxy(node, control.ImageStorePath)) },
+	}
+	if rootless.Inside() {
+		c.Socket, c.Owner, c.Rootless = rootless.HostSocket, rootless.HostUID(), true
+	}
+	return c
+}
+
+// connectImageStore connects the built-in image store to the node agent and the cluster's registry.
+func (p *nodeAgent) connectImageStore() error {
+	if !p.builtInRuntime() {
+		return nil
+	}
+	finder, err := registry.NewFinder(p.kube.config, apiserver.ImageRegistryPath)
+	if err != nil {
+		return err
+	}
+	p.containers.images.get().SetHooks(images.Hooks{Added: p.agent.ImageAdded, Untagged: p.containers.registry.get().Untag, ClusterRegistry: finder.Transport})
+	return nil
+}

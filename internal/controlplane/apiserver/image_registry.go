@@ -1,0 +1,25 @@
+package apiserver
+
+import (
+	"net/http"
+	"strings"
+
+	"k8s.io/apiserver/pkg/endpoints/request"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/authz"
+)
+
+// ImageRegistryPath is the prefix below which nodes pull from the cluster's image registry.
+const ImageRegistryPath = authz.ImageRegistryPath
+
+// HandleImageRegistry serves the paths below ImageRegistryPath, without that prefix.
+func (s *Server) HandleImageRegistry(handler http.Handler) {
+	s.generic.Handler.NonGoRestfulMux.UnlistedHandlePrefix(ImageRegistryPath, http.StripPrefix(ImageRegistryPath, handler))
+}
+
+// orImagePull exempts the downloads of layers from the request timeout, and from occupying a seat.
+func orImagePull(longRunning request.LongRunningRequestCheck) request.LongRunningRequestCheck {
+	return func(r *http.Request, info *request.RequestInfo) bool {
+		return longRunning(r, info) || strings.HasPrefix(info.Path, ImageRegistryPath)
+	}
+}

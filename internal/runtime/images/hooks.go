@@ -1,0 +1,44 @@
+package images
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/distribution/reference"
+)
+
+// Hooks connect a store to the rest of its node. All must be set.
+type Hooks struct {
+	// Added is called with the names that a pull or an import has given an image. It must not block or call the store.
+	Added func(names []string)
+	// Untagged is called with the names that Untag has removed, but not for the node's garbage collection.
+	Untagged func(names []string) error
+	// ClusterRegistry returns the transport for a registry host if that is the cluster's own registry, or else nil.
+	ClusterRegistry func(ctx context.Context, host string) http.RoundTripper
+}
+
+// SetHooks applies to the operations that start later.
+func (s *Store) SetHooks(h Hooks) { s.hooks.Store(&h) }
+
+// openRemote is newRemote, except that an image of the cluster's registry comes only from there, regardless of mirrors
+// and credentials.
+func (s *Store) openRemote(ctx context.Context, named reference.Named, auth *Auth) (*remote, error) {
+	r, err := s.newRemote(named, auth)
+	hooks := s.hooks.Load()
+	if err != nil || hooks == nil {
+		return r, err
+	}
+	host := reference.Domain(named)
+	if via := hooks.ClusterRegistry(ctx, host); via != nil {
+		r.sources = []*source{newSource(r.network, endpoint{Scheme: "http", Host: host, Path: "/v2", via: via}, named, nil)}
+	}
+	return r, nil
+}
+
+// transportFor returns the endpoint's own transport if it has one and the request is for it, or else the pool.
+func (t *transport) transportFor(own bool, pool http.RoundTripper) http.RoundTripper {
+	if own && t.endpoint.via != nil {
+		return t.endpoint.via
+	}
+	return pool
+}

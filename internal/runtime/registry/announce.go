@@ -1,0 +1,71 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
+	"sigs.k8s.io/yaml"
+)
+
+const (
+	// The ConfigMap in kube-public and its key, from KEP-1755.
+	hostingName, hostingKey = "local-registry-hosting", "localRegistryHosting.v1"
+	// nodeAnnotation names the hosting server. A ConfigMap without it describes a registry that is not proa's.
+	nodeAnnotation = "proa.dev/registry-node"
+
+	helpURL = "https://github.com/proa-project/proa/blob/main/docs/guides/development.md"
+)
+
+// announcement is the content of the ConfigMap.
+type announcement struct{ node, address string }
+
+// announced returns the announcement, and the ConfigMap's resource version, which is empty if there is none.
+func announced(ctx context.Context, client kubernetes.Interface) (a announcement, version string, err error) {
+	found, err := client.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, hostingName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return a, "", nil
+	}
+	if err != nil {
+		return a, "", err
+	}
+	var hosting struct{ Host string }
+	_ = yaml.Unmarshal([]byte(found.Data[hostingKey]), &hosting) // an invalid one has no address
+	return announcement{node: found.Annotations[nodeAnnotation], address: hosting.Host}, found.ResourceVersion, nil
+}
+
+// announce writes the ConfigMap, unless it belongs to another registry.
+func announce(ctx context.Context, client kubernetes.Interface, want announcement) error {
+	have, version, err := announced(ctx, client)
+	if err != nil || have == want {
+		return err
+	}
+	object := &v1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: hostingName, ResourceVersion: version, Annotations: map[string]string{nodeAnnotation: want.node}},
+		Data:       map[string]string{hostingKey: fmt.Sprintf("host: %q\nhelp: %q\n", want.address, helpURL)},
+	}
+	switch configMaps := client.CoreV1().ConfigMaps(metav1.NamespacePublic); {
+	case version == "":
+		_, err = configMaps.Create(ctx, object, metav1.CreateOptions{})
+	case have.node == want.node:
+		_, err = configMaps.Update(ctx, object, metav1.UpdateOptions{})
+	default:
+		err = fmt.Errorf("the cluster has another registry, at %q; if that is gone, run: kubectl delete configmap -n %s %s", have.address, metav1.NamespacePublic, hostingName)
+	}
+	return err
+}
+
+// Withdraw removes the announcement that a node has made in an earlier run. It retries until ctx is cancelled.
+func Withdraw(ctx context.Context, client kubernetes.Interface, node string) error {
+	return wait.PollUntilContextCancel(ctx, retryInterval, true, func(ctx context.Context) (bool, error) {
+		have, version, err := announced(ctx, client)
+		if err == nil && have.node == node {
+			err = client.CoreV1().ConfigMaps(metav1.NamespacePublic).Delete(ctx, hostingName, *metav1.NewRVDeletionPrecondition(version))
+		}
+		return err == nil, nil
+	})
+}

@@ -1,0 +1,98 @@
+// Package api serves the OCI distribution API, version 1.1, except for the deletion of blobs. It does not authenticate.
+package api
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/proa-project/proa/internal/runtime/registry/storage"
+)
+
+// Push is a tag that was just pushed.
+type Push struct {
+	Host            string // as the client addressed the registry
+	Repository, Tag string
+	Manifest        storage.Manifest
+}
+
+// Handler serves the paths below /v2/.
+type Handler struct {
+	Storage *storage.Storage
+	// Pushed is called before the client gets its response, which has the error as a warning. If it is nil, the
+	// registry is read-only.
+	Pushed func(Push) error
+}
+
+// request is a request for /v2/NAME/KIND/REFERENCE.
+type request struct {
+	*http.Request
+	name, reference string
+}
+
+// ServeHTTP implements http.Handler.
+func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Docker-Distribution-API-Version", "registry/2.0")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if err := h.serve(w, r); err != nil {
+		writeError(w, err)
+	}
+}
+
+func (h Handler) serve(w http.ResponseWriter, r *http.Request) error {
+	name, kind, reference, err := parsePath(r.URL.Path)
+	if err != nil {
+		return err
+	}
+	method := r.Method
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	endpoint := endpoints[method+" "+kind]
+	if endpoint == nil || h.Pushed == nil && method != http.MethodGet {
+		return errMethod
+	}
+	return endpoint(h, w, request{r, name, reference})
+}
+
+// endpoints has the handlers by method and kind.
+var endpoints = map[string]func(Handler, http.ResponseWriter, request) error{
+	"GET version":          Handler.version,
+	"GET catalog":          Handler.listRepositories,
+	"GET tags":             Handler.listTags,
+	"GET referrers":        Handler.listReferrers,
+	"GET manifests":        Handler.getManifest,
+	"PUT manifests":        Handler.putManifest,
+	"DELETE manifests":     Handler.deleteManifest,
+	"GET blobs":            Handler.getBlob,
+	"POST blobs/uploads":   Handler.startUpload,
+	"GET blobs/uploads":    Handler.uploadStatus,
+	"PATCH blobs/uploads":  Handler.continueUpload,
+	"PUT blobs/uploads":    Handler.finishUpload,
+	"DELETE blobs/uploads": Handler.cancelUpload,
+}
+
+// parsePath splits a path from its end, because a name has slashes, and may have elements such as "blobs".
+func parsePath(path string) (name, kind, reference string, err error) {
+	rest, ok := strings.CutPrefix(path, "/v2/")
+	last := strings.LastIndexByte(rest, '/')
+	switch {
+	case path == "/v2" || path == "/v2/":
+		return "", "version", "", nil
+	case path == "/v2/_catalog":
+		return "", "catalog", "", nil
+	case !ok || last < 0:
+		return "", "", "", errPath
+	}
+	reference = rest[last+1:]
+	for _, kind := range []string{"blobs/uploads", "blobs", "manifests", "referrers", "tags"} {
+		if name, ok := strings.CutSuffix(rest[:last], "/"+kind); ok && (kind != "tags" || reference == "list") {
+			return name, kind, reference, storage.CheckName(name)
+		}
+	}
+	return "", "", "", errPath
+}
+
+func (Handler) version(w http.ResponseWriter, _ request) error {
+	writeJSON(w, http.StatusOK, jsonType, struct{}{})
+	return nil
+}

@@ -1,0 +1,78 @@
+package api
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"syscall"
+
+	"github.com/proa-project/proa/internal/runtime/registry/storage"
+)
+
+const jsonType, digestHeader = "application/json", "Docker-Content-Digest"
+
+var (
+	errPath     = errors.New("no such endpoint: this is an image registry")
+	errMethod   = errors.New("the registry does not support this operation")
+	errTooLarge = errors.New("a manifest may have at most 4 MiB")
+	errCount    = errors.New("n must be a number that is not negative")
+)
+
+// errorCodes has the status and the specification's code for each kind of error.
+var errorCodes = []struct {
+	err    error
+	status int
+	code   string
+}{
+	{storage.ErrBlobUnknown, http.StatusNotFound, "BLOB_UNKNOWN"},
+	{storage.ErrUploadUnknown, http.StatusNotFound, "BLOB_UPLOAD_UNKNOWN"},
+	{storage.ErrManifestUnknown, http.StatusNotFound, "MANIFEST_UNKNOWN"},
+	{storage.ErrNameUnknown, http.StatusNotFound, "NAME_UNKNOWN"},
+	{storage.ErrName, http.StatusBadRequest, "NAME_INVALID"},
+	{storage.ErrDigest, http.StatusBadRequest, "DIGEST_INVALID"},
+	{storage.ErrManifest, http.StatusBadRequest, "MANIFEST_INVALID"},
+	{storage.ErrIncomplete, http.StatusBadRequest, "MANIFEST_BLOB_UNKNOWN"},
+	{storage.ErrOffset, http.StatusRequestedRangeNotSatisfiable, "BLOB_UPLOAD_INVALID"},
+	{io.ErrUnexpectedEOF, http.StatusBadRequest, "SIZE_INVALID"},
+	{errTooLarge, http.StatusRequestEntityTooLarge, "SIZE_INVALID"},
+	{errPath, http.StatusNotFound, "UNSUPPORTED"},
+	{errMethod, http.StatusMethodNotAllowed, "UNSUPPORTED"},
+	{errCount, http.StatusBadRequest, "UNSUPPORTED"},
+	// Clients retry a 5xx, and do not show its message.
+	{syscall.ENOSPC, http.StatusRequestEntityTooLarge, "DENIED"},
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	for _, e := range errorCodes {
+		if errors.Is(err, e.err) {
+			writeCode(w, e.status, e.code, err)
+			return
+		}
+	}
+	writeCode(w, http.StatusInternalServerError, "UNKNOWN", err)
+}
+
+// Deny rejects a request in a form that clients show to their users.
+func Deny(w http.ResponseWriter, reason error) { writeCode(w, http.StatusForbidden, "DENIED", reason) }
+
+func writeCode(w http.ResponseWriter, status int, code string, err error) {
+	writeJSON(w, status, jsonType, map[string]any{"errors": []map[string]string{{"code": code, "message": err.Error()}}})
+}
+
+func writeJSON(w http.ResponseWriter, status int, contentType string, v any) {
+	w.Header().Set("Content-Type", contentType)
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(v) // fails only if the client has disconnected
+}
+
+// setLocation points to a resource in the request's repository.
+func setLocation(w http.ResponseWriter, r request, kind, reference string) {
+	w.Header().Set("Location", "http://"+r.Host+"/v2/"+r.name+"/"+kind+"/"+reference)
+}
+
+func created(w http.ResponseWriter, r request, kind, digest string) {
+	setLocation(w, r, kind, digest)
+	w.Header().Set(digestHeader, digest)
+	w.WriteHeader(http.StatusCreated)
+}

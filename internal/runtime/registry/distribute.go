@@ -1,0 +1,81 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/runtime/registry/api"
+)
+
+const (
+	// pushWait is how long a push waits for the nodes. Their pulls continue until pullTimeout.
+	pushWait    = 10 * time.Second
+	pullTimeout = 30 * time.Minute
+
+	parallelNodes = 16
+)
+
+// distribute makes all Ready nodes pull a pushed image. That moves the tag for pods with any pull policy, and wakes those
+// that wait for it.
+func (r *Registry) distribute(ctx context.Context, p api.Push) error {
+	if !p.Manifest.IsImage() {
+		return nil
+	}
+	done := make(chan error, 1)
+	go func() { done <- r.pullOnNodes(ctx, p) }()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(pushWait):
+		return fmt.Errorf("some nodes are still pulling the image after %s", pushWait)
+	}
+}
+
+// pullOnNodes logs every node's error, and returns the first.
+func (r *Registry) pullOnNodes(ctx context.Context, p api.Push) error {
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	defer cancel()
+	nodes, err := r.config.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return err
+	}
+	// Through an SSH tunnel, the client may have used another port.
+	name := net.JoinHostPort((&url.URL{Host: p.Host}).Hostname(), fmt.Sprint(r.port.Load())) + "/" + p.Repository
+	var g errgroup.Group
+	g.SetLimit(parallelNodes)
+	for i := range nodes.Items {
+		node := &nodes.Items[i]
+		if !slices.ContainsFunc(node.Status.Conditions, isReady) {
+			continue
+		}
+		g.Go(func() error {
+			if err := pull(ctx, r.config.Store(node.Name), name+":"+p.Tag, name+"@"+p.Manifest.Digest.String()); err != nil {
+				r.config.Log.Warn("A node failed to pull a pushed image", "node", node.Name, "err", err)
+				return fmt.Errorf("node %s: %w", node.Name, err)
+			}
+			return nil
+		})
+	}
+	return g.Wait()
+}
+
+func isReady(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
+
+// pull pulls a tag. The store may share a running pull that resolved the tag before the push, so any other result than
+// the pushed image gets a second attempt.
+func pull(ctx context.Context, store images.Manager, tagged, pushed string) error {
+	img, err := store.Pull(ctx, tagged, images.PullOptions{})
+	if !slices.Contains(img.Digests, pushed) {
+		_, err = store.Pull(ctx, tagged, images.PullOptions{})
+	}
+	return err
+}

@@ -1,0 +1,86 @@
+package loopback
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+)
+
+// The structures of sock_diag(7). The netlink libraries cannot use a socket that another process has created.
+type (
+	socketID struct {
+		SourcePort, DestinationPort [2]byte // big-endian
+		Source, Destination         [16]byte
+		Interface                   uint32
+		Cookie                      uint64
+	}
+	diagRequest struct {
+		Header           unix.NlMsghdr
+		Family, Protocol uint8
+		_                uint16
+		States           uint32
+		ID               socketID
+	}
+	diagResponse struct {
+		Header        unix.NlMsghdr
+		Family, State uint8
+		_             uint16
+		ID            socketID
+		_             [3]uint32
+		UID, Inode    uint32
+	}
+)
+
+const noCookie = ^uint64(0)
+
+var errNoPeer = errors.New("the kernel reports no open socket of this host for the connection (is the module tcp_diag available?)")
+
+// peer is the client's end of a connection.
+type peer struct {
+	uid   int
+	inode uint32
+}
+
+// findPeer asks the kernel for the socket that is connected from client to server.
+func findPeer(socket SocketFunc, client, server netip.AddrPort) (peer, error) {
+	fd, err := socket(unix.AF_NETLINK, unix.SOCK_RAW)
+	if err != nil {
+		return peer{}, fmt.Errorf("open a sock_diag socket: %w", err)
+	}
+	defer unix.Close(fd)
+	request, err := binary.Append(nil, binary.NativeEndian, newDiagRequest(client, server))
+	if err != nil {
+		return peer{}, err
+	}
+	if _, err := unix.Write(fd, request); err != nil {
+		return peer{}, err
+	}
+	var r diagResponse
+	buf := make([]byte, binary.Size(r))
+	n, _, err := unix.Recvfrom(fd, buf, unix.MSG_DONTWAIT) // the kernel has responded during the write
+	if err != nil {
+		return peer{}, err
+	}
+	_, err = binary.Decode(buf[:n], binary.NativeEndian, &r)
+	// The lookup falls back to listeners, and a socket that its process has closed appears to be root's.
+	if err != nil || r.Header.Type != unix.SOCK_DIAG_BY_FAMILY || r.State != unix.BPF_TCP_ESTABLISHED || r.Inode == 0 {
+		return peer{}, errNoPeer
+	}
+	return peer{int(r.UID), r.Inode}, nil
+}
+
+func newDiagRequest(client, server netip.AddrPort) diagRequest {
+	r := diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, ID: socketID{Cookie: noCookie}}
+	r.Header = unix.NlMsghdr{Len: uint32(binary.Size(r)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
+	if client.Addr().Unmap().Is4() {
+		r.Family = unix.AF_INET
+	}
+	binary.BigEndian.PutUint16(r.ID.SourcePort[:], client.Port())
+	binary.BigEndian.PutUint16(r.ID.DestinationPort[:], server.Port())
+	copy(r.ID.Source[:], client.Addr().Unmap().AsSlice())
+	copy(r.ID.Destination[:], server.Addr().Unmap().AsSlice())
+	return r
+}

@@ -1,0 +1,114 @@
+// Package loopback serves HTTP on the host's loopback addresses to root and one other user, without credentials.
+//
+//	client                              recognized by
+//	another user                        the owner of its socket
+//	a pod in the host's network         the cgroup of the process that has the socket
+//	a node that connects for a pod      the binary of that process
+//	a web page in the owner's browser   the Host, Origin and Sec-Fetch-Site headers
+//
+// A client that cannot be identified is denied.
+package loopback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	headerTimeout  = 10 * time.Second
+	idleTimeout    = time.Minute
+	maxHeaderBytes = 16 << 10
+)
+
+// Server guards a handler.
+type Server struct {
+	Handler http.Handler
+	Deny    func(w http.ResponseWriter, reason error)
+	Socket  SocketFunc
+	// Owner returns the host's ID of the user who has access besides root.
+	Owner func() int
+	// UsersOnly omits the checks of processes. It is for a server in a user namespace, which cannot inspect the host's
+	// processes, and whose pods cannot reach the host's loopback addresses.
+	UsersOnly bool
+
+	holders holders
+}
+
+// verdictKey is the context key of a func() error that checks the connection once.
+type verdictKey struct{}
+
+// Serve serves until ctx is cancelled, and closes the listeners.
+func (s *Server) Serve(ctx context.Context, listeners Listeners) error {
+	g, ctx := errgroup.WithContext(ctx)
+	server := &http.Server{
+		Handler: http.HandlerFunc(s.guard), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, verdictKey{}, sync.OnceValue(func() error { return s.checkClient(c) }))
+		},
+	}
+	context.AfterFunc(ctx, func() { server.Close() })
+	for _, l := range listeners {
+		g.Go(func() error { return server.Serve(l) })
+	}
+	if err := g.Wait(); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+func (s *Server) guard(w http.ResponseWriter, r *http.Request) {
+	err := checkHeaders(r)
+	if err == nil {
+		err = r.Context().Value(verdictKey{}).(func() error)()
+	}
+	if err != nil {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(headerTimeout)) // for the rest of the body
+		w.Header().Set("Connection", "close")
+		s.Deny(w, err)
+		return
+	}
+	s.Handler.ServeHTTP(w, r)
+}
+
+// IsHost reports whether HOST or HOST:PORT names an address that a Server listens at.
+func IsHost(host string) bool {
+	return slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, (&url.URL{Host: host}).Hostname())
+}
+
+// checkHeaders rejects browsers. They mark every request to localhost, and DNS rebinding needs another name.
+func checkHeaders(r *http.Request) error {
+	switch {
+	case !IsHost(r.Host):
+		return errors.New("the host name must be localhost")
+	case r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "":
+		return errors.New("browsers have no access")
+	}
+	return nil
+}
+
+func (s *Server) checkClient(c net.Conn) error {
+	client, err := findPeer(s.Socket, c.RemoteAddr().(*net.TCPAddr).AddrPort(), c.LocalAddr().(*net.TCPAddr).AddrPort())
+	switch {
+	case err != nil:
+		return fmt.Errorf("identify the client: %w", err)
+	case client.uid != 0 && client.uid != s.Owner():
+		return fmt.Errorf("user %d has no access: only root and the user who ran `proa up` have", client.uid)
+	case s.UsersOnly:
+		return nil
+	}
+	holder, err := s.holders.find(client.inode)
+	self, selfErr := readSelf()
+	if err := errors.Join(err, selfErr); err != nil {
+		return fmt.Errorf("identify the client: %w", err)
+	}
+	return holder.check(self)
+}

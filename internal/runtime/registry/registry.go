@@ -1,0 +1,115 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/runtime/registry/api"
+	"github.com/proa-project/proa/internal/runtime/registry/loopback"
+	"github.com/proa-project/proa/internal/runtime/registry/storage"
+)
+
+// retryInterval is the time between attempts to get the port or to change the announcement.
+const retryInterval = 2 * time.Second
+
+// Config configures a Registry.
+type Config struct {
+	Layout layout.Layout
+	Node   string // of this server
+	// Port is the port to listen at. With AnyPort, the previous one takes precedence, and later ones are tried too.
+	Port    int
+	AnyPort bool
+	// Socket creates sockets of the host; nil = this process is in the host's namespaces.
+	Socket loopback.SocketFunc
+	// Owner is the host's ID of the user who has access unless SetOwner names one.
+	Owner    int
+	Rootless bool
+	Client   kubernetes.Interface
+	// Store returns the image store of a node.
+	Store func(node string) images.Manager
+	Log   *slog.Logger
+}
+
+// Registry is the registry on the server that hosts it.
+type Registry struct {
+	config  Config
+	storage *storage.Storage
+	port    atomic.Int64           // 0 until it serves
+	problem atomic.Pointer[string] // why it does not
+}
+
+// Open opens the registry's files.
+func Open(c Config) (*Registry, error) {
+	if c.Socket == nil {
+		c.Socket = loopback.Socket
+	}
+	files, err := storage.Open(dir(c.Layout))
+	if err != nil {
+		return nil, fmt.Errorf("open the registry: %w", err)
+	}
+	return &Registry{config: c, storage: files}, nil
+}
+
+// State returns the address once the registry accepts pushes, or else the obstacle, if any. r may be nil.
+func (r *Registry) State() (address, problem string) {
+	switch {
+	case r == nil:
+	case r.port.Load() != 0:
+		address = addressOf(r.port.Load())
+	case r.problem.Load() != nil:
+		problem = *r.problem.Load()
+	}
+	return address, problem
+}
+
+func addressOf(port any) string { return fmt.Sprint("localhost:", port) }
+
+// ReadOnly returns the handler for pulls by nodes.
+func (r *Registry) ReadOnly() http.Handler { return api.Handler{Storage: r.storage} }
+
+// Run serves until ctx is cancelled. An occupied port must not stop the cluster, so Run waits for it.
+func (r *Registry) Run(ctx context.Context) error {
+	var listeners loopback.Listeners
+	err := wait.PollUntilContextCancel(ctx, retryInterval, true, func(ctx context.Context) (bool, error) {
+		var err error
+		if listeners, err = r.start(ctx); err != nil && r.problem.Swap(new(err.Error())) == nil {
+			r.config.Log.Warn("The registry cannot start yet", "err", err)
+		}
+		return err == nil, nil
+	})
+	if err != nil {
+		return err
+	}
+	server := &loopback.Server{
+		Handler: api.Handler{Storage: r.storage, Pushed: func(p api.Push) error { return r.distribute(ctx, p) }},
+		Deny:    api.Deny, Socket: r.config.Socket, UsersOnly: r.config.Rootless,
+		Owner: func() int { return cmp.Or(readNumber(r.config.Layout, ownerFile), r.config.Owner) },
+	}
+	return server.Serve(ctx, listeners)
+}
+
+func (r *Registry) start(ctx context.Context) (loopback.Listeners, error) {
+	listeners, port, err := listen(ctx, r.config)
+	if err != nil {
+		return nil, err
+	}
+	if err = writeNumber(r.config.Layout, portFile, port); err == nil {
+		err = announce(ctx, r.config.Client, announcement{node: r.config.Node, address: addressOf(port)})
+	}
+	if err != nil {
+		listeners.Close()
+		return nil, err
+	}
+	r.port.Store(int64(port))
+	return listeners, nil
+}

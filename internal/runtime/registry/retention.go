@@ -1,0 +1,80 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/proa-project/proa/internal/kube/podimages"
+	"github.com/proa-project/proa/internal/runtime/registry/storage"
+)
+
+const (
+	// gracePeriod protects the parts of a push that is in progress.
+	gracePeriod     = time.Hour
+	collectInterval = 10 * time.Minute
+)
+
+// Collect periodically removes images without a tag, unless this node's store still has them or a pod names them. It
+// returns when ctx is cancelled.
+func (r *Registry) Collect(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(collectInterval):
+		}
+		keep, err := r.digestsInUse(ctx)
+		if err == nil {
+			err = r.storage.Collect(time.Now().Add(-gracePeriod), keep)
+		}
+		if err != nil && ctx.Err() == nil {
+			r.config.Log.Warn("Registry garbage collection failed", "err", err)
+		}
+	}
+}
+
+func (r *Registry) digestsInUse(ctx context.Context) (map[digest.Digest]bool, error) {
+	stored, err := r.config.Store(r.config.Node).List(ctx)
+	pods, podsErr := r.config.Client.CoreV1().Pods("").List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err := errors.Join(err, podsErr); err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, img := range stored {
+		names = append(names, img.Digests...)
+	}
+	for i := range pods.Items {
+		for _, use := range podimages.Of(&pods.Items[i]) {
+			names = append(names, use.Image)
+		}
+	}
+	used := map[digest.Digest]bool{}
+	for _, name := range names {
+		if _, d, ok := strings.Cut(name, "@"); ok {
+			used[digest.Digest(d)] = true
+		}
+	}
+	return used, nil
+}
+
+// Untag removes those of the image names that are tags of this registry. r may be nil.
+func (r *Registry) Untag(names []string) (failed error) {
+	address, _ := r.State()
+	for _, name := range names {
+		host, rest, _ := strings.Cut(name, "/")
+		if port, ok := loopbackPort(host); !ok || addressOf(port) != address || strings.Contains(rest, "@") {
+			continue
+		}
+		repository, tag, _ := strings.Cut(rest, ":")
+		if err := r.storage.Delete(repository, tag); err != nil && !errors.Is(err, storage.ErrManifestUnknown) {
+			failed = errors.Join(failed, fmt.Errorf("remove %s from the registry: %w", name, err))
+		}
+	}
+	return failed
+}

@@ -1,0 +1,53 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"syscall"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/runtime/registry/loopback"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// These files hold one number each.
+const portFile, ownerFile = "port", "owner"
+
+// portCandidates is how many ports a new registry tries.
+const portCandidates = 100
+
+func dir(l layout.Layout) string { return filepath.Join(l.Images(), "registry") }
+
+// readNumber returns 0 if the file is missing or unreadable.
+func readNumber(l layout.Layout, file string) (n int) {
+	_ = atomicfile.ReadJSON(filepath.Join(dir(l), file), &n)
+	return n
+}
+
+func writeNumber(l layout.Layout, file string, n int) error {
+	if readNumber(l, file) == n {
+		return nil
+	}
+	return atomicfile.Write(filepath.Join(dir(l), file), fmt.Appendln(nil, n), 0o600)
+}
+
+// SetOwner gives a user access to an open registry, in place of the previous owner. It applies to new connections.
+func SetOwner(l layout.Layout, uid int) error { return writeNumber(l, ownerFile, uid) }
+
+// listen never leaves the previous port by itself, because that is part of the images' names.
+func listen(ctx context.Context, c Config) (listeners loopback.Listeners, port int, err error) {
+	first, count := c.Port, 1
+	if previous := readNumber(c.Layout, portFile); c.AnyPort && previous != 0 {
+		first = previous
+	} else if c.AnyPort {
+		count = portCandidates
+	}
+	for port = first; port < first+count; port++ {
+		if listeners, err = loopback.Listen(ctx, c.Socket, port); !errors.Is(err, syscall.EADDRINUSE) {
+			return listeners, port, err
+		}
+	}
+	return nil, 0, fmt.Errorf("port %d is in use: stop what listens there, or choose another one with --registry=PORT", first)
+}

@@ -1,0 +1,83 @@
+package storage
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
+
+// Collect removes the uploads, manifests and blobs that are older than the cutoff, unless a tag or a manifest in keep
+// leads to them. If a repository is unreadable, no blob is removed.
+func (s *Storage) Collect(cutoff time.Time, keep map[digest.Digest]bool) error {
+	s.expireUploads(cutoff)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	names, err := s.Repositories()
+	if err != nil {
+		return err
+	}
+	needed := map[string]bool{} // by path
+	for _, name := range names {
+		live, err := s.prune(name, cutoff, keep)
+		if err != nil {
+			return err
+		}
+		for d := range live {
+			if err := checkDigest(d); err != nil {
+				return err
+			}
+			needed[s.blobPath(d)] = true
+		}
+	}
+	return sweep(filepath.Join(s.dir, blobsDir), needed, cutoff)
+}
+
+// prune removes a repository's dead manifests, and returns the digests that it still needs.
+func (s *Storage) prune(name string, cutoff time.Time, keep map[digest.Digest]bool) (map[digest.Digest]bool, error) {
+	r, err := s.load(name)
+	if err != nil {
+		return nil, err
+	}
+	live, before := r.live(cutoff, keep), len(r.Manifests)
+	maps.DeleteFunc(r.Manifests, func(d digest.Digest, _ Manifest) bool { return !live[d] })
+	if len(r.Manifests) == before {
+		return live, nil
+	}
+	return live, s.save(name, r)
+}
+
+// live returns the manifests that are tagged, recent or to keep, and recursively their children and referrers.
+func (r repository) live(cutoff time.Time, keep map[digest.Digest]bool) map[digest.Digest]bool {
+	queue := slices.Collect(maps.Values(r.Tags))
+	referrers := map[digest.Digest][]digest.Digest{}
+	for d, m := range r.Manifests {
+		referrers[m.Subject] = append(referrers[m.Subject], d)
+		if keep[d] || m.Pushed.After(cutoff) {
+			queue = append(queue, d)
+		}
+	}
+	live := map[digest.Digest]bool{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		if d := queue[0]; !live[d] {
+			live[d] = true
+			queue = append(append(queue, r.Manifests[d].Children...), referrers[d]...)
+		}
+	}
+	return live
+}
+
+func sweep(dir string, needed map[string]bool, cutoff time.Time) error {
+	files, failed := os.ReadDir(dir)
+	for _, f := range files {
+		path := filepath.Join(dir, f.Name())
+		if info, err := f.Info(); err == nil && !needed[path] && info.ModTime().Before(cutoff) {
+			failed = errors.Join(failed, os.Remove(path))
+		}
+	}
+	return failed
+}

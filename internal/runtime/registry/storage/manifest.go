@@ -1,0 +1,58 @@
+package storage
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	cimages "github.com/containerd/containerd/v2/core/images"
+	"github.com/opencontainers/go-digest"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+)
+
+// Manifest describes a stored manifest or index.
+type Manifest struct {
+	ocispec.Descriptor                 // as the referrers API lists it
+	Subject            digest.Digest   `json:"subject,omitempty"`
+	Children           []digest.Digest `json:"children,omitempty"` // the config and layers, or the manifests of an index
+	Pushed             time.Time       `json:"pushed"`
+}
+
+// IsImage reports whether it is a container image or an index of such, as opposed to an artifact.
+func (m Manifest) IsImage() bool { return m.ArtifactType == "" || cimages.IsConfigType(m.ArtifactType) }
+
+// parseManifest returns a manifest without its digest and time, and the content that must have been pushed before it.
+func parseManifest(contentType string, data []byte) (m Manifest, required []ocispec.Descriptor, err error) {
+	var doc struct {
+		ocispec.Manifest
+		Manifests []ocispec.Descriptor `json:"manifests"`
+	}
+	if err := json.Unmarshal(data, &doc); err != nil {
+		return m, nil, fmt.Errorf("%w: %w", ErrManifest, err)
+	}
+	m.Descriptor = ocispec.Descriptor{
+		MediaType: cmp.Or(doc.MediaType, contentType), Size: int64(len(data)), ArtifactType: cmp.Or(doc.ArtifactType, doc.Config.MediaType),
+	}
+	switch {
+	case doc.SchemaVersion != 2:
+		return m, nil, fmt.Errorf("%w: schemaVersion is %d, not 2", ErrManifest, doc.SchemaVersion)
+	case cimages.IsIndexType(m.MediaType):
+		required = doc.Manifests
+	case cimages.IsManifestType(m.MediaType):
+		required = append([]ocispec.Descriptor{doc.Config}, doc.Layers...)
+	default:
+		return m, nil, fmt.Errorf("%w: unsupported media type %.200q", ErrManifest, m.MediaType)
+	}
+	if doc.Subject != nil {
+		m.Subject, m.Annotations = doc.Subject.Digest, doc.Annotations
+		err = checkDigest(m.Subject)
+	}
+	for _, child := range required {
+		err = cmp.Or(err, checkDigest(child.Digest))
+		m.Children = append(m.Children, child.Digest)
+	}
+	external := func(d ocispec.Descriptor) bool { return len(d.URLs) > 0 || cimages.IsNonDistributable(d.MediaType) }
+	return m, slices.DeleteFunc(required, external), err
+}

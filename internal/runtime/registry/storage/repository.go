@@ -1,0 +1,194 @@
+package storage
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// maxName leaves room for the host in an image name, and for affixes in a file name. Both have at most 255 bytes.
+const maxName = 200
+
+// The grammar of the distribution specification.
+var (
+	namePattern = lazyPattern(`^[a-z0-9]+((\.|_|__|-+|/)[a-z0-9]+)*$`)
+	tagPattern  = lazyPattern(`^\w[\w.-]{0,127}$`)
+)
+
+// lazyPattern keeps the compilation out of the start of every command.
+func lazyPattern(text string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
+}
+
+// CheckName returns ErrName unless name is valid for a repository.
+func CheckName(name string) error {
+	if len(name) > maxName || !namePattern().MatchString(name) {
+		return fmt.Errorf("%w %.200q: use at most %d lower-case letters, digits and separators", ErrName, name, maxName)
+	}
+	return nil
+}
+
+// IsTag reports whether a reference to a manifest is a valid tag. Otherwise it must be a digest.
+func IsTag(reference string) bool { return tagPattern().MatchString(reference) }
+
+// repository is the content of a repository's file.
+type repository struct {
+	Tags      map[string]digest.Digest   `json:"tags,omitempty"`
+	Manifests map[digest.Digest]Manifest `json:"manifests,omitempty"`
+}
+
+func (r repository) find(reference string) (Manifest, error) {
+	d, tagged := r.Tags[reference]
+	if !tagged {
+		d = digest.Digest(reference)
+	}
+	m, ok := r.Manifests[d]
+	if !ok {
+		return m, fmt.Errorf("%w: %.200q", ErrManifestUnknown, reference)
+	}
+	return m, nil
+}
+
+func (s *Storage) repositoryPath(name string) string {
+	return filepath.Join(s.dir, repositoriesDir, strings.ReplaceAll(name, "/", "+")+".json")
+}
+
+// load returns an empty repository if there is none of that name.
+func (s *Storage) load(name string) (repository, error) {
+	r := repository{Tags: map[string]digest.Digest{}, Manifests: map[digest.Digest]Manifest{}}
+	if err := CheckName(name); err != nil {
+		return r, err
+	}
+	err := atomicfile.ReadJSON(s.repositoryPath(name), &r)
+	return r, err
+}
+
+// save needs s.mu.
+func (s *Storage) save(name string, r repository) error {
+	if len(r.Manifests) == 0 {
+		return fspath.RemoveIfExists(s.repositoryPath(name))
+	}
+	data, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(s.repositoryPath(name), data, 0o600)
+}
+
+// update saves a repository unless change fails.
+func (s *Storage) update(name string, change func(repository) error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, err := s.load(name)
+	if err != nil {
+		return err
+	}
+	if err := change(r); err != nil {
+		return err
+	}
+	return s.save(name, r)
+}
+
+// Repositories returns the sorted names of all repositories.
+func (s *Storage) Repositories() (names []string, err error) {
+	files, err := os.ReadDir(filepath.Join(s.dir, repositoriesDir))
+	for _, f := range files {
+		if name, ok := strings.CutSuffix(strings.ReplaceAll(f.Name(), "+", "/"), ".json"); ok && CheckName(name) == nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+// Tags returns the sorted tags of a repository.
+func (s *Storage) Tags(name string) ([]string, error) {
+	r, err := s.load(name)
+	if err == nil && len(r.Manifests) == 0 {
+		err = fmt.Errorf("%w: %s", ErrNameUnknown, name)
+	}
+	return slices.Sorted(maps.Keys(r.Tags)), err
+}
+
+// Manifest finds a manifest by tag or digest. OpenBlob returns its content.
+func (s *Storage) Manifest(name, reference string) (Manifest, error) {
+	r, err := s.load(name)
+	if err != nil {
+		return Manifest{}, err
+	}
+	return r.find(reference)
+}
+
+// Referrers returns the manifests that have the subject, ordered by digest.
+func (s *Storage) Referrers(name string, subject digest.Digest) ([]ocispec.Descriptor, error) {
+	r, err := s.load(name)
+	found := []ocispec.Descriptor{}
+	for _, d := range slices.Sorted(maps.Keys(r.Manifests)) {
+		if m := r.Manifests[d]; m.Subject == subject {
+			found = append(found, m.Descriptor)
+		}
+	}
+	return found, errors.Join(err, checkDigest(subject))
+}
+
+// PutManifest stores a manifest under a tag or its digest. When it returns, the whole image is on the disk.
+func (s *Storage) PutManifest(name, reference, contentType string, data []byte) (Manifest, error) {
+	m, required, err := parseManifest(contentType, data)
+	if err != nil {
+		return m, err
+	}
+	m.Digest, m.Pushed = digest.FromBytes(data), time.Now()
+	if !IsTag(reference) {
+		if m.Digest = digest.Digest(reference); m.Digest.Validate() != nil || m.Digest.Algorithm().FromBytes(data) != m.Digest {
+			return m, fmt.Errorf("%w: %.200q is neither a valid tag nor the manifest's digest", ErrDigest, reference)
+		}
+	}
+	return m, s.update(name, func(r repository) error {
+		if err := s.checkPresent(required); err != nil {
+			return err
+		}
+		if r.Manifests[m.Digest] = m; IsTag(reference) {
+			r.Tags[reference] = m.Digest
+		}
+		return atomicfile.Write(s.blobPath(m.Digest), data, 0o600)
+	})
+}
+
+func (s *Storage) checkPresent(blobs []ocispec.Descriptor) error {
+	for _, b := range blobs {
+		switch info, err := os.Stat(s.blobPath(b.Digest)); {
+		case errors.Is(err, fs.ErrNotExist):
+			return fmt.Errorf("%w: %s", ErrIncomplete, b.Digest)
+		case err != nil:
+			return err
+		case info.Size() != b.Size:
+			return fmt.Errorf("%w: %s has %d bytes, not %d", ErrManifest, b.Digest, info.Size(), b.Size)
+		}
+	}
+	return nil
+}
+
+// Delete removes a tag or, given a digest, a manifest with its tags. Collect frees the space.
+func (s *Storage) Delete(name, reference string) error {
+	return s.update(name, func(r repository) error {
+		_, err := r.find(reference)
+		delete(r.Manifests, digest.Digest(reference))
+		maps.DeleteFunc(r.Tags, func(tag string, d digest.Digest) bool { return tag == reference || d.String() == reference })
+		return err
+	})
+}

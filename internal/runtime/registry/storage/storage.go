@@ -1,0 +1,82 @@
+// Package storage keeps the blobs, manifests and tags of a registry in a directory:
+//
+//	blobs/ALGORITHM-HEX       layers, configs and manifests, shared by all repositories
+//	repositories/NAME.json    the tags and manifests of a repository
+//	uploads/ID                unfinished blobs, which do not survive a restart
+//
+// A blob is flushed before it gets its name, and before a repository refers to it, so a crash leaves at most garbage.
+package storage
+
+import (
+	_ "crypto/sha256" // digest algorithms
+	_ "crypto/sha512"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
+
+// The errors that are the client's fault.
+var (
+	ErrBlobUnknown     = errors.New("no such blob")
+	ErrUploadUnknown   = errors.New("no such upload")
+	ErrManifestUnknown = errors.New("no such tag or manifest")
+	ErrNameUnknown     = errors.New("no such repository")
+	ErrName            = errors.New("invalid repository name")
+	ErrDigest          = errors.New("invalid digest")
+	ErrManifest        = errors.New("invalid manifest")
+	ErrIncomplete      = errors.New("the manifest refers to content that was not pushed")
+	ErrOffset          = errors.New("the chunk does not continue the upload")
+)
+
+const blobsDir, repositoriesDir, uploadsDir = "blobs", "repositories", "uploads"
+
+// Storage is safe for concurrent use, within one process. Its methods validate names and digests.
+type Storage struct {
+	dir string
+
+	mu      sync.Mutex // serializes changes to repositories, and keeps them and new references apart from Collect
+	uploads sync.Map   // ID → *upload
+}
+
+// Open creates the directory if necessary, and removes unfinished uploads.
+func Open(dir string) (*Storage, error) {
+	err := os.RemoveAll(filepath.Join(dir, uploadsDir))
+	for _, sub := range []string{blobsDir, repositoriesDir, uploadsDir} {
+		err = errors.Join(err, os.MkdirAll(filepath.Join(dir, sub), 0o700))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Storage{dir: dir}, nil
+}
+
+func checkDigest(d digest.Digest) error {
+	if d.Validate() != nil {
+		return fmt.Errorf("%w: %.200q", ErrDigest, d)
+	}
+	return nil
+}
+
+// blobPath needs a valid digest.
+func (s *Storage) blobPath(d digest.Digest) string {
+	return filepath.Join(s.dir, blobsDir, d.Algorithm().String()+"-"+d.Encoded())
+}
+
+// OpenBlob opens a blob. It also restarts the blob's grace period, because a client that has found it does not push it.
+func (s *Storage) OpenBlob(d digest.Digest) (*os.File, error) {
+	if err := checkDigest(d); err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := os.Chtimes(s.blobPath(d), time.Time{}, time.Now()); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %s", ErrBlobUnknown, d)
+	}
+	return os.Open(s.blobPath(d))
+}

@@ -1,0 +1,147 @@
+package storage
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
+
+// AtEnd is the offset of a chunk whose client does not specify one.
+const AtEnd = -1
+
+// copyBuffer is the size of a write to an upload, in bytes.
+const copyBuffer = 256 << 10
+
+type upload struct {
+	mu       sync.Mutex // held for a whole request
+	path     string
+	size     int64
+	digester digest.Digester
+	used     time.Time
+}
+
+// StartUpload returns the ID of a new, empty upload.
+func (s *Storage) StartUpload() (id string, err error) {
+	id = rand.Text()
+	u := &upload{path: filepath.Join(s.dir, uploadsDir, id), digester: digest.Canonical.Digester(), used: time.Now()}
+	if err := os.WriteFile(u.path, nil, 0o600); err != nil {
+		return "", err
+	}
+	s.uploads.Store(id, u)
+	return id, nil
+}
+
+// lockUpload returns an upload with its lock held.
+func (s *Storage) lockUpload(id string) (*upload, error) {
+	found, ok := s.uploads.Load(id)
+	if !ok {
+		return nil, ErrUploadUnknown
+	}
+	u := found.(*upload)
+	u.mu.Lock()
+	if _, ok := s.uploads.Load(id); !ok {
+		u.mu.Unlock()
+		return nil, ErrUploadUnknown
+	}
+	return u, nil
+}
+
+// discard needs the upload's lock.
+func (s *Storage) discard(u *upload) {
+	s.uploads.Delete(filepath.Base(u.path))
+	_ = os.Remove(u.path) // it has become a blob, or the next Open removes it
+}
+
+// Append adds a chunk and returns the size of the upload. Any error but ErrOffset ends the upload.
+func (s *Storage) Append(id string, offset int64, chunk io.Reader) (size int64, err error) {
+	u, err := s.lockUpload(id)
+	if err != nil {
+		return 0, err
+	}
+	defer u.mu.Unlock()
+	if offset != AtEnd && offset != u.size {
+		return u.size, fmt.Errorf("%w, which has %d bytes", ErrOffset, u.size)
+	}
+	if err := u.write(chunk); err != nil {
+		s.discard(u)
+		return 0, err
+	}
+	return u.size, nil
+}
+
+func (u *upload) write(chunk io.Reader) error {
+	f, err := os.OpenFile(u.path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	n, err := io.CopyBuffer(io.MultiWriter(f, u.digester.Hash()), chunk, make([]byte, copyBuffer))
+	u.size, u.used = u.size+n, time.Now()
+	return errors.Join(err, f.Close())
+}
+
+// Cancel ends an upload.
+func (s *Storage) Cancel(id string) error {
+	u, err := s.lockUpload(id)
+	if err != nil {
+		return err
+	}
+	defer u.mu.Unlock()
+	s.discard(u)
+	return nil
+}
+
+// Commit ends an upload, and makes it a blob if it has that digest.
+func (s *Storage) Commit(id string, want digest.Digest) error {
+	u, err := s.lockUpload(id)
+	if err != nil {
+		return err
+	}
+	defer u.mu.Unlock()
+	defer s.discard(u)
+	if err := u.verifyAndFlush(want); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return os.Rename(u.path, s.blobPath(want)) // PutManifest flushes the directory
+}
+
+func (u *upload) verifyAndFlush(want digest.Digest) error {
+	if err := checkDigest(want); err != nil {
+		return err
+	}
+	f, err := os.Open(u.path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	got := u.digester.Digest()
+	if want.Algorithm() != got.Algorithm() {
+		if got, err = want.Algorithm().FromReader(f); err != nil {
+			return err
+		}
+	}
+	if got != want {
+		return fmt.Errorf("%w: the content has %s, not %s", ErrDigest, got, want)
+	}
+	return f.Sync()
+}
+
+// expireUploads ends the uploads that have been idle since before the cutoff.
+func (s *Storage) expireUploads(cutoff time.Time) {
+	for _, value := range s.uploads.Range {
+		if u := value.(*upload); u.mu.TryLock() {
+			if u.used.Before(cutoff) {
+				s.discard(u)
+			}
+			u.mu.Unlock()
+		}
+	}
+}

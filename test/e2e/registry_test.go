@@ -1,0 +1,140 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/runtime/images/imagetest"
+	"github.com/proa-project/proa/internal/runtime/images/registrytest"
+	"github.com/proa-project/proa/test/cluster"
+)
+
+// versionImage returns busybox with the file /version.
+func (s *session) versionImage(version string) *imagetest.Built {
+	s.Helper()
+	base, err := imagetest.BusyboxLayer()
+	if err != nil {
+		s.Fatal(err)
+	}
+	built, err := imagetest.Build(imagetest.Image{
+		Layers: []imagetest.Layer{base, {{Path: "version", Body: []byte(version)}}}, Config: ocispec.ImageConfig{Env: []string{"PATH=/bin"}},
+	})
+	if err != nil {
+		s.Fatal(err)
+	}
+	return built
+}
+
+func sleeperOf(name, image, more string) string {
+	return strings.Replace(busybox(name, shell, more), "busybox:1.28", image, 1)
+}
+
+func (s *session) runsVersion(pod, version string) {
+	s.Helper()
+	s.ready(pod)
+	s.contains(s.kubectl("exec", pod, "--", "cat", "/version"), version)
+}
+
+func pullFailed(p *v1.Pod) bool {
+	all := p.Status.ContainerStatuses
+	return len(all) > 0 && all[0].State.Waiting != nil && strings.Contains(all[0].State.Waiting.Reason, "Pull")
+}
+
+func TestRegistry(t *testing.T) {
+	ports, err := cluster.FreePorts(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := newCluster(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Args = append(c.Args, fmt.Sprint("--registry=", ports[0]))
+	s := onCluster(t, c)
+	host, first, agent, server := fmt.Sprint("localhost:", ports[0]), s.node(), onMachine(t), onMachine(t)
+	if err := agent.Join(t.Context(), s.cluster, "agent"); err != nil {
+		t.Fatal(err)
+	}
+	image, pusher := host+"/team/app", registrytest.At(host)
+	s.contains(s.kubectl("get", "configmap", "-n", "kube-public", "local-registry-hosting", "-o", "yaml"), `host: "`+host)
+
+	s.apply(sleeperOf("near", image, on(first, "  hostNetwork: true")) + "---" + sleeperOf("far", image, on("agent", "")))
+	s.await("far", "fails to pull", pullFailed)
+	pusher.Push(t, "team/app", s.versionImage("one"))
+	s.runsVersion("near", "one")
+	s.runsVersion("far", "one")
+
+	// A push moves the tag on every node, without a pod that pulls.
+	two := s.versionImage("two")
+	pusher.Push(t, "team/app", two)
+	s.until("both nodes have the new image", func() bool {
+		return strings.Count(s.proa(s.cluster, "image ls --all-nodes -o json"), two.ID()) == 2
+	})
+	s.apply(sleeperOf("never", image, on("agent", "")) + "    imagePullPolicy: Never\n")
+	s.runsVersion("never", "two")
+
+	// Users of the cluster have no access, although their connections are root's.
+	s.contains(s.rejected("exec", "near", "--", "wget", "-qO-", fmt.Sprintf("http://127.0.0.1:%d/v2/", ports[0])), "403")
+	s.contains(forwarded(s, "near", ports[0]), "DENIED")
+	s.contains(s.rejected("get", "--as", "someone", "--raw", fmt.Sprintf("/proa/registry/%d/v2", ports[0])), "Forbidden")
+
+	// After a crash the image is still there, also for a server that joins later, whose API server must forward.
+	status, err := s.cluster.Status(t.Context())
+	if err != nil || status.Registry != host {
+		t.Fatalf("status: %+v, %v", status, err)
+	}
+	if err := syscall.Kill(status.PID, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	s.until("the server starts again", func() bool { return s.cluster.Up(t.Context()) == nil })
+	if err := server.JoinAsServer(t.Context(), s.cluster, "server"); err != nil {
+		t.Fatal(err)
+	}
+	s.proa(server, "image pull "+image, two.Target.Digest.String())
+	s.proa(s.cluster, "image rm "+image, "removed")
+	s.proaFails(server, "image pull "+image, "no such image")
+}
+
+func TestImageLoadFromPodman(t *testing.T) {
+	s, dir := begin(t), t.TempDir()
+	for variable, text := range map[string]string{
+		"CONTAINERS_STORAGE_CONF": fmt.Sprintf("[storage]\ndriver = 'vfs'\ngraphroot = '%s/g'\nrunroot = '%[1]s/r'\n", dir),
+		"CONTAINERS_CONF":         fmt.Sprintf("[engine]\ncgroup_manager = 'cgroupfs'\nevents_logger = 'none'\ntmp_dir = '%s/t'\n", dir),
+	} {
+		t.Setenv(variable, filepath.Join(dir, variable))
+		if err := os.WriteFile(os.Getenv(variable), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("SUDO_UID", "")
+	build := func(version string) {
+		var archive strings.Builder
+		if err := s.versionImage(version).WriteDockerArchive(&archive, "localhost/loaded:latest"); err != nil {
+			t.Fatal(err)
+		}
+		podman := exec.CommandContext(t.Context(), "podman", "load")
+		podman.Stdin = strings.NewReader(archive.String())
+		if out, err := podman.CombinedOutput(); err != nil {
+			t.Fatalf("podman load: %v: %s", err, out)
+		}
+	}
+	const load = "image load loaded --engine podman"
+	s.proaFails(s.cluster, load, `found no image "loaded"`)
+	s.apply(sleeperOf("never", "loaded", "") + "    imagePullPolicy: Never\n---" + sleeperOf("always", "loaded", ""))
+	s.await("never", "lacks its image", pullFailed)
+	build("one")
+	s.proa(s.cluster, load, "docker.io/library/loaded:latest", ":latest): "+s.namespace+"/always\n")
+	s.runsVersion("never", "one")
+	build("two")
+	s.proa(s.cluster, load+" --kubeconfig "+filepath.Join(s.cluster.Data, "kubeconfig"), "previous image: "+s.namespace+"/never\n")
+	s.proa(s.cluster, "image load --name from-file:1 "+busyboxArchive(t), "from-file:1")
+	s.proa(s.cluster, "image rm loaded from-file:1")
+}
