@@ -1,0 +1,188 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/test/cluster"
+)
+
+// localNodes is a session on a cluster with three nodes on this host.
+type localNodes struct {
+	*session
+	server string
+}
+
+func TestLocalNodes(t *testing.T) {
+	c, err := newCluster(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Args = append(c.Args, "--nodes", "3", "--max-pods", "77", "--node-name", "server", "--node-labels", "only=server")
+	s := localNodes{onCluster(t, c), "server"}
+	t.Parallel()
+	s.haveTheServersSettings()
+	s.connectTheirPods()
+	s.rejectInvalidChanges()
+	s.keepPodsWhenProcessesExit()
+	s.keepVolumes()
+	s.leaveNothingAfterAKill()
+}
+
+// do runs a command of proa that must succeed.
+func (s localNodes) do(args ...string) string {
+	s.Helper()
+	out, err := s.cluster.Proa(s.Context(), args...)
+	if err != nil {
+		s.Fatal(err)
+	}
+	return out
+}
+
+// deny runs a command of proa that must fail with a message.
+func (s localNodes) deny(message string, args ...string) {
+	s.Helper()
+	if out, err := s.cluster.Proa(s.Context(), args...); err == nil || !strings.Contains(out, message) {
+		s.Errorf("proa %v must fail with %q: %v\n%s", args, message, err, out)
+	}
+}
+
+func (s localNodes) list() map[string]control.LocalNode {
+	s.Helper()
+	var listed struct{ Nodes []control.LocalNode }
+	if err := json.Unmarshal([]byte(s.do("node", "list", "-o", "json")), &listed); err != nil {
+		s.Fatal(err)
+	}
+	byName := map[string]control.LocalNode{}
+	for _, n := range listed.Nodes {
+		byName[n.Name] = n
+	}
+	return byName
+}
+
+func (s localNodes) killNode(name string) (pid int) {
+	s.Helper()
+	if pid = s.list()[name].PID; pid == 0 || syscall.Kill(pid, syscall.SIGKILL) != nil {
+		s.Fatalf("node %s is not running", name)
+	}
+	return pid
+}
+
+// prints waits until a script in a pod prints want.
+func (s localNodes) prints(pod, script, want string) {
+	s.Helper()
+	s.until(fmt.Sprintf("%q in pod %s prints %q", script, pod, want), func() bool {
+		out, err := s.cluster.Kubectl(s.Context(), "exec", pod, "--", "timeout", "5", "sh", "-c", script)
+		return err == nil && strings.TrimSpace(out) == want
+	})
+}
+
+func (s localNodes) noTraceOf(name string) {
+	s.Helper()
+	node := &cluster.Cluster{Data: filepath.Join(s.cluster.Data, "nodes", name)}
+	if left := leftovers(node); left != "" {
+		s.Errorf("node %s has left:\n%s", name, left)
+	}
+	if tables, err := exec.Command("nft", "list", "tables").Output(); err != nil || strings.Contains(string(tables), node.ID()) {
+		s.Errorf("node %s has left tables: %v\n%s", name, err, tables)
+	}
+}
+
+func (s localNodes) haveTheServersSettings() {
+	const row = `{range .items[*]}{.metadata.name} {.status.conditions[?(@.type=="Ready")].status} {.status.capacity.pods} {.metadata.labels.only};{end}`
+	s.contains(s.kubectl("get", "nodes", "-o", "jsonpath="+row), "server True 77 server;worker-1 True 77 ;worker-2 True 77 ;")
+	s.apply(busybox("host", "hostname", on("worker-1", "  hostNetwork: true\n  restartPolicy: Never"))) // from the mirror on the host's loopback
+	s.ended("host")
+	s.contains(s.kubectl("logs", "host"), "worker-1")
+}
+
+func (s localNodes) connectTheirPods() {
+	s.apply(busybox("web", httpd, on("worker-1", "")) + "---" + strings.Replace(oneWeb, "{name: NAME", "{name: web", 1) +
+		"---" + busybox("near", shell, on(s.server, "")) + "---" + busybox("far", shell, on("worker-2", "")))
+	addr := s.ready("web").Status.PodIP
+	for _, from := range []string{"near", "far"} {
+		s.ready(from)
+		s.prints(from, "wget -qO- http://"+addr+":8080 && wget -qO- http://web", "web\nweb")
+	}
+}
+
+func (s localNodes) rejectInvalidChanges() {
+	s.deny("already has a node", "node", "add", s.server)
+	s.deny("the server's own", "node", "remove", s.server)
+	s.deny("no local node", "node", "remove", "..")
+	s.deny("from 1 to", "up", "--nodes", "0")
+	s.deny("could not reach", "token", "create")
+	s.deny("was not added", "node", "add", "bad", "--node-labels", "no-value")
+	s.noTraceOf("bad")
+	s.contains(s.do("up", "--nodes", "2"), "keeps its 3 nodes")
+}
+
+func (s localNodes) keepPodsWhenProcessesExit() {
+	s.kubectl("exec", "web", "--", "sh", "-c", "echo same >/www/index.html") // a new container would not have it
+	killed := s.killNode("worker-1")
+	s.until("the node runs again", func() bool { n := s.list()["worker-1"]; return n.State == control.NodeRunning && n.PID != killed })
+	s.contains(s.do("restart"), "local nodes worker-1, worker-2 are Ready")
+	s.prints("far", "wget -qO- http://web", "same")
+}
+
+const localNodeVolume = `
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: writer}
+spec:
+  nodeSelector: {zone: east}
+  containers: [{name: c, image: "imported.test/app:1", imagePullPolicy: Never, command: [sleep, "3600"], volumeMounts: [{name: data, mountPath: /data}]}]
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+`
+
+// keepVolumes also covers imported images, on nodes that are running, added later, or stopped.
+func (s localNodes) keepVolumes() {
+	archive := busyboxArchive(s)
+	s.do("image", "import", archive, "--name", "imported.test/app:1")
+	s.contains(s.do("image", "ls", "--node", "worker-2"), "imported.test/app")
+	s.do("node", "add", "east", "--node-labels", "zone=east")
+	s.apply(localNodeVolume)
+	s.ready("writer")
+	s.kubectl("exec", "writer", "--", "sh", "-c", "echo kept >/data/file")
+	s.deny("claim default/data", "node", "remove", "east")
+	s.prints("writer", "cat /data/file", "kept")
+
+	s.do("node", "stop", "east")
+	s.noTraceOf("east")
+	s.do("image", "import", archive, "--name", "imported.test/later:1")
+	s.do("down")
+	s.noTraceOf("worker-1")
+	s.contains(s.do(append([]string{"up"}, cluster.EvictForMemory...)...), "local nodes worker-1, worker-2 are Ready", "east stays stopped")
+	s.prints("far", "wget -qO- http://web", "web")
+	s.do("node", "start", "east")
+	s.prints("writer", "cat /data/file", "kept")
+	s.contains(s.do("image", "ls", "--node", "east"), "imported.test/later")
+
+	s.contains(s.do("node", "remove", "east", "--delete-volumes"), "claim default/data")
+	s.noTraceOf("east")
+	s.contains(s.rejected("get", "node/east", "pod/writer"), `"east" not found`, `"writer" not found`)
+	s.kubectl("delete", "pvc", "data")
+	s.until("the volume is gone", func() bool { return s.kubectl("get", "pv", "-o", "name") == "" })
+}
+
+func (s localNodes) leaveNothingAfterAKill() {
+	s.killNode(s.server)
+	s.do("down", "--purge")
+	s.noTraceOf("worker-1")
+	s.noTraceOf("worker-2")
+	if _, err := os.Stat(s.cluster.Data); err == nil {
+		s.Error("the data directory is left")
+	}
+}
