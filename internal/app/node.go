@@ -315,7 +315,7 @@ func (s *system) startNodeComponents(ctx context.Context, clients *kubeClients, 
 		return err
 	}
 	clients.informers.Start(ctx.Done())
-	if s.builtInRuntime() {
+	if s.builtInRuntime() && !s.config.IsLocalNode() {
 		components.Go(func() error {
 			if err := deploy.ImportImage(ctx, s.containers.images.get()); err != nil && ctx.Err() == nil {
 				s.log.Warn("The quickstart image is missing", "err", err)

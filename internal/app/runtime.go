@@ -10,6 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/app/adapter"
 	"github.com/proa-project/proa/internal/cluster/binaries"
 	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/localnode"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/version"
 	"github.com/proa-project/proa/internal/runtime/cri"
@@ -85,9 +86,12 @@ func (s *system) openRuntime(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() (err error) {
-		err = s.containers.images.fill(images.Open(ctx, images.Config{Root: s.layout.Images(), Cache: datadir.ImageCache(), RegistriesConfigPath: s.config.NodeFiles().Registries(), Proxy: s.proxy.Effective, Log: s.log}))
+		err = s.containers.images.fill(images.Open(ctx, s.imageStoreConfig()))
 		if err != nil {
 			return err
+		}
+		if err := s.containers.images.get().Follow(ctx); err != nil && ctx.Err() == nil {
+			s.log.Warn("Failed to get the server's imported images", "err", err)
 		}
 		err = s.containers.images.get().ImportDir(ctx, s.layout.ImageArchives(), func(name string) { s.config.Progress("Importing images from " + name) })
 		if err != nil && ctx.Err() == nil {
@@ -96,6 +100,20 @@ func (s *system) openRuntime(ctx context.Context) error {
 		return ctx.Err()
 	})
 	return g.Wait()
+}
+
+func (s *system) imageStoreConfig() images.Config {
+	c := images.Config{
+		Root: s.layout.Images(), Cache: datadir.ImageCache(), RegistriesConfigPath: s.config.NodeFiles().Registries(), Proxy: s.proxy.Effective, Log: s.log,
+		NotifyFollowers: func(ctx context.Context) error { return localnode.ShareImages(ctx, s.layout) },
+	}
+	if s.enclave != nil {
+		c.Dialer = s.enclave.HostDialer()
+	}
+	if s.config.IsLocalNode() {
+		c.Leader = s.config.Owner.ImagesSocket()
+	}
+	return c
 }
 
 // superviseKeeper restarts the keeper whenever it exits, until ctx is cancelled.

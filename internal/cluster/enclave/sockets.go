@@ -17,10 +17,13 @@ import (
 // acceptPause is the delay after a failed accept, such as when the process has no descriptors left.
 const acceptPause = 100 * time.Millisecond
 
+// dialTimeout is that of http.DefaultTransport.
+const dialTimeout = 30 * time.Second
+
 // HostDialer returns a dialer that resolves and connects as the host does, including to its loopback addresses. Pods
 // must not control its connections.
 func (e *Enclave) HostDialer() *net.Dialer {
-	d := &net.Dialer{Control: e.socketIn(hostNS)}
+	d := &net.Dialer{Timeout: dialTimeout, Control: e.socketIn(hostNS)}
 	d.Resolver = &net.Resolver{PreferGo: true, Dial: d.DialContext}
 	return d
 }

@@ -46,7 +46,13 @@ func (c Config) runAgent(ctx context.Context, n control.NodeSpec, ready func(pid
 		return fmt.Errorf("issue the node's certificate: %w", err)
 	}
 	agent := c.agentConfig(n, l, "https://"+netip.AddrPortFrom(e.Gateway(), port).String())
-	return e.Do(func() error { return agent.run(ctx, ready) })
+	started := func(pid int) {
+		if err := shareImagesWith(ctx, l); err != nil { // those that were imported during its start
+			c.Log.Warn("A local node lacks imported images", "err", err)
+		}
+		ready(pid)
+	}
+	return e.Do(func() error { return agent.run(ctx, started) })
 }
 
 // run runs the process as a child of the calling thread, which must be locked: the process is killed when it exits.

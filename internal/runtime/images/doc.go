@@ -11,6 +11,7 @@
 //	containers/<key>/ writable layer of a container (fs, work) and the ID of its image
 //	damaged/          layers of a store whose metadata was lost, while containers run on them
 //	archives.json     archives that ImportDir has imported
+//	followed.json     tags that Follow has taken from another store
 //	ballast           disk space that is freed so that a full disk can be cleaned up
 //
 // The content store, the metadata with its garbage collection, the snapshotter and the registry client are containerd's

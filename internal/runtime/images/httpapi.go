@@ -37,6 +37,8 @@ var (
 //	DELETE /images?ref=       → [removed names]
 //	POST   /pull              pullRequest → messages
 //	POST   /import            archive, the request in header Proa-Import → messages
+//	GET    /offers            → [offer], for followers
+//	POST   /follow            calls Store.Follow
 //
 // Messages are JSON values one after another: progress, then images or an error.
 const importHeader = "Proa-Import"
@@ -122,6 +124,9 @@ func NewHandler(s *Store) http.Handler {
 	})
 	mux.HandleFunc("DELETE /images", func(w http.ResponseWriter, r *http.Request) {
 		gone, err := s.Untag(r.Context(), r.URL.Query().Get("ref"))
+		if err == nil {
+			err = s.notifyFollowers(r.Context())
+		}
 		respond(w, gone, err)
 	})
 	mux.HandleFunc("POST /pull", func(w http.ResponseWriter, r *http.Request) {
@@ -146,6 +151,7 @@ func NewHandler(s *Store) http.Handler {
 		imgs, err := s.Import(r.Context(), r.Body, ImportOptions{Names: req.Names, Platform: req.Platform, Pinned: req.Pinned, Progress: st.progress})
 		st.end(imgs, err)
 	})
+	s.handleFollowers(mux)
 	return mux
 }
 

@@ -66,7 +66,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, opts ImportOptions) ([]
 		return nil, err
 	}
 	i.tracker.done()
-	return imgs, nil
+	return imgs, s.notifyFollowers(ctx)
 }
 
 func normalizeAll(names []string) ([]string, error) {

@@ -18,6 +18,9 @@ import (
 func (l *layer) obtain(ctx context.Context) (labels map[string]string, err error) {
 	defer l.idle()
 	s := l.store
+	if dir, ok := l.mustCopy(); ok {
+		return nil, l.copyOffered(ctx, dir)
+	}
 	if s.cache == nil {
 		return nil, l.obtainOwn(ctx)
 	}

@@ -51,7 +51,7 @@ func (s *Store) newRemote(named reference.Named, auth *Auth) (*remote, error) {
 			s.config.Log.Warn(`Ignoring the credentials under "*" in registries.yaml; put them under the registry's host`)
 		})
 	}
-	n := network{registries: registries, proxy: proxy.Func(), roots: sync.OnceValue(hostRoots)}
+	n := network{registries: registries, dialer: s.config.Dialer, proxy: proxy.Func(), roots: sync.OnceValue(hostRoots)}
 	r := &remote{network: n, stall: s.config.StallTimeout}
 	for _, e := range endpoints {
 		r.sources = append(r.sources, newSource(n, e, named, auth))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -54,6 +55,12 @@ type Config struct {
 	Platform string
 	// Proxy returns the proxy setting, for every pull; nil = that of the environment.
 	Proxy func() (httpproxy.Settings, error)
+	// Dialer connects to registries and proxies; nil = the default.
+	Dialer *net.Dialer
+	// Leader is the socket of the store whose pinned images Follow adds; "" = none.
+	Leader string
+	// NotifyFollowers, if set, is called after an import, and after a user has removed an image.
+	NotifyFollowers func(context.Context) error
 	// NoSync does not flush unpacked layers to the disk. That is faster, and a power failure may leave corrupt layers.
 	NoSync bool
 	// StallTimeout aborts a download that receives nothing for this long; 0 = a minute. The next pull resumes it.

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -21,6 +22,7 @@ import (
 // network is what the endpoints of one pull share.
 type network struct {
 	registries Registries
+	dialer     *net.Dialer // may be nil
 	proxy      func(*url.URL) (*url.URL, error)
 	roots      func() *x509.CertPool // the host's; must not be modified
 }
@@ -178,6 +180,9 @@ func (t *transport) pool(u *url.URL, trusted bool) (*http.Transport, error) {
 		if pool.TLSClientConfig, err = t.tlsConfig(u.Host, trusted); err != nil {
 			return nil, err
 		}
+	}
+	if t.dialer != nil {
+		pool.DialContext = t.dialer.DialContext
 	}
 	pool.MaxIdleConnsPerHost = pullConnections
 	pool.Proxy = func(req *http.Request) (*url.URL, error) { return t.proxy(req.URL) }

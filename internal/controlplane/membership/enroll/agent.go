@@ -30,7 +30,7 @@ type Applicant struct {
 
 const (
 	// podCIDRTimeout limits the wait for the node's pod CIDR, which the server allocates;
-	// it is requested every podCIDRInterval.
+	// the pause between requests grows to podCIDRInterval.
 	podCIDRTimeout  = time.Minute
 	podCIDRInterval = 50 * time.Millisecond
 	// defaultServiceCIDRName is the name of the ServiceCIDR that every cluster has.
@@ -86,7 +86,7 @@ func (a Applicant) waitForPodCIDR(ctx context.Context, api kubernetes.Interface)
 	if _, err := api.CoreV1().Nodes().Create(ctx, a.Node, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
 		return nil, fmt.Errorf("register the node: %w", err)
 	}
-	for {
+	for delay := podCIDRInterval / 10; ; delay = min(2*delay, podCIDRInterval) {
 		node, err := api.CoreV1().Nodes().Get(ctx, a.Cluster.Node, metav1.GetOptions{})
 		if err == nil && node.Spec.PodCIDR != "" {
 			return node, nil
@@ -95,7 +95,7 @@ func (a Applicant) waitForPodCIDR(ctx context.Context, api kubernetes.Interface)
 		case <-ctx.Done():
 			return nil, errors.Join(errors.New("the server has not allocated a pod CIDR to the node. If `proa pod-cidr list` there shows that the ranges are full, "+
 				"run `proa pod-cidr add CIDR` there and join again; otherwise see the server's log"), err)
-		case <-time.After(podCIDRInterval):
+		case <-time.After(delay):
 		}
 	}
 }

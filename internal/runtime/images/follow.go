@@ -1,0 +1,203 @@
+package images
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/containerd/containerd/v2/core/content"
+	"github.com/containerd/containerd/v2/core/leases"
+	"github.com/containerd/errdefs"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// A store can follow another one on the same host, its leader: it then has the leader's pinned images, which no registry
+// may have. Images that pods have pulled are left out, because their use may need credentials.
+
+const followLock = "follow"
+
+// offer is a pinned image of the leader, with the location of its files.
+type offer struct {
+	Image
+	Target ocispec.Descriptor `json:"target"`
+	Blobs  string             `json:"blobs"`  // the directory with the manifest and the config
+	Layers map[string]string  `json:"layers"` // directories by chain ID
+}
+
+// handleFollowers adds the routes between a leader and its followers.
+func (s *Store) handleFollowers(mux *http.ServeMux) {
+	mux.HandleFunc("GET /offers", func(w http.ResponseWriter, r *http.Request) {
+		offers, err := s.offers(s.context(r.Context()))
+		respond(w, offers, err)
+	})
+	mux.HandleFunc("POST /follow", func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, nil, s.Follow(s.ctx)) // it continues if the leader stops waiting
+	})
+}
+
+// Follow calls Store.Follow.
+func (c *Client) Follow(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, "/follow", new(any))
+}
+
+func (s *Store) notifyFollowers(ctx context.Context) error {
+	if s.config.NotifyFollowers == nil {
+		return nil
+	}
+	return s.config.NotifyFollowers(ctx)
+}
+
+func (s *Store) offers(ctx context.Context) (offers []offer, err error) {
+	s.users.mu.Lock()
+	defer s.users.mu.Unlock()
+	all, err := s.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, img := range slices.DeleteFunc(all, func(img Image) bool { return !img.Pinned || len(img.Tags) == 0 }) {
+		record, recordErr := s.names.Get(ctx, img.ID)
+		loaded, loadErr := s.load(ctx, img.ID, false)
+		if err := cmp.Or(recordErr, loadErr); err != nil {
+			return nil, err
+		}
+		o := offer{Image: img, Target: record.Target, Blobs: blobsDir(s.config.Root), Layers: map[string]string{}}
+		for _, l := range loaded.layers {
+			o.Layers[l.chainID] = l.dir.files()
+		}
+		offers = append(offers, o)
+	}
+	return offers, nil
+}
+
+func (s *Store) leadersOffers(ctx context.Context) (offers []offer, err error) {
+	leader, ok := Dial(s.config.Leader)
+	if !ok {
+		return nil, fmt.Errorf("no image store responds on %s", s.config.Leader)
+	}
+	err = leader.call(ctx, http.MethodGet, "/offers", &offers)
+	return offers, err
+}
+
+// Follow applies the changes to the pinned images of Config.Leader since the last call. A tag that names another image here
+// stays until the leader changes it. Without a leader, Follow does nothing.
+func (s *Store) Follow(ctx context.Context) error {
+	if s.config.Leader == "" {
+		return nil
+	}
+	ctx = s.context(ctx)
+	if err := s.blobs.Lock(ctx, followLock); err != nil {
+		return err
+	}
+	defer s.blobs.Unlock(followLock)
+	offers, err := s.leadersOffers(ctx)
+	if err != nil {
+		return err
+	}
+	path, before := filepath.Join(s.config.Root, "followed.json"), map[string]string{} // image IDs by tag
+	_ = atomicfile.ReadJSON(path, &before)                                             // without it, all tags count as changed
+	now := map[string]string{}
+	for _, o := range offers {
+		var changed []string
+		for _, tag := range o.Tags {
+			if _, missing := s.Get(ctx, tag); missing != nil || before[tag] != o.ID {
+				changed = append(changed, tag)
+			}
+			now[tag] = o.ID
+		}
+		if len(changed) > 0 {
+			err = errors.Join(err, s.accept(ctx, o, changed))
+		}
+	}
+	if err = errors.Join(err, s.dropWithdrawn(ctx, before, now)); err != nil || maps.Equal(before, now) {
+		return err
+	}
+	data, err := json.Marshal(now)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(path, data, 0o600)
+}
+
+// dropWithdrawn removes the tags that came from the leader, and that it no longer offers.
+func (s *Store) dropWithdrawn(ctx context.Context, before, now map[string]string) error {
+	for tag, id := range before {
+		if img, err := s.Get(ctx, tag); now[tag] == "" && err == nil && img.ID == id {
+			if _, err := s.Untag(ctx, tag); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// accept adds an offered image with these tags.
+func (s *Store) accept(ctx context.Context, o offer, tags []string) error {
+	lease, err := s.newLease(ctx, followLock)
+	if err != nil {
+		return err
+	}
+	ctx = leases.WithLease(ctx, lease)
+	fetch := func(ctx context.Context, desc ocispec.Descriptor) ([]ocispec.Descriptor, error) {
+		data, err := os.ReadFile(filepath.Join(o.Blobs, desc.Digest.Algorithm().String(), desc.Digest.Encoded()))
+		if err != nil {
+			return nil, err
+		}
+		return nil, content.WriteBlob(ctx, s.content, desc.Digest.String(), bytes.NewReader(data), desc)
+	}
+	img, err := ingestion{store: s, fetch: fetch, layers: offeredLayers(o.Layers), tracker: newTracker(nil)}.run(ctx, o.Target)
+	if err == nil {
+		err = s.record(ctx, &img, append(tags, o.Digests...), true)
+	}
+	err = classify("copy", tags[0], err)
+	s.endLease(lease, func(context.Context) {}, err)
+	return err
+}
+
+// offeredLayers are the directories of the leader's layers by chain ID. They have no blobs.
+type offeredLayers map[string]string
+
+func (offeredLayers) open(context.Context, ocispec.Descriptor) (layerBlob, error) {
+	return nil, errdefs.ErrNotFound
+}
+
+// prove succeeds, because a follower may use all layers that its leader offers.
+func (offeredLayers) prove(context.Context, ocispec.Descriptor, func(string) string) bool {
+	return true
+}
+
+// mustCopy returns the leader's directory for the layer, unless the store can take its files from the cache.
+func (l *layer) mustCopy() (dir string, ok bool) {
+	offered, ok := l.layers.(offeredLayers)
+	if ok && l.store.cache != nil {
+		_, err := l.store.cache.Lookup(l.chainID, l.parent)
+		ok = err != nil
+	}
+	return offered[l.chainID], ok
+}
+
+// copyOffered copies the leader's files of the layer into the store.
+func (l *layer) copyOffered(ctx context.Context, dir string) error {
+	defer os.RemoveAll(l.dir.staged())
+	files, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return err
+	}
+	if err := copyLayer(files, l.dir.staged()); err != nil {
+		return err
+	}
+	offers, err := l.store.leadersOffers(ctx)
+	if !slices.ContainsFunc(offers, func(o offer) bool { return o.Layers[l.chainID] == dir }) { // the copy may lack files
+		return cmp.Or(err, errors.New("the image was removed while it was copied"))
+	}
+	return l.store.useStaged(l.dir)
+}
