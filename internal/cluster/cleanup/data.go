@@ -65,8 +65,12 @@ func removeData(ctx context.Context, l layout.Layout) error {
 	if paths, err = withoutMounts(l, paths, mounted); err != nil {
 		return err
 	}
+	nodes := host.LocalNodes(l)
 	if slices.Contains(paths, l.Images()) {
-		if err := images.LeaveCache(ctx, l.Images()); err != nil { // the cache notices the deletion later
+		nodes = append(nodes, l)
+	}
+	for _, node := range nodes {
+		if err := images.LeaveCache(ctx, node.Images()); err != nil { // the cache notices the deletion later
 			slog.Warn("Failed to release layers in the image cache", "err", err)
 		}
 	}

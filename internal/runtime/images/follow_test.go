@@ -49,3 +49,12 @@ func testFollower(t *testing.T, cache layercache.Setting) {
 		t.Errorf("the follower keeps a removed image: %v", err)
 	}
 }
+
+func TestImportPinsAnImageThatWasPulledBefore(t *testing.T) {
+	s, built := open(t), big(t, 100)
+	pull(t, s, newFakeRegistry(t, built).ref())
+	importImage(t, s, built, "app:1")
+	if img, err := s.Get(t.Context(), "app:1"); err != nil || !img.Pinned {
+		t.Errorf("got %+v, %v, want a pinned image", img, err)
+	}
+}

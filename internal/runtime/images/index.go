@@ -85,7 +85,7 @@ func group(records []cimages.Image) []Image {
 		}
 		switch {
 		case r.Name == img.ID:
-			img.Created = r.CreatedAt
+			img.Created, img.Pinned = r.CreatedAt, fromRecord(r).Pinned // a name may predate the pin
 		case strings.Contains(r.Name, "@"):
 			img.Digests = append(img.Digests, r.Name)
 		default:
