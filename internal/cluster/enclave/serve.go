@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -21,8 +20,6 @@ const (
 	resolvConfPeriod = 30 * time.Second
 	// queryTimeout is how long a stub resolver waits for a response (resolv.conf(5)).
 	queryTimeout = 5 * time.Second
-	// maxQueries limits concurrent UDP queries; additional ones are dropped.
-	maxQueries = 256
 )
 
 // Serve keeps the host's rules installed and its firewalls open, until ctx is cancelled. It also makes resolvers on the
@@ -90,45 +87,7 @@ func (e *Enclave) relayResolver(ctx context.Context, relays *sync.WaitGroup, add
 	if err != nil {
 		return errors.Join(err, streams.Close())
 	}
-	relays.Go(func() { relayStreams(ctx, streams, e.HostDialer(), addr) })
-	relays.Go(func() { relayQueries(ctx, packets, e.HostDialer(), addr) })
+	relays.Go(func() { e.relayTo(hostNS, addr).ServeTCP(ctx, streams) })
+	relays.Go(func() { e.relayTo(hostNS, addr).ServeUDP(ctx, packets.(*net.UDPConn)) })
 	return nil
-}
-
-// relayQueries sends each datagram to addr and returns one response, until ctx is cancelled.
-func relayQueries(ctx context.Context, conn net.PacketConn, dialer *net.Dialer, addr string) {
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	var queries errgroup.Group
-	queries.SetLimit(maxQueries)
-	for buffer := make([]byte, dns.MaxMsgSize); ; {
-		n, client, err := conn.ReadFrom(buffer)
-		if err != nil {
-			break
-		}
-		query := slices.Clone(buffer[:n])
-		queries.TryGo(func() error {
-			response, err := exchange(ctx, dialer, addr, query)
-			if err == nil {
-				_, err = conn.WriteTo(response, client)
-			}
-			return err
-		})
-	}
-	_ = queries.Wait() // clients repeat failed queries
-}
-
-func exchange(ctx context.Context, dialer *net.Dialer, addr string, query []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	conn, err := dialer.DialContext(ctx, "udp", addr)
-	if err != nil {
-		return nil, err
-	}
-	context.AfterFunc(ctx, func() { conn.Close() })
-	if _, err := conn.Write(query); err != nil {
-		return nil, err
-	}
-	response := make([]byte, dns.MaxMsgSize)
-	n, err := conn.Read(response)
-	return response[:n], err
 }

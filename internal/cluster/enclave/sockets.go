@@ -3,19 +3,19 @@ package enclave
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"os"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/relay"
 )
 
-// acceptPause is the delay after a failed accept, such as when the process has no descriptors left.
-const acceptPause = 100 * time.Millisecond
+// maxFlows limits the connections or DNS clients of one relay.
+const maxFlows = 8192
 
 // dialTimeout is that of http.DefaultTransport.
 const dialTimeout = 30 * time.Second
@@ -36,7 +36,14 @@ func (e *Enclave) ListenOnHost(ctx context.Context, addr string) (net.Listener, 
 // Forward relays the listener's connections to a TCP address in the enclave. When ctx is cancelled, it closes them and
 // the listener, and returns.
 func (e *Enclave) Forward(ctx context.Context, listener net.Listener, addr string) {
-	relayStreams(ctx, listener, &net.Dialer{Control: e.socketIn(netNS)}, addr)
+	e.relayTo(netNS, addr).ServeTCP(ctx, listener)
+}
+
+func (e *Enclave) relayTo(namespace, addr string) relay.Relay {
+	return relay.Relay{
+		Target: func() string { return addr }, Dialer: net.Dialer{Control: e.socketIn(namespace)},
+		Flows: make(chan struct{}, maxFlows), Idle: queryTimeout,
+	}
 }
 
 // socketIn returns a Control function for package net that replaces the new socket with one of another network
@@ -70,43 +77,4 @@ func replaceSocket(fd int, network string) error {
 		}
 	}
 	return os.NewSyscallError("dup3", unix.Dup3(other, fd, unix.O_CLOEXEC))
-}
-
-func relayStreams(ctx context.Context, listener net.Listener, dialer *net.Dialer, addr string) {
-	defer context.AfterFunc(ctx, func() { listener.Close() })()
-	var relays sync.WaitGroup
-	defer relays.Wait()
-	for {
-		client, err := listener.Accept()
-		switch {
-		case errors.Is(err, net.ErrClosed):
-			return
-		case err != nil:
-			time.Sleep(acceptPause)
-		default:
-			relays.Go(func() { relayStream(ctx, client, dialer, addr) })
-		}
-	}
-}
-
-func relayStream(ctx context.Context, client net.Conn, dialer *net.Dialer, addr string) {
-	defer client.Close()
-	server, err := dialer.DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	defer context.AfterFunc(ctx, func() { client.Close(); server.Close() })()
-	var upload sync.WaitGroup
-	defer upload.Wait()
-	upload.Go(func() { copyStream(server, client) })
-	copyStream(client, server)
-}
-
-// copyStream copies one direction, and passes its end on. After an error it also ends the other direction.
-func copyStream(to, from net.Conn) {
-	_, err := io.Copy(to, from)
-	if tcp, ok := to.(*net.TCPConn); !ok || err != nil || tcp.CloseWrite() != nil {
-		to.Close()
-	}
 }

@@ -1,19 +1,26 @@
 package localhost
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/sys/relay"
 )
+
+// udpIdle is the timeout of UDP sessions, as in the kernel's conntrack.
+const udpIdle = 30 * time.Second
 
 // listen serves the relay's local port on both loopback addresses or on neither, so that "localhost" leads to the same
 // server in both IP families. The host may lack IPv6.
-func (r *relay) listen(socket SocketFunc) error {
+func (r *portRelay) listen(socket SocketFunc) error {
 	for _, addr := range []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()} {
 		at := netip.AddrPortFrom(addr, r.Local)
 		err := r.listenAt(socket, at)
@@ -28,7 +35,7 @@ func (r *relay) listen(socket SocketFunc) error {
 	return nil
 }
 
-func (r *relay) listenAt(socket SocketFunc, at netip.AddrPort) error {
+func (r *portRelay) listenAt(socket SocketFunc, at netip.AddrPort) error {
 	typ := unix.SOCK_STREAM
 	if r.Protocol == v1.ProtocolUDP {
 		typ = unix.SOCK_DGRAM
@@ -38,13 +45,14 @@ func (r *relay) listenAt(socket SocketFunc, at netip.AddrPort) error {
 		return err
 	}
 	defer file.Close() // package net has a duplicate
+	toService := relay.Relay{Target: func() string { return r.target.Load().String() }, Flows: r.flows, Idle: udpIdle}
 	if typ == unix.SOCK_DGRAM {
 		conn, err := net.FilePacketConn(file)
 		if err != nil {
 			return err
 		}
 		r.sockets = append(r.sockets, conn)
-		go r.serveUDP(conn.(*net.UDPConn))
+		go toService.ServeUDP(context.Background(), conn.(*net.UDPConn))
 		return nil
 	}
 	listener, err := net.FileListener(file)
@@ -52,7 +60,7 @@ func (r *relay) listenAt(socket SocketFunc, at netip.AddrPort) error {
 		return err
 	}
 	r.sockets = append(r.sockets, listener)
-	go r.serveTCP(listener)
+	go toService.ServeTCP(context.Background(), listener)
 	return nil
 }
 

@@ -62,11 +62,11 @@ type Forwarder struct {
 	flows  map[v1.Protocol]chan struct{} // a semaphore per protocol, so that idle UDP sessions cannot starve TCP
 
 	mu     sync.Mutex
-	relays map[Port]*relay
+	relays map[Port]*portRelay
 	failed map[string]string // by Service, the error of its last Set
 }
 
-type relay struct {
+type portRelay struct {
 	Forward
 	target  atomic.Pointer[netip.AddrPort]
 	flows   chan struct{}
@@ -79,7 +79,7 @@ func New(socket SocketFunc) *Forwarder {
 		socket = func(domain, typ int) (int, error) { return unix.Socket(domain, typ|unix.SOCK_CLOEXEC, 0) }
 	}
 	flows := map[v1.Protocol]chan struct{}{v1.ProtocolTCP: make(chan struct{}, maxConnections), v1.ProtocolUDP: make(chan struct{}, maxSessions)}
-	return &Forwarder{socket: socket, flows: flows, relays: map[Port]*relay{}, failed: map[string]string{}}
+	return &Forwarder{socket: socket, flows: flows, relays: map[Port]*portRelay{}, failed: map[string]string{}}
 }
 
 // Set replaces the routes of a Service, and returns an error for those that it cannot serve. A port that another
@@ -122,7 +122,7 @@ func (f *Forwarder) Failures() map[string]string {
 	return maps.Clone(f.failed)
 }
 
-func (f *Forwarder) open(port Port, target netip.AddrPort) (*relay, error) {
+func (f *Forwarder) open(port Port, target netip.AddrPort) (*portRelay, error) {
 	if len(f.relays) >= maxPorts {
 		return nil, fmt.Errorf("the limit of %d ports is reached", maxPorts)
 	}
@@ -135,7 +135,7 @@ func (f *Forwarder) open(port Port, target netip.AddrPort) (*relay, error) {
 	}
 	var err error
 	for _, local := range candidates {
-		r := &relay{Forward: Forward{Port: port, Local: local}, flows: f.flows[port.Protocol]}
+		r := &portRelay{Forward: Forward{Port: port, Local: local}, flows: f.flows[port.Protocol]}
 		r.target.Store(&target)
 		if err = r.listen(f.socket); err == nil {
 			return r, nil
@@ -170,20 +170,8 @@ func (f *Forwarder) Close() {
 	clear(f.relays)
 }
 
-func (r *relay) close() {
+func (r *portRelay) close() {
 	for _, s := range r.sockets {
 		s.Close()
 	}
 }
-
-// admit reports whether there is room for another flow, which must then call release.
-func (r *relay) admit() bool {
-	select {
-	case r.flows <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
-func (r *relay) release() { <-r.flows }

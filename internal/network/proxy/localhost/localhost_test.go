@@ -218,7 +218,7 @@ func TestIdleUDPSessionsHoldNoBuffersAndLeaveRoomForTCP(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if each := (inUse() - before) / clients; each > maxDatagram/2 {
+	if each := (inUse() - before) / clients; each > 32<<10 { // half of the largest datagram
 		t.Errorf("a session takes %d bytes", each)
 	}
 	if taken := len(f.flows[v1.ProtocolTCP]); taken > 0 {

@@ -1,6 +1,8 @@
-package localhost
+// Package relay forwards TCP connections and UDP datagrams in user space, where NAT rules cannot.
+package relay
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -14,12 +16,20 @@ const (
 	dialTimeout = 10 * time.Second
 	// acceptBackoff is the pause after an error such as a lack of descriptors.
 	acceptBackoff = 100 * time.Millisecond
-	// udpIdle is how long a client keeps its source port without any datagram, as in the kernel's conntrack.
-	udpIdle     = 30 * time.Second
-	maxDatagram = 1 << 16
+	maxDatagram   = 1 << 16
 )
 
-func (r *relay) serveTCP(listener net.Listener) {
+// Relay forwards to one target.
+type Relay struct {
+	Target func() string // returns the address for a new connection or session
+	Dialer net.Dialer
+	Flows  chan struct{} // a semaphore for connections and sessions; clients beyond it are rejected
+	Idle   time.Duration // how long a UDP client keeps its source port without any datagram
+}
+
+// ServeTCP relays connections until the listener is closed. Cancelling ctx closes both it and the connections.
+func (r Relay) ServeTCP(ctx context.Context, listener net.Listener) {
+	defer context.AfterFunc(ctx, func() { listener.Close() })()
 	for {
 		client, err := listener.Accept()
 		switch {
@@ -30,19 +40,21 @@ func (r *relay) serveTCP(listener net.Listener) {
 		case !r.admit():
 			reset(client.(*net.TCPConn))
 		default:
-			go r.relayTCP(client.(*net.TCPConn))
+			go r.relayTCP(ctx, client.(*net.TCPConn))
 		}
 	}
 }
 
-func (r *relay) relayTCP(client *net.TCPConn) {
+func (r Relay) relayTCP(ctx context.Context, client *net.TCPConn) {
 	defer r.release()
-	conn, err := net.DialTimeout("tcp", r.target.Load().String(), dialTimeout)
+	r.Dialer.Timeout = dialTimeout
+	conn, err := r.Dialer.DialContext(ctx, "tcp", r.Target())
 	if err != nil {
 		reset(client)
 		return
 	}
 	server := conn.(*net.TCPConn)
+	defer context.AfterFunc(ctx, func() { client.Close(); server.Close() })()
 	var directions sync.WaitGroup
 	directions.Go(func() { pipe(server, client) })
 	pipe(client, server)
@@ -66,8 +78,10 @@ func reset(conn *net.TCPConn) {
 	conn.Close()
 }
 
-// serveUDP gives each client a socket of its own, by which responses find their way back.
-func (r *relay) serveUDP(local *net.UDPConn) {
+// ServeUDP relays datagrams until local is closed, which cancelling ctx does. Each client gets a dedicated socket, by which
+// responses find their way back.
+func (r Relay) ServeUDP(ctx context.Context, local *net.UDPConn) {
+	defer context.AfterFunc(ctx, func() { local.Close() })()
 	var sessions sync.Map // by the client's address, a *net.UDPConn to the target
 	buffer := make([]byte, maxDatagram)
 	for {
@@ -79,39 +93,40 @@ func (r *relay) serveUDP(local *net.UDPConn) {
 			continue
 		}
 		if server := r.session(local, client, &sessions); server != nil {
-			_ = server.SetReadDeadline(time.Now().Add(udpIdle))
+			_ = server.SetReadDeadline(time.Now().Add(r.Idle))
 			_, _ = server.Write(buffer[:n]) // datagrams may be lost
 		}
 	}
 }
 
 // session returns the client's socket to the target, or nil if there is no room for one.
-func (r *relay) session(local *net.UDPConn, client netip.AddrPort, sessions *sync.Map) *net.UDPConn {
+func (r Relay) session(local *net.UDPConn, client netip.AddrPort, sessions *sync.Map) *net.UDPConn {
 	if known, ok := sessions.Load(client); ok {
 		return known.(*net.UDPConn)
 	}
 	if !r.admit() {
 		return nil
 	}
-	server, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(*r.target.Load()))
+	conn, err := r.Dialer.Dial("udp", r.Target())
 	if err != nil {
 		r.release()
 		return nil
 	}
+	server := conn.(*net.UDPConn)
 	sessions.Store(client, server)
 	go func() {
 		defer r.release()
 		defer server.Close()
 		defer sessions.Delete(client)
-		relayResponses(local, server, client)
+		r.relayResponses(local, server, client)
 	}()
 	return server
 }
 
 // relayResponses returns when the session is idle, the target rejects it, or the listener is closed.
-func relayResponses(local, server *net.UDPConn, client netip.AddrPort) {
+func (r Relay) relayResponses(local, server *net.UDPConn, client netip.AddrPort) {
 	for awaitDatagram(server) == nil && relayDatagram(local, server, client) == nil {
-		_ = server.SetReadDeadline(time.Now().Add(udpIdle))
+		_ = server.SetReadDeadline(time.Now().Add(r.Idle))
 	}
 }
 
@@ -140,3 +155,15 @@ func relayDatagram(local, server *net.UDPConn, client netip.AddrPort) error {
 	}
 	return err
 }
+
+// admit reports whether there is room for another flow, which must then call release.
+func (r Relay) admit() bool {
+	select {
+	case r.Flows <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (r Relay) release() { <-r.Flows }
