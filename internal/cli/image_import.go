@@ -71,7 +71,7 @@ func (s *imageStores) importArchive(cmd *cobra.Command, source string, archive i
 		return lines, nil
 	})
 	if err == nil {
-		s.printObstacles(cmd.Context(), cmd.ErrOrStderr(), imported)
+		s.printObstacles(cmd.Context(), cmd.ErrOrStderr(), onlyNamed(imported, opts.Names))
 	}
 	return err
 }

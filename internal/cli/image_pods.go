@@ -50,6 +50,19 @@ func (s *imageStores) printObstacles(ctx context.Context, w io.Writer, imported 
 	}
 }
 
+// onlyNamed replaces the tags of the images with the names that the command has given them, if any. An image may have
+// other tags from a registry, for which the advice would be wrong.
+func onlyNamed(imported []images.Image, names []string) []images.Image {
+	for i := 0; len(names) > 0 && i < len(imported); i++ {
+		imported[i].Tags = nil
+		for _, name := range names {
+			full, _ := images.Normalize(name) // the import has validated it
+			imported[i].Tags = append(imported[i].Tags, full)
+		}
+	}
+	return imported
+}
+
 // openNodes returns the nodes that an import reaches. Local nodes follow the server's node.
 func (s *imageStores) openNodes(ctx context.Context) (*connect.Cluster, []string, error) {
 	if s.namesNodes() {

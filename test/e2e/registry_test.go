@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -94,7 +95,12 @@ func TestRegistry(t *testing.T) {
 	if err := syscall.Kill(status.PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	s.until("the server starts again", func() bool { return s.cluster.Up(t.Context()) == nil })
+	var other net.Listener
+	s.until("the port is free", func() bool { other, err = net.Listen("tcp4", host); return err == nil })
+	s.until("up reports the occupied port", func() bool { return strings.Contains(fmt.Sprint(c.Up(t.Context())), "--registry=PORT") })
+	s.proa(c, "image pull "+image, two.Target.Digest.String())
+	other.Close()
+	up(t, c)
 	if err := server.JoinAsServer(t.Context(), s.cluster, "server"); err != nil {
 		t.Fatal(err)
 	}
@@ -135,6 +141,9 @@ func TestImageLoadFromPodman(t *testing.T) {
 	s.runsVersion("never", "one")
 	build("two")
 	s.proa(s.cluster, load+" --kubeconfig "+filepath.Join(s.cluster.Data, "kubeconfig"), "previous image: "+s.namespace+"/never\n")
+	if out := s.proa(s.cluster, load+" --name alias:1"); strings.Contains(out, "Pods") {
+		t.Errorf("it reports pods that use another tag:\n%s", out)
+	}
 	s.proa(s.cluster, "image load --name from-file:1 "+busyboxArchive(t), "from-file:1")
-	s.proa(s.cluster, "image rm loaded from-file:1")
+	s.proa(s.cluster, "image rm loaded alias:1 from-file:1")
 }

@@ -27,7 +27,7 @@ const (
 // distribute makes all Ready nodes pull a pushed image. That moves the tag for pods with any pull policy, and wakes those
 // that wait for it.
 func (r *Registry) distribute(ctx context.Context, p api.Push) error {
-	if !p.Manifest.IsImage() {
+	if !p.Manifest.Image {
 		return nil
 	}
 	done := make(chan error, 1)

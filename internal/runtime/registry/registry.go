@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -21,6 +22,8 @@ import (
 
 // retryInterval is the time between attempts to get the port or to change the announcement.
 const retryInterval = 2 * time.Second
+
+const startTimeout = 30 * time.Second
 
 // Config configures a Registry.
 type Config struct {
@@ -70,6 +73,20 @@ func (r *Registry) State() (address, problem string) {
 		problem = *r.problem.Load()
 	}
 	return address, problem
+}
+
+// Await polls the State of a registry in another process until it has an address. A problem counts only if it outlasts
+// a retry, because the user may just have removed the cause.
+func Await(ctx context.Context, state func(context.Context) (address, problem string, err error)) (address string, err error) {
+	began := time.Now()
+	err = wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, startTimeout, true, func(ctx context.Context) (_ bool, err error) {
+		var problem string
+		if address, problem, err = state(ctx); problem != "" && time.Since(began) > 2*retryInterval {
+			err = errors.New(problem)
+		}
+		return address != "", err
+	})
+	return address, err
 }
 
 func addressOf(port any) string { return fmt.Sprint("localhost:", port) }

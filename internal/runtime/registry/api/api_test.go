@@ -110,6 +110,18 @@ func TestRejectedManifestsLeaveTheTag(t *testing.T) {
 	f.expect(201, "PUT /v2/"+strings.Repeat("n", 200)+"/manifests/1", good)
 }
 
+func TestAnSBOMWithAnImageConfigIsNoImage(t *testing.T) {
+	f := open(t, t.TempDir())
+	f.push("1", "x", "")
+	typed := func(mediaType string) string { return `{"mediaType":"` + mediaType + `",` + descriptor("x")[1:] }
+	for layer, want := range map[string]bool{ocispec.MediaTypeImageLayerGzip: true, "text/spdx+json": false} {
+		text := fmt.Appendf(nil, `{"schemaVersion":2,"config":%s,"layers":[%s]}`, typed(ocispec.MediaTypeImageConfig), typed(layer))
+		if m, err := f.Storage.PutManifest("a", "1", ocispec.MediaTypeImageManifest, text); err != nil || m.Image != want {
+			t.Errorf("%s: %+v, %v", layer, m, err)
+		}
+	}
+}
+
 func TestTagsSurviveARestartAndUploadsDoNot(t *testing.T) {
 	f := open(t, t.TempDir())
 	for _, tag := range []string{"c", "a", "b"} {

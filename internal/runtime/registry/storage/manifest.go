@@ -17,11 +17,9 @@ type Manifest struct {
 	ocispec.Descriptor                 // as the referrers API lists it
 	Subject            digest.Digest   `json:"subject,omitempty"`
 	Children           []digest.Digest `json:"children,omitempty"` // the config and layers, or the manifests of an index
+	Image              bool            `json:"image,omitempty"`    // a container image or an index, as opposed to an artifact
 	Pushed             time.Time       `json:"pushed"`
 }
-
-// IsImage reports whether it is a container image or an index of such, as opposed to an artifact.
-func (m Manifest) IsImage() bool { return m.ArtifactType == "" || cimages.IsConfigType(m.ArtifactType) }
 
 // parseManifest returns a manifest without its digest and time, and the content that must have been pushed before it.
 func parseManifest(contentType string, data []byte) (m Manifest, required []ocispec.Descriptor, err error) {
@@ -39,9 +37,11 @@ func parseManifest(contentType string, data []byte) (m Manifest, required []ocis
 	case doc.SchemaVersion != 2:
 		return m, nil, fmt.Errorf("%w: schemaVersion is %d, not 2", ErrManifest, doc.SchemaVersion)
 	case cimages.IsIndexType(m.MediaType):
-		required = doc.Manifests
+		required, m.Image = doc.Manifests, m.ArtifactType == ""
 	case cimages.IsManifestType(m.MediaType):
 		required = append([]ocispec.Descriptor{doc.Config}, doc.Layers...)
+		// Signatures and SBOMs often have an image's config.
+		m.Image = cimages.IsConfigType(m.ArtifactType) && slices.ContainsFunc(doc.Layers, func(d ocispec.Descriptor) bool { return cimages.IsLayerType(d.MediaType) })
 	default:
 		return m, nil, fmt.Errorf("%w: unsupported media type %.200q", ErrManifest, m.MediaType)
 	}
