@@ -51,14 +51,20 @@ func Extract(r io.Reader, dir string) (Info, error) {
 	return info, x.finish()
 }
 
-type entries struct{ *tar.Reader }
+// Limits in bytes on what an archive can make its reader hold in memory.
+const maxInfo, maxWindow = 4 << 20, 128 << 20
+
+type entries struct {
+	*tar.Reader
+	plain io.Reader // the decompressed stream
+}
 
 func open(r io.Reader) (entries, func(), error) {
-	plain, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+	plain, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
 	if err != nil {
 		return entries{}, nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	return entries{tar.NewReader(plain)}, plain.Close, nil
+	return entries{tar.NewReader(plain), plain}, plain.Close, nil
 }
 
 func (e entries) info(into *Info) error {
@@ -66,7 +72,7 @@ func (e entries) info(into *Info) error {
 	if err != nil || header.Name != infoName {
 		return fmt.Errorf("%w: it does not begin with %s", ErrCorrupt, infoName)
 	}
-	if err := json.NewDecoder(e).Decode(into); err != nil {
+	if err := json.NewDecoder(io.LimitReader(e, maxInfo)).Decode(into); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrCorrupt, infoName, err)
 	}
 	return nil
@@ -94,7 +100,8 @@ func readAll(r io.Reader, begin func(Info) error, each func(*tar.Header, io.Read
 	for {
 		header, err := entries.Next()
 		if errors.Is(err, io.EOF) && complete {
-			return info, nil
+			_, err := io.Copy(io.Discard, content{entries.plain}) // the checksum may follow in a block of its own
+			return info, err
 		}
 		if err != nil {
 			return info, fmt.Errorf("%w: %w", ErrCorrupt, err)
@@ -104,7 +111,7 @@ func readAll(r io.Reader, begin func(Info) error, each func(*tar.Header, io.Read
 			continue
 		}
 		if err := each(header, content{entries}); err != nil {
-			return info, fmt.Errorf("%s: %w", header.Name, err)
+			return info, fmt.Errorf("%q: %w", header.Name, err)
 		}
 	}
 }

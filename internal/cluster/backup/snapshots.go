@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 )
 
@@ -151,49 +149,4 @@ func (s Schedule) Take(ctx context.Context) error {
 		failed = append(failed, os.Remove(old.Path))
 	}
 	return errors.Join(failed...)
-}
-
-// WriteFile writes a backup to the file at path, reads it back to check it, and returns its
-// size. An existing file is replaced once the new one is complete.
-func WriteFile(path string, write func(io.Writer) error) (int64, error) {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		return 0, fmt.Errorf("backup: %s is a directory: specify a file name", path)
-	}
-	f, err := os.OpenFile(path+unfinished, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
-	if err != nil {
-		return 0, fmt.Errorf("backup: %w", err)
-	}
-	defer os.Remove(f.Name()) // fails after the rename, which is fine
-	defer f.Close()
-	size, err := writeAndCheck(f, write)
-	if errors.Is(err, syscall.ENOSPC) {
-		return 0, fmt.Errorf("backup: %w\nNo backup was written. Free some space, or specify a file on another disk", err)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("backup: %w", err)
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return 0, fmt.Errorf("backup: %w", err)
-	}
-	return size, syncDisk(filepath.Dir(path))
-}
-
-// writeAndCheck writes a backup to an empty file and reads it back.
-func writeAndCheck(f *os.File, write func(io.Writer) error) (size int64, err error) {
-	if err := write(f); err != nil {
-		return 0, err
-	}
-	if err := f.Sync(); err != nil {
-		return 0, err
-	}
-	if size, err = f.Seek(0, io.SeekCurrent); err != nil {
-		return 0, err
-	}
-	if _, err = f.Seek(0, io.SeekStart); err != nil {
-		return 0, err
-	}
-	if _, err := Check(f); err != nil {
-		return 0, fmt.Errorf("read back %s: %w", f.Name(), err)
-	}
-	return size, nil
 }

@@ -12,11 +12,16 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
 // nodesName is the directory with the volumes of other nodes than Info.Node.
 const nodesName = "nodes"
+
+// maxVolumes bounds the names that Merge keeps in memory for one node.
+const maxVolumes = 100_000
 
 // fileTypes are the types of entries that a volume can have.
 var fileTypes = []byte{tar.TypeReg, tar.TypeDir, tar.TypeSymlink, tar.TypeLink, tar.TypeFifo, tar.TypeChar, tar.TypeBlock}
@@ -69,6 +74,9 @@ func (a *archive) addNode(node string, fetch func(string) (io.ReadCloser, error)
 			return fmt.Errorf("%w: it is outside the volumes", ErrCorrupt)
 		}
 		if parent, name := path.Split(path.Clean(header.Name)); parent == dir+"/" && header.Typeflag == tar.TypeDir {
+			if len(volumes) == maxVolumes || len(name) > unix.NAME_MAX {
+				return fmt.Errorf("%w: more than %d volumes, or an invalid name", ErrCorrupt, maxVolumes)
+			}
 			volumes = append(volumes, name)
 		}
 		return a.copy(header, content)
