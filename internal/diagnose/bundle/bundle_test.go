@@ -22,6 +22,7 @@ func TestCredentialsAreScrubbedFromText(t *testing.T) {
 	}
 	known := secrets{}
 	known.addHost(l, 0)
+	known.add("PASSWORD\nlifecycle\n-----BEGIN EC PRIVATE KEY-----") // they must not hide a credential from the patterns
 	scrub := known.scrubber()
 	for _, text := range []string{
 		`err="login with hidden\"registry failed"`, "sent hidden-header", "proxy rejects hidden/proxy",

@@ -144,18 +144,24 @@ var credentials = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)((?:password|passwd|token|api[_-]?key)(?:=|\\?": ?)\\?"?)[^\s"\\,]+`),
 }
 
+// mask matches the zero bytes with which the scrubber overwrites secrets.
+var mask = regexp.MustCompile(`\x00+`)
+
 // scrubber returns a function that removes the secrets and anything else that looks like a credential.
 func (s secrets) scrubber() func(string) string {
 	var pairs []string
 	for _, value := range slices.SortedFunc(maps.Keys(s), func(a, b string) int { return cmp.Compare(len(b), len(a)) }) { // one may begin with another
-		pairs = append(pairs, value, redacted)
+		pairs = append(pairs, value, strings.Repeat("\x00", len(value)))
 	}
 	known := strings.NewReplacer(pairs...)
 	return func(text string) string {
-		text = known.Replace(text)
+		// Patterns search the original, because a known value such as "password" may be the very text that they look for.
+		masked := []byte(known.Replace(text))
 		for _, pattern := range credentials {
-			text = pattern.ReplaceAllString(text, "${1}"+redacted)
+			for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {
+				clear(masked[match[3]:match[1]])
+			}
 		}
-		return text
+		return string(mask.ReplaceAllLiteral(masked, []byte(redacted)))
 	}
 }
