@@ -70,6 +70,9 @@ func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, err
 			}
 		}
 	}
+	if err := errors.Join(errs...); err != nil {
+		return r, err // the next start needs the unfinished pulls
+	}
 	for _, f := range pulling {
 		errs = append(errs, os.Remove(filepath.Join(r.pulling, f.Name())))
 	}
@@ -108,11 +111,16 @@ func (r *Records) Begin(image string) (end func(), err error) {
 // Allow records that the registry grants an image to holders of one of the keys or, without keys, to everyone. id is
 // the image's ID in the container runtime.
 func (r *Records) Allow(image, id string, keys []string) error {
-	_, repository, err := parse(image)
+	name, repository, err := parse(image)
 	if err != nil {
 		return err
 	}
-	return r.add(id, repository, keys)
+	if err = r.add(id, repository, keys); err != nil {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.pulls[name]++ // as upstream, the pull never ends, or else the image would count as preloaded
+	}
+	return err
 }
 
 // add adds users of a repository to the record of an image; without a repository it only makes sure that there is a record.

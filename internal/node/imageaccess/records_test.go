@@ -103,3 +103,26 @@ func TestAnImageIsNotPreloadedWhileAnyPullOfItRuns(t *testing.T) {
 		t.Error("all pods may use the image after a crash")
 	}
 }
+
+func TestAnImageWhoseRecordCannotBeWrittenStaysPrivate(t *testing.T) {
+	const image = "r.example/private:1"
+	dir := t.TempDir()
+	r := open(t, dir)
+	end, err := r.Begin(image)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(r.pulled); err != nil {
+		t.Fatal(err)
+	}
+	if r.Allow(image, "one", []string{"a"}) == nil {
+		t.Fatal("the record was written")
+	}
+	end()
+	if r.May(image, "one", keys()) {
+		t.Error("a pod without credentials may use the image")
+	}
+	if open(t, dir, &runtimeapi.Image{Id: "one", RepoTags: []string{image}}).May(image, "one", keys()) {
+		t.Error("a pod without credentials may use the image after a restart")
+	}
+}
