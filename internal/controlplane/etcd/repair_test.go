@@ -196,3 +196,22 @@ func TestSupersededStateStartsOnlyByRecovery(t *testing.T) {
 		t.Error("the state is lost")
 	}
 }
+
+// A URL that the new server cannot reach may be the only one that the other members can.
+func TestAJoinCorrectsOnlyTheURLOfASingleMember(t *testing.T) {
+	for members, corrected := range map[int]bool{1: true, 2: false} {
+		stores, configs := startCluster(t, members)
+		c, own := newcomer(t, configs[0], "new")
+		c.Peers.closeListener()
+		stranger, unused := peersFor(t, t.TempDir())
+		stranger.closeListener()
+		c.Peers = stranger // its probes fail
+		_, err := stores[0].client.MemberUpdate(t.Context(), uint64(stores[0].member.MemberID()), []string{urlOf(configs[0])})
+		must(t, err)
+		j := joiner{config: c, cluster: unused, own: own}
+		must(t, j.makeRoom(t.Context(), stores[0].client))
+		if got, _ := stores[0].PeerURLs(); (got == unused) != corrected {
+			t.Errorf("with %d members, %s became %s", members, urlOf(configs[0]), got)
+		}
+	}
+}
