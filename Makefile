@@ -103,7 +103,7 @@ fix: ## format, and what the linter can mend itself
 # ONLY=scale simulates a large cluster; NODES=n and PODS=n are its size.
 # ONLY=churn measures the memory that stays after 1,800 pods.
 # ONLY=podman and ONLY=containerd compare with these and runc, in turns; they are installed if they are missing.
-# ONLY=pull compares image pulls with podman and a shell pipeline; ONLY=cache runs that image in a second cluster.
+# ONLY=pull compares image pulls with podman, containerd and a shell pipeline; ONLY=cache runs that image in a second cluster.
 # ONLY=kube-apiserver compares with the official API server and etcd, which are built first: some minutes, once.
 # AGAINST=file compares with the program of another release, in turns, and says what is worse: for every release, with the last one.
 # ONLY=network compares services with those of kube-proxy, which is built first: some minutes, once.

@@ -47,7 +47,7 @@ func main() {
 	flag.IntVar(&o.nodes, "nodes", 1000, "simulated nodes of the scale part")
 	flag.IntVar(&o.pods, "pods", 30000, "pods on the simulated nodes")
 	flag.IntVar(&o.imageMiB, "image-mib", 960, "unpacked size of the image of the pull part")
-	flag.BoolVar(&o.quick, "quick", false, "leave podman out of the pull part")
+	flag.BoolVar(&o.quick, "quick", false, "leave podman and containerd out of the pull part")
 	flag.StringVar(&o.against, "against", "", "compare with this program of another release, in turns")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

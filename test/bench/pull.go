@@ -28,7 +28,7 @@ type puller struct {
 	goal        float64 // the highest ratio of proa's time to this one's; 0 = none
 }
 
-// pulls compares `proa image pull` with podman and a shell pipeline, and on a slow link with the download alone.
+// pulls compares `proa image pull` with podman, containerd and a shell pipeline, and on a slow link with the download alone.
 func (b *bench) pulls(ctx context.Context, o options) (figures []Figure, err error) {
 	dir := filepath.Join(filepath.Dir(b.cluster.Data), "pull")
 	registry, err := b.pullRegistry(o.imageMiB)
@@ -43,7 +43,12 @@ func (b *bench) pulls(ctx context.Context, o options) (figures []Figure, err err
 		if err != nil {
 			return nil, err
 		}
-		others = append(others, podman)
+		stop, err := startContainerd(ctx, filepath.Join(dir, "containerd"))
+		if err != nil {
+			return nil, err
+		}
+		defer stop()
+		others = append(others, podman, containerdPuller(registry.ref(), filepath.Join(dir, "containerd")))
 	}
 	fast, err := comparePulls(ctx, "", pullRounds, own, append(others, pipelinePuller(registry, filepath.Join(dir, "pipeline"))))
 	if err != nil {
@@ -143,6 +148,18 @@ func podmanPuller(ref, dir string) (*puller, error) {
 			return err
 		},
 	}, errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "containers.conf"), config, 0o644))
+}
+
+func containerdPuller(ref, dir string) *puller {
+	ctr := func(command, flag string) func(context.Context) error {
+		return func(ctx context.Context) error {
+			if out, err := exec.CommandContext(ctx, "ctr", "--address", filepath.Join(dir, "containerd.sock"), "images", command, flag, ref).CombinedOutput(); err != nil {
+				return fmt.Errorf("ctr: %w: %s", err, out)
+			}
+			return nil
+		}
+	}
+	return &puller{name: "containerd's ctr pull", pull: ctr("pull", "--plain-http"), clean: ctr("rm", "--sync")}
 }
 
 func pipelinePuller(registry *pullRegistry, dir string) *puller {

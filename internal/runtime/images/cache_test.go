@@ -260,6 +260,14 @@ func TestLosingTheCacheLosesOnlyImagesThatCanBePulled(t *testing.T) {
 			must(t, errors.Join(s.Collect(), os.Rename(h.cache.Dir(), h.cache.Dir()+".gone")))
 			return s
 		},
+		"links lost": func(t *testing.T, h host, s *images.Store) *images.Store {
+			must(t, errors.Join(s.Collect(), s.Close(), os.RemoveAll(s.Root()+"/snapshots/snapshots")))
+			return h.open(s.Root())
+		},
+		"without a cache": func(t *testing.T, h host, s *images.Store) *images.Store {
+			must(t, errors.Join(s.Collect(), s.Close(), os.RemoveAll(h.cache.Dir())))
+			return openAt(t, images.Config{Root: s.Root()})
+		},
 		"copied to another host": func(t *testing.T, h host, s *images.Store) *images.Store {
 			root := t.TempDir()
 			must(t, errors.Join(s.Collect(), s.Close(), exec.Command("cp", "-a", s.Root()+"/.", root).Run(), os.RemoveAll(h.cache.Dir())))

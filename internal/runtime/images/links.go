@@ -63,6 +63,11 @@ func (s *Store) useStaged(d snapshotDir) error {
 	if err := s.flush(string(d)); err != nil {
 		return err
 	}
+	return s.useFlushed(d)
+}
+
+// useFlushed is useStaged for files that are flushed already.
+func (s *Store) useFlushed(d snapshotDir) error {
 	err := unix.Rename(d.staged(), d.files())
 	if errors.Is(err, unix.ENOTDIR) { // it is a link
 		if err = unix.Renameat2(unix.AT_FDCWD, d.staged(), unix.AT_FDCWD, d.files(), unix.RENAME_EXCHANGE); err == nil {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/opencontainers/go-digest"
+	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
@@ -39,6 +40,11 @@ func (l *layer) obtain(ctx context.Context) (labels map[string]string, err error
 
 // obtainOwn extracts the layer into the store.
 func (l *layer) obtainOwn(ctx context.Context) error {
+	dir, err := os.Open(string(l.dir)) // only a descriptor that predates a write error reports it after another flush has
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
 	blob, err := l.layers.open(ctx, l.desc)
 	if err != nil {
 		return err
@@ -49,10 +55,13 @@ func (l *layer) obtainOwn(ctx context.Context) error {
 		err = l.awaitParent(ctx) // if that fails, the next attempt needs the blob
 	}
 	blob.release(err == nil) // before the flush, which would write it to the disk
+	if err == nil && !l.store.config.NoSync {
+		err = os.NewSyscallError("syncfs", unix.Syncfs(int(dir.Fd())))
+	}
 	if err != nil {
 		return err
 	}
-	return l.store.useStaged(l.dir)
+	return l.store.useFlushed(l.dir)
 }
 
 // obtainCached makes the store hold the layer's files in the cache. It takes those of another store if it can prove its

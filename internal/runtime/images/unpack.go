@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -24,9 +25,9 @@ import (
 // sharedWorkers is the number of layers that all pulls and imports together may work on, in addition to one layer each.
 const sharedWorkers = 6
 
-// During a download the disk is flushed at most once per flushInterval, and per flushBytes of compressed data.
+// The disk is flushed at most once per flushInterval, and during a download once per flushBytes of compressed data.
 const (
-	flushInterval = time.Second
+	flushInterval = 500 * time.Millisecond
 	flushBytes    = 16 << 20
 )
 
@@ -70,7 +71,7 @@ func (in ingestion) unpack(ctx context.Context, descs []ocispec.Descriptor, diff
 		return "", fmt.Errorf("%w: the config has an invalid diff ID", ErrCorrupt)
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	in.store.background(func(context.Context) { in.flushWhileDownloading(ctx) })
+	in.store.background(func(context.Context) { in.flushMeanwhile(ctx) })
 	own := make(chan struct{}, 1)
 	parent, below := "", make(chan struct{})
 	close(below)
@@ -96,9 +97,9 @@ func (in ingestion) unpack(ctx context.Context, descs []ocispec.Descriptor, diff
 	return parent, g.Wait()
 }
 
-// flushWhileDownloading writes unpacked files to the disk while the network is the bottleneck, so that little is left to
-// flush when the download ends.
-func (in ingestion) flushWhileDownloading(ctx context.Context) {
+// flushMeanwhile writes unpacked files to the disk while the network or the CPU is the bottleneck, so that little is left
+// to flush at the end.
+func (in ingestion) flushMeanwhile(ctx context.Context) {
 	var flushed int64
 	for {
 		select {
@@ -106,11 +107,7 @@ func (in ingestion) flushWhileDownloading(ctx context.Context) {
 			return
 		case <-time.After(flushInterval):
 		}
-		p := in.tracker.current()
-		if p.Stage != Downloading {
-			return
-		}
-		if p.Downloaded-flushed >= flushBytes {
+		if p := in.tracker.current(); p.Stage == Unpacking || p.Downloaded-flushed >= flushBytes {
 			flushed = p.Downloaded
 			_ = in.store.flush(in.store.unpackDir()) // committing a layer reports errors
 		}
@@ -187,7 +184,9 @@ func (l *layer) reuse(ctx context.Context) error {
 	}
 	if err = l.store.holders.hold(ctx, snapshotOf(info)); errors.Is(err, layercache.ErrMissing) {
 		l.dir = snapshotOf(info).dir
-		_, err = l.obtain(ctx)
+		if err = os.MkdirAll(string(l.dir), 0o700); err == nil { // Clone does not flush it
+			_, err = l.obtain(ctx)
+		}
 		return err
 	}
 	l.tracker.downloaded(l.desc.Size)

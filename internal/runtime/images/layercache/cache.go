@@ -206,14 +206,6 @@ func names(dir string) ([]string, error) {
 	return f.Readdirnames(0)
 }
 
-// flush flushes the file system of the cache.
-func (c *Cache) flush() error {
-	if c.NoSync {
-		return nil
-	}
-	return SyncFS(c.dir)
-}
-
 // flushRenames makes the appearance and disappearance of layers durable.
 func (c *Cache) flushRenames() error {
 	if c.NoSync {

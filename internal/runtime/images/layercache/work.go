@@ -125,8 +125,11 @@ func (w *Work) Publish(ctx context.Context, chainID, parent string) (Layer, erro
 	if err := os.WriteFile(filepath.Join(w.dir, layerFile), data, 0o600); err != nil {
 		return Layer{}, err
 	}
-	if err := c.flush(); err != nil {
-		return Layer{}, err
+	if !c.NoSync {
+		// Only a descriptor that predates a write error reports it after another flush has.
+		if err := unix.Syncfs(int(w.lock.Fd())); err != nil {
+			return Layer{}, fmt.Errorf("flush %s: %w", c.dir, err)
+		}
 	}
 	var replaced trash
 	err = c.locking(ctx, func() error {
