@@ -12,6 +12,9 @@ import (
 // libraryTexts lists the strings of libraries that our files match on: file → package → strings. See
 // docs/internals/workarounds.md.
 var libraryTexts = map[string]map[string][]string{
+	"internal/controlplane/etcd/reconnect.go": {
+		"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp": {"peer became inactive", `"peer-id"`, `"pipeline"`, `"msgapp"`},
+	},
 	"internal/sys/logging/streams.go": {
 		"k8s.io/streaming/pkg/httpstream/wsstream":         {"Error on socket receive"},
 		"k8s.io/apimachinery/pkg/util/proxy":               {"Error proxying data from client to backend", "Error proxying data from backend to client"},

@@ -20,13 +20,19 @@ var errUnreachable = errors.New("the other servers cannot connect to this one")
 
 // streams counts the raft streams that other members have opened to this one. Every member keeps some open to each
 // member that it can reach.
-type streams struct{ open atomic.Int64 }
+type streams struct {
+	open  atomic.Int64
+	conns sync.Map // the TCP connection of each stream, by URL path
+}
 
 func (s *streams) count(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, rafthttp.RaftStreamPrefix) {
 			s.open.Add(1)
 			defer s.open.Add(-1)
+			conn := r.Context().Value(connKey{})
+			s.conns.Store(r.URL.Path, conn)
+			defer s.conns.CompareAndDelete(r.URL.Path, conn)
 		}
 		next.ServeHTTP(w, r)
 	})

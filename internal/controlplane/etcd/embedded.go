@@ -134,7 +134,7 @@ func openMember(ctx context.Context, c Config) (*Store, error) {
 	s := &Store{dir: c.Dir, limit: c.limit, log: c.logger(), peers: c.Peers, incarnation: incarnation}
 	s.running, s.end = context.WithCancelCause(context.Background())
 	s.witness = newWitness(c, s.Halt)
-	if err := s.launch(ctx, c, log.WithOptions(zap.WithPanicHook(lostLogHook(s.haltStuck)))); err != nil {
+	if err := s.launch(ctx, c, log.WithOptions(zap.WithPanicHook(lostLogHook(s.haltStuck)), s.streams.reconnectInactivePeers())); err != nil {
 		if s.member != nil && !s.stuck.Load() {
 			s.member.HardStop()
 		}

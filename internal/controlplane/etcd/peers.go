@@ -104,6 +104,9 @@ func (s *Store) servePeers(l net.Listener, log *zap.Logger) (attach func()) {
 			}
 			peers.ServeHTTP(w, r)
 		}),
+		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+			return context.WithValue(ctx, connKey{}, conn.(*tls.Conn).NetConn())
+		},
 		TLSConfig: config, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: peerIdleTimeout,
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32}, ErrorLog: zap.NewStdLog(log),
 	}
