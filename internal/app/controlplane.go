@@ -69,6 +69,9 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 		Flags:              s.config.Flags,
 		Logger:             s.log,
 	}
+	if s.enclave != nil {
+		c.LoopbackDialer = s.enclave.HostDialer()
+	}
 	c.SetKeys(keys)
 	if err = s.controlPlane.api.fill(apiserver.New(ctx, c)); err == nil {
 		err = s.maintainAccess(ctx, components)

@@ -12,6 +12,8 @@ func (s *system) openLocalhost() *localhost.Forwarder {
 	case !s.role.hasControlPlane() || !s.config.LocalhostPorts:
 	case rootless.Inside():
 		s.network.localhost.set(localhost.New(rootless.HostSocket))
+	case s.enclave != nil:
+		s.network.localhost.set(localhost.New(s.enclave.HostSocket))
 	default:
 		s.network.localhost.set(localhost.New(nil))
 	}

@@ -58,6 +58,9 @@ func (s *system) registryConfig(cluster *connect.Cluster) registry.Config {
 		Owner: caller.Owner.UID, Client: cluster.API, Log: s.log,
 		Store: func(node string) images.Manager { return images.Through(cluster.Proxy(node, control.ImageStorePath)) },
 	}
+	if s.enclave != nil {
+		c.Socket = s.enclave.HostSocket
+	}
 	if rootless.Inside() {
 		c.Socket, c.Owner, c.Rootless = rootless.HostSocket, rootless.HostUID(), true
 	}

@@ -26,6 +26,7 @@ var commandGroups = []helpGroup{
 // flagGroups are the sections in the help of commands that start a node. Flags that are not listed come first.
 var flagGroups = []helpGroup{
 	{"Ephemeral cluster flags", "ephemeral api-only"},
+	{"Template flags", "from share-host-volumes"},
 	{"Network flags", "api-port cluster-cidr service-cidr node-ip localhost-ports pod-mtu pod-encryption cni-conf-dir cni-bin-dir"},
 	{"Node flags", "config node-name node-labels register-with-taints max-pods eviction-hard pod-manifest-path manifest-url manifest-url-header"},
 	{"Container runtime flags", "images container-runtime-endpoint image-credential-provider-config image-credential-provider-bin-dir"},

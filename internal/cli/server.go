@@ -35,6 +35,9 @@ container. Readiness is reported with sd_notify. Pods keep running when it exits
 			if c.Layout, err = findCluster(); err != nil {
 				return err
 			}
+			if err := inheritFromTemplate(cmd.Flags(), c); err != nil {
+				return err
+			}
 			release, err := registerCluster(cmd, &c)
 			if err != nil {
 				return err
@@ -48,12 +51,13 @@ container. Readiness is reported with sd_notify. Pods keep running when it exits
 			case os.Geteuid() != 0:
 				return lifecycle.ExecRootless(cmd.ErrOrStderr(), c)
 			}
-			return lifecycle.Foreground(cmd.Context(), &c, servers.All)
+			return lifecycle.Serve(cmd.Context(), cmd.ErrOrStderr(), c, servers.All)
 		},
 	}
 	secretsFlag(cmd.Flags())
 	serverFlags(cmd, &c)
 	ephemeralFlags(cmd.Flags(), &c)
+	templateFlags(cmd.Flags(), &c.Template)
 	cmd.Flags().IntVar(&c.Parent, parentFlag, 0, "ID of the process whose exit stops and deletes the cluster")
 	_ = cmd.Flags().MarkHidden(parentFlag) // for `proa up --ephemeral`; fails only for unknown flags
 	return cmd
@@ -164,7 +168,7 @@ func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 // commandFlags are handled by the command that starts a background server, so they are neither passed on nor saved. The
 // token is passed in the environment, because every user can read the arguments of a process.
 var commandFlags = []string{
-	dataDirFlag, nameFlag, clusterFlag, fileFlag, resetFlag,
+	dataDirFlag, nameFlag, clusterFlag, fileFlag, resetFlag, fromFlag, shareVolumesFlag,
 	tokenFlag, "kubeconfig", "service", "ephemeral", "images", "nodes", httpProxyFlag, noProxyFlag,
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/inventory"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/cluster/template"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
@@ -40,6 +41,7 @@ On a host with systemd, the cluster runs as a service and starts at boot. Withou
 root, it runs rootless in your own user namespace.`,
 		Example: `  proa up
   proa up --name dev                                       # a second cluster
+  proa up --name test --from dev                           # a copy of it
   proa up -f proa.yaml
   proa up --cluster-cidr 10.42.0.0/16,fd00:10:42::/56      # dual-stack
   proa up --ephemeral > kubeconfig                         # for a CI job`,
@@ -53,6 +55,7 @@ root, it runs rootless in your own user namespace.`,
 	serviceFlag(cmd.Flags(), &c)
 	ephemeralFlags(cmd.Flags(), &c)
 	cmd.Flags().Var((*nodeCount)(&c.Nodes), "nodes", "number of nodes on this host, including the server's; missing ones are added (default: the existing ones, or 1)")
+	templateFlags(cmd.Flags(), &c.Template)
 	return cmd
 }
 
@@ -67,6 +70,9 @@ func runUp(cmd *cobra.Command, c *config.Config, sources settingSources, findClu
 	}
 	if !c.Ephemeral && !rootless.Inside() {
 		defer inventory.AwaitTurn(ctx, c.Layout)()
+	}
+	if err := inheritFromTemplate(cmd.Flags(), *c); err != nil {
+		return err
 	}
 	release, err := registerCluster(cmd, c)
 	if err != nil {
@@ -110,7 +116,13 @@ func up(ctx context.Context, out, progress io.Writer, c config.Config, args []st
 		return err
 	}
 	began := time.Now()
+	if err := template.Create(ctx, progress, c); err != nil {
+		return err
+	}
 	status, err := lifecycle.Start(ctx, progress, c, args)
+	if err == nil {
+		err = template.AwaitPods(ctx, progress, c.Layout)
+	}
 	if err != nil {
 		return err
 	}

@@ -47,6 +47,8 @@ type Cluster struct {
 	Joined string `json:"joined,omitempty"`
 	// EtcdPort is the peer port of the embedded etcd. It is 0 until other servers are allowed to join.
 	EtcdPort int `json:"etcdPort,omitempty"`
+	// Template is the data directory or backup that this cluster was copied from, if any. It need not exist any more.
+	Template string `json:"template,omitempty"`
 }
 
 // ReadCluster reads cluster.json. It returns an error if that was written by a newer proa

@@ -23,6 +23,7 @@ type Config struct {
 	Etcd       Etcd
 	Join       Join       // the remote control plane to join, if any
 	NodeIP     netip.Addr // address for other nodes; invalid = detected
+	Template   Template
 	Node       Node
 	Audit      Audit
 	Registry   Registry

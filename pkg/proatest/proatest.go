@@ -47,6 +47,19 @@ func Controllers(selection ...string) Option {
 	return func(o *options) { o.args = append(o.args, "--controllers="+strings.Join(selection, ",")) }
 }
 
+// From starts the cluster as a copy of a template, with its objects, volumes and images. The template is the name or
+// data directory of a running or stopped cluster, or a backup file, which has no images. It is never changed. [Start]
+// waits for the pods that were Ready in the template. From cannot be combined with [APIOnly].
+func From(template string) Option {
+	return func(o *options) { o.args = append(o.args, "--from="+template) }
+}
+
+// ShareHostVolumes lets [From] accept a template with writable hostPath, local, NFS or CSI volumes. The copy then writes
+// to the same data as the template.
+func ShareHostVolumes() Option {
+	return func(o *options) { o.args = append(o.args, "--share-host-volumes") }
+}
+
 // Start returns a running cluster that stops when the test ends. If [Main] runs the package's tests and no options are
 // given, it returns the shared cluster instead. The test then gets its own namespace, but cluster-scoped objects are
 // shared by all tests.

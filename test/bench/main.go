@@ -124,6 +124,7 @@ var parts = []part{
 	{name: "network", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideKubeProxy(ctx) }},
 	{name: "pull", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.pulls(ctx, o) }, onRequest: true},
 	{name: "cache", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.cachedPods(ctx, o) }, onRequest: true},
+	{name: "template", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.templates(ctx) }, onRequest: true},
 	{name: "churn", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.churn(ctx) }, onRequest: true},
 	{name: "density", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.density(ctx) }, onRequest: true},
 	{name: "scale", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.scale(ctx, o) }, onRequest: true},

@@ -52,6 +52,7 @@ var ownSections = map[string]struct{ title, method string }{
 	"density": {"Many pods on one node", "Each pod has one container and a readiness probe every 10 s. All pods stay running and ready during the server's restart."},
 	"scale": {"Simulated nodes", "[kwok](https://kwok.sigs.k8s.io) " + kwokVersion + " simulates the nodes on the same host, with its stages node/fast, node/heartbeat-with-lease and pod/fast. Its work\n" +
 		"is not counted as server CPU. `NODES` and `PODS` set the size. The workloads after the restart are added to the same namespace."},
+	"template": {"Copies of a template", templateMethod},
 }
 
 func heading(title string) string { return "\n## " + title + "\n" }

@@ -85,7 +85,7 @@ var procedures = map[string]struct{ why, imports string }{
 	"config": {"cluster.json stores the address ranges", "network/podnet"},
 
 	"cluster/lifecycle": {"it sequences up, down, restore and recover", `cluster/backup cluster/cleanup cluster/control cluster/datadir cluster/host
-		cluster/kubeconfig cluster/rootless cluster/safemode cluster/service cluster/startup cluster/userconfig controlplane/etcd
+		cluster/kubeconfig cluster/rootless cluster/safemode cluster/service cluster/startup cluster/template cluster/userconfig controlplane/etcd
 		controlplane/addons controlplane/membership/join diagnose/doctor`},
 	"cluster/localnode": {"it joins, runs and removes agents on the server's host", `cluster/cleanup cluster/control cluster/enclave cluster/host
 		cluster/startup controlplane/membership/join network/podnet runtime`},
@@ -102,6 +102,9 @@ var procedures = map[string]struct{ why, imports string }{
 	"cluster/safemode":   {"it describes itself in the status", "cluster/control cluster/datadir"},
 	"cluster/quickstart": {"it imports its image, which is next to the keeper", "cluster/binaries runtime"},
 	"cluster/binaries":   {"a rootless cluster has another cache directory and user IDs", "cluster/datadir cluster/rootless"},
+
+	"cluster/template": {"it copies what each component stores, and runs the copy in an enclave", `cluster/backup cluster/cleanup cluster/control cluster/datadir
+		cluster/enclave cluster/host cluster/rootless controlplane/apiserver controlplane/etcd network/podnet runtime`},
 
 	"controlplane/membership/enroll": {"joining takes a Node, address ranges and an etcd member",
 		"controlplane/controllers controlplane/etcd controlplane/membership/etcdmember controlplane/membership/join network/podnet"},

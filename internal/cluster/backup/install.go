@@ -35,7 +35,7 @@ func Resume(l layout.Layout) error {
 		return nil
 	}
 	if !l.HoldsCluster() {
-		return fmt.Errorf("a restore into %s was interrupted: run `proa restore FILE` again, or remove %s to create a new cluster", l.Data, staging)
+		return fmt.Errorf("a restore into %s was interrupted: run `proa restore FILE` or `proa up --from` again, or remove %s to create a new cluster", l.Data, staging)
 	}
 	if err := os.RemoveAll(staging); err != nil {
 		return fmt.Errorf("clean up after an interrupted restore: %w", err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/cleanup"
 	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/template"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
@@ -80,11 +81,14 @@ func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, ru
 	// Pipes to the parent break when it exits. With a SIGPIPE handler, writes to them fail instead of killing this
 	// process, so it can still delete the cluster.
 	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE)
-	prints := c.Parent == 0 && (c.Kubeconfig == "" || c.Kubeconfig == "-")
+	prints := c.Ephemeral && (c.Kubeconfig == "" || c.Kubeconfig == "-")
 	if c.Parent == 0 {
 		if err := CreateEphemeral(progress, &c); err != nil {
 			return err
 		}
+	}
+	if err := enterCopy(ctx, progress, c, "--data-dir="+c.Layout.Data, fmt.Sprintf("--%s=%d", ParentFlag, c.Parent)); err != nil {
+		return errors.Join(err, AbortEphemeral(ctx, c))
 	}
 	return Foreground(ctx, &c, func(ctx context.Context, c config.Config) error {
 		report := c.Ready
@@ -93,7 +97,7 @@ func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, ru
 			if !prints {
 				return
 			}
-			if err := errors.Join(userconfig.Print(ctx, os.Stdout, c), closeOutput()); err != nil {
+			if err := errors.Join(template.AwaitPods(ctx, progress, c.Layout), userconfig.Print(ctx, os.Stdout, c), closeOutput()); err != nil {
 				slog.Error("Failed to print the kubeconfig", "err", err)
 			}
 		}
@@ -119,7 +123,7 @@ func runEphemeral(ctx context.Context, c config.Config, run RunFunc) (err error)
 		return err
 	}
 	defer cancel()
-	if c.APIPort == 0 {
+	if c.APIPort == 0 && !template.IsCopy(c.Layout) {
 		if c.Listener, err = net.Listen("tcp", listenAddress(c)); err != nil {
 			return err
 		}
@@ -128,7 +132,7 @@ func runEphemeral(ctx context.Context, c config.Config, run RunFunc) (err error)
 	if c.Node.ManifestPath == "" { // the host's static pods belong to its persistent cluster
 		c.Node.ManifestPath = filepath.Join(c.Layout.Data, "manifests")
 	}
-	err = run(ctx, c)
+	err = template.Serve(ctx, c, run)
 	ctx = context.WithoutCancel(ctx)
 	contexts, listErr := userconfig.Files(c.Layout)
 	err = errors.Join(err, listErr)
@@ -152,5 +156,10 @@ func listenAddress(c config.Config) string {
 
 // AbortEphemeral stops and deletes an ephemeral cluster that failed to start.
 func AbortEphemeral(ctx context.Context, c config.Config) error {
-	return errors.Join(stopServer(context.WithoutCancel(ctx), c.Layout), deleteEphemeral(c))
+	ctx = context.WithoutCancel(ctx)
+	err := stopServer(ctx, c.Layout)
+	if err == nil && template.IsCopy(c.Layout) { // its namespaces exist before its server does
+		err = cleanup.Run(ctx, c.Layout, true)
+	}
+	return errors.Join(err, deleteEphemeral(c))
 }

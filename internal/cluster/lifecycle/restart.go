@@ -16,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/cluster/service"
 	"github.com/proa-project/proa/internal/cluster/startup"
+	"github.com/proa-project/proa/internal/cluster/template"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
@@ -70,6 +71,7 @@ func NotRunning(l layout.Layout) error {
 type serverProcess struct {
 	pid       int
 	args, env []string // args excludes the binary
+	isCopy    bool     // of a template, so it enters its network namespace by itself
 }
 
 // findServer finds the server of a persistent cluster by its lock, which also works if it does not respond.
@@ -86,7 +88,7 @@ func findServer(l layout.Layout) (serverProcess, error) {
 	if err != nil {
 		return serverProcess{}, fmt.Errorf("read the server's environment: %w", err)
 	}
-	return serverProcess{pid, args[1:], strings.Split(strings.TrimSuffix(string(env), "\x00"), "\x00")}, nil
+	return serverProcess{pid, args[1:], strings.Split(strings.TrimSuffix(string(env), "\x00"), "\x00"), template.IsCopy(l)}, nil
 }
 
 func isEphemeralFlag(arg string) bool {
@@ -126,7 +128,7 @@ func (p serverProcess) checkDetached() error {
 		return fmt.Errorf("process %d runs in the foreground of a terminal, container or service manager: restart it there", p.pid)
 	}
 	own, _ := os.Readlink("/proc/self/ns/net")
-	if other, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", p.pid)); other != own {
+	if other, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", p.pid)); other != own && !p.isCopy {
 		return fmt.Errorf("the server runs in another network namespace: run this command there, with `nsenter --target %d --net`", p.pid)
 	}
 	return nil

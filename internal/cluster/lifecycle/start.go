@@ -20,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/cluster/service"
 	"github.com/proa-project/proa/internal/cluster/startup"
+	"github.com/proa-project/proa/internal/cluster/template"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
@@ -186,7 +187,7 @@ func spawn(l layout.Layout, args, env []string) (*exec.Cmd, *os.File, error) {
 	if unix.CloseRange(3, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC) != nil {
 		process.CloseOnExec()
 	}
-	err = cmd.Start()
+	err = template.Inside(l, cmd.Start)
 	w.Close()
 	if err != nil {
 		r.Close()

@@ -17,13 +17,11 @@ import (
 	"k8s.io/apiserver/pkg/admission/plugin/webhook/validating"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
-	"k8s.io/apiserver/pkg/util/webhook"
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/component-base/tracing"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
@@ -40,7 +38,7 @@ func (s *Server) policyPlugins(a authorizer.Authorizer) ([]admission.Interface, 
 	s.mapper = restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(s.client.Discovery()))
 	generic := initializer.New(policyClient{s.client, s.schemasUnsettled}, client, s.informers, a, utilfeature.DefaultFeatureGate, newEffectiveVersion(), s.stopped, s.mapper)
 	hooks := webhookinit.NewPluginInitializer(
-		webhook.NewDefaultAuthenticationInfoResolverWrapper(nil, nil, s.LoopbackConfig(), tracing.NewNoopTracerProvider()), s.services())
+		s.webhookClients, s.services())
 
 	var out []admission.Interface
 	for _, p := range []struct {

@@ -27,6 +27,9 @@ type Config struct {
 	ClientCA                []byte // issuer of accepted client certificates
 	RootCA                  []byte // CA that clients use to verify this server; included in token Secrets
 
+	// LoopbackDialer connects to webhooks whose URLs have a loopback address; nil = the default.
+	LoopbackDialer *net.Dialer
+
 	// ServiceAccountKeys sign tokens (the first) and verify them (all).
 	ServiceAccountKeys   []crypto.Signer
 	ServiceAccountIssuer string   // default https://kubernetes.default.svc

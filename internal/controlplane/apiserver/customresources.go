@@ -15,9 +15,7 @@ import (
 	genericserver "k8s.io/apiserver/pkg/server"
 	serverstore "k8s.io/apiserver/pkg/server/storage"
 	"k8s.io/apiserver/pkg/util/notfoundhandler"
-	"k8s.io/apiserver/pkg/util/webhook"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/component-base/tracing"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/openapi"
 	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
@@ -39,7 +37,7 @@ func (s *Server) newCustomResourceServer(g *genericserver.Config) (*extensionser
 			CRDRESTOptionsGetter: customStorage{s.backend},
 			MasterCount:          1,
 			ServiceResolver:      s.services(),
-			AuthResolverWrapper:  webhook.NewDefaultAuthenticationInfoResolverWrapper(nil, nil, s.LoopbackConfig(), tracing.NewNoopTracerProvider()),
+			AuthResolverWrapper:  s.webhookClients,
 		},
 	}
 	// Unknown paths return 503 until all paths are registered, and 404 only after that, because controllers interpret a

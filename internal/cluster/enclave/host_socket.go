@@ -1,0 +1,16 @@
+package enclave
+
+import "golang.org/x/sys/unix"
+
+// HostSocket creates an unbound socket in the host's network namespace. A netlink socket is one of sock_diag(7).
+func (e *Enclave) HostSocket(domain, typ int) (fd int, err error) {
+	protocol := 0
+	if domain == unix.AF_NETLINK {
+		protocol = unix.NETLINK_SOCK_DIAG
+	}
+	err = e.enter(func() (err error) {
+		fd, err = unix.Socket(domain, typ|unix.SOCK_CLOEXEC, protocol)
+		return err
+	}, hostNS)
+	return fd, err
+}

@@ -1,0 +1,28 @@
+package lifecycle
+
+import (
+	"context"
+	"io"
+
+	"github.com/proa-project/proa/internal/cluster/template"
+	"github.com/proa-project/proa/internal/config"
+)
+
+// Serve runs the server of a persistent cluster in the foreground.
+func Serve(ctx context.Context, progress io.Writer, c config.Config, run RunFunc) error {
+	err := enterCopy(ctx, progress, c) // before Foreground takes the variables that the next process needs
+	return Foreground(ctx, &c, func(ctx context.Context, c config.Config) error {
+		if err != nil {
+			return err
+		}
+		return template.Serve(ctx, c, run)
+	})
+}
+
+// enterCopy creates the copy that --from requests. For any copy, it continues the process in the copy's namespaces.
+func enterCopy(ctx context.Context, progress io.Writer, c config.Config, moreArgs ...string) error {
+	if err := template.Create(ctx, progress, c); err != nil {
+		return err
+	}
+	return template.Enter(ctx, c.Layout, moreArgs...)
+}

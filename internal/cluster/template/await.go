@@ -1,0 +1,151 @@
+package template
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/utils/ptr"
+
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+const (
+	podsTimeout = 2 * time.Minute
+	noticeDelay = 2 * time.Second
+)
+
+// awaited has the pods that were Ready in the template.
+type awaited map[types.UID]awaitedPod
+
+type awaitedPod struct {
+	Endpoints int  `json:"endpoints"` // the number of ready endpoints that it had
+	Moved     bool `json:"moved"`     // it ran on another node, and may not fit on this one
+}
+
+// awaitedFile exists until AwaitPods has returned for the first time.
+func awaitedFile(l layout.Layout) string { return filepath.Join(l.Node(), "template-pods.json") }
+
+func (a awaited) save(l layout.Layout) error {
+	data, err := json.Marshal(a)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(awaitedFile(l), data, 0o600)
+}
+
+func readyPods(all objects, node string) awaited {
+	a, endpoints := awaited{}, map[types.UID]int{}
+	for slice := range each[*discoveryv1.EndpointSlice](all) {
+		countEndpoints(endpoints, slice)
+	}
+	for pod := range each[*v1.Pod](all) {
+		if hasCondition(pod, v1.PodReady, v1.ConditionTrue) {
+			a[pod.UID] = awaitedPod{Endpoints: endpoints[pod.UID], Moved: pod.Spec.NodeName != node}
+		}
+	}
+	return a
+}
+
+func countEndpoints(counts map[types.UID]int, slice *discoveryv1.EndpointSlice) {
+	for _, e := range slice.Endpoints {
+		if isPod(e.TargetRef) && ptr.Deref(e.Conditions.Ready, true) {
+			counts[e.TargetRef.UID]++
+		}
+	}
+}
+
+func hasCondition(pod *v1.Pod, kind v1.PodConditionType, status v1.ConditionStatus) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == kind && c.Status == status })
+}
+
+// lacksImage is true for an image that was imported into a template that is now a backup.
+func lacksImage(pod *v1.Pod) bool {
+	return slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(s v1.ContainerStatus) bool {
+		return s.State.Waiting != nil && slices.Contains([]string{"ImagePullBackOff", "ErrImageNeverPull"}, s.State.Waiting.Reason)
+	})
+}
+
+// pending names the awaited pods that are still starting, and those that have failed, lack an image or do not fit on the node.
+func (a awaited) pending(pods []v1.Pod, endpointSlices []discoveryv1.EndpointSlice) (starting, stuck []string) {
+	endpoints := map[types.UID]int{}
+	for i := range endpointSlices {
+		countEndpoints(endpoints, &endpointSlices[i])
+	}
+	for i := range pods {
+		pod := &pods[i]
+		switch want, ok := a[pod.UID]; {
+		case !ok || pod.Status.Phase == v1.PodSucceeded || pod.DeletionTimestamp != nil:
+		case pod.Status.Phase == v1.PodFailed || lacksImage(pod) || want.Moved && hasCondition(pod, v1.PodScheduled, v1.ConditionFalse):
+			stuck = append(stuck, pod.Namespace+"/"+pod.Name)
+		case !hasCondition(pod, v1.PodReady, v1.ConditionTrue) || endpoints[pod.UID] < want.Endpoints:
+			starting = append(starting, pod.Namespace+"/"+pod.Name)
+		}
+	}
+	return starting, stuck
+}
+
+// AwaitPods waits until the pods that were Ready in the template are Ready in a new copy, and are endpoints of their
+// Services, so that webhooks work. It warns of those that are not. For any other cluster it returns immediately.
+func AwaitPods(ctx context.Context, progress io.Writer, l layout.Layout) error {
+	var a awaited
+	if !fspath.Exists(awaitedFile(l)) {
+		return nil
+	}
+	if err := atomicfile.ReadJSON(awaitedFile(l), &a); err != nil {
+		return err
+	}
+	config, err := clientcmd.BuildConfigFromFlags("", l.Kubeconfig())
+	if err != nil {
+		return err
+	}
+	config.QPS = -1
+	client, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return err
+	}
+	left, err := a.poll(ctx, progress, client)
+	if err != nil {
+		return fmt.Errorf("wait for the template's pods: %w", err)
+	}
+	if len(left) > 0 {
+		fmt.Fprintf(progress, "Warning: these pods were Ready in the template, but are not in the copy: %s. See `proa why%s -n NAMESPACE POD`\n", list(left), datadir.Flag(l.Data))
+	}
+	return fspath.RemoveIfExists(awaitedFile(l))
+}
+
+func (a awaited) poll(ctx context.Context, progress io.Writer, client kubernetes.Interface) (left []string, err error) {
+	cached := metav1.ListOptions{ResourceVersion: "0"}
+	for began, noticed := time.Now(), false; ; time.Sleep(pollInterval + time.Since(began)/100) {
+		pods, err := client.CoreV1().Pods("").List(ctx, cached)
+		if err != nil {
+			return nil, err
+		}
+		endpoints, err := client.DiscoveryV1().EndpointSlices("").List(ctx, cached)
+		if err != nil {
+			return nil, err
+		}
+		starting, stuck := a.pending(pods.Items, endpoints.Items)
+		if len(starting) == 0 || time.Since(began) > podsTimeout {
+			return append(starting, stuck...), nil
+		}
+		if !noticed && time.Since(began) > noticeDelay {
+			noticed = true
+			fmt.Fprintf(progress, "Waiting for pods to become Ready: %s …\n", list(starting))
+		}
+	}
+}

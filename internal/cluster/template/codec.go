@@ -1,0 +1,106 @@
+package template
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+	"k8s.io/apiserver/pkg/server/options/encryptionconfig"
+	"k8s.io/apiserver/pkg/storage/value"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
+)
+
+// objects are the API objects that the rules apply to, by their keys in etcd.
+type objects map[string]runtime.Object
+
+// each yields the objects of one type, in the order of their keys.
+func each[T runtime.Object](all objects) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for _, key := range slices.Sorted(maps.Keys(all)) {
+			if o, ok := all[key].(T); ok && !yield(o) {
+				return
+			}
+		}
+	}
+}
+
+// decoded maps key prefixes to the resources that the rules apply to. All others are copied unread.
+var decoded = map[string]string{
+	"pods": "pods", "minions": "nodes", "secrets": "secrets", "configmaps": "configmaps", "persistentvolumes": "persistentvolumes",
+	"services/endpoints": "endpoints", "endpointslices": "endpointslices.discovery.k8s.io", "leases": "leases.coordination.k8s.io",
+	"deployments": "deployments.apps", "replicasets": "replicasets.apps", "statefulsets": "statefulsets.apps", "daemonsets": "daemonsets.apps",
+	"replicationcontrollers": "replicationcontrollers", "jobs": "jobs.batch", "cronjobs": "cronjobs.batch",
+}
+
+// codec converts between objects and etcd's values, which may be encrypted.
+type codec struct {
+	transformers encryptionconfig.StaticTransformers
+	serializer   *protobuf.Serializer
+}
+
+func newCodec(ctx context.Context, encryptionFile string) (codec, error) {
+	c := codec{serializer: protobuf.NewSerializer(scheme.Scheme, scheme.Scheme)}
+	if encryptionFile == "" {
+		return c, nil
+	}
+	loaded, err := encryptionconfig.LoadEncryptionConfig(ctx, encryptionFile, false, "proa")
+	if err != nil {
+		return c, fmt.Errorf("encryption: %w", err)
+	}
+	c.transformers = loaded.Transformers
+	return c, nil
+}
+
+// transformer returns nil for a key that is not decoded.
+func (c codec) transformer(key string) value.Transformer {
+	for prefix, resource := range decoded {
+		if strings.HasPrefix(key, registry.Prefix+"/"+prefix+"/") {
+			return c.transformers.TransformerForResource(schema.ParseGroupResource(resource))
+		}
+	}
+	return nil
+}
+
+func (c codec) decode(ctx context.Context, values map[string][]byte) (objects, error) {
+	all := objects{}
+	for key, stored := range values {
+		transformer := c.transformer(key)
+		if transformer == nil {
+			continue
+		}
+		plain, _, err := transformer.TransformFromStorage(ctx, stored, value.DefaultContext(key))
+		if err != nil {
+			return nil, fmt.Errorf("decrypt %s: %w; pass the template's keys with --encryption-provider-config", key, err)
+		}
+		if all[key], _, err = c.serializer.Decode(plain, nil, nil); err != nil {
+			return nil, fmt.Errorf("decode %s: %w", key, err)
+		}
+	}
+	return all, nil
+}
+
+// encode writes the objects back to values. It deletes those that the rules have removed, and all that is outside the
+// API: the template's ID, keyring, credentials and servers.
+func (c codec) encode(ctx context.Context, all objects, values map[string][]byte) error {
+	maps.DeleteFunc(values, func(key string, _ []byte) bool {
+		return !strings.HasPrefix(key, registry.Prefix+"/") || c.transformer(key) != nil
+	})
+	for key, object := range all {
+		plain, err := runtime.Encode(c.serializer, object)
+		if err == nil {
+			values[key], err = c.transformer(key).TransformToStorage(ctx, plain, value.DefaultContext(key))
+		}
+		if err != nil {
+			return fmt.Errorf("encode %s: %w", key, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,171 @@
+package template
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/cluster/backup"
+	"github.com/proa-project/proa/internal/cluster/cleanup"
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/host"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/printable"
+	"github.com/proa-project/proa/internal/sys/tree"
+)
+
+// Create makes the data directory a copy of c.Template, unless that is unset or the directory already is such a copy.
+// If it is killed, the directory starts either as the complete copy or not at all, and Create can be called again.
+func Create(ctx context.Context, progress io.Writer, c config.Config) error {
+	if c.Template.From == "" {
+		return nil
+	}
+	layout.ResetUmask()
+	if err := create(ctx, progress, c); err != nil {
+		return fmt.Errorf("--from %s: %w", c.Template.From, cmp.Or(context.Cause(ctx), err))
+	}
+	return nil
+}
+
+func create(ctx context.Context, progress io.Writer, c config.Config) error {
+	from, err := locate(c.Template.From)
+	if err := errors.Join(err, checkFlags(c), resume(ctx, c.Layout)); err != nil {
+		return err
+	}
+	if exists, err := checkTarget(c.Layout, from); exists || err != nil {
+		return err
+	}
+	src, err := openSource(ctx, from)
+	if err != nil {
+		return err
+	}
+	defer src.close()
+	isNew := !fspath.Exists(c.Layout.Data)
+	if err = copyLocked(ctx, progress, c, src); err != nil && !c.Layout.HoldsCluster() && !fspath.Exists(backup.Staging(c.Layout).Data) {
+		err = errors.Join(err, cleanup.Run(context.WithoutCancel(ctx), c.Layout, isNew))
+	}
+	return err
+}
+
+// checkTarget reports whether the copy exists, and returns an error if the directory cannot hold it.
+func checkTarget(l, from layout.Layout) (exists bool, err error) {
+	switch {
+	case strings.HasPrefix(l.Data+"/", from.Data+"/"):
+		return false, errors.New("the copy needs its own data directory: give it another --name, or use --ephemeral")
+	case config.PeekCluster(l).Template == from.Data:
+		return true, nil
+	case l.HoldsCluster():
+		return false, fmt.Errorf("%s already holds a cluster that is not a copy of it: choose another --name, or delete that cluster with `proa down --purge%s`", l.Data, datadir.Flag(l.Data))
+	}
+	unknown, err := l.UnknownFiles()
+	if err == nil && len(unknown) > 0 {
+		err = fmt.Errorf("%s holds no cluster, but %s; choose an empty or new directory", l.Data, strings.Join(unknown, ", "))
+	}
+	return false, err
+}
+
+// resume completes an interrupted installation, after which cluster.json shows whether the cluster is a copy.
+func resume(ctx context.Context, l layout.Layout) error {
+	if !backup.Installing(l) {
+		return nil
+	}
+	unlock, err := host.Lock(ctx, l)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return backup.Resume(l)
+}
+
+func copyLocked(ctx context.Context, progress io.Writer, c config.Config, src *source) error {
+	l, staging := c.Layout, backup.Staging(c.Layout)
+	if err := os.MkdirAll(staging.Data, 0o700); err != nil { // first, so that the directory never looks like a new one
+		return err
+	}
+	if err := l.Make(); err != nil {
+		return err
+	}
+	unlock, err := host.Lock(ctx, l)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if exists, err := checkTarget(l, src.Layout); exists || err != nil { // a concurrent command was faster
+		return err
+	}
+	if err := discard(l); err != nil {
+		return err
+	}
+	var warnings []string
+	g, copying := errgroup.WithContext(ctx)
+	g.Go(func() error { return copyImages(copying, src, l) })
+	g.Go(func() (err error) {
+		warnings, err = stage(copying, c, src)
+		return err
+	})
+	if err := cmp.Or(g.Wait(), ctx.Err()); err != nil {
+		return errors.Join(err, discard(l), os.Remove(staging.Data))
+	}
+	for _, warning := range warnings {
+		fmt.Fprintln(progress, "Warning:", printable.Line(warning))
+	}
+	return backup.Install(l)
+}
+
+// imagesMarker exists if the image store was copied from a template, rather than filled by the user.
+func imagesMarker(l layout.Layout) string { return filepath.Join(l.Node(), "template-images") }
+
+// imageRecords has the node's records of which pods may use a private image.
+const imageRecords = "node/images"
+
+// discard removes what an earlier attempt has written, and leaves an empty staging directory.
+func discard(l layout.Layout) error {
+	staging := backup.Staging(l).Data
+	entries, _ := os.ReadDir(staging) // a concurrent command may have failed and removed it
+	paths := []string{awaitedFile(l)}
+	for _, e := range entries {
+		paths = append(paths, filepath.Join(staging, e.Name()))
+	}
+	if fspath.Exists(imagesMarker(l)) {
+		paths = append(paths, l.Images(), filepath.Join(l.Data, imageRecords), imagesMarker(l))
+	}
+	for _, path := range paths {
+		if err := tree.Remove(path); err != nil {
+			return err
+		}
+	}
+	return os.MkdirAll(staging, 0o700)
+}
+
+// copyImages bypasses the staging directory, because the host's layer cache knows its users by their paths.
+func copyImages(ctx context.Context, src *source, l layout.Layout) error {
+	if src.file != nil {
+		return nil
+	}
+	if entries, _ := os.ReadDir(l.Images()); len(entries) > 0 {
+		return fmt.Errorf("%s already has images: choose an empty or new directory, and import them afterwards", l.Data)
+	}
+	if err := os.WriteFile(imagesMarker(l), nil, 0o600); err != nil {
+		return err
+	}
+	if err := images.Clone(ctx, src.Images(), l.Images()); err != nil {
+		return err
+	}
+	if err := src.copyFiles(ctx, l.Data, imageRecords); err != nil { // last: an image without a record is public
+		return err
+	}
+	if !fspath.Exists(src.Cluster()) {
+		return errors.New("it was deleted while it was being copied")
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package template
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// inheritedFlags determine whether the template's pods run. Most other flags name ports or files that are the template's.
+var inheritedFlags = []string{"controllers", "eviction-hard", "max-pods"}
+
+// Flags returns the template's saved flags that a copy starts with, until it has saved its own. It returns an error if
+// the caller cannot run a copy.
+func Flags(c config.Config) (settings.Values, error) {
+	if c.Template.From == "" {
+		return nil, nil
+	}
+	if os.Geteuid() != 0 || rootless.Inside() {
+		return nil, errors.New("--from: a copy runs in a network namespace that is attached to the host, which needs root: run the command with sudo")
+	}
+	from, err := locate(c.Template.From)
+	if err != nil || !from.HoldsCluster() || !c.Ephemeral && fspath.Exists(settings.Path(c.Layout)) {
+		return nil, err
+	}
+	saved, err := settings.Load(settings.Path(from))
+	if err != nil {
+		return nil, fmt.Errorf("--from %s: %w", c.Template.From, err)
+	}
+	return saved.Only(func(name string) bool { return slices.Contains(inheritedFlags, name) }), nil
+}
+
+// checkFlags rejects the settings with which a copy could share state with its template.
+func checkFlags(c config.Config) error {
+	switch {
+	case c.APIOnly || c.Nodes > 1:
+		return errors.New("a copy has exactly one node: leave out --api-only and --nodes")
+	case len(c.Etcd.Endpoints) > 0:
+		return errors.New("a copy uses the embedded etcd: leave out --etcd-servers")
+	case config.RuntimeSocket(c.CRISocket) != "" || filepath.IsAbs(c.CNI.ConfDir):
+		return errors.New("a copy uses the built-in runtime and network: leave out --container-runtime-endpoint and --cni-conf-dir")
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+package template
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	v1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
+
+	"github.com/proa-project/proa/internal/kube/nodemeta"
+	"github.com/proa-project/proa/internal/network/podnet"
+)
+
+// adapt makes the objects describe a cluster with one node, on which nothing runs yet. storage is the directory of its
+// volumes.
+func adapt(all objects, node, storage string) {
+	maps.DeleteFunc(all, func(_ string, o runtime.Object) bool { return isDropped(o, node) })
+	for _, object := range all {
+		switch o := object.(type) {
+		case *v1.Node:
+			for _, key := range []string{podnet.MachineAnnotation, podnet.SourcesAnnotation, nodemeta.WireGuardKey} {
+				delete(o.Annotations, key)
+			}
+		case *v1.Pod:
+			resetPod(o, node)
+		case *v1.PersistentVolume:
+			moveVolume(o, storage)
+		case *coordinationv1.Lease: // an operator would wait for its predecessor's lease to expire
+			o.Spec.HolderIdentity = nil
+		default:
+			resetReadiness(o)
+		}
+	}
+}
+
+func isDropped(object runtime.Object, node string) bool {
+	switch o := object.(type) {
+	case *v1.Node:
+		return o.Name != node
+	case *coordinationv1.Lease:
+		return o.Namespace == v1.NamespaceNodeLease
+	case *v1.Secret: // join tokens, and the sealed keys that belong to a server's token
+		return o.Type == v1.SecretTypeBootstrapToken || o.Namespace == metav1.NamespaceSystem && slices.ContainsFunc(o.OwnerReferences, isBootstrapToken)
+	case *v1.Pod:
+		_, mirror := o.Annotations[v1.MirrorPodAnnotationKey]
+		owner := metav1.GetControllerOf(o)
+		return mirror || o.DeletionTimestamp != nil || owner != nil && owner.Kind == "DaemonSet" && o.Spec.NodeName != node
+	}
+	return false
+}
+
+func isBootstrapToken(owner metav1.OwnerReference) bool {
+	return owner.Kind == "Secret" && strings.HasPrefix(owner.Name, bootstrapapi.BootstrapTokenSecretPrefix)
+}
+
+func hasEnded(pod *v1.Pod) bool {
+	return pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
+}
+
+// resetPod makes a pod start again, unless it has ended. One of another node is unbound rather than replaced, because
+// creating a pod may need a webhook that is not running yet.
+func resetPod(pod *v1.Pod, node string) {
+	if hasEnded(pod) {
+		return
+	}
+	if pod.Spec.NodeName != node {
+		pod.Spec.NodeName = ""
+	}
+	old := pod.Status
+	pod.Spec.EphemeralContainers = nil
+	pod.Status = v1.PodStatus{
+		Phase: v1.PodPending, QOSClass: old.QOSClass, ResourceClaimStatuses: old.ResourceClaimStatuses, ExtendedResourceClaimStatus: old.ExtendedResourceClaimStatus,
+	}
+	for _, c := range old.Conditions {
+		if c.Type == v1.PodScheduled && pod.Spec.NodeName != "" || slices.Contains(pod.Spec.ReadinessGates, v1.PodReadinessGate{ConditionType: c.Type}) {
+			pod.Status.Conditions = append(pod.Status.Conditions, c)
+		}
+	}
+}
+
+// resetReadiness removes what an object reports about running pods, so that no client sees it before the controllers do.
+func resetReadiness(object runtime.Object) {
+	switch o := object.(type) {
+	case *appsv1.Deployment:
+		o.Status.ReadyReplicas, o.Status.AvailableReplicas, o.Status.UnavailableReplicas = 0, 0, o.Status.Replicas
+		o.Status.Conditions = slices.DeleteFunc(o.Status.Conditions, func(c appsv1.DeploymentCondition) bool { return c.Type == appsv1.DeploymentAvailable })
+	case *appsv1.ReplicaSet:
+		o.Status.ReadyReplicas, o.Status.AvailableReplicas = 0, 0
+	case *appsv1.StatefulSet:
+		o.Status.ReadyReplicas, o.Status.AvailableReplicas = 0, 0
+	case *appsv1.DaemonSet:
+		o.Status.NumberReady, o.Status.NumberAvailable = 0, 0
+	case *v1.ReplicationController:
+		o.Status.ReadyReplicas, o.Status.AvailableReplicas = 0, 0
+	case *discoveryv1.EndpointSlice:
+		o.Endpoints = slices.DeleteFunc(o.Endpoints, func(e discoveryv1.Endpoint) bool { return isPod(e.TargetRef) })
+	case *v1.Endpoints:
+		o.Subsets = slices.DeleteFunc(o.Subsets, func(s v1.EndpointSubset) bool {
+			return slices.ContainsFunc(slices.Concat(s.Addresses, s.NotReadyAddresses), func(a v1.EndpointAddress) bool { return isPod(a.TargetRef) })
+		})
+	}
+}
+
+func isPod(ref *v1.ObjectReference) bool { return ref != nil && ref.Kind == "Pod" }
+
+// keys are those of the copy.
+type keys struct {
+	ca   []byte // PEM
+	sign func(*v1.ServiceAccount, *v1.Secret) (string, error)
+}
+
+// rekey replaces the CA and the tokens that pods read when they start, which is before a controller could.
+func rekey(all objects, k keys) error {
+	for m := range each[*v1.ConfigMap](all) {
+		if m.Name == "kube-root-ca.crt" {
+			m.Data = map[string]string{v1.ServiceAccountRootCAKey: string(k.ca)}
+		}
+	}
+	for s := range each[*v1.Secret](all) {
+		if s.Type != v1.SecretTypeServiceAccountToken || len(s.Data[v1.ServiceAccountTokenKey]) == 0 {
+			continue
+		}
+		account := metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Annotations[v1.ServiceAccountNameKey], UID: types.UID(s.Annotations[v1.ServiceAccountUIDKey])}
+		signed, err := k.sign(&v1.ServiceAccount{ObjectMeta: account}, s)
+		if err != nil {
+			return err
+		}
+		s.Data[v1.ServiceAccountTokenKey], s.Data[v1.ServiceAccountRootCAKey] = []byte(signed), k.ca
+	}
+	return nil
+}

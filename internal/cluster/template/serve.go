@@ -1,0 +1,87 @@
+package template
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/cluster/enclave"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/process"
+)
+
+// IsCopy reports whether the cluster was created from a template.
+func IsCopy(l layout.Layout) bool { return config.PeekCluster(l).Template != "" }
+
+// Inside calls f where the cluster's server must run: for a copy, in its enclave.
+func Inside(l layout.Layout, f func() error) error {
+	if !IsCopy(l) {
+		return f()
+	}
+	e, err := enclave.Ensure(enclave.Config{Layout: l, Avoid: config.PeekCluster(l).Ranges.All()})
+	if err != nil {
+		return fmt.Errorf("network namespace of the copy: %w", err)
+	}
+	return e.Do(f)
+}
+
+// Enter moves the server of a copy into its enclave, by executing its command line again with more arguments. It
+// returns nil if the process is where it must run.
+func Enter(ctx context.Context, l layout.Layout, more ...string) error {
+	if err := resume(ctx, l); err != nil || !IsCopy(l) {
+		return err
+	}
+	if e, err := enclave.Open(l); err == nil && e.Inside() {
+		return nil
+	}
+	if err := l.Make(); err != nil {
+		return err
+	}
+	dir, _ := os.Getwd() // it may have been deleted
+	binary := process.Executable()
+	return Inside(l, func() error {
+		if err := errors.Join(unix.Chdir(cmp.Or(dir, "/")), ctx.Err()); err != nil {
+			return err
+		}
+		return unix.Exec(binary, slices.Concat(os.Args, more), os.Environ())
+	})
+}
+
+// Serve calls run, after Enter. Meanwhile it relays a copy's API port from the host's loopback address, so that one
+// kubeconfig works on the host and in the enclave.
+func Serve(ctx context.Context, c config.Config, run func(context.Context, config.Config) error) error {
+	if !IsCopy(c.Layout) {
+		return run(ctx, c)
+	}
+	e, err := enclave.Open(c.Layout)
+	if err := errors.Join(err, checkFlags(c)); err != nil {
+		return err
+	}
+	if c.Parent == 0 { // an ephemeral cluster takes any free port
+		c.APIPort = config.APIPortOf(c)
+	}
+	listener, err := e.ListenOnHost(ctx, "127.0.0.1:"+strconv.Itoa(c.APIPort))
+	if err != nil {
+		return fmt.Errorf("API server: %w; stop what listens there, or name another port with --api-port", err)
+	}
+	c.APIPort = listener.Addr().(*net.TCPAddr).Port
+	if c.Listener, err = net.Listen("tcp", ":"+strconv.Itoa(c.APIPort)); err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	c.CRISocket = "own" // whatever the template's kubelet.yaml specifies
+	var relay sync.WaitGroup
+	defer relay.Wait()
+	relaying, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	relay.Go(func() { e.Forward(relaying, listener, listener.Addr().String()) })
+	return run(ctx, c)
+}

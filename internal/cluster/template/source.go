@@ -1,0 +1,178 @@
+package template
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/cluster/backup"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+const (
+	// settleTimeout bounds the wait for a template that is starting or stopping.
+	settleTimeout = 2 * time.Minute
+	pollInterval  = 20 * time.Millisecond
+)
+
+// locate returns the data directory or file that --from names, which need not exist. A cluster's name takes precedence
+// over a relative path.
+func locate(from string) (layout.Layout, error) {
+	if datadir.CheckName(from) == nil {
+		if dir, exists := datadir.Named(from); exists || !fspath.Exists(from) {
+			from = dir
+		}
+	}
+	return layout.For(from)
+}
+
+// source is an open template.
+type source struct {
+	layout.Layout          // of a backup, Data is the file
+	file          *os.File // set for a backup
+	lock          *os.File // set for a stopped cluster, which cannot start while it is open
+}
+
+func openSource(ctx context.Context, l layout.Layout) (*source, error) {
+	s := &source{Layout: l}
+	info, err := os.Stat(l.Data)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		if names := datadir.Names(); len(names) > 0 {
+			return nil, fmt.Errorf("there is no such cluster, directory or file; the named clusters are %s", strings.Join(names, ", "))
+		}
+		return nil, errors.New("there is no such cluster, directory or file")
+	case err != nil:
+		return nil, err
+	case info.Mode().IsRegular():
+		s.file, err = os.Open(l.Data)
+		return s, err
+	case !l.HoldsCluster():
+		return nil, fmt.Errorf("%s holds no cluster", l.Data)
+	case info.Sys().(*syscall.Stat_t).Uid != 0 && fspath.Exists(l.UserRun()):
+		return nil, errors.New("it is a rootless cluster, whose files have other owners outside its user namespace: copy a file of `proa backup --volumes` instead")
+	}
+	if s.lock, err = awaitSettled(ctx, l); err == nil {
+		err = s.check()
+	}
+	if err != nil {
+		s.close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *source) close() {
+	s.file.Close() // either may be nil
+	s.lock.Close()
+}
+
+// awaitSettled waits until a cluster is ready or stopped. In the latter case it takes the lock of host.Lock, in shared
+// mode so that several copies can be made concurrently.
+func awaitSettled(ctx context.Context, l layout.Layout) (lock *os.File, err error) {
+	if lock, err = os.Open(l.Node()); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, fmt.Errorf("it is neither ready nor stopped: see `proa status%s`", datadir.Flag(l.Data)))
+	defer cancel()
+	client := control.Dial(l.Control())
+	for unix.Flock(int(lock.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil {
+		if status, err := client.Status(ctx); err == nil && status.Ready || ctx.Err() != nil {
+			return nil, errors.Join(context.Cause(ctx), lock.Close())
+		}
+		time.Sleep(pollInterval)
+	}
+	return lock, nil
+}
+
+func (s *source) check() error {
+	c, err := config.ReadCluster(s.Cluster())
+	switch {
+	case err != nil:
+		return err
+	case s.lock != nil && (backup.Installing(s.Layout) || !c.RanBefore(s.Layout) && c.Server == ""):
+		return fmt.Errorf("it is incomplete: run `proa up%s` first", datadir.Flag(s.Data))
+	case s.lock != nil && c.EtcdPort != 0:
+		return errors.New("it is a stopped server that may be behind the cluster's other servers: start it, or copy a backup")
+	}
+	return checkCopyable(c)
+}
+
+func checkCopyable(c config.Cluster) error {
+	switch {
+	case c.Server != "":
+		return fmt.Errorf("it is an agent of the cluster at %s: copy a file of `proa backup --volumes` from a server", c.Server)
+	case c.Etcd != nil:
+		return errors.New("its objects are in an external etcd, and a template needs the embedded one")
+	case c.Runtime != "" || c.CNI.ConfDir != "":
+		return errors.New("it uses an external container runtime or CNI plugins, whose state a copy would share")
+	}
+	return nil
+}
+
+// extract writes the settings and the volumes to dir, and the etcd snapshot unless the template is a stopped cluster.
+func (s *source) extract(ctx context.Context, dir string) error {
+	switch {
+	case s.file != nil:
+		defer context.AfterFunc(ctx, func() { s.file.Close() })()
+		_, err := backup.Extract(s.file, dir)
+		return err
+	case s.lock != nil:
+		return errors.Join(s.copyFiles(ctx, dir, "cluster.json", "*.yaml", "addons", "storage"), s.copyEncryption(dir))
+	}
+	r, w := io.Pipe()
+	defer r.Close()
+	go func() { w.CloseWithError(control.Dial(s.Control()).Backup(ctx, w, true)) }()
+	_, err := backup.Extract(r, dir)
+	return err
+}
+
+func (s *source) copyFiles(ctx context.Context, dir string, patterns ...string) error {
+	var names []string
+	for _, pattern := range patterns {
+		found, err := fs.Glob(os.DirFS(s.Data), pattern)
+		if err != nil {
+			return err
+		}
+		names = append(names, found...)
+	}
+	return backup.CopyTrees(ctx, s.Data, dir, names...)
+}
+
+// copyEncryption copies the file of a saved --encryption-provider-config, as a backup does.
+func (s *source) copyEncryption(dir string) error {
+	saved, err := settings.Load(settings.Path(s.Layout))
+	paths := saved["encryption-provider-config"]
+	if len(paths) == 0 {
+		return err
+	}
+	data, err := os.ReadFile(paths[0])
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(layout.Layout{Data: dir}.Encryption(), data, 0o600)
+}
+
+// forkState creates the copy's etcd, after extract.
+func (s *source) forkState(ctx context.Context, staging layout.Layout, edit etcd.EditFunc) error {
+	if s.lock != nil {
+		return etcd.ForkStopped(ctx, s.Etcd(), staging.Etcd(), edit)
+	}
+	snapshot := backup.SnapshotIn(staging.Data)
+	defer os.Remove(snapshot)
+	return etcd.Fork(snapshot, staging.Etcd(), edit)
+}

@@ -1,0 +1,145 @@
+package template
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/proa-project/proa/internal/cluster/backup"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/apiserver/token"
+	"github.com/proa-project/proa/internal/controlplane/pki"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+// inputFiles match the users' files that settings refer to and that backups lack.
+var inputFiles = []string{"config.json", "credential-providers", "seccomp", "certs", "*.crt", "*.key", "*.pem"}
+
+// stage writes everything except the images to the staging directory, and returns warnings for the user.
+func stage(ctx context.Context, c config.Config, src *source) (warnings []string, err error) {
+	staging := backup.Staging(c.Layout)
+	if err := src.extract(ctx, staging.Data); err != nil {
+		return nil, err
+	}
+	if err := src.copyFiles(ctx, staging.Data, inputFiles...); err != nil {
+		return nil, err
+	}
+	cluster, err := stageIdentity(c, staging, src.Data)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := stageKeys(staging)
+	if err != nil {
+		return nil, err
+	}
+	if err := stageSettings(c, staging); err != nil {
+		return nil, err
+	}
+	codec, err := newCodec(ctx, config.FileOrDefault(config.FileOrDefault(c.Encryption, c.Layout.Encryption()), staging.Encryption()))
+	if err != nil {
+		return nil, err
+	}
+	err = src.forkState(ctx, staging, func(values map[string][]byte) error {
+		all, err := codec.decode(ctx, values)
+		if err != nil {
+			return err
+		}
+		if warnings, err = stageVolumes(all, cluster.Node, staging, c.Template.ShareHostVolumes); err != nil {
+			return err
+		}
+		if err := readyPods(all, cluster.Node).save(c.Layout); err != nil {
+			return err
+		}
+		adapt(all, cluster.Node, c.Layout.Storage())
+		if err := rekey(all, keys); err != nil {
+			return err
+		}
+		return codec.encode(ctx, all, values)
+	})
+	return warnings, err
+}
+
+// stageIdentity replaces cluster.json. It keeps only what the objects depend on.
+func stageIdentity(c config.Config, staging layout.Layout, template string) (config.Cluster, error) {
+	old, err := config.ReadCluster(staging.Cluster())
+	if err := cmp.Or(err, checkCopyable(old)); err != nil {
+		return old, err
+	}
+	cluster := config.Cluster{
+		Mark: layout.CurrentMark(), ID: rand.Text(), Template: template, APIPort: config.DefaultAPIPort,
+		Node: old.Node, Ranges: old.Ranges, Pods: old.Pods, SecondPods: old.SecondPods, Network: old.Network,
+	}
+	if err := cluster.Save(staging.Cluster()); err != nil {
+		return cluster, err
+	}
+	c.Layout = staging
+	return config.LoadCluster(c, nil) // applies --api-port, and rejects another node name or range
+}
+
+// stageKeys replaces the keys, so that neither cluster accepts the other's credentials.
+func stageKeys(staging layout.Layout) (keys, error) {
+	if err := os.RemoveAll(staging.PKI()); err != nil {
+		return keys{}, err
+	}
+	keyring, err := pki.OpenKeyring(staging.PKI(), false)
+	if err != nil {
+		return keys{}, err
+	}
+	issuer, err := token.NewIssuer("", nil, []crypto.Signer{keyring.Signing.CA.ServiceAccountKey}) // legacy tokens have a fixed issuer
+	return keys{ca: keyring.Trust().CAs, sign: issuer.Legacy}, err
+}
+
+// stageSettings removes the list of local nodes, and each settings file that the user has provided for the copy.
+func stageSettings(c config.Config, staging layout.Layout) error {
+	entries, err := os.ReadDir(staging.Data)
+	for _, e := range entries {
+		provided := filepath.Ext(e.Name()) == ".yaml" || e.Name() == "config.json"
+		if e.Name() == "local-nodes.yaml" || provided && fspath.Exists(filepath.Join(c.Layout.Data, e.Name())) {
+			err = errors.Join(err, os.Remove(filepath.Join(staging.Data, e.Name())))
+		}
+	}
+	if !fspath.Exists(staging.CredentialProviderBinDir()) && c.Node.CredentialProviderDir == "" { // the node would not start
+		err = errors.Join(err, fspath.RemoveIfExists(staging.CredentialProviders()))
+	}
+	return err
+}
+
+// maxListed is the number of volumes that a message names.
+const maxListed = 5
+
+// stageVolumes creates the directories that a backup without volumes lacks.
+func stageVolumes(all objects, node string, staging layout.Layout, share bool) (warnings []string, err error) {
+	if shared := sharedVolumes(all); len(shared) > 0 && !share {
+		return nil, fmt.Errorf("the copy would write to the template's data in volumes that cannot be copied: %s\n"+
+			"Use claims of the default storage class, mount those volumes read-only, or add --share-host-volumes", list(shared))
+	}
+	own, elsewhere := localVolumes(all, node)
+	var empty []string
+	for _, volume := range own {
+		if dir := filepath.Join(staging.Storage(), volume.Name); !fspath.Exists(dir) {
+			empty = append(empty, describe(volume))
+			err = errors.Join(err, os.MkdirAll(dir, 0o700), os.Chmod(dir, 0o777)) // as the provisioner does
+		}
+	}
+	if len(empty) > 0 {
+		warnings = append(warnings, "the template has no data for these volumes, so they start empty (`proa backup` needs --volumes): "+list(empty))
+	}
+	if len(elsewhere) > 0 {
+		warnings = append(warnings, "volumes on other nodes are not copied, so their pods stay Pending: "+list(elsewhere))
+	}
+	return warnings, err
+}
+
+func list(names []string) string {
+	if len(names) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListed], ", "), len(names)-maxListed)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,100 @@
+package template
+
+import (
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/kube/localpath"
+)
+
+// isLocalPath reports whether a volume is in some node's data directory.
+func isLocalPath(volume *v1.PersistentVolume) bool {
+	return localpath.Directory(volume, layout.Layout{}.Storage()) != ""
+}
+
+// moveVolume points a volume at its copy in storage. Any other volume is retained when the copy releases it, because its
+// data is the template's.
+func moveVolume(volume *v1.PersistentVolume, storage string) {
+	if isLocalPath(volume) {
+		volume.Spec.Local.Path = localpath.Directory(volume, storage)
+	} else {
+		volume.Spec.PersistentVolumeReclaimPolicy = v1.PersistentVolumeReclaimRetain
+	}
+}
+
+// localVolumes returns the node's volumes of the built-in storage class, and describes those of other nodes.
+func localVolumes(all objects, node string) (own []*v1.PersistentVolume, elsewhere []string) {
+	nodes := slices.Collect(each[*v1.Node](all))
+	for volume := range each[*v1.PersistentVolume](all) {
+		switch {
+		case !isLocalPath(volume):
+		case slices.ContainsFunc(nodes, func(n *v1.Node) bool { return n.Name == node && localpath.IsOnNode(volume, n) }):
+			own = append(own, volume)
+		default:
+			elsewhere = append(elsewhere, describe(volume))
+		}
+	}
+	return own, elsewhere
+}
+
+func describe(volume *v1.PersistentVolume) string {
+	if claim := volume.Spec.ClaimRef; claim != nil {
+		return "claim " + claim.Namespace + "/" + claim.Name
+	}
+	return "PersistentVolume " + volume.Name
+}
+
+// sharedVolumes describes the writable volumes whose data is outside the data directory.
+func sharedVolumes(all objects) (shared []string) {
+	for volume := range each[*v1.PersistentVolume](all) {
+		s := volume.Spec
+		if readOnly := s.NFS != nil && s.NFS.ReadOnly || s.CSI != nil && s.CSI.ReadOnly; !readOnly && !isLocalPath(volume) {
+			shared = append(shared, "PersistentVolume "+volume.Name)
+		}
+	}
+	for object := range each[runtime.Object](all) {
+		meta, spec := futurePods(object)
+		for _, v := range spec.Volumes {
+			if external := v.HostPath != nil || v.NFS != nil && !v.NFS.ReadOnly; external && isWritten(spec, v.Name) {
+				shared = append(shared, fmt.Sprintf("volume %s of %s %s/%s", v.Name, object.GetObjectKind().GroupVersionKind().Kind, meta.Namespace, meta.Name))
+			}
+		}
+	}
+	return shared
+}
+
+// futurePods returns the spec of the pods that an object runs or may create; it is empty if there are none.
+func futurePods(object runtime.Object) (metav1.ObjectMeta, v1.PodSpec) {
+	switch o := object.(type) {
+	case *v1.Pod:
+		if !hasEnded(o) {
+			return o.ObjectMeta, o.Spec
+		}
+	case *batchv1.Job:
+		if o.Status.CompletionTime == nil {
+			return o.ObjectMeta, o.Spec.Template.Spec
+		}
+	case *batchv1.CronJob:
+		return o.ObjectMeta, o.Spec.JobTemplate.Spec.Template.Spec
+	case *appsv1.Deployment:
+		return o.ObjectMeta, o.Spec.Template.Spec
+	case *appsv1.StatefulSet:
+		return o.ObjectMeta, o.Spec.Template.Spec
+	case *appsv1.DaemonSet:
+		return o.ObjectMeta, o.Spec.Template.Spec
+	}
+	return metav1.ObjectMeta{}, v1.PodSpec{}
+}
+
+func isWritten(spec v1.PodSpec, volume string) bool {
+	return slices.ContainsFunc(slices.Concat(spec.InitContainers, spec.Containers), func(c v1.Container) bool {
+		return slices.ContainsFunc(c.VolumeMounts, func(m v1.VolumeMount) bool { return m.Name == volume && !m.ReadOnly })
+	})
+}

@@ -1,0 +1,125 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+)
+
+// EditFunc changes or deletes entries of a map from keys to values. It cannot add keys.
+type EditFunc func(values map[string][]byte) error
+
+// Fork is like Restore, but creates the state of another cluster. That has the latest values as edit leaves them, with
+// their revisions. It has no keys with leases, and no trace of earlier or removed values.
+func Fork(file, dir string, edit EditFunc) error {
+	if err := verifyChecksum(file); err != nil {
+		return fmt.Errorf("etcd snapshot: %w", err)
+	}
+	return forkDatabase(file, dir, edit)
+}
+
+// ForkStopped is like Fork, but reads the data directory of a stopped member that has no peers. It does not write there.
+func ForkStopped(ctx context.Context, from, dir string, edit EditFunc) error {
+	scratch := dir + ".replay"
+	defer os.RemoveAll(scratch)
+	if err := os.CopyFS(memberDir(scratch), os.DirFS(memberDir(from))); err != nil {
+		return fmt.Errorf("etcd in %s: %w", from, err)
+	}
+	if err := replayAlone(ctx, Config{Dir: scratch, NoFsync: true, tick: defaultTick, limit: defaultLimit}, zap.NewNop()); err != nil {
+		return fmt.Errorf("etcd in %s: %w", from, err)
+	}
+	return forkDatabase(databaseFile(scratch), dir, edit)
+}
+
+func forkDatabase(file, dir string, edit EditFunc) error {
+	from, err := bolt.Open(file, 0o600, &bolt.Options{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	edited := dir + ".edited"
+	defer os.Remove(edited)
+	to, err := bolt.Open(edited, 0o600, &bolt.Options{NoSync: true, NoGrowSync: true})
+	if err != nil {
+		return err
+	}
+	err = from.View(func(from *bolt.Tx) error {
+		return to.Update(func(to *bolt.Tx) error { return forkBuckets(from, to, edit) })
+	})
+	if err := errors.Join(err, to.Close()); err != nil {
+		return err
+	}
+	_, err = restoreDatabase(edited, dir, zap.NewNop())
+	return err
+}
+
+func forkBuckets(from, to *bolt.Tx, edit EditFunc) error {
+	return from.ForEach(func(name []byte, source *bolt.Bucket) error {
+		target, err := to.CreateBucket(name)
+		if err != nil {
+			return err
+		}
+		switch string(name) {
+		case schema.Key.String():
+			return forkKeys(source, target, edit)
+		case schema.Lease.String(), schema.Alarm.String(), schema.Members.String(), schema.MembersRemoved.String():
+			return nil
+		}
+		return source.ForEach(target.Put)
+	})
+}
+
+func forkKeys(source, target *bolt.Bucket, edit EditFunc) error {
+	live, err := liveRevisions(source)
+	if err != nil {
+		return err
+	}
+	values := make(map[string][]byte, len(live))
+	for _, kv := range live {
+		values[string(kv.Key)] = kv.Value
+	}
+	if err := edit(values); err != nil {
+		return err
+	}
+	for _, revision := range slices.Sorted(maps.Keys(live)) { // other orders take quadratic time in one transaction
+		kv, kept := live[revision], false
+		if kv.Value, kept = values[string(kv.Key)]; !kept {
+			continue
+		}
+		data, err := proto.Marshal(kv)
+		if err != nil {
+			return err
+		}
+		if err := target.Put([]byte(revision), data); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// liveRevisions returns the latest version of each key that exists and has no lease, by its encoded revision.
+func liveRevisions(bucket *bolt.Bucket) (map[string]*mvccpb.KeyValue, error) {
+	live, seen := map[string]*mvccpb.KeyValue{}, map[string]bool{}
+	cursor := bucket.Cursor()
+	for revision, data := cursor.Last(); revision != nil; revision, data = cursor.Prev() {
+		kv := &mvccpb.KeyValue{}
+		if err := proto.Unmarshal(data, kv); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		if !seen[string(kv.Key)] && !mvcc.IsTombstone(revision) && kv.Lease == 0 {
+			live[string(revision)] = kv
+		}
+		seen[string(kv.Key)] = true
+	}
+	return live, nil
+}
