@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
+	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -127,6 +128,9 @@ cluster's keys off such a host, first copy its volumes to a separate file with -
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if c.Layout, err = findCluster(); err != nil {
 				return err
+			}
+			if os.Geteuid() != 0 {
+				return rerunRootless(cmd.Context(), c.Layout, rootless.Temporary)
 			}
 			if (node != "" || export != "") && !volumes || export != "" && node == "" || volumes && len(args) == 0 {
 				return errors.New("--export needs --node, --node needs --volumes, and --volumes needs a file")

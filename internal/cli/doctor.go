@@ -2,8 +2,10 @@ package cli
 
 import (
 	"github.com/spf13/cobra"
+	"os"
 
 	"github.com/proa-project/proa/internal/cluster/binaries"
+	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/diagnose/doctor"
 	"github.com/proa-project/proa/internal/sys/process"
 )
@@ -22,6 +24,9 @@ the cluster is running, also test the pod network. Exits with 1 if a check fails
 			l, err := findCluster()
 			if err != nil {
 				return err
+			}
+			if os.Geteuid() != 0 && !datadir.NeedsRoot(l) {
+				return doctorRootless(cmd.Context(), cmd.OutOrStdout(), l)
 			}
 			c := doctor.ConfigFor(cmd.Context(), l)
 			c.APIPort, c.Programs = port, binaries.Check

@@ -39,6 +39,9 @@ Objects, images and volumes are kept for the next "proa up" unless --purge is se
 			if err != nil {
 				return err
 			}
+			if os.Geteuid() != 0 {
+				return downRootless(cmd.Context(), cmd.OutOrStdout(), l, keepPods)
+			}
 			if keepPods {
 				return downKeepingPods(cmd.Context(), cmd.OutOrStdout(), l)
 			}

@@ -36,7 +36,10 @@ func newJoin(findCluster clusterFinder) *cobra.Command {
 			if err := completeJoin(&c, findCluster); err != nil {
 				return err
 			}
-			if err := errors.Join(validateFlags(c), exportProxyFlags(cmd.Flags()), inheritSettings(cmd, &c, nil)); err != nil {
+			if err := errors.Join(validateFlags(c), exportProxyFlags(cmd.Flags())); err != nil {
+				return err
+			}
+			if _, err := inheritSettings(cmd, &c, nil); err != nil {
 				return err
 			}
 			if err := enroll.CheckRejoin(cmd.Context(), c); err != nil {

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+
 	"github.com/spf13/cobra"
 
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
@@ -26,6 +28,9 @@ The command is rejected while another server responds, unless --force is set.`,
 			var err error
 			if c.Layout, err = findCluster(); err != nil {
 				return err
+			}
+			if os.Geteuid() != 0 {
+				return lifecycle.StartRootless(cmd.Context(), cmd.ErrOrStderr(), c)
 			}
 			args, err := lifecycle.PrepareRecovery(cmd.Context(), cmd.ErrOrStderr(), c.Layout, force)
 			if err != nil {

@@ -15,6 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/registry"
 )
 
+var errNoRegistry = errors.New("the registry is not available")
+
 func registryFlag(f *pflag.FlagSet, r *config.Registry) {
 	f.VarPF(r, "registry", "", "serve an image registry for all nodes on localhost, at port 5000 or a following one; --registry=PORT chooses it").NoOptDefVal = "true"
 }
@@ -32,7 +34,7 @@ func awaitRegistry(ctx context.Context, out io.Writer, c config.Config) error {
 		err = errors.Join(err, registry.SetOwner(c.Layout, user.Owner.UID))
 	}
 	if err != nil {
-		return fmt.Errorf("the registry is not available: %w", err)
+		return fmt.Errorf("%w: %w", errNoRegistry, err)
 	}
 	fmt.Fprintf(out, "registry: %s accepts images from docker, podman and ko\n", address)
 	return nil

@@ -1,36 +1,36 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
-	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/version"
 )
 
 func newRestart(findCluster clusterFinder) *cobra.Command {
-	cmd := withRootless(&cobra.Command{
+	return &cobra.Command{
 		Use:   "restart",
 		Short: "Restart proa on this host, keeping its pods running",
 		Long: `Restart this host's server or agent with the flags and environment that it runs with,
 and wait until its node is Ready. Pods keep running.
 
 The new process runs this binary and reads the configuration files again, so use this
-command after an upgrade or a change of settings.`,
+command after an upgrade or a change to one of those files.`,
 		Example: "  proa restart",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := findCluster()
 			if err != nil {
 				return err
+			}
+			if os.Geteuid() != 0 {
+				return restartRootless(cmd.Context(), cmd.ErrOrStderr(), l)
 			}
 			layout.ResetUmask()
 			if err := prepareRuntime(cmd.Context(), cmd.ErrOrStderr(), config.Config{Layout: l}); err != nil {
@@ -47,17 +47,5 @@ command after an upgrade or a change of settings.`,
 			printReady(cmd.OutOrStdout(), status, began)
 			return upLocalNodes(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), config.Config{Layout: l}, began)
 		},
-	}, findCluster, rootless.Lasting)
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		l, err := findCluster()
-		if err != nil || os.Geteuid() == 0 {
-			return err
-		}
-		// Otherwise namespaces would be created for a rootless cluster that is stopped.
-		if _, err := control.Dial(l.Control()).Status(cmd.Context()); errors.Is(err, control.ErrNotRunning) {
-			return lifecycle.NotRunning(l)
-		}
-		return nil
 	}
-	return cmd
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/process"
@@ -67,7 +66,7 @@ scheduler, controllers, node agent, container runtime and network.`,
 	findCluster := selected.find
 	root.AddCommand(
 		newUp(findCluster),
-		withRootless(newDown(findCluster), findCluster, rootless.Ending),
+		newDown(findCluster),
 		newList(),
 		newRestart(findCluster),
 		newStatus(findCluster),
@@ -79,10 +78,10 @@ scheduler, controllers, node agent, container runtime and network.`,
 		newToken(findCluster),
 		newRuntime(findCluster, servers.Runtime),
 		newBackup(findCluster),
-		withRootless(newRestore(findCluster), findCluster, rootless.Temporary),
-		withRootless(newRecover(findCluster), findCluster, rootless.Lasting),
-		doctorWithRootless(newDoctor(findCluster), findCluster),
-		withRootless(newSupportBundle(findCluster), findCluster, rootless.Temporary),
+		newRestore(findCluster),
+		newRecover(findCluster),
+		newDoctor(findCluster),
+		newSupportBundle(findCluster),
 		newNode(findCluster),
 		newLocalNodeAgent(servers.All),
 		newPodCIDR(findCluster),

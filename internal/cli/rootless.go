@@ -1,50 +1,52 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/datadir"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/diagnose/doctor"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// withRootless wraps a command that needs root. For an unprivileged caller, the command runs again
-// in the namespaces of the rootless cluster.
-func withRootless(cmd *cobra.Command, findCluster clusterFinder, lifetime rootless.Lifetime) *cobra.Command {
-	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if os.Geteuid() == 0 {
-			return run(cmd, args)
-		}
-		l, err := findCluster()
-		if err != nil {
-			return err
-		}
-		if datadir.NeedsRoot(l) {
-			return process.ErrNotRoot
-		}
-		if lifetime != rootless.Lasting {
-			if lifetime == rootless.Ending && !l.Used() && !l.HasImageStore() && !(rootless.Config{Run: l.UserRun()}).Exist() {
-				fmt.Fprintf(cmd.OutOrStdout(), "there is no cluster in %s\n", l.Data)
-				return nil
-			}
-			if keep, _ := cmd.Flags().GetBool(keepPodsFlag); keep { // the pods live in the namespaces
-				lifetime = rootless.Temporary
-			}
-			return lifecycle.RunRootless(cmd.Context(), l, rootless.Config{Lifetime: lifetime})
-		}
-		return lifecycle.StartRootless(cmd.Context(), cmd.ErrOrStderr(), config.Config{Layout: l})
+// rerunRootless runs a command that needs root again in the namespaces of the caller's rootless cluster.
+func rerunRootless(ctx context.Context, l layout.Layout, lifetime rootless.Lifetime) error {
+	if datadir.NeedsRoot(l) {
+		return process.ErrNotRoot
 	}
-	return cmd
+	return lifecycle.RunRootless(ctx, l, rootless.Config{Lifetime: lifetime})
+}
+
+// downRootless is `down` for an unprivileged caller.
+func downRootless(ctx context.Context, out io.Writer, l layout.Layout, keepPods bool) error {
+	switch {
+	case !datadir.NeedsRoot(l) && !l.Used() && !l.HasImageStore() && !(rootless.Config{Run: l.UserRun()}).Exist():
+		fmt.Fprintf(out, "there is no cluster in %s\n", l.Data)
+		return nil
+	case keepPods: // they live in the namespaces
+		return rerunRootless(ctx, l, rootless.Temporary)
+	}
+	return rerunRootless(ctx, l, rootless.Ending)
+}
+
+// restartRootless is `restart` for an unprivileged caller. It creates no namespaces for a cluster that is stopped.
+func restartRootless(ctx context.Context, progress io.Writer, l layout.Layout) error {
+	if _, err := control.Dial(l.Control()).Status(ctx); errors.Is(err, control.ErrNotRunning) {
+		return lifecycle.NotRunning(l)
+	}
+	return lifecycle.StartRootless(ctx, progress, config.Config{Layout: l})
 }
 
 // newRootlessCommands makes the hidden commands that RunRootless and package rootless call.
@@ -117,19 +119,11 @@ func imagesWithRootless(group *cobra.Command, findCluster clusterFinder) *cobra.
 	return group
 }
 
-// doctorWithRootless prints the rootless checks for an unprivileged user. If they pass, it runs the node checks inside
+// doctorRootless prints the rootless checks for an unprivileged user. If they pass, it runs the node checks inside
 // the user's namespaces.
-func doctorWithRootless(cmd *cobra.Command, findCluster clusterFinder) *cobra.Command {
-	run := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		l, err := findCluster()
-		if os.Geteuid() == 0 || err != nil || datadir.NeedsRoot(l) {
-			return run(cmd, args)
-		}
-		if failed := doctor.Print(cmd.OutOrStdout(), doctor.RootlessChecks(0)); failed > 0 {
-			return process.ErrReported
-		}
-		return lifecycle.RunRootless(cmd.Context(), l, rootless.Config{Lifetime: rootless.Temporary})
+func doctorRootless(ctx context.Context, out io.Writer, l layout.Layout) error {
+	if failed := doctor.Print(out, doctor.RootlessChecks(0)); failed > 0 {
+		return process.ErrReported
 	}
-	return cmd
+	return rerunRootless(ctx, l, rootless.Temporary)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/host"
+	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/diagnose/bundle"
 	"github.com/proa-project/proa/internal/diagnose/doctor"
@@ -37,6 +39,9 @@ are left out. Names, labels and addresses are included.`,
 			l, err := findCluster()
 			if err != nil {
 				return err
+			}
+			if os.Geteuid() != 0 {
+				return rerunRootless(cmd.Context(), l, rootless.Temporary)
 			}
 			path := append(args, time.Now().Format("proa-support-20060102-150405.tar.gz"))[0]
 			var archive bytes.Buffer

@@ -90,10 +90,21 @@ func runUp(cmd *cobra.Command, c *config.Config, sources settingSources, findClu
 		}
 		return lifecycle.StartRootless(ctx, progress, *c)
 	}
-	if err := inheritSettings(cmd, c, sources.reset); err != nil {
+	return upPersistent(cmd, c, sources.reset)
+}
+
+// upPersistent starts a cluster that keeps its settings.
+func upPersistent(cmd *cobra.Command, c *config.Config, reset []string) error {
+	ctx, progress := cmd.Context(), cmd.ErrOrStderr()
+	before, err := inheritSettings(cmd, c, reset)
+	if err != nil {
 		return err
 	}
-	if err := up(ctx, cmd.OutOrStdout(), progress, *c, serverArguments("server", c.Layout, cmd.Flags())); err != nil {
+	err = up(ctx, cmd.OutOrStdout(), progress, *c, serverArguments("server", c.Layout, cmd.Flags()))
+	if errors.Is(err, errNoRegistry) && ctx.Err() == nil {
+		err = errors.Join(err, lifecycle.Revert(ctx, progress, c.Layout, "registry", before))
+	}
+	if err != nil {
 		return err
 	}
 	return preloadImages(ctx, progress, *c)

@@ -110,20 +110,20 @@ func fileKeys(flags *pflag.FlagSet) *pflag.FlagSet {
 	return keys
 }
 
-// inheritSettings sets the remaining flags from the cluster's settings, and reports what it keeps and resets.
-func inheritSettings(cmd *cobra.Command, c *config.Config, reset []string) error {
+// inheritSettings sets the remaining flags from the cluster's settings, which it returns. It reports what it keeps and resets.
+func inheritSettings(cmd *cobra.Command, c *config.Config, reset []string) (settings.Values, error) {
 	current, err := lifecycle.Settings(cmd.Context(), c.Layout)
 	if err != nil && !slices.Contains(reset, settings.All) {
-		return err
+		return nil, err
 	}
 	flags, notices := cmd.Flags(), cmd.ErrOrStderr()
 	open := current.Only(func(name string) bool { return flags.Lookup(name) != nil && !flags.Changed(name) })
 	inherited, err := settings.Inherit(open, reset)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := inherited.Fill(flags); err != nil {
-		return fmt.Errorf("the saved setting %w; `proa up --reset` restores the defaults", err)
+		return nil, fmt.Errorf("the saved setting %w; `proa up --reset` restores the defaults", err)
 	}
 	if kept := inherited.Only(settings.IsSaved); len(kept) > 0 {
 		fmt.Fprintln(notices, "Using the saved settings", kept)
@@ -135,7 +135,7 @@ func inheritSettings(cmd *cobra.Command, c *config.Config, reset []string) error
 	if cluster := config.PeekCluster(c.Layout); cluster.ID != "" || cluster.Server != "" {
 		reportRegistration(notices, current, c.Node)
 	}
-	return nil
+	return current, nil
 }
 
 // reportRegistration reports changes that, as with the kubelet, do not affect a Node that exists.

@@ -62,6 +62,9 @@ func TestIngressAddonIsInstalledAndRemoved(t *testing.T) {
 	if err := c.Up(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	if out, err := c.Proa(t.Context(), "settings"); err != nil || strings.Contains(out, "addons:") {
+		t.Errorf("up returned before the addon was removed: %v\n%s", err, out)
+	}
 	s.until("the addon is gone", func() bool {
 		return s.kubectl("get", "--ignore-not-found", "namespace/proa-ingress", "ingressclass/traefik", "gatewayclass/traefik") == ""
 	})

@@ -67,6 +67,8 @@ registries:
 	before := proa(true, "settings")
 	s.contains(before, "max-pods: 18")
 	s.contains(proa(false, "up --max-pods=19 --pod-mtu=1400 --reset=registries --audit-policy-file="+file), "is running with its previous settings")
+	_, takenPort, _ := strings.Cut(registry.Host, ":")
+	s.contains(proa(false, "up --registry="+takenPort), "the registry is not available")
 	if after := proa(true, "settings"); after != before {
 		t.Errorf("a failed start changed the settings from\n%s\nto\n%s", before, after)
 	}

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
+	"github.com/proa-project/proa/internal/controlplane/addons"
 )
 
 // Start runs `proa ARGS` in the background, and waits until its node is Ready. A server that is running with other
@@ -54,11 +57,26 @@ func apply(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	if running != nil && running.inUnit && c.NoService {
 		fmt.Fprintln(progress, "The server still runs as a systemd service. To apply --service=false, run `proa down` first")
 	}
+	if managed && slices.Contains(c.Addons, addons.None) {
+		awaitAddonRemoval(ctx, progress, c.Layout)
+	}
 	reportDifference(progress, c.Layout, status, wanted.Flags)
 	if managed && parsed && c.Parent == 0 {
 		saveSettings(progress, c.Layout, wanted)
 	}
 	return status, nil
+}
+
+// Revert gives one saved setting of the running server its value in before. It is for a setting that fails only after
+// the node is Ready.
+func Revert(ctx context.Context, progress io.Writer, l layout.Layout, name string, before settings.Values) error {
+	running, _ := findManaged(ctx, l)
+	if running == nil {
+		return nil
+	}
+	running.command.Flags[name] = before[name]
+	_, err := apply(ctx, progress, config.Config{Layout: l}, running.command.Arguments(l))
+	return err
 }
 
 // changesFor returns the settings for which the server must restart.

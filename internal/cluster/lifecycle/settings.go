@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"time"
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/datadir"
@@ -47,6 +48,18 @@ func hasStarted(ctx context.Context, l layout.Layout) bool {
 
 func recordedSettings(l layout.Layout) settings.Values {
 	return settings.Recorded(config.PeekCluster(l), addons.Installed(l.Addons()))
+}
+
+const addonTimeout = 30 * time.Second
+
+// awaitAddonRemoval waits until the server has removed the built-in addons. If it stopped earlier, they would stay.
+func awaitAddonRemoval(ctx context.Context, warnings io.Writer, l layout.Layout) {
+	for deadline := time.Now().Add(addonTimeout); len(addons.Installed(l.Addons())) > 0; time.Sleep(20 * time.Millisecond) {
+		if ctx.Err() != nil || time.Now().After(deadline) {
+			fmt.Fprintln(warnings, "Warning: the addons are not removed yet; the server's log has the reason")
+			return
+		}
+	}
 }
 
 // saveSettings saves the flags of a server that has started. A failure is only a warning, because the cluster runs.
