@@ -35,7 +35,10 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 	}
 	u := &ordinaryUser{T: t, name: fmt.Sprintf("proa%d", os.Getpid()), home: filepath.Join(dir, "home")}
 	t.Cleanup(func() {
-		u.root(fmt.Sprintf("pkill -9 -u %s; userdel %[1]s; rm -rf --one-file-system %s", u.name, dir))
+		for _, cgroup := range u.cgroups {
+			u.root("find " + cgroup + " -name cgroup.procs -exec cat {} + | xargs -r kill -9")
+		}
+		u.root(fmt.Sprintf("userdel %s; rm -rf --one-file-system %s", u.name, dir))
 		for _, cgroup := range u.cgroups {
 			u.root("find " + cgroup + " -depth -type d -exec rmdir {} +")
 		}
@@ -168,7 +171,7 @@ func TestOrdinaryUser(t *testing.T) {
 		t.Errorf("another user gets from the registry: %s, %v", out, err)
 	}
 	const sleeper = "pgrep -f '^sleep 100002'"
-	u.expect("same", "a=$("+sleeper+"); pkill -9 -f '^[^ ]*proa server'; proa up; [ $a = $("+sleeper+") ] && echo same")
+	u.expect("same", "a=$("+sleeper+"); kill -9 $(proa status | awk '/^processes/ {print $3+0}'); proa up; [ $a = $("+sleeper+") ] && echo same")
 	u.expect("web", byName)
 	u.expect("same", "a=$("+sleeper+"); proa restart && proa down --keep-pods && proa up && [ $a = $("+sleeper+") ] && echo same")
 	u.expect("web", byName)
