@@ -22,6 +22,7 @@ var errStarting = errors.New("the cluster is still starting: try again when `pro
 func (s *system) controlRoutes() *http.ServeMux {
 	mux := http.NewServeMux()
 	control.HandleWhy(mux, s.why)
+	control.HandleListeners(mux, s.listeners)
 	control.HandlePod(mux, s.pod)
 	control.HandleRejections(mux, s.controlPlane.pending.Rejections)
 	control.HandlePodNetwork(mux, s.checkPodNetwork)
@@ -63,6 +64,7 @@ func (s *system) addRemoteCommands(mux *http.ServeMux) {
 	control.HandleRangeCheck(mux, s.checkRange)
 	control.HandleVolumes(mux, s.backupVolumes)
 	control.HandleWhy(mux, s.why)
+	control.HandleListeners(mux, s.listeners)
 	control.HandleRejections(mux, s.controlPlane.pending.Rejections)
 	if hosted := s.containers.registry.get(); hosted != nil {
 		mux.Handle(registry.NodePath+"/", http.StripPrefix(registry.NodePath, hosted.ReadOnly()))
@@ -85,6 +87,14 @@ func (s *system) why(namespace, name string) []node.Explanation {
 		}
 	}
 	return found
+}
+
+// listeners returns a pod's listening sockets, which only the built-in runtime reports.
+func (s *system) listeners(_ context.Context, namespace, name string) control.Listeners {
+	if service := s.containers.service.get(); service != nil {
+		return service.Listeners(namespace, name)
+	}
+	return nil
 }
 
 // pod returns a pod of this node; nil if it has none of that name.

@@ -24,8 +24,8 @@ func newUI(findCluster clusterFinder) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Open a web dashboard for the cluster",
-		Long: `Serve a web dashboard with live nodes, workloads and pods, and each pod's diagnosis,
-timeline, logs, events, resource usage and YAML.
+		Long: `Serve a web dashboard with the findings of "proa why"; live nodes, workloads, Services,
+Ingresses, claims and pods; and each pod's timeline, logs, events, usage and YAML.
 
 The dashboard listens on loopback until you press Ctrl-C. On a desktop it opens in
 the browser; otherwise open the printed URL, which works once. It uses the
@@ -81,9 +81,15 @@ func serveUI(cmd *cobra.Command, access clientcmd.ClientConfig, port uint16) err
 	if _, err := cluster.API.Discovery().ServerVersion(); err != nil {
 		return fmt.Errorf("query the API server: %w", err)
 	}
-	server, err := ui.New(ui.Config{API: config, Namespace: namespace, Explain: func(ctx context.Context, namespace, name string) (any, error) {
-		return why.PodFromAPI(ctx, cluster, namespace, name)
-	}})
+	server, err := ui.New(ui.Config{
+		API: config, Namespace: namespace,
+		Explain: func(ctx context.Context, namespace, name string) (any, error) {
+			return why.PodFromAPI(ctx, cluster, namespace, name)
+		},
+		Diagnose: func(ctx context.Context, scope string, object []string) (any, error) {
+			return why.Ask(ctx, cluster, why.Question{Args: object, Namespace: scope, Fallback: namespace})
+		},
+	})
 	if err != nil {
 		return err
 	}

@@ -15,28 +15,36 @@ import (
 // recentDecisions is the number of decisions that are shown without --all.
 const recentDecisions = 12
 
+// affectedShown is the number of affected objects per finding that are shown without --all.
+const affectedShown = 5
+
 func newWhy(findCluster clusterFinder) *cobra.Command {
 	var namespace, from, to, kubeconfig string
 	var format output
-	var all bool
+	var all, everywhere bool
 	cmd := &cobra.Command{
-		Use:   "why POD | --from POD --to POD[:PORT]",
-		Short: "Explain a pod's state or a NetworkPolicy verdict",
-		Long: `Explain a pod's state: what it is waiting for and since when, how to fix it, and the
-node's recent decisions with their reasons. This also works for unscheduled pods, and
-for pods that were deleted within the last hour. POD may be NAMESPACE/NAME.
+		Use:   "why [POD | KIND[/NAME]] | --from POD --to POD[:PORT]",
+		Short: "Explain what is wrong with the cluster or an object",
+		Long: `Without arguments, list what is wrong in the cluster, or in one namespace with -n,
+grouped by root cause. With KIND/NAME or KIND NAME, follow an object's dependencies to
+the cause. Kinds are written as for kubectl; a kind alone covers all its objects.
+
+For a pod, also show the node's recent decisions with their reasons. This works for
+pods that were deleted within the last hour, too. POD may be NAMESPACE/NAME.
 
 With --from and --to, show which NetworkPolicies allow or deny a connection. Either
 end may be an IP address.`,
-		Example: `  proa why web
-  proa why shop/web
+		Example: `  proa why
+  proa why deploy/shop
+  proa why svc db -n shop
+  proa why web
   proa why --from web --to shop/db:5432
   proa why --from 192.0.2.7 --to web:53/udp`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if from != "" || to != "" {
 				return cobra.NoArgs(cmd, args)
 			}
-			return cobra.ExactArgs(1)(cmd, args)
+			return cobra.MaximumNArgs(2)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			access, err := openAccess(cmd.Context(), findCluster, kubeconfig)
@@ -50,28 +58,40 @@ end may be an IP address.`,
 				}
 				return printConnection(cmd.OutOrStdout(), c, format)
 			}
-			reports, err := why.Pod(cmd.Context(), access, namespace, args[0])
+			q := why.Question{Args: args, Fallback: why.ContextNamespace(kubeconfig)}
+			if cmd.Flags().Changed("namespace") && !everywhere {
+				q.Namespace = namespace
+			}
+			answer, err := why.Ask(cmd.Context(), access, q)
 			if err != nil {
 				return err
 			}
-			if format == asJSON {
-				return writeJSON(cmd.OutOrStdout(), reports)
-			}
-			for _, a := range reports {
-				a.Why(cmd.OutOrStdout(), terminalStyle(), time.Now(), limitUnless(all, recentDecisions))
-			}
-			return nil
+			return printAnswer(cmd.OutOrStdout(), answer, format, all)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVarP(&namespace, "namespace", "n", metav1.NamespaceDefault, "namespace of the pod")
+	f.StringVarP(&namespace, "namespace", "n", metav1.NamespaceDefault, "namespace of the object, or the only one to check")
+	f.BoolVarP(&everywhere, "all-namespaces", "A", false, "check all namespaces, as is the default without a name")
 	outputFlag(cmd, &format)
 	kubeconfigFlag(cmd, &kubeconfig)
-	f.BoolVarP(&all, "all", "a", false, "show all recorded decisions")
+	f.BoolVarP(&all, "all", "a", false, "show all recorded decisions and affected objects")
 	f.StringVar(&from, "from", "", "source of the connection: a pod or IP address")
 	f.StringVar(&to, "to", "", "destination of the connection: a pod or IP address, with an optional port")
 	cmd.MarkFlagsRequiredTogether("from", "to")
 	return cmd
+}
+
+func printAnswer(w io.Writer, answer why.Answer, format output, all bool) error {
+	if format == asJSON {
+		return writeJSON(w, answer)
+	}
+	if answer.Diagnosis != nil {
+		answer.Diagnosis.Write(w, terminalStyle(), time.Now(), limitUnless(all, affectedShown))
+	}
+	for _, report := range answer.Pods {
+		report.Why(w, terminalStyle(), time.Now(), limitUnless(all, recentDecisions))
+	}
+	return nil
 }
 
 func limitUnless(all bool, limit int) int {

@@ -114,7 +114,8 @@ var procedures = map[string]struct{ why, imports string }{
 	"network/podrange":                   {"a node's range must suit both its allocator and its user", "controlplane/controllers network/podnet"},
 
 	"diagnose/explain":    {"it renders what components report", "cluster/control"},
-	"diagnose/why":        {"it queries the nodes", "cluster/connect cluster/control diagnose/explain"},
+	"diagnose/why":        {"it queries the nodes", "cluster/connect cluster/control diagnose/cause diagnose/explain runtime"},
+	"diagnose/cause":      {"it combines what nodes report, and evaluates policies as they do", "cluster/control controlplane/controllers diagnose/explain network/policy"},
 	"diagnose/connection": {"it evaluates policies as the node does", "cluster/connect controlplane/controllers diagnose/why network/policy"},
 	"diagnose/doctor":     {"it checks rootless mode, eviction thresholds and a running node", "cluster/control cluster/rootless node"},
 	"diagnose/netcheck":   {"it attaches test pods as the runtime does", "network/packetfilter network/podnet runtime"},
@@ -181,7 +182,7 @@ func TestProgramsDoNotLink(t *testing.T) {
 
 // Deciders take the time as a value and touch no client, so that every moment of
 // a pod's life can be replayed in a test.
-var pure = []string{"internal/node/podlife", "internal/node/podstatus"}
+var pure = []string{"internal/node/podlife", "internal/node/podstatus", "internal/diagnose/cause", "internal/diagnose/explain"}
 
 func TestDecidersArePure(t *testing.T) {
 	forbidden := map[string]string{

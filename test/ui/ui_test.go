@@ -39,13 +39,39 @@ apiVersion: v1
 kind: Pod
 metadata: {name: crash}
 spec:
-  containers: [{name: app, image: "ui.test/busybox:1", args: [exit 3]}]
+  containers: [{name: app, image: "ui.test/busybox:1", args: [echo last words; exit 3]}]
 ---
 apiVersion: v1
 kind: Pod
 metadata: {name: huge}
 spec:
   containers: [{name: app, image: "ui.test/busybox:1", resources: {requests: {cpu: "4000"}}}]
+`
+
+const shop = `
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: shop}
+spec:
+  selector: {matchLabels: {app: shop}}
+  template:
+    metadata: {labels: {app: shop}}
+    spec: {serviceAccountName: runner, containers: [{name: app, image: "ui.test/busybox:1"}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: shop}
+spec: {selector: {app: shop}, ports: [{port: 80}]}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: shop}
+spec: {defaultBackend: {service: {name: shop, port: {number: 80}}}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: shop}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 `
 
 // page is the open page. Its methods fail the test when they can't do their work.
@@ -156,9 +182,8 @@ func TestPage(t *testing.T) {
 	p.read("No pods running yet")
 
 	cluster.Apply(fstest.MapFS{"pods.yaml": {Data: []byte(pods)}})
-	createPods(t, cluster, 5000)
-	p.read("2 pods need attention") // those at the gate are meant to wait
-	p.read("Insufficient cpu")      // the reason is there before anybody asks
+	p.read("2 problems need attention")
+	p.read("Insufficient cpu") // the reason is there before anybody asks
 
 	t.Run("a click outlasts a redraw", func(t *testing.T) {
 		p := page{t, ctx}
@@ -175,6 +200,8 @@ func TestPage(t *testing.T) {
 		p.click(`.troubles a[href="#/pods/default/crash"]`)
 		p.read("exit code 3")
 		p.see("document.querySelectorAll('.timeline .failed').length > 0")
+		p.see("document.querySelector('.excerpt')?.textContent === 'last words'")
+		p.see("document.querySelector('.log').textContent.includes('last words') && document.querySelector('.tools [role=status]').textContent === 'the container has exited'")
 	})
 	t.Run("a pending pod", func(t *testing.T) {
 		p := page{t, ctx}
@@ -196,11 +223,26 @@ func TestPage(t *testing.T) {
 		p.click(".tools .main")
 		p.see("document.querySelector('.answer.bad')?.textContent.includes('Sometimes')")
 	})
+	t.Run("a Deployment that cannot create pods", func(t *testing.T) {
+		p := page{t, ctx}
+		cluster.Apply(fstest.MapFS{"shop.yaml": {Data: []byte(shop)}})
+		p.filter("shop")
+		p.read("serviceaccount/runner in default does not exist")
+		p.see(`document.querySelector('.troubles a[href="#/deployments/default/shop"]')`)
+		for _, list := range []string{"Services", "Ingresses", "Claims"} {
+			p.see("document.querySelector('[aria-label=" + list + "]').getAttribute('aria-rowcount') === '2'")
+		}
+		p.click(`.troubles a[href="#/ingresses/default/shop"]`)
+		p.see("document.querySelector('[aria-label=Why]')?.textContent.includes('proa up --addons ingress')")
+	})
+	t.Run("the progress of a pull", func(t *testing.T) { checkPullProgress(page{t, ctx}, cluster, binary) })
 	t.Run("5000 pods", func(t *testing.T) {
 		p := page{t, ctx}
-		p.open("#/")
-		p.see("document.querySelector('[aria-label=Pods]')?.getAttribute('aria-rowcount') === '5004'")
+		createPods(t, cluster, 5000)
+		p.filter("")
+		p.see("document.querySelector('[aria-label=Pods]')?.getAttribute('aria-rowcount') === '5005'")
 		p.see("document.querySelectorAll('[aria-label=Pods] .rows .row').length < 100")
+		p.read("4 problems need attention") // the pods at the gate are meant to wait
 		p.do(chromedp.SendKeys(chromedp.CSS("#filter"), "many-4999"))
 		p.see("document.querySelector('[aria-label=Pods]').getAttribute('aria-rowcount') === '2'")
 	})

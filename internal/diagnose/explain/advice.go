@@ -18,38 +18,39 @@ var knownReasons = []struct {
 	{regexp.MustCompile(`couldn't find key (\S+) in (ConfigMap|Secret) (\S+)`), `add the key $1 to the $2 $3`},
 	{regexp.MustCompile(`runAsNonRoot`), `set runAsUser to a non-root user, or use an image that runs as one`},
 	{regexp.MustCompile(`^0/\d+ nodes are available:.*untolerated taint`), `add a toleration for the taint to the pod, or add a node without the taint`},
-	{regexp.MustCompile(`^0/\d+ nodes are available:.*Insufficient (\S+?)[,.]`), `lower the pod's $1 request, or delete other pods; kubectl describe node lists their requests`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*Insufficient (\S+?)[,.]( |$)`), `lower the pod's $1 request, or delete other pods; kubectl describe node lists their requests`},
 	{regexp.MustCompile(`^0/\d+ nodes are available:.*node affinity/selector`), `label a node to match the pod's nodeSelector or node affinity`},
 	{regexp.MustCompile(`^0/\d+ nodes are available:.*free ports`), `another pod uses the hostPort: delete that pod, or choose another port`},
 	{regexp.MustCompile(`^0/\d+ nodes are available:.*unschedulable`), `run kubectl uncordon to make the node schedulable again`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*anti-affinity`), `required pod anti-affinity excludes the nodes: add a node, run fewer replicas, or make the rule preferred`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*pod affinity`), `start a pod that the podAffinity selects on a node with its topologyKey label, or make the rule preferred`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*missing required label`), `label the nodes with the constraint's topologyKey, or set whenUnsatisfiable to ScheduleAnyway`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*topology spread`), `add a node in another topology domain, or set whenUnsatisfiable to ScheduleAnyway`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*Too many pods`), `delete other pods, add a node, or raise the node's --max-pods`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*ReadWriteOncePod`), `only one pod can use the claim: delete the other pod, or give each pod its own claim`},
+	{regexp.MustCompile(`^0/\d+ nodes are available:.*PersistentVolume's node affinity`), `the pod can run only on a node that its volume's nodeAffinity selects; kubectl describe pv shows it`},
+	{regexp.MustCompile(`references non-existent (?:config|secret) key: (\S+)`), `add the key $1 to the volume's source, or remove it from the volume's items`},
+	{regexp.MustCompile(`hostPath type check failed`), `create the path on the node, or correct the volume's path or type`},
+	{regexp.MustCompile(`invalid reference format`), `correct the image name: it has the form [REGISTRY/]NAME[:TAG], with NAME in lower case`},
+	{regexp.MustCompile(`exec format error`), `the command is built for another CPU architecture, or is a script without a #! line`},
+	{regexp.MustCompile(`^SysctlForbidden`), `remove the sysctl from the pod, or add it to allowedUnsafeSysctls in the node's settings`},
+	{regexp.MustCompile(`^Evicted: .*(exceeds|exceeded) .*limit`), `write less to local storage, or raise that limit`},
 	{regexp.MustCompile(`unbound immediate PersistentVolumeClaims`), `the claim has no volume yet; kubectl describe pvc shows why`},
 	{regexp.MustCompile(`error processing PVC (\S+): PVC is not bound`), `the scheduler triggers provisioning of the claim's volume, and spec.nodeName bypasses the scheduler: use the nodeSelector kubernetes.io/hostname instead`},
-	{regexp.MustCompile(`unable to start container process:.*(not found in \$PATH|no such file or directory)`), `the command does not exist in the image: fix the container's command, or use another image`},
-	{regexp.MustCompile(`unable to start container process:.*permission denied`), `the container's user may not execute the command: fix its file mode in the image, or change runAsUser`},
+	{regexp.MustCompile(`unable to start container process:.*exec[: ].*(not found in \$PATH|no such file or directory)`), `the command does not exist in the image: fix the container's command, or use another image`},
+	{regexp.MustCompile(`unable to start container process:.*exec[: ].*permission denied`), `the container's user may not execute the command: fix its file mode in the image, or change runAsUser`},
 	{regexp.MustCompile(`OOMKilled`), `raise its memory limit`},
 	{regexp.MustCompile(`DeadlineExceeded`), `the pod exceeded activeDeadlineSeconds: recreate it with a higher value`},
 	{regexp.MustCompile(`^Evicted: .*(low on resource: (ephemeral-storage|inodes)|had condition: \[DiskPressure)`), freeDiskSpace},
 	{regexp.MustCompile(`^Evicted: .*low on resource`), `the node ran low on this resource: set resource requests so that the pod is not evicted first`},
 }
 
-// advice returns the remedy for a finding that has none of its own.
-func advice(pod *v1.Pod, f Finding) string {
+// Advice returns the remedy for a message of the scheduler or a node, or "".
+func Advice(message string) string {
 	for _, a := range knownReasons {
-		if m := a.reason.FindStringSubmatchIndex(f.Because); m != nil {
-			return string(a.reason.ExpandString(nil, a.remedy, f.Because, m))
+		if m := a.reason.FindStringSubmatchIndex(message); m != nil {
+			return string(a.reason.ExpandString(nil, a.remedy, message, m))
 		}
-	}
-	if pod == nil || f.Subject == "" {
-		return ""
-	}
-	logs := fmt.Sprintf("kubectl logs -n %s %s -c %s", pod.Namespace, pod.Name, f.Subject)
-	switch {
-	case strings.Contains(f.What, "the init container to end"):
-		return "check its logs: " + logs
-	case strings.HasPrefix(f.What, "is waiting for back-off"):
-		return "check its logs: " + logs + " --previous"
-	case strings.HasPrefix(f.What, "terminated with exit code"):
-		return "check its logs: " + logs
 	}
 	return ""
 }

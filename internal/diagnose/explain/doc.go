@@ -2,10 +2,16 @@
 // for how long, suggested remedies, and its history as a chart. It is pure: the text depends only on the pod, the time
 // and the terminal's style.
 //
-//	findings.go  why the pod is not running and ready
+//	pod.go       why the pod is not running and ready
+//	waits.go     what the node waits for
+//	crash.go     exits, restarts and logs
+//	probes.go    failing probes and listening sockets
+//	images.go    failed pulls, compared with the node's images
 //	advice.go    remedies
 //	taints.go    the node conditions behind taints
 //	why.go       `proa why` as text
+//	finding.go   the result types, which package cause shares
+//	diagnosis.go other objects and whole clusters as text
 //	axis.go      a logarithmic time axis
 //	chart.go     `proa timeline` as text
 //	style.go     colors, characters, durations

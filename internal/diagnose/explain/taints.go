@@ -35,3 +35,8 @@ func explainTaints(n Node) (because, remedy string) {
 	}
 	return ": " + strings.Join(named, ", "), remedy
 }
+
+// ConditionTaint returns what a taint that stands for a node's condition means, and its remedy. Both are "" for other keys.
+func ConditionTaint(key string) (meaning, remedy string) {
+	return conditionTaints[key].meaning, conditionTaints[key].remedy
+}

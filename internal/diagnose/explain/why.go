@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -17,10 +18,13 @@ import (
 func (a *Report) Why(w io.Writer, s Style, now time.Time, limit int) {
 	fmt.Fprintln(w, s.paint(bold, printable.Line(a.headline(now))))
 	for _, f := range a.Findings {
-		f.write(w, s, now)
+		f.write(w, s, now, a.namespace())
 	}
 	e := a.Explanation
 	if e == nil {
+		if a.StatusOnly {
+			fmt.Fprintln(w, s.paint(dim, "Only the pod's status was checked: the node's details require get on nodes/proxy."))
+		}
 		return
 	}
 	a.writeDoing(w, s, now)
@@ -80,12 +84,26 @@ func readiness(pod *v1.Pod) string {
 	return "not ready"
 }
 
-func (f Finding) write(w io.Writer, s Style, now time.Time) {
-	subject := f.Subject
-	if subject == "" {
-		subject = "pod"
+func (a *Report) namespace() string {
+	if a.Pod == nil {
+		return a.Explanation.Namespace
 	}
-	line := fmt.Sprintf("  %s %s", s.paint(cyan, printable.Line(subject)), printable.Line(f.What))
+	return a.Pod.Namespace
+}
+
+// subject names what the finding is about, for a reader who assumes the given namespace.
+func (f Finding) subject(namespace string) string {
+	switch {
+	case f.Object == Ref{}:
+		return cmp.Or(f.Subject, "pod")
+	case f.Subject == "":
+		return f.Object.From(namespace)
+	}
+	return f.Object.From(namespace) + ": container " + f.Subject
+}
+
+func (f Finding) write(w io.Writer, s Style, now time.Time, namespace string) {
+	line := fmt.Sprintf("  %s %s", s.paint(cyan, printable.Line(f.subject(namespace))), printable.Line(f.What))
 	var times []string
 	if !f.Until.IsZero() {
 		times = append(times, Duration(f.Until.Sub(now))+" left")
@@ -98,7 +116,10 @@ func (f Finding) write(w io.Writer, s Style, now time.Time) {
 	}
 	fmt.Fprintln(w, line)
 	if f.Because != "" {
-		fmt.Fprintln(w, "    "+s.paint(red, indented(f.Because)))
+		fmt.Fprintln(w, "    "+s.paint(severityColors[f.Severity], indented(f.Because)))
+	}
+	for _, text := range f.Log {
+		fmt.Fprintln(w, "    "+s.paint(dim, "| ")+indented(text))
 	}
 	if f.Remedy != "" {
 		fmt.Fprintln(w, "    "+s.paint(green, s.arrow()+" "+indented(f.Remedy)))

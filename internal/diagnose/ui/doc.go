@@ -1,8 +1,9 @@
 // Package ui serves the single-user web dashboard of `proa ui`.
 //
 //	browser ──▶ guard ─┬▶ page/   embedded static files
-//	                   ├▶ live    nodes, workloads and pods as one stream of rows
-//	                   ├▶ why     the diagnosis of one pod
+//	                   ├▶ live    the listed objects as one stream of rows
+//	                   ├▶ why     the report of one pod
+//	                   ├▶ diagnosis  the root causes for another object, or for the cluster
 //	                   └▶ api/…   objects, logs and metrics, proxied to the API server
 //
 // Every request to the API server uses the credentials of the caller's [rest.Config], so the page has exactly that

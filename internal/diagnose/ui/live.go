@@ -16,6 +16,9 @@ import (
 var resources = []struct{ name, group string }{
 	{"nodes", "/api/v1"},
 	{"pods", "/api/v1"},
+	{"services", "/api/v1"},
+	{"persistentvolumeclaims", "/api/v1"},
+	{"ingresses", "/apis/networking.k8s.io/v1"},
 	{"deployments", "/apis/apps/v1"},
 	{"statefulsets", "/apis/apps/v1"},
 	{"daemonsets", "/apis/apps/v1"},

@@ -8,12 +8,15 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
 )
 
 //go:embed page
@@ -26,6 +29,8 @@ type Config struct {
 	// Explain returns the diagnosis of the pods with a name, which is sent to the page as JSON. It must use the same
 	// credentials as API.
 	Explain func(ctx context.Context, namespace, name string) (any, error)
+	// Diagnose is like Explain for any other object, given as its resource and name, or for the cluster if object is empty.
+	Diagnose func(ctx context.Context, namespace string, object []string) (any, error)
 }
 
 // Server serves the page to the one browser that presents the token of [Server.URL].
@@ -54,7 +59,12 @@ func New(c Config) (*Server, error) {
 	routes := http.NewServeMux()
 	routes.Handle("GET /", http.FileServerFS(page))
 	routes.Handle("GET /live", &feed{client: client.Discovery().RESTClient(), namespace: c.Namespace})
-	routes.Handle("GET /why", explainer(c.Explain))
+	routes.Handle("GET /why", serveJSON(func(ctx context.Context, q url.Values) (any, error) {
+		return c.Explain(ctx, q.Get("namespace"), q.Get("name"))
+	}))
+	routes.Handle("GET /diagnosis", serveJSON(func(ctx context.Context, q url.Values) (any, error) {
+		return c.Diagnose(ctx, q.Get("namespace"), slices.Concat(q["resource"], q["name"]))
+	}))
 	routes.Handle("GET /api/", http.StripPrefix("/api", forward))
 	routes.Handle("PUT /api/", http.StripPrefix("/api", forward))
 	g := newGuard()
@@ -96,10 +106,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func explainer(explain func(ctx context.Context, namespace, name string) (any, error)) http.Handler {
+func serveJSON(respond func(context.Context, url.Values) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		q := r.URL.Query()
-		report, err := explain(r.Context(), q.Get("namespace"), q.Get("name"))
+		// client-go would log every read that the browser cancels by leaving a page.
+		report, err := respond(klog.NewContext(r.Context(), klog.Logger{}), r.URL.Query())
 		if err != nil {
 			writeError(w, err)
 			return

@@ -22,7 +22,8 @@ export async function request(path, options) {
 export const json = async (path, options) => (await request(path, options)).json();
 
 const groups = {
-  nodes: 'api/v1', pods: 'api/v1', events: 'api/v1',
+  nodes: 'api/v1', pods: 'api/v1', events: 'api/v1', services: 'api/v1', persistentvolumeclaims: 'api/v1',
+  ingresses: 'apis/networking.k8s.io/v1',
   deployments: 'apis/apps/v1', statefulsets: 'apis/apps/v1', daemonsets: 'apis/apps/v1', replicasets: 'apis/apps/v1',
   jobs: 'apis/batch/v1', cronjobs: 'apis/batch/v1',
 };

@@ -1,10 +1,10 @@
-// The cluster as the page knows it: rows of nodes, workloads and pods, kept up to date by one
+// The cluster as the page knows it: one row per object, kept up to date by one
 // stream. Listeners hear of changes at most once a frame.
 
 import { request } from './api.js';
 
 export const workloadKinds = { deployments: 'Deployment', statefulsets: 'StatefulSet', daemonsets: 'DaemonSet', replicasets: 'ReplicaSet', jobs: 'Job', cronjobs: 'CronJob' };
-export const kinds = { pods: 'Pod', nodes: 'Node', ...workloadKinds };
+export const kinds = { pods: 'Pod', nodes: 'Node', services: 'Service', ingresses: 'Ingress', persistentvolumeclaims: 'PersistentVolumeClaim', ...workloadKinds };
 
 export const rows = Object.fromEntries(Object.keys(kinds).map((k) => [k, new Map()]));
 export const errors = {};
@@ -63,6 +63,9 @@ function state(row) {
     case 'daemonsets': return all(cell.Ready, cell.Desired);
     case 'replicasets': return all(cell.Ready, cell.Desired);
     case 'jobs': return of({ Complete: 'done', Failed: 'bad', FailureTarget: 'bad' }[cell.Status] ?? 'work', cell.Status);
+    case 'services': return of(cell['External-IP'] === '<pending>' ? 'work' : 'good', cell.Type);
+    case 'ingresses': return cell.Address ? of('good', cell.Address) : of('work', 'No address');
+    case 'persistentvolumeclaims': return of({ Bound: 'good', Lost: 'bad' }[cell.Status] ?? 'work', cell.Status);
     default: return of('good', cell.Suspend === true || cell.Suspend === 'True' ? 'Suspended' : cell.Schedule);
   }
 }
@@ -78,16 +81,6 @@ function podState(cell, ending) {
 }
 
 export const byName = (a, b) => (a.key < b.key ? -1 : 1);
-
-// patience is how long a pod may be on its way before the page calls attention to it. Who sets a
-// scheduling gate means the pod to wait.
-const patience = 20_000;
-
-export function needsAttention(pod, now = Date.now()) {
-  const { mood, word } = pod.state;
-  if (['good', 'done'].includes(byUID(pod.owner)?.state.mood)) return false; // another pod has done its work
-  return mood === 'bad' || (mood === 'work' && !pod.ending && word !== 'SchedulingGated' && now - new Date(pod.created) > patience);
-}
 
 // whileSeen calls stop some time after the page is hidden, and start when it is seen again.
 // Streams rest by it, since browsers open only six connections to a host. It returns its end.

@@ -55,6 +55,7 @@ export class Logs {
     this.shown = this.instance();
     this.output.replaceChildren();
     this.size = 0;
+    this.waiting = '';
     text(this.state, '');
     const previous = this.previous.checked;
     const query = new URLSearchParams({ container: this.choice.value, tailLines: tail, follow: !previous, ...(previous && { previous }) });
@@ -67,6 +68,7 @@ export class Logs {
         if (done) break;
         this.add(value);
       }
+      this.flush(); // a short log ends before the next frame
       text(this.state, this.size ? 'the container has exited' : 'no output');
     } catch (error) {
       if (!reading.signal.aborted) text(this.state, error.message);
@@ -74,7 +76,7 @@ export class Logs {
   }
 
   add(chunk) {
-    this.waiting = (this.waiting ?? '') + chunk;
+    this.waiting += chunk;
     this.frame ||= requestAnimationFrame(() => this.flush());
   }
 
@@ -84,7 +86,7 @@ export class Logs {
     const added = this.waiting.replace(escapes, '').replaceAll('\r\n', '\n');
     this.frame = 0;
     this.waiting = '';
-    out.append(added);
+    if (added) out.append(added);
     for (this.size += added.length; this.size > most && out.childNodes.length > 1;) {
       this.size -= out.firstChild.length;
       out.firstChild.remove();

@@ -1,11 +1,12 @@
-// The page of a node or a workload: its pods, events and YAML.
+// The page of any object but a pod: its findings, pods, events and YAML.
 
 import { url } from './api.js';
-import { h, text } from './dom.js';
+import { h, redraw, text } from './dom.js';
 import { byName, byUID, kinds, listen, rows } from './feed.js';
+import { finding, gaps, watchDiagnosis } from './findings.js';
 import { age, count } from './format.js';
 import { List } from './list.js';
-import { Events, link, podColumns, state } from './parts.js';
+import { Events, link, otherLists, podColumns, state } from './parts.js';
 import { tabs } from './tabs.js';
 import { Editor } from './yaml.js';
 
@@ -16,13 +17,15 @@ export function objectPage(main, resource, namespace, name) {
   const pods = new List('Pods', podColumns, link);
   const none = h('p', { class: 'quiet' });
   const row = () => [...rows[resource].values()].find((r) => r.name === name && (r.namespace ?? '') === namespace);
+  const hasPods = !(resource in otherLists);
+  const reasons = h('ul', { class: 'why' });
   const more = tabs(`Details of this ${kinds[resource]}`, {
-    Pods: { element: h('div', {}, none, pods.element), show: () => draw(), stop() {} },
+    ...(hasPods && { Pods: { element: h('div', {}, none, pods.element), show: () => draw(), stop() {} } }),
     Events: new Events(namespace, name, () => row()?.uid),
     YAML: new Editor(url(resource, namespace, name)),
   });
   main.append(h('div', { class: 'title' }, h('p', { class: 'quiet' }, h('a', { href: '#/' }, 'Overview'), namespace && ` / ${namespace}`),
-    h('div', { class: 'heading' }, title, badge), facts), more.element);
+    h('div', { class: 'heading' }, title, badge), facts), h('section', { 'aria-label': 'Why' }, reasons), more.element);
 
   function belongs(pod, to) {
     if (resource === 'nodes') return pod.cell.Node === name;
@@ -34,13 +37,18 @@ export function objectPage(main, resource, namespace, name) {
     const r = row();
     badge.replaceChildren(state(r ? r.state : { mood: 'done', word: 'Gone' }));
     const own = r ? [...rows.pods.values()].filter((p) => belongs(p, r)).sort(byName) : [];
-    text(facts, r ? [kinds[resource], r.cell.Images, r.cell['OS-Image'], count(own.length, 'pod'), `created ${age(r.created)} ago`].filter(Boolean).join(' · ') : '');
+    text(facts, r ? [kinds[resource], r.cell.Images, r.cell['OS-Image'], r.cell['Port(s)'], r.cell.Hosts, r.cell.Capacity, hasPods && count(own.length, 'pod'), `created ${age(r.created)} ago`].filter(Boolean).join(' · ') : '');
     text(none, own.length ? '' : 'It has no pods.');
     pods.element.hidden = !own.length;
     pods.set(own);
   }
 
   const end = listen(draw);
-  more.choose('Pods');
-  return { title, draw, destroy: () => { end(); pods.destroy(); more.destroy(); } };
+  const endDiagnosis = watchDiagnosis({ resource, namespace, name }, (diagnosis) => {
+    const all = [...diagnosis.findings.map((f) => finding(f)), ...gaps(diagnosis)];
+    redraw(reasons, all.length ? all : [h('li', { class: 'quiet' }, 'No problems found.')]);
+  });
+  more.choose(hasPods ? 'Pods' : 'Events');
+  draw();
+  return { title, draw, destroy: () => { end(); endDiagnosis(); pods.destroy(); more.destroy(); } };
 }

@@ -1,31 +1,21 @@
 // The first page: what needs attention, then everything.
 
-import { why } from './api.js';
 import { h, redraw, text } from './dom.js';
-import { byName, errors, listed, listen, needsAttention, rows, workloadKinds } from './feed.js';
+import { byName, errors, listed, listen, rows, workloadKinds } from './feed.js';
+import { finding, gaps, isProblem, objectsOf, watchDiagnosis } from './findings.js';
 import { bytes, count, cpu } from './format.js';
 import { List } from './list.js';
-import { finding, link, podColumns, state, workloadColumns } from './parts.js';
+import { link, otherLists, podColumns, state, workloadColumns } from './parts.js';
 import { nodeUsage, poll } from './usage.js';
 
-const explained = 5; // troubles that are shown with their reasons
+const explained = 10; // findings that are shown
 const scroll = { top: 0 }; // where the reader was
-
-// troublesOf returns the pods that need attention, the worst first, as one list for each workload.
-function troublesOf(pods) {
-  const lists = new Map();
-  for (const p of pods.sort((a, b) => (a.state.mood > b.state.mood) - (a.state.mood < b.state.mood) || byName(a, b))) {
-    const of = p.owner ?? p.uid;
-    if (!lists.has(of)) lists.set(of, []);
-    lists.get(of).push(p);
-  }
-  return [...lists.values()];
-}
+let diagnosis; // the newest one, kept while another page is open
 
 export function overview(main, filter) {
   const title = h('h1', { tabindex: -1 }, '…');
   const summary = h('p', { class: 'quiet' });
-  const troubles = h('ul', { class: 'troubles' });
+  const troubles = h('ul', { class: 'troubles why' });
   const trouble = h('section', { 'aria-label': 'Needs attention', hidden: true }, troubles);
   const nodes = h('ul', { class: 'nodes' });
   const workloads = new List('Workloads', workloadColumns, link);
@@ -35,11 +25,16 @@ export function overview(main, filter) {
     const note = h('p', { class: 'quiet' });
     return { number, note, element: h('section', {}, h('h2', {}, name, ' ', number), note, content) };
   };
-  const parts = { nodes: section('Nodes', nodes), workloads: section('Workloads', workloads.element), pods: section('Pods', pods.element) };
+  const others = Object.entries(otherLists).map(([resource, { label, columns }]) => ({ resource, label, list: new List(label, columns, link) }));
+  const parts = {
+    nodes: section('Nodes', nodes),
+    workloads: section('Workloads', workloads.element),
+    ...Object.fromEntries(others.map((o) => [o.resource, section(o.label, o.list.element)])),
+    pods: section('Pods', pods.element),
+  };
   main.append(h('div', { class: 'title' }, title, summary), trouble, ...Object.values(parts).map((p) => p.element));
 
   let usage = new Map();
-  const reasons = new Map(); // UID → answer of why
 
   function fill(part, all, shown, error, empty) {
     text(part.number, shown.length === all.length ? String(all.length || '') : `${shown.length} of ${all.length}`);
@@ -52,9 +47,10 @@ export function overview(main, filter) {
     const matches = (r) => asked.every((word) => r.search.includes(word));
     const sorted = (all) => all.filter(matches).sort(byName);
     const allPods = [...rows.pods.values()];
-    const bad = allPods.filter((p) => needsAttention(p));
-    if (listed.has('pods') || errors.pods) headline(allPods, bad);
-    drawTroubles(troublesOf(bad.filter(matches)));
+    if (diagnosis) {
+      headline(allPods);
+      drawTroubles(diagnosis.findings.filter((f) => objectsOf(f).some((o) => matches({ search: [o.namespace, o.name, o.kind, f.reason].join(' ').toLowerCase() }))));
+    }
 
     const allNodes = [...rows.nodes.values()];
     const shownNodes = sorted(allNodes);
@@ -67,48 +63,45 @@ export function overview(main, filter) {
     workloads.element.hidden = !shownWorkloads.length;
     workloads.set(shownWorkloads);
 
+    for (const { resource, list } of others) {
+      const all = [...rows[resource].values()];
+      const shown = sorted(all);
+      fill(parts[resource], all, shown, errors[resource], '');
+      parts[resource].element.hidden = !shown.length;
+      list.set(shown);
+    }
+
     const shownPods = sorted(allPods);
     fill(parts.pods, allPods, shownPods, errors.pods, listed.has('pods') ? 'No pods yet. Try: kubectl run web --image=nginx' : '…');
     pods.element.hidden = !shownPods.length;
     pods.set(shownPods);
   }
 
-  function headline(all, bad) {
+  function headline(all) {
     const running = all.filter((p) => p.state.mood === 'good').length;
-    text(title, bad.length ? `${count(bad.length, 'pod needs', 'pods need')} attention` : all.length ? 'All pods are healthy' : 'No pods running yet');
+    const problems = diagnosis.findings.filter(isProblem).length;
+    if (problems) text(title, `${count(problems, 'problem needs', 'problems need')} attention`);
+    else text(title, diagnosis.error ? 'The cluster could not be checked' : all.length ? 'No problems found' : 'No pods running yet');
     const used = [...usage.values()].reduce((n, u) => ({ cpu: n.cpu + u.cpu, memory: n.memory + u.memory }), { cpu: 0, memory: 0 });
     text(summary, [`${count(running, 'pod running', 'pods running')}`, usage.size && `${cpu(used.cpu)} CPU and ${bytes(used.memory)} in use`].filter(Boolean).join(' · '));
   }
 
-  function drawTroubles(bad) {
-    trouble.hidden = !bad.length;
-    const shown = bad.slice(0, explained).map(([p, ...alike]) => {
-      const found = reasons.get(p.uid)?.findings ?? [];
-      return h('li', {}, h('p', {}, h('a', { href: link(p) }, p.name), ' ', h('span', { class: 'quiet' }, p.namespace), ' ', state(p.state),
-        alike.length > 0 && h('span', { class: 'quiet' }, ` and ${alike.length} more like it`)),
-        found.length > 0 && h('ul', { class: 'why' }, finding(found[0])));
-    });
-    if (bad.length > explained) shown.push(h('li', { class: 'quiet' }, `and ${bad.slice(explained).flat().length.toLocaleString('en')} more`));
+  function drawTroubles(findings) {
+    const shown = findings.slice(0, explained).map((f) => finding(f));
+    if (findings.length > explained) shown.push(h('li', { class: 'quiet' }, `and ${findings.length - explained} more; use the filter to find them`));
+    shown.push(...gaps(diagnosis));
+    trouble.hidden = !shown.length;
     const focused = document.activeElement?.getAttribute('href');
     const inside = troubles.contains(document.activeElement);
     redraw(troubles, shown);
     if (inside) troubles.querySelector(`a[href="${CSS.escape(focused)}"]`)?.focus({ preventScroll: true });
   }
 
-  async function explain(signal) {
-    const bad = troublesOf([...rows.pods.values()].filter((p) => needsAttention(p)));
-    for (const [p] of bad.slice(0, explained)) {
-      const answers = await why(p.namespace, p.name, { signal });
-      reasons.set(p.uid, answers.find((a) => a.pod?.metadata.uid === p.uid));
-    }
-    draw();
-  }
-
   const ends = [
     listen(draw),
-    poll(2000, explain),
+    watchDiagnosis({}, (newest) => { diagnosis = newest; draw(); }),
     poll(5000, async (signal) => { usage = await nodeUsage(signal); draw(); }),
-    () => { scroll.top = scrollY; workloads.destroy(); pods.destroy(); },
+    () => { scroll.top = scrollY; workloads.destroy(); pods.destroy(); others.forEach((o) => o.list.destroy()); },
   ];
   draw();
   scrollTo(0, scroll.top);

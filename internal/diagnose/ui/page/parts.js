@@ -3,7 +3,7 @@
 import { events } from './api.js';
 import { h, redraw } from './dom.js';
 import { kinds } from './feed.js';
-import { age, duration } from './format.js';
+import { age } from './format.js';
 import { poll } from './usage.js';
 
 export const state = (s) => h('span', { class: 'state ' + s.mood }, s.word);
@@ -31,15 +31,19 @@ export const workloadColumns = [
   age_,
 ];
 
-// finding shows one reason of `proa why`, with the words of the command line.
-export function finding(f, now = Date.now()) {
-  const times = [f.until && duration(Date.parse(f.until) - now) + ' left', f.since && Date.parse(f.since) < now && 'since ' + duration(now - Date.parse(f.since)) + ' ago'];
-  const when = times.filter(Boolean).join(', ');
-  return h('li', {},
-    h('p', {}, h('b', {}, f.subject || 'pod'), ' ', f.what, when && h('span', { class: 'quiet' }, ` (${when})`)),
-    f.because && h('p', { class: 'because' }, f.because),
-    f.remedy && h('p', { class: 'remedy' }, h('span', { 'aria-hidden': 'true' }, '→ '), f.remedy));
-}
+const columnsOf = (name, ...cells) => [
+  { name, class: 'name' },
+  ...workloadColumns.slice(1, 3),
+  ...cells.map((cell, i) => ({ name: cell, class: i ? 'extra wide' : 'extra', cell: (r) => r.cell[cell] || '–' })),
+  age_,
+];
+
+// Lists that the overview shows only if they have rows.
+export const otherLists = {
+  services: { label: 'Services', columns: columnsOf('Service', 'Cluster-IP', 'Port(s)') },
+  ingresses: { label: 'Ingresses', columns: columnsOf('Ingress', 'Class', 'Hosts') },
+  persistentvolumeclaims: { label: 'Claims', columns: columnsOf('Claim', 'Capacity', 'StorageClass') },
+};
 
 // Events is a panel for tabs.
 export class Events {

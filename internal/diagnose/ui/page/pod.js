@@ -3,9 +3,10 @@
 import { url, why } from './api.js';
 import { h, redraw } from './dom.js';
 import { byUID, listen, rows } from './feed.js';
+import { finding } from './findings.js';
 import { age, clock } from './format.js';
 import { Logs } from './logs.js';
-import { Events, finding, link, state } from './parts.js';
+import { Events, link, state } from './parts.js';
 import { tabs } from './tabs.js';
 import { Timeline } from './timeline.js';
 import { Curves, poll } from './usage.js';

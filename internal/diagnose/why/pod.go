@@ -2,22 +2,24 @@ package why
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	scheduling "k8s.io/component-helpers/scheduling/corev1"
-	"k8s.io/klog/v2"
 
 	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/diagnose/cause"
 	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
 // schedulerLease is the scheduler's leader election lease. Its holder identity is the leader's node name.
 const schedulerLease = "kube-scheduler"
+
+var errNoPod = errors.New("not found")
 
 // Pod returns the findings for the pods that a command's argument names, or an error if there are none.
 func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*explain.Report, error) {
@@ -30,12 +32,39 @@ func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*exp
 		if err := a.RequireAPI(); err != nil {
 			return nil, fmt.Errorf("pod %s/%s is not on this node; %w", namespace, name, err)
 		}
-		return nil, fmt.Errorf("pod %s/%s not found; the history of a deleted pod is kept for an hour", namespace, name)
+		return nil, fmt.Errorf("pod %s/%s %w; the history of a deleted pod is kept for an hour", namespace, name, errNoPod)
 	}
+	complete(ctx, a, reports)
+	return reports, nil
+}
+
+// PodFromAPI is like Pod, but returns a NotFound status error if there is no such pod.
+func PodFromAPI(ctx context.Context, cluster *connect.Cluster, namespace, name string) (any, error) {
+	reports, err := Pod(ctx, cluster, namespace, "pod/"+name)
+	if errors.Is(err, errNoPod) {
+		err = apierrors.NewNotFound(v1.Resource("pods"), name)
+	}
+	return reports, err
+}
+
+// complete sets the findings of reports. If the API server responds, they include causes in other objects.
+func complete(ctx context.Context, a *connect.Cluster, reports []*explain.Report) {
+	bounded, cancel := context.WithTimeout(ctx, connect.Timeout)
+	defer cancel()
+	current := reports[0]
+	addEvidence(bounded, a, a.API, current)
 	for _, report := range reports {
 		report.Find()
 	}
-	return reports, nil
+	if len(current.Findings) == 0 || current.Pod == nil {
+		return
+	}
+	ctx, cancel = context.WithTimeout(ctx, connect.Timeout)
+	defer cancel()
+	if s, err := newSession(ctx, a); err == nil {
+		current.Pod.SetGroupVersionKind(v1.SchemeGroupVersion.WithKind("Pod"))
+		current.Findings, _ = settle(ctx, s, func(snapshot *cause.Snapshot) ([]explain.Finding, cause.Needs) { return cause.Pod(snapshot, current) })
+	}
 }
 
 // collect gathers what the API, the scheduler and the nodes know about the pods with a name: the existing one, and
@@ -53,8 +82,11 @@ func collect(ctx context.Context, a *connect.Cluster, namespace, name string) ([
 	}
 	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
 	defer cancel()
-	others, _ := connect.OnNodes(otherNodes(ctx, a, pod), func(node string) ([]control.Explanation, error) { return a.Node(node).Why(ctx, namespace, name) })
+	others, errs := connect.OnNodes(otherNodes(ctx, a, pod), func(node string) ([]control.Explanation, error) { return a.Node(node).Why(ctx, namespace, name) })
 	reports := matchObject(pod, append(found, slices.Concat(others...)...))
+	if pod != nil {
+		reports[0].StatusOnly = slices.ContainsFunc(errs, apierrors.IsForbidden)
+	}
 	if pod != nil && pod.Spec.NodeName == "" {
 		reports[0].Nodes = rejectingNodes(ctx, a, namespace, name)
 		addTaints(ctx, a, pod, reports[0].Nodes)
@@ -119,12 +151,10 @@ func addTaints(ctx context.Context, a *connect.Cluster, pod *v1.Pod, nodes []exp
 	}
 	taints := map[string][]v1.Taint{}
 	for i := range list.Items {
-		taints[list.Items[i].Name] = list.Items[i].Spec.Taints
+		taints[list.Items[i].Name] = cause.Untolerated(&pod.Spec, &list.Items[i])
 	}
 	for i := range nodes {
-		nodes[i].Taints = slices.DeleteFunc(taints[nodes[i].Name], func(t v1.Taint) bool {
-			return t.Effect == v1.TaintEffectPreferNoSchedule || scheduling.TolerationsTolerateTaint(klog.Background(), pod.Spec.Tolerations, &t, true)
-		})
+		nodes[i].Taints = taints[nodes[i].Name]
 	}
 }
 

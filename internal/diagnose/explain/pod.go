@@ -17,6 +17,17 @@ type Report struct {
 	Explanation *control.Explanation `json:"explanation,omitempty"` // from the node agent; nil if there is none
 	Nodes       []Node               `json:"nodes,omitempty"`       // nodes on which an unscheduled pod does not fit
 	Findings    []Finding            `json:"findings"`
+	Evidence    `json:"-"`
+}
+
+// Evidence is optional input that makes a pod's findings more specific.
+type Evidence struct {
+	Now time.Time
+	// StatusOnly is set if the node was not queried, or the user may not query it.
+	StatusOnly bool
+	Logs       map[string][]string // the last lines by container; see [WantedLogs]
+	Listeners  control.Listeners
+	Images     []string // the normalized tags of the node's images
 }
 
 // Node is a node that rejects a pod, with the reasons.
@@ -27,44 +38,51 @@ type Node struct {
 	Taints []v1.Taint `json:"taints,omitempty"`
 }
 
-// Finding is a reason why a pod is not running and ready, or how it ended.
-type Finding struct {
-	Subject string    `json:"subject,omitempty"` // container; "" is the pod
-	What    string    `json:"what"`
-	Because string    `json:"because,omitempty"`
-	Since   time.Time `json:"since,omitzero"`
-	Until   time.Time `json:"until,omitzero"`
-	Remedy  string    `json:"remedy,omitempty"`
-}
-
 // Find sets Findings, the most important first.
 func (a *Report) Find() {
 	a.Findings = []Finding{}
 	if a.Pod != nil {
-		a.add(unscheduled(a.Pod, a.Nodes)...)
+		a.add(unscheduled(a.Pod, a.Nodes, a.Now)...)
 		a.add(ended(a.Pod)...)
 	}
-	if e := a.Explanation; e != nil && e.GoneAt.IsZero() {
-		for _, w := range e.Waits {
-			a.add(waiting(a.Pod, w))
-		}
+	for _, w := range a.waits() {
+		a.add(a.waiting(w))
 	}
 	if a.Pod != nil {
-		a.add(unready(a.Pod, a.Explanation)...)
+		a.add(a.restarts()...)
+		a.add(a.unready()...)
+		a.add(a.loopbackOnly()...)
 		a.add(readinessGates(a.Pod)...)
 		a.add(resizes(a.Pod)...)
-		a.add(withoutNode(a.Pod, a.Explanation)...)
+		if !a.StatusOnly {
+			a.add(withoutNode(a.Pod, a.Explanation)...)
+		}
 	}
+	Sort(a.Findings)
 }
 
 func (a *Report) add(list ...Finding) {
 	for _, f := range list {
-		if f.Remedy == "" {
-			f.Remedy = advice(a.Pod, f)
+		f.Remedy = cmp.Or(f.Remedy, Advice(f.Because))
+		f.Severity = cmp.Or(f.Severity, Error)
+		if a.Pod != nil {
+			a.addEvidence(&f)
 		}
 		if !a.has(f) {
 			a.Findings = append(a.Findings, f)
 		}
+	}
+}
+
+func (a *Report) addEvidence(f *Finding) {
+	switch f.Reason {
+	case ImagePull:
+		a.compareImages(f)
+	case Crash, ProbeKill:
+		a.explainExit(f)
+		a.addLog(f)
+	case InitRunning, NotReady:
+		a.addLog(f)
 	}
 }
 
@@ -78,13 +96,14 @@ func (a *Report) has(f Finding) bool {
 }
 
 // unscheduled explains a pod that is not bound to a node.
-func unscheduled(pod *v1.Pod, nodes []Node) []Finding {
+func unscheduled(pod *v1.Pod, nodes []Node, now time.Time) []Finding {
 	c := condition(pod, v1.PodScheduled)
 	if pod.Spec.NodeName != "" || c != nil && c.Status == v1.ConditionTrue {
 		return nil
 	}
-	f := Finding{What: "is waiting for a node", Since: pod.CreationTimestamp.Time}
+	f := Finding{Reason: Unschedulable, What: "is waiting for a node", Since: pod.CreationTimestamp.Time}
 	if c == nil {
+		f.Severity = After(Patience, f.Since, now, Error)
 		f.Remedy = "the scheduler has not tried to schedule it yet"
 		if pod.Spec.SchedulerName != v1.DefaultSchedulerName {
 			f.Remedy = fmt.Sprintf("the pod uses the scheduler %q: check that it is running", pod.Spec.SchedulerName)
@@ -93,6 +112,7 @@ func unscheduled(pod *v1.Pod, nodes []Node) []Finding {
 	}
 	f.Because, f.Since = c.Message, c.LastTransitionTime.Time
 	if len(pod.Spec.SchedulingGates) > 0 {
+		f.Reason, f.Severity = "SchedulingGated", Info
 		var names []string
 		for _, g := range pod.Spec.SchedulingGates {
 			names = append(names, g.Name)
@@ -102,7 +122,7 @@ func unscheduled(pod *v1.Pod, nodes []Node) []Finding {
 	out := []Finding{f}
 	for _, n := range nodes {
 		because, remedy := explainTaints(n)
-		out = append(out, Finding{What: "does not fit on node " + n.Name, Because: strings.Join(n.Reasons, "; ") + because})
+		out = append(out, Finding{Reason: DoesNotFit, Severity: f.Severity, What: "does not fit on node " + n.Name, Because: strings.Join(n.Reasons, "; ") + because})
 		out[0].Remedy = cmp.Or(out[0].Remedy, remedy)
 	}
 	return out
@@ -113,11 +133,19 @@ func ended(pod *v1.Pod) []Finding {
 	if pod.Status.Phase != v1.PodSucceeded && pod.Status.Phase != v1.PodFailed {
 		return nil
 	}
-	f := Finding{What: "has " + strings.ToLower(string(pod.Status.Phase)), Because: joinReason(pod.Status.Reason, pod.Status.Message)}
+	f := Finding{Reason: cmp.Or(pod.Status.Reason, Ended), What: "has " + strings.ToLower(string(pod.Status.Phase)), Because: joinReason(pod.Status.Reason, pod.Status.Message)}
+	if pod.Status.Phase == v1.PodSucceeded || pod.DeletionTimestamp != nil {
+		f.Severity = Info
+	}
 	out := []Finding{f}
 	for _, s := range statuses(pod) {
 		if t := s.State.Terminated; t != nil && (t.ExitCode != 0 || t.Message != "") {
+			severity := f.Severity
+			if t.ExitCode == 0 || pod.Status.Reason != "" { // the node stopped it
+				severity = Info
+			}
 			out = append(out, Finding{
+				Reason: Crash, Severity: severity,
 				Subject: s.Name, What: fmt.Sprintf("terminated with exit code %d", t.ExitCode), Because: joinReason(informativeReason(t.Reason), t.Message), Since: t.FinishedAt.Time,
 			})
 		}
@@ -140,85 +168,6 @@ func informativeReason(reason string) string {
 	return reason
 }
 
-// waiting converts a wait reported by the node agent to a Finding. Any text after a colon becomes the reason.
-func waiting(pod *v1.Pod, w control.Wait) Finding {
-	what, why, _ := strings.Cut(w.For, ", which failed: ")
-	if why == "" {
-		what, why, _ = strings.Cut(w.For, ": ")
-	}
-	if why == "" && strings.HasPrefix(what, "back-off") {
-		why = lastTermination(pod, w.Subject)
-	}
-	return Finding{Subject: w.Subject, What: "is waiting for " + what, Because: why, Since: w.Since, Until: w.Until, Remedy: w.Hint}
-}
-
-// lastTermination returns the message of the container's last termination.
-func lastTermination(pod *v1.Pod, container string) string {
-	if pod == nil {
-		return ""
-	}
-	for _, s := range statuses(pod) {
-		if s.Name == container && s.LastTerminationState.Terminated != nil {
-			return s.LastTerminationState.Terminated.Message
-		}
-	}
-	return ""
-}
-
-// unready explains running containers that are not ready, by their probes.
-func unready(pod *v1.Pod, e *control.Explanation) []Finding {
-	if pod.Status.Phase != v1.PodRunning && pod.Status.Phase != v1.PodPending {
-		return nil
-	}
-	var out []Finding
-	for _, s := range statuses(pod) {
-		if s.State.Running == nil || s.Ready {
-			continue
-		}
-		c := container(pod, s.Name)
-		if c == nil {
-			continue
-		}
-		kind, probe := "Readiness", c.ReadinessProbe
-		if c.StartupProbe != nil && (s.Started == nil || !*s.Started) {
-			kind, probe = "Startup", c.StartupProbe
-		}
-		if probe != nil {
-			out = append(out, probed(s, kind, probe, e))
-		}
-	}
-	return out
-}
-
-func probed(s v1.ContainerStatus, kind string, probe *v1.Probe, e *control.Explanation) Finding {
-	f := Finding{Subject: s.Name, What: "is not ready", Since: s.State.Running.StartedAt.Time, Remedy: probeRequirement(probe, kind)}
-	if kind == "Startup" {
-		f.What = "has not started up"
-	}
-	f.Because = "its " + strings.ToLower(kind) + " probe has no result yet"
-	if e == nil {
-		return f
-	}
-	for _, span := range e.Spans {
-		if span.Lane == s.Name && span.Kind == "ready" && span.To.After(f.Since) {
-			f.Since = span.To // it was ready before
-		}
-	}
-	for _, p := range e.Probes {
-		if p.Container != s.Name || p.Kind != kind {
-			continue
-		}
-		p.Output = strings.TrimSpace(p.Output)
-		switch p.Verdict {
-		case "Failure":
-			f.Because = fmt.Sprintf("its %s probe failed (%d in a row, threshold %d): %s", strings.ToLower(kind), p.Run, p.Threshold, p.Output)
-		case "":
-			f.Because = fmt.Sprintf("its %s probe has not passed yet: %s", strings.ToLower(kind), p.Output)
-		}
-	}
-	return f
-}
-
 // readinessGates explains a pod whose containers are ready but whose readiness gates are not.
 func readinessGates(pod *v1.Pod) []Finding {
 	c := condition(pod, v1.PodReady)
@@ -226,7 +175,7 @@ func readinessGates(pod *v1.Pod) []Finding {
 		return nil
 	}
 	return []Finding{{
-		What: "is not ready, though its containers are", Because: c.Message, Since: c.LastTransitionTime.Time,
+		Reason: "ReadinessGate", What: "is not ready, though its containers are", Because: c.Message, Since: c.LastTransitionTime.Time,
 		Remedy: "the controllers that own the readiness gates must set their conditions to True",
 	}}
 }
@@ -234,11 +183,14 @@ func readinessGates(pod *v1.Pod) []Finding {
 func resizes(pod *v1.Pod) []Finding {
 	var out []Finding
 	if c := condition(pod, v1.PodResizePending); c != nil {
-		out = append(out, Finding{What: "is waiting for node capacity to resize", Because: joinReason(c.Reason, c.Message), Since: c.LastTransitionTime.Time,
+		out = append(out, Finding{Reason: resizePending, What: "is waiting for node capacity to resize", Because: joinReason(c.Reason, c.Message), Since: c.LastTransitionTime.Time,
 			Remedy: "its containers keep their current resources until other pods on the node terminate or request less"})
+		if c.Reason == v1.PodReasonInfeasible {
+			out[0].Remedy = "the node can never grant this resize: request less, or recreate the pod"
+		}
 	}
 	if c := condition(pod, v1.PodResizeInProgress); c != nil {
-		out = append(out, Finding{What: "is being resized", Because: joinReason(c.Reason, c.Message), Since: c.LastTransitionTime.Time})
+		out = append(out, Finding{Reason: "Resizing", Severity: Progress, What: "is being resized", Because: joinReason(c.Reason, c.Message), Since: c.LastTransitionTime.Time})
 	}
 	return out
 }
@@ -252,7 +204,7 @@ func withoutNode(pod *v1.Pod, e *control.Explanation) []Finding {
 	if pod.DeletionTimestamp != nil {
 		what = "is being deleted, and its node has not confirmed that it terminated"
 	}
-	return []Finding{{What: what, Because: "node " + pod.Spec.NodeName,
+	return []Finding{{Reason: NodeSilent, Severity: Progress, What: what, Because: "node " + pod.Spec.NodeName,
 		Remedy: "check the node with `kubectl get node " + pod.Spec.NodeName + "`; if it is permanently lost, delete the pod with `kubectl delete pod --force`"}}
 }
 

@@ -1,0 +1,123 @@
+package cause
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+const gatewayGroup = "gateway.networking.k8s.io"
+
+// badStatus has the condition types whose polarity is conventional, each with the status that indicates a problem.
+var badStatus = map[string]string{
+	"Ready": "False", "Available": "False", "Healthy": "False", "Synced": "False", "Reconciled": "False", "Succeeded": "False",
+	"Accepted": "False", "Programmed": "False", "ResolvedRefs": "False", "Established": "False", "NamesAccepted": "False",
+	"Degraded": "True", "Failed": "True", "Error": "True", "Stalled": "True", "Conflicted": "True",
+}
+
+// custom examines an object without a Go type: by its references where they are known, and by its conditions.
+func (e *engine) custom(u *unstructured.Unstructured) verdict {
+	v := verdict{state: "reports no failing condition"}
+	failing := failingConditions(u)
+	if len(failing) > 0 {
+		v.state = failing[0].What
+	} else if u.Object["status"] == nil {
+		v.state = "has no status: it either needs none, or no controller has processed it"
+	}
+	switch k := u.GroupVersionKind().GroupKind(); {
+	case k == apiServices.groupKind() && len(failing) > 0 && text(u.Object, "spec", "service", "name") != "":
+		port, _, _ := unstructured.NestedInt64(u.Object, "spec", "service", "port")
+		v.add(e.apiBackend(text(u.Object, "spec", "service", "namespace"), text(u.Object, "spec", "service", "name"), int32(cmp.Or(port, 443)), u)...)
+	case k == gateways.groupKind():
+		v.add(e.gatewayClass(text(u.Object, "spec", "gatewayClassName"))...)
+	case k.Group == gatewayGroup && strings.HasSuffix(k.Kind, "Route"):
+		v.add(e.route(u)...)
+	case u.GetNamespace() != "":
+		for _, owned := range workloadKinds {
+			if owned != jobs.groupKind() || len(failing) > 0 { // a failed Job may have been superseded
+				v.add(follow(e, kind[Resource](owned).ownedBy(e, u)...)...)
+			}
+		}
+		v.add(failing...) // they may be unrelated to its workloads
+		return v
+	}
+	if !hasError(v.findings) {
+		v.add(failing...)
+	}
+	return v
+}
+
+func failingConditions(u *unstructured.Unstructured) (found []finding) {
+	conditions := items(u.Object, "status", "conditions")
+	for _, part := range []string{"parents", "listeners", "ancestors"} { // the Gateway API reports on each
+		for _, status := range items(u.Object, "status", part) {
+			conditions = append(conditions, items(status, "conditions")...)
+		}
+	}
+	for _, c := range conditions {
+		name, status := text(c, "type"), text(c, "status")
+		bad, conventional := badStatus[name]
+		if !conventional || status != bad && (status != "Unknown" || bad == "True") {
+			continue
+		}
+		f := finding{Reason: "FailingCondition", What: "reports " + name + "=" + status, Because: strings.Trim(text(c, "reason")+": "+text(c, "message"), ": ")}
+		f.Since, _ = time.Parse(time.RFC3339, text(c, "lastTransitionTime"))
+		if seen, _, _ := unstructured.NestedInt64(c, "observedGeneration"); status != bad || seen != 0 && seen < u.GetGeneration() {
+			f.Severity = explain.Progress
+		}
+		found = append(found, f)
+	}
+	if phase := text(u.Object, "status", "phase"); len(found) == 0 && badStatus[phase] == "True" {
+		return []finding{{Reason: "FailingPhase", What: "reports the phase " + phase, Because: text(u.Object, "status", "message")}}
+	}
+	return found
+}
+
+func (e *engine) gatewayClass(name string) []finding {
+	if name == addonName {
+		if found := e.addon(); len(found) > 0 {
+			return found
+		}
+	}
+	return gatewayClasses.follow(e, "", name, "the gatewayClassName; `proa up --addons ingress` provides the class "+addonName)
+}
+
+// route follows a Gateway API route to its Services and Gateways.
+func (e *engine) route(u *unstructured.Unstructured) (found []finding) {
+	for _, rule := range items(u.Object, "spec", "rules") {
+		for _, ref := range items(rule, "backendRefs") {
+			if port, ok, _ := unstructured.NestedInt64(ref, "port"); ok && text(ref, "group") == "" && text(ref, "kind") == services.Kind {
+				found = append(found, e.backend(cmp.Or(text(ref, "namespace"), u.GetNamespace()), text(ref, "name"), networkingv1.ServiceBackendPort{Number: int32(port)}, "the route's backendRefs")...)
+			}
+		}
+	}
+	for _, ref := range items(u.Object, "spec", "parentRefs") {
+		if text(ref, "group") == gatewayGroup && text(ref, "kind") == gateways.Kind {
+			found = append(found, gateways.follow(e, cmp.Or(text(ref, "namespace"), u.GetNamespace()), text(ref, "name"), "the route's parentRefs")...)
+		}
+	}
+	return found
+}
+
+// text returns a nested string, or "" if the field is missing or has another type.
+func text(object map[string]any, path ...string) string {
+	s, _, _ := unstructured.NestedString(object, path...)
+	return s
+}
+
+// items returns the objects in a nested list, and ignores anything else.
+func items(object map[string]any, path ...string) (objects []map[string]any) {
+	field, _, _ := unstructured.NestedFieldNoCopy(object, path...)
+	list, _ := field.([]any)
+	for _, item := range list {
+		if o, ok := item.(map[string]any); ok {
+			objects = append(objects, o)
+		}
+	}
+	return objects
+}

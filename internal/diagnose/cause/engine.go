@@ -1,0 +1,167 @@
+package cause
+
+import (
+	"cmp"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+type finding = explain.Finding
+
+// verdict is the result of a rule.
+type verdict struct {
+	state    string    // a predicate, such as "has 0 of 2 replicas available"
+	findings []finding // those without an Object are about the examined one
+}
+
+func (v *verdict) add(findings ...finding) { v.findings = append(v.findings, findings...) }
+
+// engine holds the state of one evaluation.
+type engine struct {
+	*Snapshot
+	needs    Needs
+	verdicts map[explain.Ref]verdict
+	samples  map[string]*v1.Pod        // by podSignature
+	owners   map[explain.Ref]types.UID // the controllers of pods
+}
+
+func newEngine(s *Snapshot) *engine {
+	return &engine{s, Needs{Lists: map[List]bool{}}, map[explain.Ref]verdict{}, map[string]*v1.Pod{}, map[explain.Ref]types.UID{}}
+}
+
+// Object diagnoses one object.
+func Object(s *Snapshot, o Resource) (*explain.Diagnosis, Needs) {
+	e, ref := newEngine(s), refOf(o)
+	v := e.examine(o)
+	switch o.(type) {
+	case *v1.Namespace:
+		v.add(e.survey(ref.Name, nil)...)
+	case *v1.ResourceQuota, *v1.LimitRange: // they fail only by rejecting other objects
+		v.add(slices.DeleteFunc(e.survey(ref.Namespace, nil), func(f finding) bool { return f.Object != ref })...)
+	}
+	return &explain.Diagnosis{Object: ref, State: v.state, Namespace: ref.Namespace, Findings: e.merge(v.findings)}, e.needs
+}
+
+// Survey diagnoses a namespace or, for "", the cluster. If only is not nil, it starts from the objects of that kind.
+func Survey(s *Snapshot, namespace string, only *Kind) (*explain.Diagnosis, Needs) {
+	e := newEngine(s)
+	return &explain.Diagnosis{Namespace: namespace, Findings: e.merge(e.survey(namespace, only))}, e.needs
+}
+
+func (e *engine) survey(namespace string, only *Kind) (found []finding) {
+	kinds := slices.DeleteFunc(slices.Clone(e.Kinds), func(k Kind) bool {
+		return !k.Custom && !slices.Contains(surveyed, k.GroupKind) || namespace != "" && !k.Namespaced
+	})
+	if only != nil {
+		kinds = []Kind{*only}
+	}
+	for _, k := range kinds {
+		objects, _ := kind[Resource](k.GroupKind).where(e, namespace, func(o Resource) bool { return only != nil || !isHistory(o) })
+		found = append(found, follow(e, objects...)...)
+	}
+	return withoutInfo(found)
+}
+
+// isHistory reports whether a later attempt may have superseded an object. Its controller's rule decides whether it matters.
+func isHistory(o Resource) bool {
+	owner := metav1.GetControllerOfNoCopy(o)
+	if owner == nil || o.GetDeletionTimestamp() != nil {
+		return false
+	}
+	pod, isPod := o.(*v1.Pod)
+	return owner.Kind == cronJobs.Kind || isPod && finished(pod)
+}
+
+// examine applies an object's rule once. Within a dependency cycle, the object has no findings.
+func (e *engine) examine(o Resource) verdict {
+	ref := refOf(o)
+	if v, seen := e.verdicts[ref]; seen {
+		return v
+	}
+	e.verdicts[ref] = verdict{}
+	v := e.rule(o)
+	for i := range v.findings {
+		f := &v.findings[i]
+		f.Object, f.Severity = cmp.Or(f.Object, ref), cmp.Or(f.Severity, explain.Error)
+	}
+	v.findings = slices.Clip(e.merge(v.findings))
+	e.verdicts[ref] = v
+	return v
+}
+
+// follow returns the findings of dependencies. Each is recorded as affected by those whose cause lies elsewhere.
+func follow[T Resource](e *engine, objects ...T) (found []finding) {
+	for _, o := range objects {
+		v, ref := e.examine(o), refOf(o)
+		for _, f := range v.findings {
+			if f.Object != ref {
+				f.Affects = append(slices.Clip(f.Affects), explain.Effect{Object: ref, What: cmp.Or(v.state, "depends on it")})
+			}
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// causeKey is equal for findings with the same root cause.
+type causeKey struct {
+	object                explain.Ref
+	owner                 types.UID
+	subject, reason, what string
+	severity              explain.Severity
+}
+
+func (e *engine) keyOf(f finding) causeKey {
+	if f.Because == noIngressClass {
+		return causeKey{reason: f.Reason, what: f.Remedy}
+	}
+	if owner := e.owners[f.Object]; owner != "" { // replicas fail alike
+		return causeKey{owner: owner, subject: f.Subject, reason: f.Reason, severity: f.Severity}
+	}
+	return causeKey{object: f.Object, subject: f.Subject, reason: f.Reason, what: f.What, severity: f.Severity}
+}
+
+// merge returns one finding per root cause, with all the objects that it affects, ordered by severity.
+func (e *engine) merge(findings []finding) []finding {
+	merged := []finding{}
+	index, listed := map[causeKey]int{}, map[int]sets.Set[explain.Ref]{}
+	for _, f := range findings {
+		effects := append([]explain.Effect{{Object: f.Object, What: "is in the same state"}}, f.Affects...)
+		i, seen := index[e.keyOf(f)]
+		if !seen {
+			i, f.Affects = len(merged), nil
+			index[e.keyOf(f)], listed[i], merged = i, sets.New(f.Object), append(merged, f)
+		}
+		for _, effect := range effects {
+			if !listed[i].Has(effect.Object) {
+				listed[i].Insert(effect.Object)
+				merged[i].Affects = append(merged[i].Affects, effect)
+			}
+		}
+	}
+	explain.Sort(merged)
+	return merged
+}
+
+func isError(f finding) bool { return f.Severity == explain.Error || f.Severity == "" }
+
+func hasError(findings []finding) bool { return slices.ContainsFunc(findings, isError) }
+
+func onlyErrors(findings []finding) []finding {
+	return slices.DeleteFunc(findings, func(f finding) bool { return !isError(f) })
+}
+
+func withoutInfo(findings []finding) []finding {
+	return slices.DeleteFunc(findings, func(f finding) bool { return f.Severity == explain.Info })
+}
+
+// settled returns severity once controllers have had time to act on a new object, and Progress before.
+func (e *engine) settled(o Resource, severity explain.Severity) explain.Severity {
+	return explain.After(explain.Patience, created(o), e.Now, severity)
+}

@@ -1,0 +1,87 @@
+package cause
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+// The ingress addon's class, Service and namespace.
+const (
+	addonName      = "traefik"
+	addonNamespace = "proa-ingress"
+	installAddon   = "install a controller with `proa up --addons ingress`"
+)
+
+// noIngressClass is a cause that all Ingresses share.
+const noIngressClass = "the cluster has no IngressClass"
+
+func (e *engine) ingress(in *networkingv1.Ingress) verdict {
+	v := verdict{state: "has no address"}
+	if all := in.Status.LoadBalancer.Ingress; len(all) > 0 {
+		v.state = "has the address " + cmp.Or(all[0].IP, all[0].Hostname)
+	}
+	backends := []*networkingv1.IngressBackend{in.Spec.DefaultBackend}
+	for _, rule := range in.Spec.Rules {
+		for _, path := range ptr.Deref(rule.HTTP, networkingv1.HTTPIngressRuleValue{}).Paths {
+			backends = append(backends, &path.Backend)
+		}
+	}
+	for _, b := range backends {
+		if b != nil && b.Service != nil {
+			v.add(e.backend(in.Namespace, b.Service.Name, b.Service.Port, "the Ingress's backend")...)
+		}
+	}
+	for _, tls := range in.Spec.TLS {
+		if tls.SecretName != "" {
+			v.add(secrets.require(e, in.Namespace, tls.SecretName, "the Ingress's tls.secretName")...)
+		}
+	}
+	v.add(e.ingressController(in)...)
+	return v
+}
+
+// ingressController explains why no controller serves an Ingress. Controllers need neither have a class nor publish an
+// address, so either counts as evidence of one.
+func (e *engine) ingressController(in *networkingv1.Ingress) []finding {
+	classes, known := ingressClasses.list(e, "")
+	name := ptr.Deref(in.Spec.IngressClassName, in.Annotations["kubernetes.io/ingress.class"])
+	i := slices.IndexFunc(classes, func(c *networkingv1.IngressClass) bool {
+		return c.Name == name || name == "" && c.Annotations[networkingv1.AnnotationIsDefaultIngressClass] == "true"
+	})
+	if i >= 0 && classes[i].Name == addonName {
+		if found := e.addon(); len(found) > 0 {
+			return found
+		}
+	}
+	f := finding{Reason: "NoIngressController", What: "is not served by any ingress controller"}
+	switch {
+	case len(in.Status.LoadBalancer.Ingress) > 0 && (name != addonName || i >= 0 || !known): // the address outlasts the addon
+		return nil
+	case !known:
+		f.Severity, f.What = e.settled(in, explain.Warning), "has no address from an ingress controller"
+	case i >= 0:
+		f.Severity, f.What = e.settled(in, explain.Warning), "has no address from its ingress controller"
+		f.Remedy = "if it does not respond, check that the controller " + classes[i].Spec.Controller + " is running"
+	case len(classes) == 0:
+		f.Because, f.Remedy = noIngressClass, installAddon
+		if name != "" && name != addonName {
+			f.Remedy += fmt.Sprintf(" and change the Ingress's class to %s, or install the controller for %q", addonName, name)
+		}
+	case name == "":
+		f.Severity, f.Because, f.Remedy = e.settled(in, explain.Error), "it has no class, and there is no default IngressClass", "set ingressClassName to one of: "+names(classes)
+	default:
+		f.Because, f.Remedy = fmt.Sprintf("its class %q does not exist", name), "install that controller, or use one of: "+names(classes)
+	}
+	return []finding{f}
+}
+
+// addon returns the findings of the ingress addon, if it is installed.
+func (e *engine) addon() []finding {
+	return withoutInfo(follow(e, services.hints(e, addonNamespace)...))
+}

@@ -1,0 +1,133 @@
+package cause
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/robfig/cron/v3"
+	batchv1 "k8s.io/api/batch/v1"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+// jobEnd returns the condition that ends a Job, or nil.
+func jobEnd(j *batchv1.Job) *batchv1.JobCondition {
+	for i, c := range j.Status.Conditions {
+		if c.Status == v1.ConditionTrue && slices.Contains([]batchv1.JobConditionType{batchv1.JobComplete, batchv1.JobFailed, batchv1.JobFailureTarget}, c.Type) {
+			return &j.Status.Conditions[i]
+		}
+	}
+	return nil
+}
+
+func suspended(o Resource) finding {
+	return finding{Reason: "Suspended", Severity: explain.Info, What: "is suspended", Remedy: "to resume it: " + kubectl("patch", o) + ` -p '{"spec":{"suspend":false}}'`}
+}
+
+func (e *engine) job(j *batchv1.Job) verdict {
+	switch end := jobEnd(j); {
+	case end != nil && end.Type == batchv1.JobComplete:
+		return verdict{state: "is complete"}
+	case end != nil:
+		return verdict{"has failed (" + end.Reason + ")", e.failedJob(j, end)}
+	case ptr.Deref(j.Spec.Suspend, false):
+		return verdict{"is not running", []finding{suspended(j)}}
+	}
+	v := verdict{state: fmt.Sprintf("has %d active, %d succeeded and %d failed pods", j.Status.Active, j.Status.Succeeded, j.Status.Failed)}
+	owned, parallelism := pods.ownedBy(e, j), ptr.Deref(j.Spec.Parallelism, 1)
+	if j.Status.Active < parallelism {
+		v.add(e.rejection(j.Namespace, e.failedCreate(j, owned))...)
+	}
+	if parallelism == 0 {
+		v.add(finding{Reason: scaledToZero.Reason, Severity: explain.Info, What: "starts no pods, because its parallelism is 0"})
+	}
+	for i, p := range owned {
+		if i == 0 || !finished(p) { // earlier failures have been retried
+			v.add(e.lingering(p)...)
+			v.add(follow(e, p)...)
+		}
+	}
+	return v
+}
+
+func (e *engine) failedJob(j *batchv1.Job, end *batchv1.JobCondition) []finding {
+	owned := pods.ownedBy(e, j)
+	found := onlyErrors(follow(e, owned...))
+	f := finding{Reason: end.Reason, What: "has failed", Because: end.Message, Since: end.LastTransitionTime.Time}
+	switch {
+	case end.Reason == batchv1.JobReasonDeadlineExceeded:
+		f.Remedy = fmt.Sprintf("if the work needs more than %ds, recreate the Job with a higher activeDeadlineSeconds", ptr.Deref(j.Spec.ActiveDeadlineSeconds, 0))
+		return slices.Concat(onlyErrors(e.rejection(j.Namespace, e.failedCreate(j, owned))), found, []finding{f})
+	case len(found) > 0:
+		return found
+	case j.Spec.Template.Spec.RestartPolicy == v1.RestartPolicyOnFailure:
+		f.Remedy = "with restartPolicy OnFailure, a failed Job deletes its pod and the logs: recreate it with restartPolicy Never to keep them"
+	}
+	return []finding{f}
+}
+
+// lingering explains a Job's pod that keeps running after one of its containers has succeeded.
+func (e *engine) lingering(p *v1.Pod) []finding {
+	all := p.Status.ContainerStatuses
+	done := slices.IndexFunc(all, func(s v1.ContainerStatus) bool { return s.State.Terminated != nil && s.State.Terminated.ExitCode == 0 })
+	running := slices.IndexFunc(all, func(s v1.ContainerStatus) bool { return s.State.Running != nil })
+	if done < 0 || running < 0 {
+		return nil
+	}
+	since := all[done].State.Terminated.FinishedAt.Time
+	return []finding{{
+		Reason: "ContainerStillRunning", Severity: explain.After(explain.Patience, since, e.Now, explain.Warning), Since: since,
+		What:   fmt.Sprintf("is waiting for container %s to exit, though %s has succeeded", all[running].Name, all[done].Name),
+		Remedy: "if it is a sidecar, move it to initContainers and give it restartPolicy Always",
+	}}
+}
+
+func (e *engine) cronJob(c *batchv1.CronJob) verdict {
+	v, last := verdict{state: "has not run yet"}, created(c)
+	if t := c.Status.LastScheduleTime; t != nil {
+		v.state, last = "last ran "+explain.Duration(e.Now.Sub(t.Time))+" ago", t.Time
+	}
+	owned := jobs.ownedBy(e, c)
+	lastEnded := slices.IndexFunc(owned, func(j *batchv1.Job) bool { return jobEnd(j) != nil })
+	for i, j := range owned {
+		if i == lastEnded || jobEnd(j) == nil {
+			v.add(follow(e, j)...)
+		}
+	}
+	if ptr.Deref(c.Spec.Suspend, false) {
+		v.add(suspended(c))
+	} else {
+		v.add(e.missedRuns(c, last)...)
+	}
+	return v
+}
+
+// missedRuns explains why a CronJob has not run since the given time.
+func (e *engine) missedRuns(c *batchv1.CronJob, last time.Time) []finding {
+	if strings.Contains(c.Spec.Schedule, "TZ=") {
+		return nil // unsupported, and the parser panics on some such schedules
+	}
+	schedule, err := cron.ParseStandard(c.Spec.Schedule)
+	if err != nil || schedule.Next(last).IsZero() {
+		return []finding{{Reason: "InvalidSchedule", What: "never runs", Because: fmt.Sprintf("no date matches %q", c.Spec.Schedule), Remedy: "correct the schedule: minute, hour, day of month, month, day of week"}}
+	}
+	// The server's time zone is unknown, so only the interval between two runs is used.
+	next := schedule.Next(last)
+	if c.Spec.ConcurrencyPolicy == batchv1.ForbidConcurrent && len(c.Status.Active) > 0 && e.Now.After(next) && e.Now.Sub(last) > schedule.Next(next).Sub(next) {
+		return []finding{{Reason: "JobAlreadyActive", Severity: explain.Warning, What: "skips its runs", Because: "job " + c.Status.Active[0].Name + " is still active, and concurrencyPolicy is Forbid"}}
+	}
+	if owned := jobs.ownedBy(e, c); len(owned) > 0 {
+		last = created(owned[0]).Add(time.Second)
+	}
+	if found := e.rejection(c.Namespace, e.lastWarning(c, last, "FailedCreate")); len(found) > 0 {
+		return found
+	}
+	if message := e.lastWarning(c, last, "MissSchedule", "UnknownTimeZone", "TooManyActiveJobs"); message != "" {
+		return []finding{{Reason: "MissedRun", Severity: explain.Warning, What: "has missed a run", Because: message}}
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package cause
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+	v1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
+	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/network/policy"
+)
+
+func (e *engine) networkPolicy(p *networkingv1.NetworkPolicy) (v verdict) {
+	selector := selectorOf(&p.Spec.PodSelector)
+	selected := e.selectPods(p.Namespace, selector)
+	if selected.nothing && !selector.Empty() {
+		v.add(e.selectsNothing(p.Namespace, selector, explain.Warning))
+	}
+	if len(selected.pods) == 0 {
+		return v
+	}
+	v.state = "applies to " + explain.Count(len(selected.pods), "pod")
+	if slices.Contains(p.Spec.PolicyTypes, networkingv1.PolicyTypeEgress) {
+		v.add(e.blockedDNS(p.Namespace, selected.pods)...)
+	}
+	for _, rule := range p.Spec.Ingress {
+		v.add(e.unmatchedPeers(p.Namespace, rule.From)...)
+	}
+	for _, rule := range p.Spec.Egress {
+		v.add(e.unmatchedPeers(p.Namespace, rule.To)...)
+	}
+	return v
+}
+
+// blockedDNS reports the pods that no policy allows to query the cluster DNS.
+func (e *engine) blockedDNS(namespace string, selected []*v1.Pod) []finding {
+	policies, _ := networkPolicies.list(e, namespace)
+	dns, _ := services.get(e, clusterdns.Namespace, "kube-dns")
+	system, _ := namespaces.get(e, "", clusterdns.Namespace)
+	if dns == nil || system == nil {
+		return nil
+	}
+	addr, _ := netip.ParseAddr(dns.Spec.ClusterIP)
+	query := policy.Connection{To: policy.Resolver{Namespace: dns.Namespace, Labels: clusterdns.Labels(), Addr: addr}.Peer(), Port: policy.Port{Protocol: unix.IPPROTO_UDP, Number: 53}}
+	query.To.Namespace = system.Labels
+	blocked := slices.DeleteFunc(slices.Clone(selected), func(p *v1.Pod) bool {
+		query.From = policy.PeerOf(p, nil)
+		return p.Spec.DNSPolicy != v1.DNSClusterFirst || policy.Explain(policies, query)[0].Allowed()
+	})
+	if len(blocked) == 0 {
+		return nil
+	}
+	return []finding{{
+		Reason: "DNSBlocked", Severity: explain.Warning, What: "blocks DNS lookups", Because: "no egress rule allows the cluster DNS for " + names(blocked),
+		Remedy: "if the pods use names, allow egress to UDP and TCP port 53 in namespace " + dns.Namespace,
+	}}
+}
+
+// unmatchedPeers reports a rule none of whose peers exists.
+func (e *engine) unmatchedPeers(namespace string, peers []networkingv1.NetworkPolicyPeer) (found []finding) {
+	for _, peer := range peers {
+		var f finding
+		switch podSelector := selectorOf(peer.PodSelector); {
+		case peer.NamespaceSelector != nil:
+			selector := selectorOf(peer.NamespaceSelector)
+			if matching, known := namespaces.where(e, "", func(n *v1.Namespace) bool { return selector.Matches(labels.Set(n.Labels)) }); !known || len(matching) > 0 {
+				return nil
+			}
+			f.Because, f.Remedy = fmt.Sprintf("no namespace matches %q", selector.String()), "label the namespace, or select it by "+v1.LabelMetadataName
+		case peer.PodSelector != nil && e.selectPods(namespace, podSelector).nothing:
+			f = e.selectsNothing(namespace, podSelector, explain.Warning)
+			f.Remedy = "if such pods should exist, correct the podSelector; for another namespace, add a namespaceSelector"
+		default:
+			return nil
+		}
+		f.Reason, f.Severity, f.What = "NoMatchingPeers", explain.Warning, "has a rule that matches no peer"
+		found = append(found, f)
+	}
+	return found
+}
+
+var protocolNumbers = map[v1.Protocol]uint8{v1.ProtocolTCP: unix.IPPROTO_TCP, v1.ProtocolUDP: unix.IPPROTO_UDP, v1.ProtocolSCTP: unix.IPPROTO_SCTP}
+
+// isolation reports the NetworkPolicies that restrict a Service's target port, which has the given number in a pod.
+func (e *engine) isolation(p *v1.Pod, port v1.ServicePort, number int32) []finding {
+	policies, _ := networkPolicies.list(e, p.Namespace)
+	for i := range policies { // without their peers, the rules show whether anyone may connect
+		policies[i] = policies[i].DeepCopy()
+		for j := range policies[i].Spec.Ingress {
+			policies[i].Spec.Ingress[j].From = nil
+		}
+	}
+	connection := policy.Connection{To: policy.PeerOf(p, nil), Port: policy.Port{Protocol: protocolNumbers[port.Protocol], Number: uint16(number)}}
+	ingress := policy.Explain(policies, connection)[1]
+	switch by := explain.Enumerate(ingress.Policies); {
+	case by == "":
+		return nil
+	case ingress.Allowed():
+		return []finding{{
+			Reason: "Restricted", Severity: explain.Info, What: "accepts only the clients that NetworkPolicy " + by + " allows",
+			Remedy: fmt.Sprintf("check one with `proa why -n %s --from POD --to %s:%d/%s`", p.Namespace, p.Name, number, port.Protocol),
+		}}
+	default:
+		return []finding{{
+			Reason: "DeniedByPolicy", Severity: explain.Warning, What: failsOnPort(port), Because: fmt.Sprintf("NetworkPolicy %s lets no other pod connect to port %d of pod %s", by, number, p.Name),
+			Remedy: fmt.Sprintf("add an ingress rule for the clients and the pod's port %d", number),
+		}}
+	}
+}

@@ -1,0 +1,216 @@
+package cause
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/diagnose/explain"
+	podspec "github.com/proa-project/proa/internal/kube/pods"
+)
+
+// Pod returns all findings of a pod's report, preceded by those of the node or claims that block the pod.
+func Pod(s *Snapshot, report *explain.Report) ([]explain.Finding, Needs) {
+	e := newEngine(s)
+	own := e.ownFindings(*report)
+	if healthy(report.Pod, s.Now) {
+		return own, e.needs
+	}
+	for i := range own {
+		if root, found := e.missingSource(report.Pod, own[i]); found {
+			own[i].Because = lines(own[i].Because, root.Because)
+		}
+	}
+	return append(e.merge(e.blockers(report.Pod)), own...), e.needs
+}
+
+func (e *engine) pod(p *v1.Pod) verdict {
+	if healthy(p, e.Now) {
+		return verdict{state: "is healthy"}
+	}
+	v := verdict{state: podState(p), findings: e.blockers(p)}
+	if len(v.findings) > 0 {
+		return v
+	}
+	if owner := metav1.GetControllerOfNoCopy(p); owner != nil && owner.Kind != nodes.Kind {
+		e.owners[refOf(p)] = owner.UID
+	}
+	report := e.sampleReport(p)
+	for _, f := range essential(append(pulls(report), e.ownFindings(report)...)) {
+		f.Object = refOf(report.Pod)
+		if root, found := e.missingSource(p, f); found {
+			f = root
+		}
+		v.add(f)
+	}
+	if len(v.findings) == 0 && !isReady(p) && len(e.lingering(p)) == 0 {
+		v.add(finding{Reason: explain.Waiting, Severity: explain.Progress, What: v.state})
+	}
+	return v
+}
+
+func finished(p *v1.Pod) bool {
+	return p.Status.Phase == v1.PodSucceeded || p.Status.Phase == v1.PodFailed
+}
+
+func hasCondition(p *v1.Pod, condition v1.PodConditionType) bool {
+	return slices.ContainsFunc(p.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == condition && c.Status == v1.ConditionTrue })
+}
+
+func isReady(p *v1.Pod) bool { return p.DeletionTimestamp == nil && hasCondition(p, v1.PodReady) }
+
+func healthy(p *v1.Pod, now time.Time) bool {
+	if p.Status.Phase == v1.PodSucceeded {
+		return p.DeletionTimestamp == nil
+	}
+	return isReady(p) && !hasCondition(p, v1.PodResizePending) && !explain.RestartedRecently(p, now)
+}
+
+func podState(p *v1.Pod) string {
+	switch {
+	case p.DeletionTimestamp != nil:
+		return "is being deleted"
+	case p.Status.Phase == v1.PodFailed:
+		return "has failed"
+	case p.Status.Phase == v1.PodRunning && !isReady(p):
+		return "is not ready"
+	}
+	return "is " + string(p.Status.Phase)
+}
+
+// sampleReport returns the report of the pod, or of a replica in the same state, so that the number of queries does not
+// grow with the number of replicas.
+func (e *engine) sampleReport(p *v1.Pod) explain.Report {
+	signature := podSignature(p)
+	sample := cmp.Or(e.samples[signature], p)
+	e.samples[signature] = sample
+	if report := e.Reports[sample.UID]; report != nil {
+		return *report
+	}
+	if sample == p && len(p.Spec.SchedulingGates) == 0 {
+		e.needs.Reports = append(e.needs.Reports, p)
+	}
+	return explain.Report{Pod: sample, Evidence: explain.Evidence{StatusOnly: true}}
+}
+
+func podSignature(p *v1.Pod) string {
+	owner := metav1.GetControllerOfNoCopy(p)
+	if owner == nil || owner.Kind != replicaSets.Kind && owner.Kind != jobs.Kind {
+		return string(p.UID) // its siblings may have another spec
+	}
+	parts := []any{owner.UID, podState(p), p.Spec.NodeName, p.Status.Reason, len(p.Spec.SchedulingGates)}
+	for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		exit := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated, &v1.ContainerStateTerminated{})
+		parts = append(parts, s.Ready, exit.ExitCode, ptr.Deref(s.State.Waiting, v1.ContainerStateWaiting{}).Reason)
+	}
+	return fmt.Sprintln(parts...)
+}
+
+// ownFindings returns the findings of a report, completed with what other objects show.
+func (e *engine) ownFindings(report explain.Report) []finding {
+	report.Now = e.Now
+	report.Find()
+	p, found := report.Pod, report.Findings
+	for i := range found {
+		switch f := &found[i]; {
+		case f.Reason == explain.Unschedulable:
+			e.compareWithNodes(p, f)
+		case f.Reason == explain.Finalizer && p.DeletionTimestamp != nil:
+			f.Severity = explain.After(explain.Patience, f.Since, e.Now, explain.Error)
+		case f.Reason == explain.Waiting && report.Explanation == nil && !hasCondition(p, v1.PodReadyToStartContainers):
+			if message := e.lastWarning(p, time.Time{}, "FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox"); message != "" {
+				f.Reason, f.Severity, f.Because, f.Remedy = explain.StartFailure, explain.Error, message, explain.Advice(message)
+			}
+		}
+	}
+	if report.Explanation == nil && p.DeletionTimestamp != nil && len(p.Finalizers) > 0 && (finished(p) || p.Spec.NodeName == "") {
+		return []finding{e.heldByFinalizers(p, p.Finalizers)}
+	}
+	explain.Sort(found)
+	return found
+}
+
+// pulls returns the running image pulls, with their progress.
+func pulls(report explain.Report) (found []finding) {
+	for _, a := range ptr.Deref(report.Explanation, control.Explanation{}).InFlight {
+		if a.Kind != "PullImage" {
+			continue
+		}
+		f := finding{Subject: a.Container, Reason: "Pulling", Severity: explain.Progress, What: "is pulling its image", Because: a.Why, Since: a.Since}
+		if strings.Contains(a.Why, "; try ") { // an unreachable registry keeps each attempt running for long
+			f.Severity, f.What = explain.Warning, "is retrying a failed pull"
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// essential drops the findings of a pod that only follow from others. It keeps at most one per container.
+func essential(all []finding) (kept []finding) {
+	explain.Sort(all)
+	for _, f := range all {
+		switch {
+		case f.Reason == explain.Ended && (len(all) > 1 || f.Severity == explain.Info):
+		case len(kept) == 0:
+			kept = append(kept, f)
+		case isError(f) && !slices.ContainsFunc(kept, func(k finding) bool { return k.Subject == f.Subject }):
+			kept = append(kept, f)
+		}
+	}
+	return kept
+}
+
+var missingObject = regexp.MustCompile(`(configmap|secret)s? "([^"]+)" not found`)
+
+// missingSource returns the ConfigMap or Secret for lack of which a pod failed to start.
+func (e *engine) missingSource(p *v1.Pod, f finding) (root finding, found bool) {
+	m := missingObject.FindStringSubmatch(f.Because)
+	if m == nil || f.Reason != explain.StartFailure {
+		return root, false
+	}
+	k, used := configMaps, podspec.ConfigMapNames(p)
+	if m[1] == "secret" {
+		k, used = secrets, podspec.SecretNames(p)
+	}
+	return e.reportedMissing(k, p.Namespace, m[2], "its name in the pod's spec"), slices.Contains(used, m[2])
+}
+
+// blockers returns the problems of a pod's node and claims.
+func (e *engine) blockers(p *v1.Pod) (found []finding) {
+	if finished(p) || len(p.Spec.SchedulingGates) > 0 {
+		return nil
+	}
+	if p.Status.Phase == v1.PodPending && p.DeletionTimestamp == nil {
+		for i := range p.Spec.Volumes {
+			found = append(found, e.blockingClaim(p, &p.Spec.Volumes[i])...)
+		}
+	}
+	if p.Spec.NodeName == "" {
+		return append(found, e.unavailableNodes(p)...)
+	}
+	return append(found, slices.DeleteFunc(nodes.follow(e, "", p.Spec.NodeName, "the pod's nodeName"), func(f finding) bool {
+		return f.Reason != reasonNotFound && f.Reason != reasonNodeNotReady
+	})...)
+}
+
+func (e *engine) blockingClaim(p *v1.Pod, vol *v1.Volume) []finding {
+	name := podspec.ClaimName(p, vol)
+	if name == "" {
+		return nil
+	}
+	switch claim, absent := claims.get(e, p.Namespace, name); {
+	case claim != nil:
+		return onlyErrors(follow(e, claim))
+	case absent && vol.Ephemeral == nil:
+		return []finding{claims.missing(e, p.Namespace, name, "the pod's claimName")}
+	}
+	return nil
+}

@@ -1,0 +1,29 @@
+package cause
+
+import (
+	"cmp"
+	"strings"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+)
+
+// binding checks that the role and the service accounts of a RoleBinding or ClusterRoleBinding exist.
+func (e *engine) binding(o Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) verdict {
+	v := verdict{state: "binds " + strings.ToLower(role.Kind) + "/" + role.Name}
+	if o.GetLabels()["kubernetes.io/bootstrapping"] != "" || strings.HasPrefix(o.GetName(), "system:") {
+		return v // default bindings name the accounts of optional components
+	}
+	const field = "the binding's roleRef, which requires recreating the binding"
+	if role.Kind == roles.Kind {
+		v.add(roles.require(e, o.GetNamespace(), role.Name, field)...)
+	} else {
+		v.add(clusterRoles.require(e, "", role.Name, field)...)
+	}
+	for _, s := range subjects {
+		if s.Kind == rbacv1.ServiceAccountKind {
+			v.add(serviceAccounts.require(e, cmp.Or(s.Namespace, o.GetNamespace()), s.Name, "the binding's subject")...)
+		}
+	}
+	v.findings = asWarnings(v.findings, "")
+	return v
+}

@@ -1,0 +1,101 @@
+package cause
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+const reasonNotFound = "NotFound"
+
+// missing returns the finding for a reference to an object that does not exist. field names the reference.
+func (k kind[T]) missing(e *engine, namespace, name, field string) finding {
+	f := finding{Object: k.ref(namespace, name), Reason: reasonNotFound, Severity: explain.Error, What: "does not exist", Remedy: "create it, or correct " + field}
+	similar := slices.DeleteFunc(k.hints(e, namespace), func(o T) bool { return o.GetName() == name || !explain.Similar(o.GetName(), name) })
+	if len(similar) > 0 {
+		f.Because = "a similar name exists: " + names(similar)
+		return f
+	}
+	var elsewhere []string
+	for _, o := range k.hints(e, "") {
+		if o.GetName() == name && o.GetNamespace() != namespace {
+			elsewhere = append(elsewhere, o.GetNamespace())
+		}
+	}
+	if len(elsewhere) > 0 {
+		f.Because = fmt.Sprintf("the name exists in namespace %s, but is looked up in %s", explain.Enumerate(elsewhere), namespace)
+	}
+	return f
+}
+
+// require returns a finding if the object is known not to exist.
+func (k kind[T]) require(e *engine, namespace, name, field string) []finding {
+	if _, absent := k.get(e, namespace, name); absent {
+		return []finding{k.missing(e, namespace, name, field)}
+	}
+	return nil
+}
+
+// follow returns the findings of a referenced object, or that it does not exist.
+func (k kind[T]) follow(e *engine, namespace, name, field string) []finding {
+	found, _ := k.where(e, namespace, func(o T) bool { return o.GetName() == name })
+	return append(follow(e, found...), k.require(e, namespace, name, field)...)
+}
+
+// asWarnings turns errors into warnings, and adds their consequence if it is not "".
+func asWarnings(findings []finding, consequence string) []finding {
+	for i := range findings {
+		if f := &findings[i]; isError(*f) {
+			f.Severity, f.Because = explain.Warning, lines(consequence, f.Because)
+		}
+	}
+	return findings
+}
+
+// lines joins the texts that are not empty.
+func lines(texts ...string) string {
+	return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), "\n")
+}
+
+// lastWarning returns the message of an object's newest event with one of the reasons, unless it is older than since.
+func (e *engine) lastWarning(o Resource, since time.Time, reasons ...string) (message string) {
+	found, _ := events.where(e, o.GetNamespace(), func(event *v1.Event) bool {
+		return event.InvolvedObject.UID == o.GetUID() && slices.Contains(reasons, event.Reason)
+	})
+	for _, event := range found {
+		at := cmp.Or(event.LastTimestamp.Time, event.EventTime.Time)
+		if event.Series != nil {
+			at = event.Series.LastObservedTime.Time
+		}
+		if !at.Before(since) {
+			since, message = at, strings.TrimPrefix(event.Message, "(combined from similar events): ")
+		}
+	}
+	return message
+}
+
+// kubectl returns a command line that applies verb to an object.
+func kubectl(verb string, o Resource) string {
+	ref := refOf(o)
+	if _, custom := o.(*unstructured.Unstructured); custom {
+		ref.Kind += "." + ref.Group
+	}
+	if ref.Namespace != "" {
+		verb += " -n " + ref.Namespace
+	}
+	if !shellSafe.MatchString(ref.Name) {
+		ref.Name = "NAME"
+	}
+	return "kubectl " + verb + " " + ref.String()
+}
+
+// shellSafe matches names that need no quoting. Some kinds, such as roles, allow almost any name.
+var shellSafe = regexp.MustCompile(`^[\w.:-]+$`)

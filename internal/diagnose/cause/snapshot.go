@@ -1,0 +1,145 @@
+package cause
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+// Resource is an API object: a typed one for built-in kinds, and an unstructured one otherwise. ConfigMaps and Secrets
+// have only metadata. Its group and kind must be set.
+type Resource interface {
+	metav1.Object
+	runtime.Object
+}
+
+// Kind is a kind that the cluster can list.
+type Kind struct {
+	schema.GroupKind
+	Namespaced bool
+	Custom     bool // it has no Go type in client-go
+}
+
+// List identifies the objects of a kind in one namespace or, with Namespace "", in the whole cluster.
+type List struct {
+	schema.GroupKind
+	Namespace string
+}
+
+// Snapshot is what is known about a cluster.
+type Snapshot struct {
+	Now       time.Time
+	Kinds     []Kind
+	Reports   map[types.UID]*explain.Report // what nodes and the scheduler know about pods
+	Listeners map[types.UID]control.Listeners
+	lists     map[List][]Resource
+}
+
+// NewSnapshot returns a snapshot in which everything is unknown.
+func NewSnapshot(now time.Time, kinds []Kind) *Snapshot {
+	return &Snapshot{now, kinds, map[types.UID]*explain.Report{}, map[types.UID]control.Listeners{}, map[List][]Resource{}}
+}
+
+// Add records the complete contents of a list.
+func (s *Snapshot) Add(l List, objects []Resource) {
+	byNamespace := map[List][]Resource{}
+	for _, o := range objects {
+		part := List{l.GroupKind, o.GetNamespace()}
+		byNamespace[part] = append(byNamespace[part], o)
+	}
+	maps.Copy(s.lists, byNamespace)
+	s.lists[l] = objects
+}
+
+func (s *Snapshot) list(l List) (objects []Resource, known bool) {
+	if objects, known = s.lists[l]; !known {
+		_, known = s.lists[List{GroupKind: l.GroupKind}]
+	}
+	return objects, known
+}
+
+// Needs is what the rules looked for in a snapshot and did not find.
+type Needs struct {
+	Lists     map[List]bool // false if the list would only improve a remedy
+	Reports   []*v1.Pod
+	Listeners []*v1.Pod
+}
+
+// kind gives rules typed access to the snapshot, and records their needs.
+type kind[T Resource] schema.GroupKind
+
+func (k kind[T]) groupKind() schema.GroupKind { return schema.GroupKind(k) }
+
+func (k kind[T]) ref(namespace, name string) explain.Ref {
+	return explain.Ref{Group: k.Group, Kind: k.Kind, Namespace: namespace, Name: name}
+}
+
+func (k kind[T]) read(e *engine, namespace string, essential bool) (typed []T, known bool) {
+	l := List{k.groupKind(), namespace}
+	objects, known := e.list(l)
+	if !known {
+		e.needs.Lists[l] = e.needs.Lists[l] || essential
+	}
+	for _, o := range objects {
+		if t, ok := o.(T); ok {
+			typed = append(typed, t)
+		}
+	}
+	return typed, known
+}
+
+// list returns a new slice of the objects in a namespace.
+func (k kind[T]) list(e *engine, namespace string) (objects []T, known bool) {
+	return k.read(e, namespace, true)
+}
+
+// hints is like list, for objects that only improve a remedy.
+func (k kind[T]) hints(e *engine, namespace string) []T {
+	objects, _ := k.read(e, namespace, false)
+	return objects
+}
+
+// where is like list, but returns only the objects that match.
+func (k kind[T]) where(e *engine, namespace string, match func(T) bool) (objects []T, known bool) {
+	objects, known = k.list(e, namespace)
+	return slices.DeleteFunc(objects, func(o T) bool { return !match(o) }), known
+}
+
+// get returns an object or nil. absent is true only if the object is known not to exist.
+func (k kind[T]) get(e *engine, namespace, name string) (object T, absent bool) {
+	found, known := k.where(e, namespace, func(o T) bool { return o.GetName() == name })
+	if len(found) == 0 {
+		return object, known
+	}
+	return found[0], false
+}
+
+// ownedBy returns the objects that owner controls, the newest first.
+func (k kind[T]) ownedBy(e *engine, owner Resource) []T {
+	owned, _ := k.where(e, owner.GetNamespace(), func(o T) bool { return metav1.IsControlledBy(o, owner) })
+	slices.SortStableFunc(owned, func(a, b T) int { return created(b).Compare(created(a)) })
+	return owned
+}
+
+func created(o Resource) time.Time { return o.GetCreationTimestamp().Time }
+
+func refOf(o Resource) explain.Ref {
+	return kind[Resource](o.GetObjectKind().GroupVersionKind().GroupKind()).ref(o.GetNamespace(), o.GetName())
+}
+
+func names[T Resource](objects []T) string {
+	var all []string
+	for _, o := range objects {
+		all = append(all, o.GetName())
+	}
+	return explain.Enumerate(all)
+}

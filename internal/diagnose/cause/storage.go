@@ -1,0 +1,148 @@
+package cause
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+	"k8s.io/utils/ptr"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/kube/localpath"
+)
+
+func (e *engine) claim(c *v1.PersistentVolumeClaim) verdict {
+	v := verdict{state: "is " + string(c.Status.Phase)}
+	switch {
+	case c.Status.Phase == v1.ClaimBound:
+		for _, condition := range c.Status.Conditions {
+			if strings.HasSuffix(string(condition.Type), "Error") && condition.Status == v1.ConditionTrue {
+				v.add(finding{Reason: string(condition.Type), Severity: explain.Warning, What: "could not be changed", Because: condition.Message})
+			}
+		}
+	case c.Status.Phase == v1.ClaimLost:
+		v.add(finding{Reason: "ClaimLost", What: "has lost its volume " + c.Spec.VolumeName})
+	case c.Spec.VolumeName != "":
+		if v.add(volumes.require(e, "", c.Spec.VolumeName, "the claim's volumeName")...); len(v.findings) == 0 {
+			v.add(e.staticBinding(c))
+		}
+	default:
+		v.add(e.unboundClaim(c))
+	}
+	return v
+}
+
+func (e *engine) unboundClaim(c *v1.PersistentVolumeClaim) finding {
+	name := storagehelpers.GetPersistentVolumeClaimClass(c)
+	class, absent := storageClasses.get(e, "", name)
+	if name == "" || class != nil && class.Provisioner == storagehelpers.NotSupportedProvisioner {
+		return e.staticBinding(c)
+	}
+	if !absent {
+		return e.provisioning(c, class)
+	}
+	if candidates, _ := e.candidates(c); len(candidates) > 0 { // static volumes need no class object
+		return e.staticBinding(c)
+	}
+	f := storageClasses.missing(e, "", name, "the claim's storageClassName")
+	if all := storageClasses.hints(e, ""); len(all) > 0 {
+		f.Remedy = "create it, or recreate the claim with one of: " + names(all)
+	}
+	return f
+}
+
+// provisioning explains a claim that waits for the provisioner of its class, which is nil if unknown.
+func (e *engine) provisioning(c *v1.PersistentVolumeClaim, class *storagev1.StorageClass) finding {
+	// An event about a missing class is outdated once the class exists.
+	if message := e.lastWarning(c, time.Time{}, "ProvisioningFailed"); message != "" && (class == nil || !strings.HasPrefix(message, "storageclass.")) {
+		return finding{Reason: "ProvisioningFailed", What: "cannot be provisioned", Because: message}
+	}
+	f := finding{Reason: "Provisioning", Severity: explain.Progress, What: "is waiting for a volume", Since: created(c)}
+	switch {
+	case class == nil:
+	case waitsForConsumer(c, class):
+		return awaitsPod
+	case class.Provisioner != localpath.Provisioner:
+		f.Severity, f.Because = e.settled(c, explain.Error), "the provisioner "+class.Provisioner+" has not created one"
+		f.Remedy = "check that this provisioner is installed and running, or recreate the claim with the class " + localpath.Class
+	case c.Annotations[storagehelpers.AnnSelectedNode] == "":
+		f.Severity, f.Because = e.settled(c, explain.Error), "its class binds immediately, but "+class.Provisioner+" needs to know the pod's node"
+		f.Remedy = "recreate the class with volumeBindingMode WaitForFirstConsumer"
+	}
+	return f
+}
+
+var awaitsPod = finding{Reason: "WaitForFirstConsumer", Severity: explain.Info, What: "gets a volume when the first pod that uses it is scheduled"}
+
+func waitsForConsumer(c *v1.PersistentVolumeClaim, class *storagev1.StorageClass) bool {
+	return class != nil && ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer && c.Annotations[storagehelpers.AnnSelectedNode] == ""
+}
+
+// candidates returns the volume that a claim names, or else those of its class.
+func (e *engine) candidates(c *v1.PersistentVolumeClaim) (found []*v1.PersistentVolume, known bool) {
+	return volumes.where(e, "", func(pv *v1.PersistentVolume) bool {
+		return pv.Name == c.Spec.VolumeName || c.Spec.VolumeName == "" && storagehelpers.GetPersistentVolumeClass(pv) == storagehelpers.GetPersistentVolumeClaimClass(c)
+	})
+}
+
+// staticBinding explains a claim that only an existing volume can satisfy.
+func (e *engine) staticBinding(c *v1.PersistentVolumeClaim) finding {
+	name := storagehelpers.GetPersistentVolumeClaimClass(c)
+	candidates, known := e.candidates(c)
+	var mismatches []string
+	for _, pv := range candidates {
+		if m := mismatch(c, pv); m != "" {
+			mismatches = append(mismatches, "volume "+pv.Name+" "+m)
+		}
+	}
+	if known && len(mismatches) == len(candidates) {
+		return finding{
+			Reason: "NoMatchingVolume", What: "matches no PersistentVolume",
+			Because: cmp.Or(explain.Enumerate(mismatches), fmt.Sprintf("no volume has its storageClassName %q, and nothing provisions one", name)),
+			Remedy:  "provide a matching volume, or recreate the claim to match one; the class " + localpath.Class + " provisions new, empty volumes",
+		}
+	}
+	if class, _ := storageClasses.get(e, "", name); waitsForConsumer(c, class) && c.Spec.VolumeName == "" {
+		return awaitsPod
+	}
+	return finding{Reason: "Binding", Severity: explain.Progress, What: "is waiting to be bound to an existing volume", Since: created(c)}
+}
+
+// mismatch returns why a volume cannot be bound to a claim, or "".
+func mismatch(c *v1.PersistentVolumeClaim, pv *v1.PersistentVolume) string {
+	has, wants := pv.Spec.Capacity.Storage(), c.Spec.Resources.Requests.Storage()
+	class, wanted := storagehelpers.GetPersistentVolumeClass(pv), storagehelpers.GetPersistentVolumeClaimClass(c)
+	switch ref := pv.Spec.ClaimRef; {
+	case pv.Status.Phase == v1.VolumeReleased:
+		return "is Released: its claimRef still names a deleted claim"
+	case ref != nil && !storagehelpers.IsVolumeBoundToClaim(pv, c):
+		return "belongs to claim " + ref.Namespace + "/" + ref.Name
+	case class != wanted:
+		return fmt.Sprintf("has the storageClassName %q, not %q", class, wanted)
+	case has.Cmp(*wants) < 0:
+		return fmt.Sprintf("has %s, less than the requested %s", has, wants)
+	case !storagehelpers.CheckAccessModes(c, pv):
+		return fmt.Sprintf("has the access modes %v, not %v", pv.Spec.AccessModes, c.Spec.AccessModes)
+	case storagehelpers.CheckVolumeModeMismatches(&c.Spec, &pv.Spec):
+		return "has another volumeMode"
+	case c.Spec.VolumeName == "" && c.Spec.Selector != nil && !selectorOf(c.Spec.Selector).Matches(labels.Set(pv.Labels)):
+		return "does not match the claim's selector"
+	}
+	return ""
+}
+
+func volume(pv *v1.PersistentVolume) verdict {
+	v := verdict{state: "is " + string(pv.Status.Phase)}
+	switch {
+	case pv.Status.Phase == v1.VolumeFailed:
+		v.add(finding{Reason: "ReclaimFailed", What: "could not be reclaimed", Because: pv.Status.Message})
+	case pv.Status.Phase == v1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimRetain:
+		v.add(finding{Reason: "Released", Severity: explain.Info, What: "retains the data of a deleted claim", Remedy: "to offer it to other claims, with that data, remove its spec.claimRef"})
+	}
+	return v
+}

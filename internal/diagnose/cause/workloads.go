@@ -1,0 +1,149 @@
+package cause
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+var scaledToZero = finding{Reason: "ScaledToZero", Severity: explain.Info, What: "is scaled to 0 replicas"}
+
+func (e *engine) deployment(d *appsv1.Deployment) verdict {
+	want, status := ptr.Deref(d.Spec.Replicas, 1), d.Status
+	v := verdict{state: fmt.Sprintf("has %d of %d replicas available", status.AvailableReplicas, want)}
+	if want == 0 {
+		v.add(scaledToZero)
+		return v
+	}
+	if old := status.Replicas - status.UpdatedReplicas; old > 0 {
+		v.state += ", and an unfinished rollout with " + explain.Count(int(old), "old pod") + " left"
+	}
+	if d.Spec.Paused {
+		f := finding{Reason: "Paused", Severity: explain.Info, What: "is paused, so its template is not rolled out", Remedy: kubectl("rollout resume", d)}
+		if status.UpdatedReplicas < want {
+			f.Severity = explain.Warning
+		}
+		v.add(f)
+	}
+	v.add(follow(e, slices.DeleteFunc(replicaSets.ownedBy(e, d), func(r *appsv1.ReplicaSet) bool { return ptr.Deref(r.Spec.Replicas, 1) == 0 })...)...)
+	if len(v.findings) == 0 && min(status.AvailableReplicas, status.UpdatedReplicas) < want {
+		v.add(e.rolloutConditions(d)...)
+	}
+	return v
+}
+
+// rolloutConditions explains an incomplete Deployment whose ReplicaSets are healthy, missing or unknown.
+func (e *engine) rolloutConditions(d *appsv1.Deployment) []finding {
+	f := finding{Reason: "RollingOut", Severity: explain.Progress, What: "is waiting for its pods to become available"}
+	for _, c := range d.Status.Conditions {
+		switch {
+		case c.Type == appsv1.DeploymentReplicaFailure && c.Status == v1.ConditionTrue, c.Reason == "ReplicaSetCreateError":
+			return e.rejection(d.Namespace, c.Message)
+		case c.Type == appsv1.DeploymentProgressing && c.Status == v1.ConditionFalse:
+			f = finding{Reason: c.Reason, What: "has a stuck rollout", Because: c.Message, Since: c.LastTransitionTime.Time}
+		}
+	}
+	return []finding{f}
+}
+
+func (e *engine) replicaSet(r *appsv1.ReplicaSet) verdict {
+	var failure string
+	for _, c := range r.Status.Conditions {
+		if c.Type == appsv1.ReplicaSetReplicaFailure && c.Reason == "FailedCreate" {
+			failure = c.Message
+		}
+	}
+	return e.replicas(r, r.Status.ReadyReplicas, ptr.Deref(r.Spec.Replicas, 1), failure)
+}
+
+// replicas examines a controller that keeps a number of pods running. failure is its status's error of creating one.
+func (e *engine) replicas(o Resource, ready, want int32, failure string) verdict {
+	v := verdict{state: fmt.Sprintf("has %d of %d pods ready", ready, want)}
+	if want == 0 {
+		v.add(scaledToZero)
+		return v
+	}
+	owned := pods.ownedBy(e, o)
+	active := slices.DeleteFunc(slices.Clone(owned), func(p *v1.Pod) bool { return finished(p) && p.DeletionTimestamp == nil })
+	if ready < want && len(active) < int(want) {
+		v.add(e.rejection(o.GetNamespace(), cmp.Or(e.failedCreate(o, owned), failure))...)
+	}
+	v.add(follow(e, active...)...)
+	if ready >= want || hasError(v.findings) {
+		return v
+	}
+	// A node that rejects or evicts every replacement leaves only failed pods.
+	if i := slices.IndexFunc(owned, finished); i >= 0 && e.Now.Sub(created(owned[i])) < time.Minute {
+		v.add(follow(e, owned[i])...)
+	}
+	if len(v.findings) == 0 {
+		v.add(finding{Reason: explain.Waiting, Severity: explain.Progress, What: v.state})
+	}
+	return v
+}
+
+// failedCreate returns a controller's error of creating a pod, unless it has created one since. owned is newest first.
+func (e *engine) failedCreate(o Resource, owned []*v1.Pod) string {
+	var since time.Time
+	if len(owned) > 0 {
+		since = created(owned[0])
+	}
+	return e.lastWarning(o, since, "FailedCreate")
+}
+
+func (e *engine) statefulSet(s *appsv1.StatefulSet) verdict {
+	v := e.replicas(s, s.Status.ReadyReplicas, ptr.Deref(s.Spec.Replicas, 1), "")
+	v.findings = append(e.outdatedPods(s), v.findings...)
+	if name := s.Spec.ServiceName; name != "" {
+		v.add(asWarnings(services.require(e, s.Namespace, name, "the StatefulSet's serviceName"), "without this headless Service, the StatefulSet's pods have no DNS names")...)
+	}
+	return v
+}
+
+// outdatedPods explains why a StatefulSet does not replace the pods of an earlier template.
+func (e *engine) outdatedPods(s *appsv1.StatefulSet) []finding {
+	if s.Status.ObservedGeneration != s.Generation {
+		return nil
+	}
+	strategy := s.Spec.UpdateStrategy
+	partitioned := strategy.RollingUpdate != nil && ptr.Deref(strategy.RollingUpdate.Partition, 0) > 0
+	for _, p := range pods.ownedBy(e, s) {
+		switch {
+		case p.Labels[appsv1.StatefulSetRevisionLabel] == s.Status.UpdateRevision || p.DeletionTimestamp != nil:
+		case partitioned || strategy.Type == appsv1.OnDeleteStatefulSetStrategyType:
+			return []finding{{Reason: "ManualUpdate", Severity: explain.Info, What: "keeps pods of an earlier template, as its updateStrategy specifies"}}
+		case !isReady(p) && s.Spec.PodManagementPolicy != appsv1.ParallelPodManagement && hasError(follow(e, p)):
+			return []finding{{
+				Reason: "RolloutBlocked", What: "does not roll out its template",
+				Because: "pod " + p.Name + " has an earlier template, and an ordered update waits until it is ready",
+				Remedy:  "if the new template fixes the pod, replace it: " + kubectl("delete", p),
+			}}
+		}
+	}
+	return nil
+}
+
+func (e *engine) daemonSet(d *appsv1.DaemonSet) verdict {
+	if d.Status.DesiredNumberScheduled > 0 {
+		return e.replicas(d, d.Status.NumberReady, d.Status.DesiredNumberScheduled, "")
+	}
+	spec := &d.Spec.Template.Spec
+	f := finding{Reason: "NoEligibleNodes", Severity: e.settled(d, explain.Warning), What: "runs on no node"}
+	eligible, known := e.eligibleNodes(spec)
+	switch taints := blockingTaints(spec, eligible); {
+	case spec.NodeSelector[v1.LabelOSStable] == string(v1.Windows): // charts commonly include one
+		f.Severity, f.Because = explain.Info, "it is for Windows nodes"
+	case known && len(eligible) == 0:
+		f.Severity, f.Because, f.Remedy = explain.Warning, unmatchedNodes(spec), labelANode
+	case taints != "":
+		f.Because = "its template does not tolerate " + taints
+	}
+	return verdict{"has no pods", []finding{f}}
+}

@@ -1,0 +1,145 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+)
+
+// WantedLogs returns the containers whose logs a diagnosis can use, each with whether it needs the previous instance.
+func WantedLogs(pod *v1.Pod, now time.Time) map[string]bool {
+	previous := map[string]bool{}
+	for _, s := range statuses(pod) {
+		switch {
+		case restartedRecently(s, now):
+			previous[s.Name] = true
+		case !s.Ready && (s.State.Running != nil || lastExit(s) != nil):
+			previous[s.Name] = false // for a waiting container, the node serves the last instance
+		}
+	}
+	return previous
+}
+
+// RestartedRecently reports whether a container runs, but not yet long enough to have outlasted what ended its last run.
+func RestartedRecently(pod *v1.Pod, now time.Time) bool {
+	return slices.ContainsFunc(statuses(pod), func(s v1.ContainerStatus) bool { return restartedRecently(s, now) })
+}
+
+func restartedRecently(s v1.ContainerStatus, now time.Time) bool {
+	last := s.LastTerminationState.Terminated
+	if s.State.Running == nil || last == nil || last.StartedAt.Unix() <= 0 {
+		return false
+	}
+	return now.Sub(s.State.Running.StartedAt.Time) < 2*min(runTime(last), 5*time.Minute)+Patience
+}
+
+func runTime(t *v1.ContainerStateTerminated) time.Duration { return t.FinishedAt.Sub(t.StartedAt.Time) }
+
+func lastExit(s v1.ContainerStatus) *v1.ContainerStateTerminated {
+	return cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
+}
+
+func describeExit(t *v1.ContainerStateTerminated) string {
+	return strings.TrimPrefix(fmt.Sprintf("%s, exit code %d", informativeReason(t.Reason), t.ExitCode), ", ")
+}
+
+// stopCodes are the exit codes that a shutdown or reboot of the node also causes.
+var stopCodes = []int32{0, 137, 143, 255}
+
+// restarts explains crashed containers that are not in back-off at this moment.
+func (a *Report) restarts() (out []Finding) {
+	if a.Pod.DeletionTimestamp != nil || a.Pod.Status.Phase == v1.PodSucceeded || a.Pod.Status.Phase == v1.PodFailed {
+		return nil
+	}
+	for _, s := range statuses(a.Pod) {
+		exit := lastExit(s)
+		if exit == nil || slices.ContainsFunc(a.Findings, func(f Finding) bool { return f.Subject == s.Name && f.Severity == Error }) {
+			continue
+		}
+		f := Finding{Subject: s.Name, Reason: Crash, Because: joinReason(informativeReason(exit.Reason), exit.Message), Since: exit.FinishedAt.Time}
+		failed := !slices.Contains(stopCodes, exit.ExitCode) || exit.Reason == "OOMKilled" || a.killDecision(s.Name, exit) != ""
+		switch {
+		case s.State.Terminated != nil && exit.ExitCode != 0:
+			f.What = fmt.Sprintf("terminated with exit code %d", exit.ExitCode)
+		case failed && restartedRecently(s, a.Now):
+			f.What = fmt.Sprintf("has restarted %s, last after exit code %d", Count(int(s.RestartCount), "time"), exit.ExitCode)
+		default:
+			continue
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+// killDecision returns the node's reason for stopping an instance, if that was a failed probe or hook.
+func (a *Report) killDecision(container string, exit *v1.ContainerStateTerminated) string {
+	if a.Explanation == nil || exit == nil {
+		return ""
+	}
+	for _, e := range slices.Backward(a.Explanation.Log) {
+		during := e.At.After(exit.StartedAt.Time) && e.At.Before(exit.FinishedAt.Add(time.Second)) // the status has whole seconds
+		switch {
+		case !during || e.Subject != container:
+		case e.What == "postStart hook failed":
+			return e.What + ": " + e.Why
+		case probeKill.MatchString(e.Why):
+			return e.Why
+		}
+	}
+	return ""
+}
+
+var probeKill = regexp.MustCompile(`^(liveness|startup) probe failed`)
+
+// explainExit corrects a finding whose exit code alone is misleading.
+func (a *Report) explainExit(f *Finding) {
+	c, exit := container(a.Pod, f.Subject), lastExit(a.status(f.Subject))
+	if c == nil {
+		return
+	}
+	decision := a.killDecision(c.Name, exit)
+	if f.Reason == ProbeKill { // it is being stopped now
+		decision = f.Because
+	}
+	switch {
+	case strings.HasPrefix(decision, "postStart"):
+		f.Reason, f.Because, f.Remedy = "HookFailed", decision, "the node stops a container whose postStart hook fails: fix or remove the hook"
+	case strings.HasPrefix(decision, "liveness") && c.LivenessProbe != nil:
+		f.Reason, f.Because = ProbeKill, "the node stopped it because its "+decision
+		f.Remedy = probeRequirement(c.LivenessProbe, "Liveness") + "; if it only starts slowly, give it time with a startupProbe"
+		a.checkProbePort(f, c, c.LivenessProbe)
+	case strings.HasPrefix(decision, "startup") && c.StartupProbe != nil:
+		f.Reason, f.Because = ProbeKill, "the node stopped it because its "+decision
+		f.Remedy = probeRequirement(c.StartupProbe, "Startup") + "; if it only starts slowly, raise the probe's failureThreshold"
+		a.checkProbePort(f, c, c.StartupProbe)
+	case exit == nil:
+	case exit.Reason == "OOMKilled":
+		f.Reason, f.Remedy = exit.Reason, "it has no memory limit of its own, so the pod or the node ran out of memory: make it use less, or provide more"
+		if limit := c.Resources.Limits.Memory(); !limit.IsZero() {
+			f.Remedy = fmt.Sprintf("it ran out of memory: its limit is %s; raise the limit, or make it use less", limit)
+		}
+	case exit.ExitCode == 0 && f.Severity == Error:
+		f.Remedy = cmp.Or(f.Remedy, "the restart policy also restarts a container that succeeds") + "; for a task that is meant to finish, use a Job"
+	}
+}
+
+// addLog attaches the container's last log lines or, if they are unavailable, the command that prints them.
+func (a *Report) addLog(f *Finding) {
+	lines, known := a.Logs[f.Subject]
+	f.Log = lines
+	switch {
+	case f.Remedy != "" || len(lines) > 0:
+	case known:
+		f.Because = cmp.Or(f.Because, "its log is empty")
+	default:
+		f.Remedy = fmt.Sprintf("check its logs: kubectl logs -n %s %s -c %s", a.Pod.Namespace, a.Pod.Name, f.Subject)
+		if f.Reason == Crash && a.status(f.Subject).State.Terminated == nil {
+			f.Remedy += " --previous"
+		}
+	}
+}

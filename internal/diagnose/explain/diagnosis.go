@@ -1,0 +1,93 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+// Diagnosis holds the root causes of what is wrong with one object, a namespace or the cluster.
+type Diagnosis struct {
+	Object    Ref       `json:"object,omitzero"`     // zero unless one object was examined
+	State     string    `json:"state,omitempty"`     // of Object
+	Resource  string    `json:"resource,omitempty"`  // set if only the objects of one resource were examined
+	Namespace string    `json:"namespace,omitempty"` // "" for the cluster
+	Findings  []Finding `json:"findings"`
+	// Unchecked lists what could not be read. Findings may then be incomplete.
+	Unchecked []Unchecked `json:"unchecked,omitempty"`
+}
+
+// Unchecked is a set of sources that were unavailable for the same reason.
+type Unchecked struct {
+	What    []string `json:"what"`
+	Because string   `json:"because"`
+}
+
+var headings = map[Severity]string{Warning: "Warnings", Progress: "In progress", Info: "Notes"}
+
+// Write writes the diagnosis as text, with at most limit affected objects per finding.
+func (d *Diagnosis) Write(w io.Writer, s Style, now time.Time, limit int) {
+	fmt.Fprintln(w, s.paint(bold, printable.Line(d.headline())))
+	if d.Object.Name != "" && len(d.Findings) == 0 {
+		fmt.Fprintln(w, "  no problems found")
+	}
+	section := Error
+	for i, f := range d.Findings {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		if f.Severity != section {
+			section = f.Severity
+			fmt.Fprintln(w, s.paint(bold, headings[section]))
+		}
+		f.write(w, s, now, d.Namespace)
+		for _, line := range effectLines(f.Affects, cmp.Or(f.Object.Namespace, d.Namespace), limit) {
+			fmt.Fprintln(w, "    "+s.paint(dim, printable.Line(line)))
+		}
+	}
+	for _, u := range d.Unchecked {
+		fmt.Fprintln(w, s.paint(yellow, printable.Line(fmt.Sprintf("Not checked (%s): %s", u.Because, Enumerate(u.What)))))
+	}
+}
+
+func (d *Diagnosis) headline() string {
+	if d.Object.Name != "" {
+		return strings.TrimSpace(d.Object.From("") + " " + d.State)
+	}
+	scope := "in the cluster"
+	if d.Namespace != "" {
+		scope = "in namespace " + d.Namespace
+	}
+	if d.Resource != "" {
+		scope = "with " + d.Resource + " " + scope
+	}
+	problems := slices.DeleteFunc(slices.Clone(d.Findings), func(f Finding) bool { return f.Severity != Error && f.Severity != Warning })
+	switch {
+	case len(problems) > 0:
+		return Count(len(problems), "problem") + " " + scope
+	case len(d.Unchecked) > 0:
+		return "No problems found " + scope + ", but not everything could be checked."
+	}
+	return "No problems found " + scope + "."
+}
+
+// effectLines lists affected objects. If there are too many, pods are omitted first.
+func effectLines(effects []Effect, namespace string, limit int) (lines []string) {
+	excess := len(effects) - limit
+	for _, e := range effects {
+		if excess > 0 && e.Object.Kind == "Pod" {
+			excess--
+		} else if len(lines) < limit {
+			lines = append(lines, "affects "+e.Object.From(namespace)+", which "+e.What)
+		}
+	}
+	if rest := len(effects) - len(lines); rest > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more (--all)", rest))
+	}
+	return lines
+}

@@ -1,0 +1,119 @@
+package explain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Finding is a reason why an object does not work, or how a pod ended.
+type Finding struct {
+	Object   Ref       `json:"object,omitzero"`   // where the cause is; zero in a pod's Report for the pod itself
+	Subject  string    `json:"subject,omitempty"` // container; "" is the whole object
+	Reason   string    `json:"reason,omitempty"`  // the class of the cause, in CamelCase
+	Severity Severity  `json:"severity,omitempty"`
+	What     string    `json:"what"`
+	Because  string    `json:"because,omitempty"`
+	Since    time.Time `json:"since,omitzero"`
+	Until    time.Time `json:"until,omitzero"`
+	Log      []string  `json:"log,omitempty"` // the container's last lines
+	Remedy   string    `json:"remedy,omitempty"`
+	Affects  []Effect  `json:"affects,omitempty"` // the nearest to the cause first
+}
+
+// Reasons that rules refer to.
+const (
+	Crash         = "Crash"
+	DoesNotFit    = "DoesNotFit"
+	Ended         = "Ended"
+	Finalizer     = "Finalizer"
+	ImagePull     = "ImagePull"
+	InitRunning   = "InitRunning"
+	LoopbackOnly  = "LoopbackOnly"
+	NodeSilent    = "NodeSilent"
+	NotListening  = "NotListening"
+	NotReady      = "NotReady"
+	ProbeKill     = "ProbeKill"
+	StartFailure  = "StartFailure"
+	Unschedulable = "Unschedulable"
+	Waiting       = "Waiting"
+	resizePending = "ResizePending"
+)
+
+// Effect is the state in which a cause leaves another object.
+type Effect struct {
+	Object Ref    `json:"object"`
+	What   string `json:"what"`
+}
+
+// Ref identifies an object, which need not exist.
+type Ref struct {
+	Group     string `json:"group,omitempty"`
+	Kind      string `json:"kind"`
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name"`
+}
+
+// String returns kind/name.
+func (r Ref) String() string { return strings.ToLower(r.Kind) + "/" + r.Name }
+
+// From is like String, but adds the object's namespace if it differs from the given one.
+func (r Ref) From(namespace string) string {
+	if r.Namespace == "" || r.Namespace == namespace {
+		return r.String()
+	}
+	return r.String() + " in " + r.Namespace
+}
+
+// Severity indicates whether a finding requires action.
+type Severity string
+
+// The severities, the most urgent first.
+const (
+	Error    Severity = "error"    // something does not work
+	Warning  Severity = "warning"  // probably a mistake, but it may be intended
+	Progress Severity = "progress" // expected to resolve without action
+	Info     Severity = "info"     // intended; shown only for an object that the user names
+)
+
+var (
+	severities     = []Severity{Error, Warning, Progress, Info}
+	severityColors = map[Severity]string{Error: red, Warning: yellow}
+)
+
+// Sort orders findings by severity, and otherwise keeps their order.
+func Sort(findings []Finding) {
+	slices.SortStableFunc(findings, func(a, b Finding) int {
+		return cmp.Compare(slices.Index(severities, a.Severity), slices.Index(severities, b.Severity))
+	})
+}
+
+// Patience is how long a controller or a starting process may take before the wait counts as a problem.
+const Patience = 10 * time.Second
+
+// After returns Progress until a state has lasted for the given time, and severity from then on.
+func After(wait time.Duration, since, now time.Time, severity Severity) Severity {
+	if since.IsZero() || now.Sub(since) < wait {
+		return Progress
+	}
+	return severity
+}
+
+// Enumerate joins the first few items with commas, and counts the others.
+func Enumerate(items []string) string {
+	const shown = 5
+	if len(items) > shown {
+		return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], ", "), len(items)-shown)
+	}
+	return strings.Join(items, ", ")
+}
+
+// Count returns a number with a noun in the singular or the regular plural.
+func Count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}

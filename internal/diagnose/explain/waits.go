@@ -1,0 +1,90 @@
+package explain
+
+import (
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/cluster/control"
+)
+
+// waits returns what the node waits for or, without the node, what the pod's status shows of that.
+func (a *Report) waits() (waits []control.Wait) {
+	if e := a.Explanation; e != nil {
+		if e.GoneAt.IsZero() {
+			return e.Waits
+		}
+		return nil
+	}
+	if a.Pod == nil || a.Pod.Status.Phase == v1.PodFailed {
+		return nil
+	}
+	for _, s := range statuses(a.Pod) {
+		if s.State.Waiting != nil {
+			waits = append(waits, control.Wait{Subject: s.Name, For: waitOfStatus(s), Since: began(a.Pod)})
+		}
+	}
+	return waits
+}
+
+// waitOfStatus describes a waiting container in the node agent's words.
+func waitOfStatus(s v1.ContainerStatus) string {
+	w := s.State.Waiting
+	switch exit := lastExit(s); {
+	case w.Reason == "CrashLoopBackOff" && exit != nil:
+		return "back-off after " + describeExit(exit)
+	case pullFailed(s):
+		return "another attempt to pull " + s.Image + ", which failed: " + joinReason(w.Reason, w.Message)
+	case strings.HasSuffix(w.Reason, "Error"):
+		return "another attempt to start it, which failed: " + joinReason(w.Reason, w.Message)
+	}
+	return "the container to start: " + joinReason(w.Reason, w.Message)
+}
+
+// failedWaits maps the beginnings of waits that follow a failure to reasons. The first match is used.
+var failedWaits = []struct{ prefix, reason string }{
+	{"back-off", Crash},
+	{"another attempt to pull", ImagePull},
+	{"another attempt", StartFailure},
+	{"the container to exit: liveness probe", ProbeKill},
+	{"the container to exit: startup probe", ProbeKill},
+	{"node capacity", resizePending},
+	{"finalizers", Finalizer},
+}
+
+// waiting converts a wait to a Finding. Any text after a colon becomes the reason.
+func (a *Report) waiting(w control.Wait) Finding {
+	what, why, _ := strings.Cut(w.For, ", which failed: ")
+	if why == "" {
+		what, why, _ = strings.Cut(w.For, ": ")
+	}
+	f := Finding{Subject: w.Subject, Reason: Waiting, Severity: Progress, What: "is waiting for " + what, Because: why, Since: w.Since, Until: w.Until, Remedy: w.Hint}
+	for _, failed := range failedWaits {
+		if strings.HasPrefix(w.For, failed.prefix) {
+			f.Reason, f.Severity = failed.reason, Error
+			break
+		}
+	}
+	status := a.status(w.Subject)
+	switch exit := lastExit(status); {
+	case f.Reason == Crash && why == "" && exit != nil:
+		f.Because = exit.Message
+	case what == "the init container to end" && status.State.Running != nil:
+		f.Reason, f.Severity = InitRunning, After(Patience, w.Since, a.Now, Warning)
+	case what == "its postStart hook":
+		f.Severity = After(Patience, w.Since, a.Now, Warning)
+	}
+	return f
+}
+
+// status returns a container's status, which is empty if there is none.
+func (a *Report) status(container string) v1.ContainerStatus {
+	if a.Pod != nil {
+		for _, s := range statuses(a.Pod) {
+			if s.Name == container {
+				return s
+			}
+		}
+	}
+	return v1.ContainerStatus{}
+}

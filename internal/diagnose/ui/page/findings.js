@@ -1,0 +1,62 @@
+// The findings of `proa why`, in the words of the command line.
+
+import { json } from './api.js';
+import { h } from './dom.js';
+import { kinds } from './feed.js';
+import { duration } from './format.js';
+import { link } from './parts.js';
+import { poll } from './usage.js';
+
+const effectsShown = 5;
+const groups = [undefined, 'apps', 'batch', 'networking.k8s.io']; // of the kinds that have a page
+
+export const isProblem = (f) => f.severity === 'error' || f.severity === 'warning';
+
+// objectsOf returns a finding's cause and the objects that it affects.
+export const objectsOf = (f) => [f.object, ...(f.affects ?? []).map((e) => e.object)];
+
+// watchDiagnosis calls show with each new diagnosis of an object or, for {}, of the cluster. It
+// pauses longer after a slow one, to spare a large cluster. It returns a function that stops it.
+export function watchDiagnosis(object, show) {
+  return poll(2000, async (signal) => {
+    const start = performance.now();
+    const diagnosis = await json('diagnosis?' + new URLSearchParams(object), { signal }).catch((error) => ({ findings: [], error: error.message }));
+    if (signal.aborted) return;
+    show(diagnosis);
+    await new Promise((go) => setTimeout(go, Math.min(4 * (performance.now() - start), 10_000)));
+  });
+}
+
+// gaps returns list items for what a diagnosis could not check.
+export function gaps({ error, unchecked = [] }) {
+  return [error, ...unchecked.map((u) => `Not checked (${u.because}): ${u.what.join(', ')}`)].filter(Boolean).map((t) => h('li', { class: 'quiet' }, t));
+}
+
+function reference(object, exists = true) {
+  const label = `${object.kind.toLowerCase()}/${object.name}`;
+  const resource = exists && groups.includes(object.group) && Object.keys(kinds).find((k) => kinds[k] === object.kind);
+  return resource ? h('a', { href: link({ ...object, resource }) }, label) : label;
+}
+
+function subject({ object, subject: container, reason }) {
+  if (!object) return h('b', {}, container || 'pod');
+  return [h('b', {}, reference(object, reason !== 'NotFound')), object.namespace && ` in ${object.namespace}`, container && `: container ${container}`];
+}
+
+// effects lists the affected objects. Pods come last, because there can be many.
+function effects(affects = []) {
+  const shown = affects.toSorted((a, b) => (a.object.kind === 'Pod') - (b.object.kind === 'Pod')).slice(0, effectsShown);
+  return [...shown.map((e) => h('p', { class: 'quiet' }, 'affects ', reference(e.object), ', which ', e.what)),
+    affects.length > shown.length && h('p', { class: 'quiet' }, `and ${affects.length - shown.length} more`)];
+}
+
+export function finding(f, now = Date.now()) {
+  const times = [f.until && duration(Date.parse(f.until) - now) + ' left', f.since && Date.parse(f.since) < now && 'since ' + duration(now - Date.parse(f.since)) + ' ago'];
+  const when = times.filter(Boolean).join(', ');
+  return h('li', { 'data-severity': f.severity },
+    h('p', {}, subject(f), ' ', f.what, when && h('span', { class: 'quiet' }, ` (${when})`)),
+    f.because && h('p', { class: 'because' }, f.because),
+    f.log && h('pre', { class: 'excerpt' }, f.log.join('\n')),
+    f.remedy && h('p', { class: 'remedy' }, h('span', { 'aria-hidden': 'true' }, '→ '), f.remedy),
+    effects(f.affects));
+}

@@ -1,0 +1,66 @@
+package why
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/sys/printable"
+)
+
+// Limits of the log that a finding quotes.
+const (
+	logLines     = 10
+	logLineBytes = 400
+	logBytes     = 1 << 20
+)
+
+// addEvidence reads what can make a pod's findings more specific. Whatever fails stays unknown. api may be nil.
+func addEvidence(ctx context.Context, cluster *connect.Cluster, api kubernetes.Interface, report *explain.Report) {
+	report.Now = time.Now()
+	p := report.Pod
+	if p == nil || p.Spec.NodeName == "" {
+		return
+	}
+	if report.Explanation != nil {
+		report.Listeners, _ = cluster.Node(p.Spec.NodeName).Listeners(ctx, p.Namespace, p.Name)
+	}
+	if api == nil {
+		return
+	}
+	if explain.WantsImages(p) {
+		list, _ := images.Through(cluster.Proxy(p.Spec.NodeName, control.ImageStorePath)).List(ctx)
+		for _, image := range list {
+			report.Images = append(report.Images, image.Tags...)
+		}
+		slices.Sort(report.Images)
+	}
+	report.Logs = map[string][]string{}
+	for container, previous := range explain.WantedLogs(p, report.Now) {
+		options := &v1.PodLogOptions{Container: container, Previous: previous, TailLines: new(int64(logLines)), LimitBytes: new(int64(logBytes))}
+		if log, err := api.CoreV1().Pods(p.Namespace).GetLogs(p.Name, options).DoRaw(ctx); err == nil {
+			report.Logs[container] = splitLog(string(log))
+		}
+	}
+}
+
+// colors matches the escape sequences of colored logs. Renderers escape all others.
+var colors = regexp.MustCompile(`\x1b\[[0-9;]*m`)
+
+func splitLog(log string) (lines []string) {
+	for line := range strings.Lines(colors.ReplaceAllString(log, "")) {
+		if line = strings.TrimRight(line, " \r\n"); line != "" {
+			lines = append(lines, printable.Truncate(line, logLineBytes))
+		}
+	}
+	return lines
+}

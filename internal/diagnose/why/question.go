@@ -1,0 +1,183 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/diagnose/cause"
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+// Question is what a user asks about.
+type Question struct {
+	// Args is empty, POD, NAMESPACE/POD, KIND, KIND/NAME, or KIND and NAME.
+	Args []string
+	// Namespace is "" if the user gave none. Names are then looked up in "default", and surveys cover the cluster.
+	Namespace string
+	// Fallback is the namespace that a survey covers if the user may not list the whole cluster.
+	Fallback string
+}
+
+// Answer has either the reports of the pods with a name, or the diagnosis of anything else.
+type Answer struct {
+	Pods      []*explain.Report
+	Diagnosis *explain.Diagnosis
+}
+
+// MarshalJSON encodes the field that is set.
+func (a Answer) MarshalJSON() ([]byte, error) {
+	if a.Diagnosis != nil {
+		return json.Marshal(a.Diagnosis)
+	}
+	return json.Marshal(a.Pods)
+}
+
+// Ask answers a question. A single argument that names an existing pod is never read as a kind.
+func Ask(ctx context.Context, cluster *connect.Cluster, q Question) (Answer, error) {
+	kind, name, err := splitArgs(q.Args)
+	if err != nil {
+		return Answer{}, err
+	}
+	namespace := cmp.Or(q.Namespace, metav1.NamespaceDefault)
+	if len(q.Args) == 1 && mayBePod(ctx, cluster, namespace, q.Args[0]) {
+		return askPod(ctx, cluster, namespace, q.Args[0])
+	}
+	if name != "" && slices.Contains([]string{"po", "pod", "pods"}, strings.ToLower(kind)) {
+		return askPod(ctx, cluster, namespace, "pod/"+name)
+	}
+	s, err := newSession(ctx, cluster)
+	if err != nil {
+		return Answer{}, err
+	}
+	var a Answer
+	r := s.catalog.find(kind)
+	if r != nil && name != "" {
+		if a.Diagnosis, err = s.object(ctx, r, namespace, name); !apierrors.IsNotFound(err) {
+			return a, err
+		}
+	}
+	var podErr error
+	if len(q.Args) == 1 { // this comes late, because finding a deleted pod queries every node
+		if a, podErr = askPod(ctx, cluster, namespace, q.Args[0]); podErr == nil {
+			return a, nil
+		}
+	}
+	switch {
+	case r == nil && name != "":
+		err = errors.Join(podErr, fmt.Errorf("the cluster has no kind %q; `kubectl api-resources` lists them", kind))
+	case r == nil && kind != "":
+		err = errors.Join(podErr, s.suggest(ctx, namespace, kind))
+	case name == "":
+		a.Diagnosis, err = s.survey(ctx, q, r)
+	}
+	return a, err
+}
+
+func askPod(ctx context.Context, cluster *connect.Cluster, namespace, arg string) (Answer, error) {
+	reports, err := Pod(ctx, cluster, namespace, arg)
+	return Answer{Pods: reports}, err
+}
+
+// mayBePod reports whether arg names an existing pod, or the API server is unavailable, so that only pods can be explained.
+func mayBePod(ctx context.Context, cluster *connect.Cluster, namespace, arg string) bool {
+	namespace, name := ParsePodName(namespace, arg)
+	pod, err := getPod(ctx, cluster, namespace, name)
+	return cluster.API == nil || err == nil && pod != nil || err != nil && !apierrors.IsForbidden(err)
+}
+
+// splitArgs returns the two parts of A/B or of A B. Parts that are not given are "".
+func splitArgs(args []string) (first, second string, err error) {
+	if len(args) == 0 {
+		return "", "", nil
+	}
+	parts := strings.Split(strings.Join(args, "/"), "/")
+	if len(parts) > 2 || slices.Contains(parts, "") {
+		return "", "", fmt.Errorf("%q is not POD, KIND/NAME or KIND NAME; select a namespace with -n", strings.Join(args, " "))
+	}
+	return parts[0], strings.Join(parts[1:], ""), nil
+}
+
+func (s *session) object(ctx context.Context, r *metav1.APIResource, namespace, name string) (*explain.Diagnosis, error) {
+	found, err := s.read(ctx, r, namespace, name)
+	if apierrors.IsNotFound(err) && r.Namespaced {
+		return nil, errors.Join(fmt.Errorf("%w in namespace %s", err, namespace), s.suggest(ctx, namespace, name, r.Name+"."+r.Group))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.diagnose(ctx, func(snapshot *cause.Snapshot) (*explain.Diagnosis, cause.Needs) {
+		return cause.Object(snapshot, found[0])
+	})
+}
+
+// survey diagnoses all objects of a resource or, if that is nil, everything.
+func (s *session) survey(ctx context.Context, q Question, r *metav1.APIResource) (*explain.Diagnosis, error) {
+	var only *cause.Kind
+	if r != nil {
+		only = new(kindOf(r))
+	}
+	namespace := q.Namespace
+	switch {
+	case only != nil && !only.Namespaced:
+		namespace = ""
+	case namespace != "":
+		if _, err := s.api.CoreV1().Namespaces().Get(ctx, namespace, metav1.GetOptions{}); err != nil && !apierrors.IsForbidden(err) {
+			return nil, err
+		}
+	default:
+		if _, err := s.api.CoreV1().Pods("").List(ctx, metav1.ListOptions{Limit: 1}); apierrors.IsForbidden(err) {
+			namespace = cmp.Or(q.Fallback, metav1.NamespaceDefault)
+		}
+	}
+	d, err := s.diagnose(ctx, func(snapshot *cause.Snapshot) (*explain.Diagnosis, cause.Needs) {
+		return cause.Survey(snapshot, namespace, only)
+	})
+	if r != nil {
+		d.Resource = r.Name
+	}
+	if namespace != "" && q.Namespace == "" {
+		d.Unchecked = append(d.Unchecked, explain.Unchecked{What: []string{"other namespaces"}, Because: "forbidden; select one with -n"})
+	}
+	return d, err
+}
+
+// suggest returns an error with the command for an object that the user may have meant, or nil. Without kinds, it tries
+// the common ones.
+func (s *session) suggest(ctx context.Context, namespace, name string, kinds ...string) error {
+	if len(kinds) == 0 {
+		kinds = []string{"deployments", "statefulsets", "daemonsets", "cronjobs", "jobs", "services", "pods"}
+	}
+	for _, scope := range []string{namespace, metav1.NamespaceAll} {
+		for _, kind := range kinds {
+			var objects []cause.Resource
+			r := s.catalog.find(kind)
+			if r != nil {
+				objects, _ = s.read(ctx, r, scope, "") // on error, there is no suggestion
+			}
+			for _, o := range objects {
+				if o.GetName() == name || scope != "" && explain.Similar(o.GetName(), name) {
+					return fmt.Errorf("did you mean `proa why %s/%s -n %s`?", strings.ToLower(r.Kind), o.GetName(), o.GetNamespace())
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// ContextNamespace returns the namespace of a kubeconfig's current context, or "". For path "", it uses kubectl's default.
+func ContextNamespace(path string) string {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath, rules.WarnIfAllMissing, rules.MigrationRules = path, false, nil
+	namespace, _, _ := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{}).Namespace()
+	return namespace
+}

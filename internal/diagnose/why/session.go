@@ -1,0 +1,194 @@
+package why
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/diagnose/cause"
+	"github.com/proa-project/proa/internal/diagnose/explain"
+)
+
+const (
+	readTimeout   = 20 * time.Second
+	parallelReads = 16
+	// maxPodQueries bounds the pods whose reports, and those whose sockets, one diagnosis requests.
+	maxPodQueries = 300
+)
+
+// session reads from a cluster for one diagnosis.
+type session struct {
+	cluster *connect.Cluster
+	api     kubernetes.Interface
+	catalog catalog
+
+	// What has been requested. Nothing is requested twice.
+	lists              sets.Set[cause.List]
+	reports, listeners sets.Set[types.UID]
+
+	mu         sync.Mutex // guards the rest while reads run
+	snapshot   *cause.Snapshot
+	listErrors map[cause.List]error
+	nodeErrors map[string]error
+}
+
+func newSession(ctx context.Context, cluster *connect.Cluster) (*session, error) {
+	if err := cluster.RequireAPI(); err != nil {
+		return nil, err
+	}
+	api, err := kubernetes.NewForConfig(cluster.BulkConfig())
+	if err != nil {
+		return nil, err
+	}
+	resources, err := discover(ctx, cluster.BulkConfig())
+	if err != nil {
+		return nil, err
+	}
+	var kinds []cause.Kind
+	for i := range resources {
+		kinds = append(kinds, kindOf(&resources[i]))
+	}
+	return &session{
+		cluster: cluster, api: api, catalog: resources, snapshot: cause.NewSnapshot(time.Now(), kinds),
+		lists: sets.New[cause.List](), reports: sets.New[types.UID](), listeners: sets.New[types.UID](),
+		listErrors: map[cause.List]error{}, nodeErrors: map[string]error{},
+	}, nil
+}
+
+// settle calls decide, and reads what it needs, until there is nothing new to read.
+func settle[T any](ctx context.Context, s *session, decide func(*cause.Snapshot) (T, cause.Needs)) (T, cause.Needs) {
+	for {
+		result, needs := decide(s.snapshot)
+		reads := s.readsFor(ctx, needs)
+		if len(reads) == 0 {
+			return result, needs
+		}
+		var g errgroup.Group
+		g.SetLimit(parallelReads)
+		for _, read := range reads {
+			g.Go(func() error { read(); return nil })
+		}
+		_ = g.Wait() // reads record their errors
+	}
+}
+
+// readsFor returns the next reads. Lists come first, because they may show that a node is down and need not be queried.
+func (s *session) readsFor(ctx context.Context, needs cause.Needs) (reads []func()) {
+	for l := range needs.Lists {
+		if !s.lists.Has(l) {
+			s.lists.Insert(l)
+			reads = append(reads, func() { s.readList(ctx, l) })
+		}
+	}
+	if len(reads) > 0 {
+		return reads
+	}
+	query := func(pods []*v1.Pod, done sets.Set[types.UID], read func(context.Context, *v1.Pod) error) {
+		for _, p := range pods {
+			if !done.Has(p.UID) && len(done) < maxPodQueries {
+				done.Insert(p.UID)
+				reads = append(reads, func() { s.queryNode(ctx, p, read) })
+			}
+		}
+	}
+	query(needs.Reports, s.reports, s.readReport)
+	query(needs.Listeners, s.listeners, s.readListeners)
+	return reads
+}
+
+func (s *session) locked(do func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	do()
+}
+
+func (s *session) readList(ctx context.Context, l cause.List) {
+	r := s.catalog.of(l.GroupKind)
+	if r == nil {
+		return
+	}
+	objects, err := s.read(ctx, r, l.Namespace, "")
+	s.locked(func() {
+		if s.listErrors[l] = err; err == nil {
+			s.snapshot.Add(l, objects)
+		}
+	})
+}
+
+// queryNode calls read, unless the pod's node has already timed out.
+func (s *session) queryNode(ctx context.Context, p *v1.Pod, read func(context.Context, *v1.Pod) error) {
+	var err error
+	if s.locked(func() { err = s.nodeErrors[p.Spec.NodeName] }); errors.Is(err, context.DeadlineExceeded) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
+	defer cancel()
+	if err := read(ctx, p); err != nil {
+		s.locked(func() { s.nodeErrors[p.Spec.NodeName] = err })
+	}
+}
+
+func (s *session) readReport(ctx context.Context, p *v1.Pod) (err error) {
+	var found []control.Explanation
+	if p.Spec.NodeName != "" {
+		found, err = s.cluster.Node(p.Spec.NodeName).Why(ctx, p.Namespace, p.Name)
+	}
+	report := matchObject(p, found)[0]
+	report.StatusOnly = report.Explanation == nil
+	addEvidence(ctx, s.cluster, s.api, report)
+	s.locked(func() { s.snapshot.Reports[p.UID] = report })
+	return err
+}
+
+func (s *session) readListeners(ctx context.Context, p *v1.Pod) (err error) {
+	var sockets control.Listeners
+	if p.Spec.NodeName != "" {
+		sockets, err = s.cluster.Node(p.Spec.NodeName).Listeners(ctx, p.Namespace, p.Name)
+	}
+	s.locked(func() { s.snapshot.Listeners[p.UID] = sockets })
+	return err
+}
+
+// diagnose is like settle, and adds to the result what could not be read.
+func (s *session) diagnose(ctx context.Context, decide func(*cause.Snapshot) (*explain.Diagnosis, cause.Needs)) (*explain.Diagnosis, error) {
+	d, needs := settle(ctx, s, decide)
+	byReason := map[string][]string{}
+	for l, essential := range needs.Lists {
+		if err := s.listErrors[l]; essential && err != nil {
+			byReason[describe(err)] = append(byReason[describe(err)], s.catalog.of(l.GroupKind).Name)
+		}
+	}
+	for node, err := range s.nodeErrors {
+		byReason[describe(err)] = append(byReason[describe(err)], "details from node "+node)
+	}
+	if max(len(s.reports), len(s.listeners)) == maxPodQueries {
+		byReason["too many pods; use -n"] = []string{"the logs and sockets of some pods"}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		d.Unchecked = append(d.Unchecked, explain.Unchecked{Because: reason, What: sets.List(sets.New(byReason[reason]...))})
+	}
+	return d, ctx.Err()
+}
+
+func describe(err error) string {
+	if apierrors.IsForbidden(err) {
+		return "forbidden"
+	}
+	if request, ok := errors.AsType[*url.Error](err); ok {
+		err = request.Err
+	}
+	return err.Error()
+}

@@ -1,0 +1,230 @@
+package e2e
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/yaml"
+
+	"github.com/proa-project/proa/internal/cluster/connect"
+	"github.com/proa-project/proa/internal/diagnose/explain"
+	"github.com/proa-project/proa/internal/diagnose/why"
+	"github.com/proa-project/proa/internal/runtime/images/imagetest"
+)
+
+// whyCase is a case of testdata/why.yaml. One without Ask is healthy, and must have no finding.
+type whyCase struct {
+	Name            string                      // also its namespace
+	Before, Objects []unstructured.Unstructured // applied in two steps
+	Then            []string                    // kubectl commands that complete the fault
+	Ask             string                      // the arguments of `proa why`
+	Cause           string                      // a pattern for the first finding
+	Advice          string                      // a pattern for its remedy; "" if it must have none
+	Fix             []string                    // kubectl commands that follow the advice
+}
+
+func (c whyCase) expand(text string) string { return strings.ReplaceAll(text, "NAMESPACE", c.Name) }
+
+func (c whyCase) matches(f explain.Finding) bool {
+	text := fmt.Sprintln(f.Object, f.Subject, f.What, f.Because, f.Log)
+	return isProblem(f) && regexp.MustCompile("(?s)"+c.Cause).MatchString(text) &&
+		regexp.MustCompile(c.Advice).MatchString(f.Remedy) && (c.Advice != "" || f.Remedy == "")
+}
+
+func isProblem(f explain.Finding) bool {
+	return f.Severity == explain.Error || f.Severity == explain.Warning
+}
+
+// whyCorpus is a cluster with all cases.
+type whyCorpus struct {
+	*session
+	access *connect.Cluster
+	cases  []whyCase
+}
+
+func TestWhyNamesTheCause(t *testing.T) {
+	w := &whyCorpus{session: alone(t)}
+	w.proa(w.cluster, "why", "No problems found in the cluster.")
+	w.load()
+	w.eventually("the first finding", func(c whyCase) ([]explain.Finding, bool) {
+		found := w.ask(c.Name, c.expand(c.Ask))
+		if c.Ask == "" {
+			return found, len(found) == 0
+		}
+		return found, len(found) > 0 && c.matches(found[0])
+	})
+	w.checkSurvey()
+	w.checkArguments()
+	w.checkRestrictedUser()
+	w.run(func(c whyCase) []string { return c.Fix })
+	w.eventually("after following the advice", func(c whyCase) ([]explain.Finding, bool) {
+		if len(c.Fix) == 0 {
+			return nil, true
+		}
+		found := w.ask(c.Name, c.Ask)
+		return found, !slices.ContainsFunc(found, isProblem)
+	})
+}
+
+func (w *whyCorpus) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *whyCorpus) load() {
+	data, err := os.ReadFile("testdata/why.yaml")
+	w.must(err)
+	var file struct{ Cases []whyCase }
+	w.must(yaml.Unmarshal(data, &file))
+	w.cases = file.Cases
+	config, err := w.cluster.Config()
+	w.must(err)
+	w.access, err = connect.FromConfig(config)
+	w.must(err)
+
+	image, err := imagetest.Busybox()
+	w.must(err)
+	var archive bytes.Buffer
+	w.must(image.WriteDockerArchive(&archive, "busybox:1.28", "built:latest", "localhost/cart:1"))
+	path := filepath.Join(w.TempDir(), "images.tar")
+	w.must(os.WriteFile(path, archive.Bytes(), 0o600))
+	w.proa(w.cluster, "image import "+path)
+
+	for _, c := range w.cases {
+		_, err := w.client.CoreV1().Namespaces().Create(w.Context(), &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: c.Name}}, metav1.CreateOptions{})
+		w.must(err)
+	}
+	w.applyAll(func(c whyCase) []unstructured.Unstructured { return c.Before })
+	for _, c := range w.cases {
+		(&session{w.T, w.cluster, w.client, c.Name}).awaitAccount()
+	}
+	w.kubectl("wait", "--for=condition=Established", "crd", "--all")
+	w.until("the quotas are in effect", func() bool {
+		list, err := w.client.CoreV1().ResourceQuotas("").List(w.Context(), metav1.ListOptions{})
+		return err == nil && !slices.ContainsFunc(list.Items, func(q v1.ResourceQuota) bool { return len(q.Status.Used) == 0 })
+	})
+	w.applyAll(func(c whyCase) []unstructured.Unstructured { return c.Objects })
+	w.run(func(c whyCase) []string { return c.Then })
+}
+
+func (w *whyCorpus) applyAll(objects func(whyCase) []unstructured.Unstructured) {
+	var documents []string
+	for _, c := range w.cases {
+		for _, o := range objects(c) {
+			o.SetNamespace(c.Name)
+			data, err := yaml.Marshal(o.Object)
+			w.must(err)
+			documents = append(documents, c.expand(string(data)))
+		}
+	}
+	w.apply(strings.Join(documents, "---\n"))
+}
+
+// run repeats each kubectl command until it succeeds.
+func (w *whyCorpus) run(commands func(whyCase) []string) {
+	for _, c := range w.cases {
+		for _, command := range commands(c) {
+			w.until(c.Name+": kubectl "+command, func() bool {
+				_, err := w.cluster.Kubectl(w.Context(), append(strings.Fields(c.expand(command)), "-n", c.Name)...)
+				return err == nil
+			})
+		}
+	}
+}
+
+// ask calls what the command calls, which spares hundreds of processes.
+func (w *whyCorpus) ask(namespace, args string) []explain.Finding {
+	answer, err := why.Ask(w.Context(), w.access, why.Question{Namespace: namespace, Args: strings.Fields(args)})
+	w.must(err)
+	if answer.Diagnosis != nil {
+		return answer.Diagnosis.Findings
+	}
+	return answer.Pods[0].Findings
+}
+
+// eventually checks each case until it has passed once.
+func (w *whyCorpus) eventually(what string, check func(whyCase) ([]explain.Finding, bool)) {
+	deadline := time.Now().Add(patience)
+	for pending := slices.Clone(w.cases); len(pending) > 0; time.Sleep(time.Second) {
+		late := time.Now().After(deadline)
+		pending = slices.DeleteFunc(pending, func(c whyCase) bool {
+			found, ok := check(c)
+			if !ok && late {
+				w.Errorf("%s: %s: %+v", c.Name, what, found)
+			}
+			return ok || late
+		})
+	}
+}
+
+// checkSurvey checks that `proa why` reports every broken case, no healthy one, and a shared cause once.
+func (w *whyCorpus) checkSurvey() {
+	var d explain.Diagnosis
+	w.must(json.Unmarshal([]byte(w.proa(w.cluster, "why -o json")), &d))
+	w.Log(w.proa(w.cluster, "why", "problems in the cluster"))
+	byNamespace := map[string][]explain.Finding{}
+	for _, f := range d.Findings {
+		namespaces := map[string]bool{f.Object.Namespace: true}
+		for _, effect := range f.Affects {
+			namespaces[effect.Object.Namespace] = true
+		}
+		for namespace := range namespaces {
+			byNamespace[namespace] = append(byNamespace[namespace], f)
+		}
+	}
+	w.eventually("the survey", func(c whyCase) ([]explain.Finding, bool) {
+		found := byNamespace[c.Name]
+		if c.Ask != "" && len(found) == 0 { // a restarting container can be ready for a moment
+			found = slices.DeleteFunc(w.ask("", ""), func(f explain.Finding) bool { return f.Object.Namespace != c.Name })
+		}
+		return found, (len(found) == 0) == (c.Ask == "")
+	})
+	if found := byNamespace["no-account"]; len(found) != 1 || len(found[0].Affects) != 4 {
+		w.Errorf("want one cause for a ReplicaSet, a Deployment, a DaemonSet and a Service: %+v", found)
+	}
+}
+
+func (w *whyCorpus) checkArguments() {
+	w.proa(w.cluster, "why deploy app -n no-account", "deployment/app in no-account has 0 of 1 replicas available", "serviceaccount/runner does not exist")
+	w.proa(w.cluster, "why quota/team -n quota-full", "affects deployment/app")
+	w.proa(w.cluster, "why svc/app -n healthy-web", "no problems found")
+	w.proa(w.cluster, "why service-loopback/app", "listens only on 127.0.0.1:8080")
+	w.proa(w.cluster, "why nodes", "No problems found with nodes")
+	w.proa(w.cluster, "why crash/app -o json", "[\n", `"explanation"`)
+	w.proaFails(w.cluster, "why app -n paused", "did you mean `proa why deployment/app -n paused`")
+	w.proaFails(w.cluster, "why deploy/nonesuch", "not found in namespace default")
+	w.proaFails(w.cluster, "why deplyo app", `no kind "deplyo"`)
+	w.proaFails(w.cluster, "why -n nonesuch", "not found")
+}
+
+// checkRestrictedUser asks as a user who may view only some namespaces.
+func (w *whyCorpus) checkRestrictedUser() {
+	for _, namespace := range []string{"no-secret", "healthy-web"} {
+		w.kubectl("create", "rolebinding", "viewer", "--clusterrole=view", "--user=viewer", "-n", namespace)
+	}
+	config, err := clientcmd.LoadFromFile(filepath.Join(w.cluster.Data, "kubeconfig"))
+	w.must(err)
+	current := config.Contexts[config.CurrentContext]
+	current.Namespace, config.AuthInfos[current.AuthInfo].Impersonate = "no-secret", "viewer"
+	path := filepath.Join(w.TempDir(), "kubeconfig")
+	w.must(clientcmd.WriteToFile(*config, path))
+	command := "why --kubeconfig " + path
+	w.Log(w.proa(w.cluster, command, "1 problem in namespace no-secret", "secret/tls does not exist", "Not checked (forbidden", "other namespaces"))
+	w.Log(w.proa(w.cluster, command+" no-secret/app", "create the secret tls", "nodes/proxy"))
+	w.proa(w.cluster, command+" -n healthy-web svc/app", "no problems found", "details from node")
+	w.proaFails(w.cluster, command+" -n paused deploy/app", "forbidden")
+}
