@@ -96,4 +96,8 @@ func TestAwaitsReadyPodsAndTheirEndpoints(t *testing.T) {
 	if starting, _ := a.pending(pods, []discoveryv1.EndpointSlice{*all["2"].(*discoveryv1.EndpointSlice)}); len(starting) > 0 {
 		t.Errorf("with endpoints: waiting for %q", starting)
 	}
+	pods[0].Status = v1.PodStatus{ContainerStatuses: []v1.ContainerStatus{{State: v1.ContainerState{Waiting: &v1.ContainerStateWaiting{Reason: "ImagePullBackOff"}}}}}
+	if starting, stuck := a.pending(pods, nil); len(starting) > 0 || len(stuck) != 1 {
+		t.Errorf("without its image: waiting for %q, reporting %q", starting, stuck)
+	}
 }
