@@ -203,7 +203,9 @@ func restoreVolumes(ctx context.Context, out io.Writer, c lifecycle.RestoreConfi
 	if done.Replaced != "" {
 		fmt.Fprintf(out, "what was there before is in %s; remove it when all is well\n", done.Replaced)
 	}
-	if c.Layout.HoldsCluster() {
+	if command, local := lifecycle.LocalNodeStart(c.Layout); local {
+		fmt.Fprintln(out, "start the node with:", command)
+	} else if c.Layout.HoldsCluster() {
 		fmt.Fprintf(out, "start the node with: proa up%s\n", datadir.Flag(c.Layout.Data))
 	} else {
 		fmt.Fprintf(out, "join the cluster with the command of `proa token create`, and add: --node-name %s%s\n", done.Node, datadir.Flag(c.Layout.Data))

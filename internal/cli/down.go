@@ -42,6 +42,9 @@ Objects, images and volumes are kept for the next "proa up" unless --purge is se
 			if os.Geteuid() != 0 {
 				return downRootless(cmd.Context(), cmd.OutOrStdout(), l, keepPods)
 			}
+			if err := lifecycle.RejectLocalNode(l); err != nil {
+				return err
+			}
 			if keepPods {
 				return downKeepingPods(cmd.Context(), cmd.OutOrStdout(), l)
 			}

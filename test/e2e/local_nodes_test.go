@@ -121,6 +121,9 @@ func (s localNodes) rejectInvalidChanges() {
 	s.deny("could not reach", "token", "create")
 	s.deny("was not added", "node", "add", "bad", "--node-labels", "no-value")
 	s.noTraceOf("bad")
+	direct := localNodes{session: &session{T: s.T, cluster: &cluster.Cluster{Binary: s.cluster.Binary, Data: s.list()["worker-1"].DataDir}}}
+	direct.deny("is a local node", "up")
+	direct.deny("is a local node", "down", "--purge")
 	s.contains(s.do("up", "--nodes", "2"), "keeps its 3 nodes")
 }
 

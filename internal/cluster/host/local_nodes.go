@@ -47,3 +47,15 @@ func LocalNodes(l layout.Layout) (nodes []layout.Layout) {
 	}
 	return nodes
 }
+
+// ServerOf returns the data directory of the cluster whose local node l is, or "".
+func ServerOf(l layout.Layout) string {
+	server := layout.Layout{Data: filepath.Dir(filepath.Dir(l.Data))}
+	if filepath.Base(filepath.Dir(l.Data)) != nodesDir || !server.Used() {
+		return ""
+	}
+	if _, err := LocalNode(server, filepath.Base(l.Data)); err != nil {
+		return ""
+	}
+	return server.Data
+}

@@ -20,6 +20,9 @@ import (
 // settings is restarted, while its pods keep running. The settings are saved only if the start succeeds; otherwise the
 // previous ones stay in effect.
 func Start(ctx context.Context, progress io.Writer, c config.Config, args []string) (control.Status, error) {
+	if err := RejectLocalNode(c.Layout); err != nil {
+		return control.Status{}, err
+	}
 	if err := checkRequest(ctx, c); err != nil {
 		return control.Status{}, err
 	}
