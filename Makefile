@@ -68,7 +68,7 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 	go run ./test/machine -part '^(firewalls|start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= machine-test machine-test-trixie install-test torture critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods
+SUITES ?= machine-test machine-test-trixie install-test tutorial-test torture critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
 	$(MAKE) --keep-going --jobs=1 $(SUITES)
 
@@ -161,6 +161,12 @@ release: setup ## build archives, packages and the container image into dist/; A
 install-test: release ## try each way to install on a clean Debian system; PART=regexp
 	@hack/setup.sh test podman runc catatonit skopeo
 	PROA_DIST=$(CURDIR)/dist go test -vet=off -count=1 -timeout 2h -v ./test/install -run '$(PART)'
+
+.PHONY: tutorial-test
+TRAEFIK ?= $(CURDIR)/bin/traefik/bin/traefik
+tutorial-test: build ## follow the tutorial literally; TRAEFIK=/path/to/traefik replaces conda-forge's
+	@hack/setup.sh test podman runc $(if $(filter file,$(origin TRAEFIK)),traefik)
+	PROA_TRAEFIK=$(TRAEFIK) go test -vet=off -count=1 -timeout 30m -v ./test/tutorial
 
 clean: ## remove what was built
 	rm -rf bin dist

@@ -6,6 +6,7 @@
 #   setup.sh cross            what building for arm64 takes besides
 #   setup.sh network          what measuring the network takes besides
 #   setup.sh busybox          a static busybox, of which images are made
+#   setup.sh traefik          the ingress addon's version from conda-forge, in bin/traefik
 #   setup.sh COMMAND…         commands whose packages have the same names
 set -euo pipefail
 
@@ -30,7 +31,7 @@ for what in "$@"; do
     network) want iperf3; want nft nftables; want ip iproute2 ;;
     containerd) want containerd; services[containerd]=containerd ;;
     igzip) want igzip isal ;;
-    busybox) ;; # below
+    busybox | traefik) ;; # below
     *) want "$what" ;;
   esac
 done
@@ -82,6 +83,15 @@ if [ ${#missing[@]} -gt 0 ]; then
       systemctl disable --quiet "$service" 2>/dev/null || say "could not disable the service $service"
     fi
   done
+fi
+
+if [[ " $* " = *" traefik "* ]]; then
+  root=$(realpath "$(dirname "$0")/..")
+  version=$(sed -n 's|.*library/traefik:v||p' "$root/internal/controlplane/addons/ingress.yaml")
+  if ! compgen -G "$root/bin/traefik/conda-meta/traefik-$version-*" >/dev/null; then
+    command -v micromamba >/dev/null || { say "install micromamba, or pass the path of Traefik $version as TRAEFIK"; exit 1; }
+    micromamba create --quiet --yes --prefix "$root/bin/traefik" --channel conda-forge "traefik=$version"
+  fi
 fi
 
 if [[ " $* " = *" build "* ]]; then
