@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"syscall"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -64,16 +62,13 @@ func (a *Cluster) HostStatus(ctx context.Context, l layout.Layout) (control.Stat
 }
 
 func (a *Cluster) nodesOnThisHost(ctx context.Context) (names []string, err error) {
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return nil, err
-	}
 	nodes, err := a.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
+	boot := hostBootID()
 	for i := range nodes.Items {
-		if nodes.Items[i].Status.NodeInfo.BootID == strings.TrimSpace(string(boot)) {
+		if nodes.Items[i].Status.NodeInfo.BootID == boot {
 			names = append(names, nodes.Items[i].Name)
 		}
 	}

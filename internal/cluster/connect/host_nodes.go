@@ -21,8 +21,13 @@ func (a *Cluster) HostNodes(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, no node is this host's
-	return hostNodes(nodes.Items, a.LocalStatus.Node, strings.TrimSpace(string(boot)))
+	return hostNodes(nodes.Items, a.LocalStatus.Node, hostBootID())
+}
+
+// hostBootID returns the boot ID that the nodes on this host report, or "" if it is unknown.
+func hostBootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return strings.TrimSpace(string(id))
 }
 
 // hostNodes finds the server's node by its name if that is known, and otherwise by the host's boot ID.

@@ -116,7 +116,7 @@ func (r *Registry) Run(ctx context.Context) error {
 }
 
 func (r *Registry) start(ctx context.Context) (loopback.Listeners, error) {
-	listeners, port, err := listen(ctx, r.config)
+	listeners, port, err := listen(r.config)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -37,15 +36,15 @@ func writeNumber(l layout.Layout, file string, n int) error {
 func SetOwner(l layout.Layout, uid int) error { return writeNumber(l, ownerFile, uid) }
 
 // listen never leaves the previous port by itself, because that is part of the images' names.
-func listen(ctx context.Context, c Config) (listeners loopback.Listeners, port int, err error) {
+func listen(c Config) (listeners loopback.Listeners, port int, err error) {
 	first, count := c.Port, 1
 	if previous := readNumber(c.Layout, portFile); c.AnyPort && previous != 0 {
 		first = previous
 	} else if c.AnyPort {
 		count = portCandidates
 	}
-	for port = first; port < first+count; port++ {
-		if listeners, err = loopback.Listen(ctx, c.Socket, port); !errors.Is(err, syscall.EADDRINUSE) {
+	for port = first; port < min(first+count, 1<<16); port++ {
+		if listeners, err = loopback.Listen(c.Socket, port); !errors.Is(err, syscall.EADDRINUSE) {
 			return listeners, port, err
 		}
 	}

@@ -19,7 +19,7 @@ func TestOnlyANewRegistryMovesToAnotherPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	try := func() int {
-		listeners, port, _ := listen(t.Context(), r.config)
+		listeners, port, _ := listen(r.config)
 		listeners.Close()
 		return port
 	}

@@ -1,13 +1,12 @@
 package loopback
 
 import (
-	"context"
-	"errors"
 	"net"
-	"strconv"
-	"syscall"
+	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/localport"
 )
 
 // SocketFunc creates a socket in the host's network and user namespaces. A netlink socket is for sock_diag(7).
@@ -32,36 +31,18 @@ func (all Listeners) Close() {
 	}
 }
 
-// Listen takes the port in both IP families or in neither, so that no other server responds at "localhost". The host
-// may lack IPv6.
-func Listen(ctx context.Context, socket SocketFunc, port int) (Listeners, error) {
-	v4, err := listen(ctx, socket, unix.AF_INET, "127.0.0.1", port)
+// Listen listens at a port of localhost.
+func Listen(socket SocketFunc, port int) (all Listeners, err error) {
+	err = localport.Bind(socket, unix.SOCK_STREAM, uint16(port), func(file *os.File) error {
+		l, err := net.FileListener(file)
+		if err == nil {
+			all = append(all, l)
+		}
+		return err
+	})
 	if err != nil {
+		all.Close()
 		return nil, err
 	}
-	v6, err := listen(ctx, socket, unix.AF_INET6, "::1", v4.Addr().(*net.TCPAddr).Port)
-	switch {
-	case errors.Is(err, unix.EADDRNOTAVAIL), errors.Is(err, unix.EAFNOSUPPORT):
-		return Listeners{v4}, nil
-	case err != nil:
-		v4.Close()
-		return nil, err
-	}
-	return Listeners{v4, v6}, nil
-}
-
-func listen(ctx context.Context, socket SocketFunc, domain int, ip string, port int) (net.Listener, error) {
-	fd, err := socket(domain, unix.SOCK_STREAM)
-	if err != nil {
-		return nil, err
-	}
-	defer unix.Close(fd)
-	if err := errors.Join(unix.SetNonblock(fd, true), unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)); err != nil {
-		return nil, err
-	}
-	replace := func(_, _ string, c syscall.RawConn) (err error) {
-		controlErr := c.Control(func(own uintptr) { err = unix.Dup3(fd, int(own), unix.O_CLOEXEC) })
-		return errors.Join(controlErr, err)
-	}
-	return (&net.ListenConfig{Control: replace}).Listen(ctx, "tcp", net.JoinHostPort(ip, strconv.Itoa(port)))
+	return all, nil
 }

@@ -15,7 +15,7 @@ import (
 const owner, stranger = 61001, 61002
 
 func listenAnywhere(t *testing.T) Listeners {
-	listeners, err := Listen(t.Context(), Socket, 0)
+	listeners, err := Listen(Socket, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

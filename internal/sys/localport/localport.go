@@ -1,0 +1,56 @@
+// Package localport binds a port of localhost, with sockets that may belong to another network namespace.
+package localport
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// Bind takes a port on both loopback addresses or on neither, so that "localhost" leads to the same server in both IP
+// families. The host may lack IPv6. Bind passes each socket to use, which must duplicate it, as net.FileListener does.
+func Bind(socket func(domain, typ int) (int, error), typ int, port uint16, use func(*os.File) error) error {
+	v4, err := bind(socket, typ, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port))
+	if err != nil {
+		return fmt.Errorf("listen on 127.0.0.1:%d: %w", port, err)
+	}
+	defer v4.Close()
+	v6, err := bind(socket, typ, netip.AddrPortFrom(netip.IPv6Loopback(), port))
+	if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.EAFNOSUPPORT) {
+		return use(v4)
+	}
+	if err != nil {
+		return fmt.Errorf("listen on [::1]:%d: %w", port, err)
+	}
+	defer v6.Close()
+	return errors.Join(use(v4), use(v6))
+}
+
+// bind returns a socket that is bound to an address, and listens if it is a stream socket.
+func bind(socket func(domain, typ int) (int, error), typ int, at netip.AddrPort) (*os.File, error) {
+	domain, address := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Addr: at.Addr().As16(), Port: int(at.Port())})
+	if at.Addr().Is4() {
+		domain, address = unix.AF_INET, &unix.SockaddrInet4{Addr: at.Addr().As4(), Port: int(at.Port())}
+	}
+	fd, err := socket(domain, typ)
+	if err != nil {
+		return nil, err
+	}
+	if typ == unix.SOCK_STREAM { // for UDP, the option would share the port with its present owner
+		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
+	}
+	if err == nil {
+		err = unix.Bind(fd, address)
+	}
+	if err == nil && typ == unix.SOCK_STREAM {
+		err = unix.Listen(fd, unix.SOMAXCONN)
+	}
+	if err != nil {
+		unix.Close(fd)
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), at.String()), nil
+}
