@@ -72,7 +72,7 @@ func (p *nodeAgent) connectImageStore() error {
 	if !p.builtInRuntime() {
 		return nil
 	}
-	finder, err := registry.NewFinder(p.kube.config, apiserver.ImageRegistryPath)
+	finder, err := registry.NewFinder(p.kube.config, apiserver.ImageRegistryPath, p.layout.Images())
 	if err != nil {
 		return err
 	}

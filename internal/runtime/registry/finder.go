@@ -3,9 +3,12 @@ package registry
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -14,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/proa-project/proa/internal/runtime/registry/loopback"
+	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
 // probeTimeout is the delay of a pull from an ordinary registry on loopback while no API server responds.
@@ -22,18 +26,24 @@ const probeTimeout = 5 * time.Second
 // Finder tells a node's image store which image names belong to the cluster's registry.
 type Finder struct {
 	gateway gatewayTransport
-	found   sync.Map // the ports at which the last conclusive probe found the registry
+	file    string // holds port, because the node may restart while no API server responds
+
+	mu   sync.Mutex
+	port string // where the registry was last found, or ""
 }
 
-// NewFinder returns a Finder that uses the Gateway at a path of the API server.
-func NewFinder(config *rest.Config, path string) (*Finder, error) {
+// NewFinder returns a Finder that uses the Gateway at a path of the API server, and keeps its state in a directory.
+func NewFinder(config *rest.Config, path, stateDir string) (*Finder, error) {
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
 		return nil, err
 	}
 	server.Path = path
 	transport, err := rest.TransportFor(config)
-	return &Finder{gateway: gatewayTransport{api: transport, base: server}}, err
+	f := &Finder{gateway: gatewayTransport{api: transport, base: server}, file: filepath.Join(stateDir, "cluster-registry")}
+	port, _ := os.ReadFile(f.file) // missing until a registry is found
+	f.port = string(port)
+	return f, err
 }
 
 // Transport returns the transport for a registry host if that is the cluster's registry, and otherwise nil.
@@ -42,16 +52,27 @@ func (f *Finder) Transport(ctx context.Context, host string) http.RoundTripper {
 	if !ok {
 		return nil
 	}
-	switch f.probe(ctx, host) {
-	case http.StatusOK:
-		f.found.Store(port, true)
-	case http.StatusNotFound:
-		f.found.Delete(port)
+	status := f.probe(ctx, host)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case status == http.StatusOK && f.port != port:
+		f.remember(port)
+	case status == http.StatusNotFound && f.port == port:
+		f.remember("")
 	}
-	if _, ok := f.found.Load(port); !ok {
+	if f.port != port {
 		return nil
 	}
 	return f.gateway
+}
+
+// remember needs f.mu.
+func (f *Finder) remember(port string) {
+	f.port = port
+	if err := atomicfile.Write(f.file, []byte(port), 0o600); err != nil {
+		slog.Warn("Cannot save the port of the cluster's registry", "err", err)
+	}
 }
 
 // probe returns the gateway's status for a host, or 0.
@@ -72,7 +93,7 @@ func (f *Finder) probe(ctx context.Context, host string) int {
 
 func loopbackPort(host string) (port string, ok bool) {
 	_, port, err := net.SplitHostPort(host)
-	return port, err == nil && loopback.IsHost(host)
+	return port, err == nil && port != "" && loopback.IsHost(host)
 }
 
 // gatewayTransport sends the requests for http://localhost:PORT to the Gateway.

@@ -32,21 +32,30 @@ func TestFinderKeepsTheLastConclusiveResult(t *testing.T) {
 		w.WriteHeader(int(status.Load()))
 	}))
 	defer server.Close()
-	f, err := NewFinder(&rest.Config{Host: server.URL}, "/gateway/")
-	if err != nil {
-		t.Fatal(err)
+	state := t.TempDir()
+	start := func() *Finder {
+		f, err := NewFinder(&rest.Config{Host: server.URL}, "/gateway/", state)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f
 	}
+	f := start()
 	for i, step := range []struct {
 		host   string
 		status int64
 		found  bool
 	}{
 		{"localhost:5000", 403, false}, {"localhost:5000", 200, true}, {"127.0.0.1:5000", 503, true},
-		{"registry.example:5000", 200, false}, {"localhost", 200, false}, {"localhost:5000", 404, false},
+		{"registry.example:5000", 200, false}, {"localhost", 200, false}, {"localhost:5000", 404, false}, {"localhost:5000", 503, false},
 	} {
 		status.Store(step.status)
 		if found := f.Transport(t.Context(), step.host) != nil; found != step.found {
 			t.Errorf("step %d, %+v: found is %v", i, step, found)
+		}
+		status.Store(http.StatusServiceUnavailable)
+		if found := start().Transport(t.Context(), step.host) != nil; found != step.found {
+			t.Errorf("step %d, %+v: after a restart during an outage, found is %v", i, step, found)
 		}
 	}
 	if resp, err := f.gateway.RoundTrip(httptest.NewRequest(http.MethodGet, "http://localhost:5000/v2/../../../api", nil)); err == nil {
