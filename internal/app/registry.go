@@ -76,6 +76,7 @@ func (p *nodeAgent) connectImageStore() error {
 	if err != nil {
 		return err
 	}
-	p.containers.images.get().SetHooks(images.Hooks{Added: p.agent.ImageAdded, Untagged: p.containers.registry.get().Untag, ClusterRegistry: finder.Transport})
+	untag := func(names []string) (bool, error) { return p.containers.registry.get().Untag(names) }
+	p.containers.images.get().SetHooks(images.Hooks{Added: p.agent.ImageAdded, Untag: untag, ClusterRegistry: finder.Transport})
 	return nil
 }

@@ -107,6 +107,15 @@ func TestRegistry(t *testing.T) {
 	s.proa(server, "image pull "+image, two.Target.Digest.String())
 	s.proa(s.cluster, "image rm "+image, "removed")
 	s.proaFails(server, "image pull "+image, "no such image")
+
+	// A tag can be removed although no node has its image. This one has no layers, so it counts as an artifact.
+	artifact, err := imagetest.Build(imagetest.Image{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	name := pusher.Push(t, "artifact", artifact)
+	s.proa(s.cluster, "image rm "+name, "removed "+name)
+	s.proaFails(s.cluster, "image rm "+name, "no such image")
 }
 
 func TestImageLoadFromPodman(t *testing.T) {

@@ -120,8 +120,22 @@ func (s *Store) Remove(ctx context.Context, ref string) error {
 // ID or digest is removed with all its names, as by Remove. It returns the removed names.
 func (s *Store) Untag(ctx context.Context, ref string) (gone []string, err error) {
 	gone, err = s.untag(ctx, ref)
-	if hooks := s.hooks.Load(); hooks != nil && err == nil {
-		err = hooks.Untagged(gone)
+	hooks := s.hooks.Load()
+	if hooks == nil {
+		return gone, err
+	}
+	if err == nil {
+		_, err = hooks.Untag(gone)
+		return gone, err
+	}
+	// The registry also has artifacts, and images that the node has garbage collected.
+	if name, invalid := Normalize(ref); invalid == nil && errdefs.IsNotFound(err) {
+		switch found, err := hooks.Untag([]string{name}); {
+		case err != nil:
+			return nil, err
+		case found:
+			return []string{name}, nil
+		}
 	}
 	return gone, err
 }

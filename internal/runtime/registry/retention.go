@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -20,7 +21,7 @@ const (
 	collectInterval = 10 * time.Minute
 )
 
-// Collect periodically removes images without a tag, unless this node's store still has them or a pod names them. It
+// Collect periodically removes images without a permanent tag, unless this node's store still has them or a pod names them. It
 // returns when ctx is cancelled.
 func (r *Registry) Collect(ctx context.Context) error {
 	for {
@@ -58,23 +59,37 @@ func (r *Registry) digestsInUse(ctx context.Context) (map[digest.Digest]bool, er
 	for _, name := range names {
 		if _, d, ok := strings.Cut(name, "@"); ok {
 			used[digest.Digest(d)] = true
+		} else if repository, tag, ok := r.ownTag(name); ok {
+			m, _ := r.storage.Manifest(repository, tag) // the tag need not exist, and Collect reports an unreadable repository
+			used[m.Digest] = true
 		}
 	}
 	return used, nil
 }
 
-// Untag removes those of the image names that are tags of this registry. r may be nil.
-func (r *Registry) Untag(names []string) (failed error) {
-	address, _ := r.State()
+// Untag removes those of the full image names that are tags of this registry, and reports whether there were any. r may be nil.
+func (r *Registry) Untag(names []string) (found bool, failed error) {
 	for _, name := range names {
-		host, rest, _ := strings.Cut(name, "/")
-		if port, ok := loopbackPort(host); !ok || addressOf(port) != address || strings.Contains(rest, "@") {
+		repository, tag, ok := r.ownTag(name)
+		if !ok {
 			continue
 		}
-		repository, tag, _ := strings.Cut(rest, ":")
-		if err := r.storage.Delete(repository, tag); err != nil && !errors.Is(err, storage.ErrManifestUnknown) {
+		switch err := r.storage.Delete(repository, tag); {
+		case err == nil:
+			found = true
+		case !errors.Is(err, storage.ErrManifestUnknown):
 			failed = errors.Join(failed, fmt.Errorf("remove %s from the registry: %w", name, err))
 		}
 	}
-	return failed
+	return found, failed
+}
+
+// ownTag splits an image name if it has a tag and this registry's address, even while the port is occupied. r may be nil.
+func (r *Registry) ownTag(name string) (repository, tag string, ok bool) {
+	host, rest, _ := strings.Cut(name, "/")
+	port, ok := loopbackPort(host)
+	if r == nil || !ok || strings.Contains(rest, "@") || port != strconv.Itoa(readNumber(r.config.Layout, portFile)) {
+		return "", "", false
+	}
+	return strings.Cut(rest, ":")
 }

@@ -5,13 +5,15 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 )
 
-// Collect removes the uploads, manifests and blobs that are older than the cutoff, unless a tag or a manifest in keep
+// buildTag matches the tag that Tilt generates for every build. Only the newest one of a repository is permanent.
+var buildTag = lazyPattern(`^tilt-[0-9a-f]{16}$`)
+
+// Collect removes the uploads, manifests and blobs that are older than the cutoff, unless a permanent tag or a manifest in keep
 // leads to them. If a repository is unreadable, no blob is removed.
 func (s *Storage) Collect(cutoff time.Time, keep map[digest.Digest]bool) error {
 	s.expireUploads(cutoff)
@@ -45,15 +47,16 @@ func (s *Storage) prune(name string, cutoff time.Time, keep map[digest.Digest]bo
 	}
 	live, before := r.live(cutoff, keep), len(r.Manifests)
 	maps.DeleteFunc(r.Manifests, func(d digest.Digest, _ Manifest) bool { return !live[d] })
+	maps.DeleteFunc(r.Tags, func(_ string, d digest.Digest) bool { return !live[d] })
 	if len(r.Manifests) == before {
 		return live, nil
 	}
 	return live, s.save(name, r)
 }
 
-// live returns the manifests that are tagged, recent or to keep, and recursively their children and referrers.
+// live returns the manifests that are permanent, recent or to keep, and recursively their children and referrers.
 func (r repository) live(cutoff time.Time, keep map[digest.Digest]bool) map[digest.Digest]bool {
-	queue := slices.Collect(maps.Values(r.Tags))
+	queue := r.permanent()
 	referrers := map[digest.Digest][]digest.Digest{}
 	for d, m := range r.Manifests {
 		referrers[m.Subject] = append(referrers[m.Subject], d)
@@ -69,6 +72,22 @@ func (r repository) live(cutoff time.Time, keep map[digest.Digest]bool) map[dige
 		}
 	}
 	return live
+}
+
+// permanent returns the manifests that have a permanent tag.
+func (r repository) permanent() (all []digest.Digest) {
+	var newest Manifest
+	for tag, d := range r.Tags {
+		if m := r.Manifests[d]; !buildTag().MatchString(tag) {
+			all = append(all, d)
+		} else if m.Pushed.After(newest.Pushed) {
+			newest = m
+		}
+	}
+	if newest.Digest != "" {
+		all = append(all, newest.Digest)
+	}
+	return all
 }
 
 func sweep(dir string, needed map[string]bool, cutoff time.Time) error {
