@@ -182,6 +182,9 @@ func (r *Registry) Upload(name string, img *imagetest.Built) (string, error) {
 		tag = "latest"
 	}
 	for _, b := range img.Blobs {
+		if b.Digest == img.Target.Digest {
+			continue // it is pushed by its tag
+		}
 		push := r.pushBlob
 		if strings.Contains(b.MediaType, "manifest") {
 			push = func(repo string, b imagetest.Blob) error { return r.pushManifest(repo, b.Digest.String(), b) }
