@@ -12,6 +12,8 @@ remove_cache() {
 	for store in /var/lib/proa-images/v1/users/*/root; do
 		[ ! -e "$store" ] || return 0
 	done
+	# A renamed data directory still has a hard link to its anchor.
+	[ -z "$(find /var/lib/proa-images/v1/users -name anchor -links +1 2>/dev/null)" ] || return 0
 	rm -rf /var/lib/proa-images/v1
 	rmdir /var/lib/proa-images 2>/dev/null || true
 }

@@ -126,7 +126,10 @@ func (s *Store) unpackDir() string {
 }
 
 // keepsBlobs reports whether imported images keep their layer blobs, from which repair restores them on another host.
-func (s *Store) keepsBlobs() bool { return s.cache != nil && !layercache.InMemory(s.config.Root) }
+// Even without a cache for new layers, an image may reuse a layer that the store has in a previous one.
+func (s *Store) keepsBlobs() bool {
+	return s.config.Cache.Selected != layercache.Off && s.holders.hasCache() && !layercache.InMemory(s.config.Root)
+}
 
 // PruneCache deletes the cached layers that no store holds.
 func (s *Store) PruneCache(ctx context.Context) error {

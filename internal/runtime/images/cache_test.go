@@ -313,6 +313,38 @@ func TestAStoreTakesItsLayersAlong(t *testing.T) {
 	checkTricky(t, mounted(t, first.open(moved), "c", img.ID))
 }
 
+func TestARenamedStoreKeepsItsLayers(t *testing.T) {
+	h, reg := newHost(t), newFakeRegistry(t, build(t, tricky(false)))
+	at := func(name string) string { return filepath.Join(h.setting.Selected, name) }
+	s := h.open(at("first"))
+	img := pull(t, s, reg.ref())
+	must(t, errors.Join(s.Collect(), os.Rename(at("first"), at("second"))))
+	if s.Collect() == nil {
+		t.Error("the open store did not notice that it was renamed")
+	}
+	must(t, errors.Join(s.Close(), h.cache.Prune(t.Context())))
+	h.has(2, 0)
+
+	s = h.open(at("second"))
+	must(t, errors.Join(s.Collect(), s.Close(), os.Rename(at("second"), at("third")), h.cache.Prune(t.Context())))
+	h.has(2, 0)
+
+	// Its previous paths hold nothing.
+	must(t, h.open(at("third")).Remove(t.Context(), img.ID))
+	h.has(0, 0)
+}
+
+func TestAnImportOnLayersOfAPreviousCacheSurvivesItsLoss(t *testing.T) {
+	h, reg := newHost(t), newFakeRegistry(t, build(t, tricky(false)))
+	s := h.store()
+	pull(t, s, reg.ref())
+	must(t, s.Close())
+	s = openAt(t, images.Config{Root: s.Root()}) // as after a move to another disk
+	importImage(t, s, reg.image, "app:1")
+	must(t, errors.Join(s.Collect(), s.Close(), os.RemoveAll(h.cache.Dir())))
+	checkTricky(t, mounted(t, openAt(t, images.Config{Root: s.Root()}), "c", reg.image.ID()))
+}
+
 func TestLayersThatPredateTheCacheStayUsable(t *testing.T) {
 	old, h, image := open(t), newHost(t), tricky(false)
 	importImage(t, old, build(t, image), "old:1")

@@ -38,6 +38,13 @@ func (h *holders) in(cache *layercache.Cache) (*layercache.User, error) {
 	return user, err
 }
 
+// hasCache reports whether the store has selected a cache, or linked to one, since it was opened.
+func (h *holders) hasCache() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.users) > 0
+}
+
 // hold makes sure that the files of the layers stay. It returns layercache.ErrMissing if some are gone.
 func (h *holders) hold(ctx context.Context, layers ...snapshot) error {
 	for _, l := range layers {

@@ -71,6 +71,7 @@ func TestEvictable(t *testing.T) {
 func TestAStoreThatIsOutOfSightKeepsItsLayersForADay(t *testing.T) {
 	c := newCache(t)
 	u := publish(t, c, "a", func(string) {})
+	must(t, os.Remove(filepath.Join(u.dir, anchorFile))) // as on another file system
 	hidden := filepath.Dir(u.root)
 	must(t, unix.Mount("tmpfs", hidden, "tmpfs", 0, ""))
 	defer unix.Unmount(hidden, unix.MNT_DETACH)
@@ -81,7 +82,8 @@ func TestAStoreThatIsOutOfSightKeepsItsLayersForADay(t *testing.T) {
 	// Its process is still running, in another mount namespace.
 	earlier := time.Now().Add(-missingGrace - time.Minute)
 	must(t, os.Chtimes(filepath.Join(u.dir, missingFile), earlier, earlier))
-	must(t, u.Sync(t.Context(), func() ([]string, error) { return []string{Name("a")}, nil }), c.Prune(t.Context()))
+	must(t, unix.Unmount(hidden, unix.MNT_DETACH), u.Sync(t.Context(), func() ([]string, error) { return []string{Name("a")}, nil }))
+	must(t, os.Remove(filepath.Join(u.dir, anchorFile)), unix.Mount("tmpfs", hidden, "tmpfs", 0, ""), c.Prune(t.Context()))
 	_, err = c.Lookup("a", "")
 	must(t, err)
 

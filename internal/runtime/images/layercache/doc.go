@@ -4,6 +4,7 @@
 //	layers/<name>/layer.json  its identity and size
 //	layers/<name>/origins/    where it was downloaded from (see Cache.Proof)
 //	users/<id>/root           a link to an image store
+//	users/<id>/anchor         a hard link to a file in that store, which may be renamed
 //	users/<id>/<name>         that store holds the layer
 //	blobs/<digest>            hard links to the blobs that stores keep (see Cache.ShareBlob)
 //	tmp/                      layers that are being unpacked or deleted, each locked by its process

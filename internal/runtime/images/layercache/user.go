@@ -18,6 +18,7 @@ import (
 // The entries of a user's directory that are not references to layers.
 const (
 	rootLink    = "root"
+	anchorFile  = "anchor"
 	parentsFile = "parents" // the userID of each directory above the store
 	missingFile = "missing" // was created when another process first failed to find the store
 )
@@ -88,6 +89,7 @@ func (u *User) addReference(name string) error {
 	}
 	if err := os.Symlink(u.root, filepath.Join(u.dir, rootLink)); err == nil {
 		_ = os.WriteFile(filepath.Join(u.dir, parentsFile), []byte(strings.Join(parentIDs(u.root), "\n")), 0o600) // see wasDeleted
+		u.addAnchor()
 	} else if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -97,7 +99,7 @@ func (u *User) addReference(name string) error {
 // references returns the names of the layers in a user's directory.
 func references(dir string) ([]string, error) {
 	all, err := names(dir)
-	return slices.DeleteFunc(all, func(name string) bool { return name == rootLink || name == parentsFile || name == missingFile }), err
+	return without(all, []string{rootLink, anchorFile, parentsFile, missingFile}), err
 }
 
 func (u *User) addReferences(layers []string) error {
@@ -124,6 +126,9 @@ func (u *User) Sync(ctx context.Context, inUse func() ([]string, error)) error {
 		if err != nil {
 			return nil, err
 		}
+		if id, _ := userID(u.root); id != filepath.Base(u.dir) { // inUse found nothing, but containers may be running
+			return nil, fmt.Errorf("%s was moved or deleted while in use", u.root)
+		}
 		held, err := references(u.dir)
 		if err != nil {
 			return nil, err
@@ -135,9 +140,14 @@ func (u *User) Sync(ctx context.Context, inUse func() ([]string, error)) error {
 			}
 		}
 		if len(used) == 0 {
-			return dropped, os.RemoveAll(u.dir)
+			err = os.RemoveAll(u.dir)
+		} else {
+			err = u.addReferences(without(used, held))
 		}
-		return dropped, u.addReferences(without(used, held))
+		if err == nil {
+			u.renewAnchor()
+		}
+		return dropped, err
 	})
 }
 
@@ -192,7 +202,7 @@ func isGone(dir string) bool {
 	marker := filepath.Join(dir, missingFile)
 	root, _ := os.Readlink(filepath.Join(dir, rootLink))
 	switch found, err := userID(root); {
-	case found == filepath.Base(dir):
+	case found == filepath.Base(dir) || isAnchored(dir):
 		_ = os.Remove(marker)
 		return false
 	case errors.Is(err, fs.ErrNotExist) && wasDeleted(dir, root):
