@@ -9,7 +9,8 @@ TAGS := kustomize_disable_go_plugin_support,fieldsv1string,netgo,osusergo
 # The same build from any folder, so that checkouts and tests share one cache. The linker
 # drops the information for debuggers, which takes an eighth of the compiler's time.
 export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TAGS)
-# Tests neither fill the host's image cache nor depend on it.
+# Tests neither fill the host's image cache nor depend on it. `make up` keeps the user's setting.
+up down: export PROA_IMAGE_CACHE := $(PROA_IMAGE_CACHE)
 export PROA_IMAGE_CACHE := off
 
 VERSION   ?= $(shell hack/version.sh)

@@ -28,7 +28,9 @@ func newDown(findCluster clusterFinder) *cobra.Command {
 		Aliases: []string{"stop"},
 		Short:   "Stop the cluster and all its pods",
 		Long: `Stop the cluster and all its pods on this host, and disable its systemd service.
-Objects, images and volumes are kept for the next "proa up" unless --purge is set.`,
+Objects, images and volumes are kept for the next "proa up" unless --purge is set.
+A purge leaves image layers, including private ones, in the host's image cache;
+"proa image cache prune" deletes them.`,
 		Example: `  proa down
   proa down --purge
   proa down --purge --name dev`,

@@ -165,6 +165,7 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PROA", binary)
+	t.Setenv("PROA_IMAGE_CACHE", "off") // tests never use the host's
 	cluster := proatest.Start(t)
 	cluster.ImageFromFS("ui.test/busybox:1", fstest.MapFS{"busybox": {Data: busybox(t), Mode: 0o755}}, "/busybox", "sh", "-c")
 	url := serve(t, binary, cluster.Kubeconfig())
