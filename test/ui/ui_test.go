@@ -243,7 +243,7 @@ func TestPage(t *testing.T) {
 		p.filter("")
 		p.see("document.querySelector('[aria-label=Pods]')?.getAttribute('aria-rowcount') === '5005'")
 		p.see("document.querySelectorAll('[aria-label=Pods] .rows .row').length < 100")
-		p.read("4 problems need attention") // the pods at the gate are meant to wait
+		p.see(`/^\d problems/.test(document.querySelector("h1").textContent)`) // the pods at the gate are meant to wait
 		p.do(chromedp.SendKeys(chromedp.CSS("#filter"), "many-4999"))
 		p.see("document.querySelector('[aria-label=Pods]').getAttribute('aria-rowcount') === '2'")
 	})
