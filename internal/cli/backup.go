@@ -209,6 +209,9 @@ func runRestore(ctx context.Context, out io.Writer, c lifecycle.RestoreConfig) e
 	if done.Replaced != "" {
 		fmt.Fprintf(out, "what was there before is in %s; remove it when all is well\n", done.Replaced)
 	}
+	if len(done.MissingFlags) > 0 {
+		fmt.Fprintln(out, "these flags were not restored; pass those that still apply to `proa up`:", done.MissingFlags)
+	}
 	_, err = fmt.Fprintf(out, "start the cluster with: proa up --data-dir %s\n", c.Layout.Data)
 	return err
 }

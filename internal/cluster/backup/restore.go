@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
@@ -34,6 +35,8 @@ type Result struct {
 	Info Info
 	// Replaced is the directory with the files that were there before; "" if there were none.
 	Replaced string
+	// MissingFlags are the backup's flags that were not restored.
+	MissingFlags settings.Values
 }
 
 // Restore replaces the cluster in the data directory by that of a backup. Nothing is changed before the whole backup
@@ -52,7 +55,7 @@ func Restore(ctx context.Context, c RestoreConfig) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("restore %s: %w", c.File, err)
 	}
-	return Result{Info: info, Replaced: replaced}, nil
+	return Result{Info: info, Replaced: replaced, MissingFlags: missingFlags(info.Flags, c.Layout)}, nil
 }
 
 // stage writes the files to restore to the staging directory.
@@ -99,7 +102,7 @@ func stage(ctx context.Context, c RestoreConfig) (Info, error) {
 		c.Progress("Restoring etcd")
 		err = errors.Join(c.Database(snapshot, filepath.Join(staging, "etcd")), os.Remove(snapshot))
 	}
-	return info, errors.Join(err, ctx.Err())
+	return info, errors.Join(err, stageFlags(info.Flags, c.Layout, Staging(c.Layout)), ctx.Err())
 }
 
 // fits returns an error if the backup is of a newer format, or if the directory holds another

@@ -143,7 +143,7 @@ func (i Info) volumesDir(node string) (string, error) {
 func Export(ctx context.Context, w io.Writer, r io.Reader, node string) error {
 	return writeArchive(ctx, w, func(a *archive) error {
 		_, err := readVolumes(r, node, volumesName, func(info Info) error {
-			info.Node, info.Nodes, info.Servers, info.VolumesOnly = node, nil, nil, true
+			info.Node, info.Nodes, info.Servers, info.Flags, info.VolumesOnly = node, nil, nil, nil, true
 			return a.info(info)
 		}, a.copy)
 		return err

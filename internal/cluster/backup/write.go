@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 )
 
 // Info is the metadata of a backup.
@@ -29,6 +30,8 @@ type Info struct {
 	Nodes []string `json:"nodes,omitempty"`
 	// VolumesOnly means that it has the volumes of Node and nothing else.
 	VolumesOnly bool `json:"volumesOnly,omitempty"`
+	// Flags are the server's saved flags, with secrets hidden.
+	Flags settings.Values `json:"flags,omitempty"`
 }
 
 // Database is a snapshot of etcd.
@@ -91,6 +94,7 @@ func (a *archive) info(info Info) error {
 }
 
 func (a *archive) write(src Source) error {
+	src.Info.Flags = savedFlags(src.Layout)
 	if err := a.info(src.Info); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/backup"
 	"github.com/proa-project/proa/internal/cluster/host"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/sys/fspath"
@@ -34,6 +35,8 @@ type Restored struct {
 	Shared   bool   // the cluster had other servers
 	Keys     int    // in etcd; 0 if only settings were restored
 	Replaced string // directory with the files that were there before; "" = there were none
+
+	MissingFlags settings.Values // the backup's flags that were not restored
 }
 
 // FindBackup returns the file that the user names: a path, the name of a snapshot, or the
@@ -96,7 +99,10 @@ func Restore(ctx context.Context, c RestoreConfig) (Restored, error) {
 			return err
 		},
 	})
-	return Restored{Created: result.Info.Created, Node: result.Info.Node, Volumes: result.Info.Volumes, Shared: len(result.Info.Servers) > 1 || len(join.OtherServers(c.Layout.Node())) > 0, Keys: state.Keys, Replaced: result.Replaced}, err
+	return Restored{
+		Created: result.Info.Created, Node: result.Info.Node, Volumes: result.Info.Volumes, Shared: len(result.Info.Servers) > 1 || len(join.OtherServers(c.Layout.Node())) > 0,
+		Keys: state.Keys, Replaced: result.Replaced, MissingFlags: result.MissingFlags,
+	}, err
 }
 
 // checkRestore returns an error if a server of the cluster is running, because restoring alongside it would cause a

@@ -1,0 +1,37 @@
+package backup
+
+import (
+	"slices"
+
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/settings"
+)
+
+// portableFlags are the saved flags that work on any host. The others name a host's files or addresses, or are secret.
+var portableFlags = []string{
+	"audit-log-maxage", "audit-log-maxbackup", "audit-log-maxsize", "controllers", "eviction-hard", "localhost-ports",
+	"max-pods", "node-labels", "register-with-taints", "registry", "snapshot-interval",
+}
+
+func isPortable(name string) bool { return slices.Contains(portableFlags, name) }
+
+// savedFlags returns a cluster's saved flags without secrets. Unreadable ones must not prevent a backup.
+func savedFlags(l layout.Layout) settings.Values {
+	saved, _ := settings.Load(settings.Path(l))
+	delete(saved, "encryption-provider-config") // its file is restored at the default path
+	return saved.Masked()
+}
+
+// stageFlags stages the portable flags of a backup, unless the data directory has saved flags of its own.
+func stageFlags(flags settings.Values, l, staging layout.Layout) error {
+	if own, _ := settings.Load(settings.Path(l)); own != nil || len(flags) == 0 { // a corrupt file is replaced
+		return nil
+	}
+	return flags.Only(isPortable).Save(settings.Path(staging))
+}
+
+// missingFlags returns the flags of a backup that the cluster's next start lacks.
+func missingFlags(flags settings.Values, l layout.Layout) settings.Values {
+	saved := savedFlags(l)
+	return flags.Only(func(name string) bool { return saved[name] == nil })
+}

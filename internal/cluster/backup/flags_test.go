@@ -1,0 +1,39 @@
+package backup
+
+import (
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/proa-project/proa/internal/config/settings"
+)
+
+func TestRestoreBringsBackPortableFlags(t *testing.T) {
+	from, file := testLayout(t), filepath.Join(t.TempDir(), "backup")
+	fill(t, from)
+	write(t, settings.Path(from), `{"registry":["true"],"node-ip":["192.0.2.1"],"manifest-url":["s3cret"],"encryption-provider-config":["/e"]}`)
+	if _, err := WriteFile(file, func(w io.Writer) error { return Write(t.Context(), w, source(from)) }); err != nil {
+		t.Fatal(err)
+	}
+	for name, tc := range map[string]struct {
+		own, saved, missing string
+		settingsOnly        bool
+	}{
+		"another host":   {saved: "--registry=true", missing: "--manifest-url=(hidden) --node-ip=192.0.2.1"},
+		"a corrupt file": {own: "{", settingsOnly: true, saved: "--registry=true", missing: "--manifest-url=(hidden) --node-ip=192.0.2.1"},
+		"own flags stay": {own: `{"node-ip":["192.0.2.2"]}`, saved: "--node-ip=192.0.2.2", missing: "--manifest-url=(hidden) --registry=true"},
+	} {
+		to := testLayout(t)
+		if tc.own != "" {
+			write(t, settings.Path(to), tc.own)
+		}
+		result, err := restore(to, file, tc.settingsOnly)
+		if err != nil || result.MissingFlags.String() != tc.missing || strings.Join(result.Info.Flags["manifest-url"], "") == "s3cret" {
+			t.Errorf("%s: got %+v, %v", name, result, err)
+		}
+		if saved, err := settings.Load(settings.Path(to)); err != nil || saved.String() != tc.saved {
+			t.Errorf("%s: saved %v, %v; want %s", name, saved, err, tc.saved)
+		}
+	}
+}
