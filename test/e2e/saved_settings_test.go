@@ -76,6 +76,9 @@ registries:
 		t.Errorf("the container was restarted: %v", now)
 	}
 
+	if err := os.Remove(filepath.Join(c.Data, "settings.json")); err != nil { // as if an older release had started it
+		t.Fatal(err)
+	}
 	proa(true, "down")
 	proa(true, "up")
 	s.contains(read(fmt.Sprint("/proc/", serverPID()), "cmdline"), "--max-pods=18")

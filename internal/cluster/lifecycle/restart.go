@@ -36,6 +36,7 @@ func Restart(ctx context.Context, progress io.Writer, l layout.Layout) (control.
 	if _, err := config.ReadCluster(l.Cluster()); err != nil { // such as a format that this binary is too old for
 		return control.Status{}, fmt.Errorf("the server would not start again, so it keeps running: %w", err)
 	}
+	adoptSettings(ctx, l)
 	if unit, known := service.Lookup(ctx, l); known && unit.Runs(ctx, old.pid) {
 		err = unit.Restart(ctx, progress)
 	} else {
@@ -56,6 +57,7 @@ func StopKeepingPods(ctx context.Context, l layout.Layout) error {
 	if err != nil {
 		return err
 	}
+	adoptSettings(ctx, l)
 	if unit, known := service.Lookup(ctx, l); known && unit.Runs(ctx, running.pid) {
 		return unit.Pause(ctx)
 	}

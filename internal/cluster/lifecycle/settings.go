@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"time"
 
 	"github.com/proa-project/proa/internal/cluster/control"
@@ -15,6 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
@@ -71,6 +73,20 @@ func saveSettings(warnings io.Writer, l layout.Layout, started settings.Command)
 	}
 	if err := flags.Save(settings.Path(l)); err != nil {
 		fmt.Fprintln(warnings, "Warning: the settings are not saved for the next start:", err)
+	}
+}
+
+// adoptSettings saves the flags of a server that an older release has started, before its process and unit are gone.
+func adoptSettings(ctx context.Context, l layout.Layout) {
+	if fspath.Exists(settings.Path(l)) || !l.HoldsCluster() {
+		return
+	}
+	current, err := Settings(ctx, l)
+	if flags := current.Only(settings.IsSaved); len(flags) > 0 {
+		err = flags.Save(settings.Path(l))
+	}
+	if err != nil {
+		slog.Warn("The settings are not saved for the next start", "err", err)
 	}
 }
 

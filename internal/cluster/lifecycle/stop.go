@@ -19,6 +19,9 @@ import (
 // Stop stops the cluster's unit, server and containers, and removes its kernel state. With purge,
 // it also deletes the data directory.
 func Stop(ctx context.Context, l layout.Layout, purge bool) error {
+	if !purge {
+		adoptSettings(ctx, l)
+	}
 	if err := errors.Join(service.Stop(ctx, l), stopServer(ctx, l)); err != nil {
 		return err
 	}
