@@ -15,6 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/connect"
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/datadir"
+	"github.com/proa-project/proa/internal/cluster/localnode"
 	"github.com/proa-project/proa/internal/controlplane/addons"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/sys/printable"
@@ -41,7 +42,7 @@ func addCompletions(cmd *cobra.Command, selected *selection) {
 	case "proa image rm":
 		cmd.ValidArgsFunction = selected.completeFrom(selected.imageCompletions)
 	case "proa node remove", "proa node start", "proa node stop":
-		cmd.ValidArgsFunction = flags["node"]
+		cmd.ValidArgsFunction = selected.completeFrom(localNodeCompletions)
 	}
 	for name, complete := range flags {
 		_ = cmd.RegisterFlagCompletionFunc(name, complete) // fails if the command lacks the flag, or inherits it
@@ -124,6 +125,17 @@ func namespaceCompletions(ctx context.Context, q completionQuery) (names []strin
 
 func nodeCompletions(ctx context.Context, q completionQuery) ([]string, error) {
 	return q.NodeNames(ctx)
+}
+
+func localNodeCompletions(ctx context.Context, q completionQuery) (names []string, err error) {
+	nodes, err := q.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: localnode.Label})
+	if err != nil {
+		return nil, err
+	}
+	for i := range nodes.Items {
+		names = append(names, nodes.Items[i].Name)
+	}
+	return names, nil
 }
 
 // imageCompletions returns the tags on this host's node, in their short form unless the long one is being typed.
