@@ -101,6 +101,9 @@ func (s *selection) name() (name, source string, err error) {
 // explicit returns the data directory that the user has selected, or "".
 func (s *selection) explicit() (string, error) {
 	data, hasData := s.value(dataDirFlag)
+	if data == "" && intentOf(s.cmd) == inventory.Destroy { // as from a variable that is not set
+		return "", errors.New("--data-dir is empty: name a directory, or use --name default")
+	}
 	if data == layout.DefaultData || data == "" {
 		data = datadir.Default()
 	}
@@ -171,7 +174,10 @@ func (s *selection) implicit() (string, error) {
 
 // intentOf classifies a command. Those that are not listed never follow the kubeconfig context.
 func intentOf(cmd *cobra.Command) inventory.Intent {
+	purge, _ := cmd.Flags().GetBool("purge") // only down has it
 	switch {
+	case purge || slices.Contains([]string{"proa restore", "proa recover", "proa node remove"}, cmd.CommandPath()):
+		return inventory.Destroy
 	case slices.Contains([]string{"status", "settings", "list", "ls", "why", "timeline", "ui", "doctor", "support-bundle", "kubectl"}, cmd.Name()):
 		return inventory.Read
 	case strings.HasPrefix(cmd.CommandPath(), "proa image "):

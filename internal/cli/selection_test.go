@@ -50,6 +50,7 @@ func selectedBy(line string) (string, error) {
 	imports := &cobra.Command{Use: "import", RunE: run}
 	imports.Flags().StringArrayVar(&images, "name", nil, "")
 	root.AddCommand(imports, &cobra.Command{Use: "up", RunE: run}, &cobra.Command{Use: "status", RunE: run}, &cobra.Command{Use: "kubectl", RunE: run, DisableFlagParsing: true})
+	root.AddCommand(&cobra.Command{Use: "restore", RunE: run})
 	root.SetArgs(protectLeadingName(root, strings.Fields(line)))
 	err := root.Execute()
 	return strings.Join(result, " "), err
@@ -90,6 +91,7 @@ func TestFlagsAndEnvironmentSelectTheCluster(t *testing.T) {
 		"status --name t-dev --data-dir /srv": "select different clusters",
 		"status --name t-dev --cluster t-env": "select different clusters",
 		"status --name=":                      "not a valid cluster name",
+		"restore --data-dir=":                 "--data-dir is empty",
 		"up --name ../x":                      "not a valid cluster name",
 		"--name t-dve import":                 `no cluster named "t-dve"`,
 	} {

@@ -13,7 +13,7 @@ type Intent int
 
 // The values of an Intent.
 const (
-	// Change is for commands that change or destroy a cluster. They always use the default one.
+	// Change is for commands that change a cluster. They always use the default one.
 	Change Intent = iota
 	// Read is for commands that only read. Unless the default cluster is running, they follow the current context.
 	Read
@@ -21,6 +21,9 @@ const (
 	// is stopped while others are running: the image would end up where no pod finds it. For the same reason,
 	// they always follow the context of an ephemeral cluster.
 	StoreImages
+	// Destroy is like Change, for commands that discard data. They are rejected if the default cluster exists while Read
+	// selects another: they would destroy a cluster other than the one that `proa status` shows.
+	Destroy
 )
 
 // Select returns the data directory for a command that names no cluster, or "" for the default one. If other clusters
@@ -34,7 +37,10 @@ func Select(clusters []Cluster, intent Intent) (dataDir, notice string, err erro
 	defaultRuns := slices.ContainsFunc(clusters, func(c Cluster) bool { return isDefault(c) && c.Running })
 	if i := slices.IndexFunc(others, func(c Cluster) bool { return c.Current }); i >= 0 {
 		current := others[i]
-		if intent != Change && !defaultRuns || intent == StoreImages && current.Ephemeral {
+		if intent == Destroy && !defaultRuns && slices.ContainsFunc(clusters, isDefault) {
+			return "", "", fmt.Errorf("the default cluster is not running, and kubectl's current context is %s: add %s, or --name default", current, current.Flag())
+		}
+		if (intent == Read || intent == StoreImages) && !defaultRuns || intent == StoreImages && current.Ephemeral {
 			return current.DataDir, fmt.Sprintf("Using %s, which is kubectl's current context", current), nil
 		}
 		return "", fmt.Sprintf("Using the default cluster, but kubectl's current context is %s: for that one, add %s", current, current.Flag()), nil
