@@ -1,0 +1,53 @@
+package main
+
+import "fmt"
+
+// farPod runs on the local node, and records in a file of the host that it was asked to terminate.
+const farPod = `apiVersion: v1
+kind: Pod
+metadata: {name: far}
+spec:
+  nodeName: worker-1
+  volumes: [{name: marks, hostPath: {path: /var/tmp/far, type: DirectoryOrCreate}}]
+  containers:
+  - name: app
+    image: busybox:1
+    command: [sh, -c, 'trap "echo terminated >/marks/far; exit" TERM; sleep 100002 & wait']
+    resources: {limits: {memory: 48Mi}}
+    volumeMounts: [{name: marks, mountPath: /marks}]
+`
+
+// reachesWeb returns a script that retries until a pod of the cluster gets a response from the Service web.
+func reachesWeb(cluster, pod string) string {
+	return fmt.Sprintf(`until out=$(sudo proa kubectl --name %s exec %s -- timeout 20 %s 2>&1) || [ $SECONDS -gt 400 ]; do sleep 3; done; echo "$out"`, cluster, pod, webByName)
+}
+
+// nodes checks a copy and a local node under systemd and cgroup v2, and removes both. It needs the parts start and pods.
+func nodes(s *session) error {
+	const page, farSleeper = `(?m)^web$`, "pgrep -f '^sleep 100002'"
+	copied := s.expect("a copy", "is Ready", "sudo proa up --name copy --from default --kubeconfig copy.kubeconfig") &&
+		s.expect("its pod reaches a service", page, reachesWeb("copy", "client"))
+	if !s.expect("a local node", "worker-1 is Ready", "sudo proa up --nodes 2") {
+		return fmt.Errorf("no local node; the server's log:\n%s", s.run("sudo journalctl -u proa -n 40"))
+	}
+	if err := s.apply(farPod); err != nil {
+		return err
+	}
+	s.expect("its pod reaches a service", page, reachesWeb("default", "far"))
+	s.expect("its limit is in the cgroup", "50331648", `cat "/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/$(`+farSleeper+`)/cgroup)/memory.max"`)
+	s.expect("its pod outlives a change of settings", `(?s)Restarting.*worker-1 is Ready.*\nsame`,
+		`a=$(`+farSleeper+`) && sudo proa up --max-pods 77 2>&1 && [ "$a" = "$(`+farSleeper+`)" ] && echo same`)
+	if err := s.vm.reboot(s.ctx); err != nil {
+		return err
+	}
+	s.expect("the shutdown terminated its pod", "terminated", "cat /var/tmp/far/far")
+	s.expect("the local node is back after a reboot", page, reachesWeb("default", "far"))
+	s.expect("with the saved settings", "77 77", "sudo proa kubectl get nodes -o 'jsonpath={..capacity.pods}'")
+	if copied {
+		s.expect("and so is the copy", page, reachesWeb("copy", "client"))
+	}
+	s.expect("the copy is purged", "is removed", "sudo proa down --purge --name copy")
+	s.expect("the local node is removed", "worker-1 is removed", "sudo proa node remove worker-1")
+	s.never("they leave nothing", farSleeper+"; grep enclave /proc/mounts; sudo nft list tables | grep enclave; ls -d /sys/fs/cgroup/proa-* | tail -n +2")
+	return nil
+}
