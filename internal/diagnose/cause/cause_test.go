@@ -12,6 +12,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -25,7 +26,7 @@ import (
 var now = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
 
 // parse decodes an object. Its UID is its name, and it is an hour old unless it has a creation time.
-func parse(t *testing.T, manifest string) Resource {
+func parse(t testing.TB, manifest string) Resource {
 	t.Helper()
 	decoded, _, err := scheme.Codecs.UniversalDeserializer().Decode([]byte("---\n"+manifest), nil, nil)
 	if runtime.IsNotRegisteredError(err) {
@@ -105,6 +106,11 @@ func TestRules(t *testing.T) {
 		"a reboot":                               {[]string{f(restarted, 59, 255)}, "Node", ""},
 		"a route without a gateway": {[]string{`{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: r},
 			spec: {parentRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: g}]}}`}, "", "error gateway/g NotFound.*"},
+		"an event explains missing pods": {[]string{`{apiVersion: batch/v1, kind: Job, metadata: {name: j}}`,
+			`{apiVersion: v1, kind: Event, involvedObject: {uid: j}, reason: FailedCreate, message: 'serviceaccount "a" not found'}`}, "", "error serviceaccount/a NotFound.*"},
+		"a policy closes the port": {[]string{strings.Replace(aService, "443", "443, targetPort: 443, protocol: TCP", 1),
+			`{apiVersion: v1, kind: Pod, metadata: {name: p, labels: {app: a}}, status: {podIP: 10.0.0.2, conditions: [{type: Ready, status: "True"}]}}`,
+			`{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny}, spec: {policyTypes: [Ingress]}}`}, "", "warning service/s DeniedByPolicy.*"},
 		"a malformed status": {[]string{`{apiVersion: a.test/v1, kind: A, metadata: {name: a}, status: {parents: 1, conditions: [1, null, {type: [], status: 2}]}}`}, "", ""},
 	} {
 		var objects []Resource
@@ -118,6 +124,26 @@ func TestRules(t *testing.T) {
 		}
 		if !regexp.MustCompile("^" + c.want + "$").MatchString(lines(got...)) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestSelectPods(t *testing.T) {
+	var objects []Resource
+	for i, set := range []string{"a: p", "a: p, b: q", "a: r", `b: ""`} {
+		objects = append(objects, parse(t, fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: {name: p%d, labels: {%s}}}`, i, set)))
+	}
+	e := newEngine(NewSnapshot(now, nil))
+	e.Add(List{GroupKind: pods.groupKind()}, objects)
+	for text, want := range map[string]string{
+		"": "p0, p1, p2, p3", "a=p": "p0, p1", "a=p,b=q": "p1", "a=r,b=q": "", "a!=p": "p2, p3", "a in (p,r),!b": "p0, p2", "b": "p1, p3", "b=": "p3",
+	} {
+		selector, err := labels.Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := names(e.selectPods("", selector).pods); got != want {
+			t.Errorf("%q selects %q, want %q", text, got, want)
 		}
 	}
 }

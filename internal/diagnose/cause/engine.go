@@ -29,10 +29,11 @@ type engine struct {
 	verdicts map[explain.Ref]verdict
 	samples  map[string]*v1.Pod        // by podSignature
 	owners   map[explain.Ref]types.UID // the controllers of pods
+	indexes  map[List]index
 }
 
 func newEngine(s *Snapshot) *engine {
-	return &engine{s, Needs{Lists: map[List]bool{}}, map[explain.Ref]verdict{}, map[string]*v1.Pod{}, map[explain.Ref]types.UID{}}
+	return &engine{s, Needs{Lists: map[List]bool{}}, map[explain.Ref]verdict{}, map[string]*v1.Pod{}, map[explain.Ref]types.UID{}, map[List]index{}}
 }
 
 // Object diagnoses one object.
@@ -130,13 +131,13 @@ func (e *engine) keyOf(f finding) causeKey {
 // merge returns one finding per root cause, with all the objects that it affects, ordered by severity.
 func (e *engine) merge(findings []finding) []finding {
 	merged := []finding{}
-	index, listed := map[causeKey]int{}, map[int]sets.Set[explain.Ref]{}
+	position, listed := map[causeKey]int{}, map[int]sets.Set[explain.Ref]{}
 	for _, f := range findings {
 		effects := append([]explain.Effect{{Object: f.Object, What: "is in the same state"}}, f.Affects...)
-		i, seen := index[e.keyOf(f)]
+		i, seen := position[e.keyOf(f)]
 		if !seen {
 			i, f.Affects = len(merged), nil
-			index[e.keyOf(f)], listed[i], merged = i, sets.New(f.Object), append(merged, f)
+			position[e.keyOf(f)], listed[i], merged = i, sets.New(f.Object), append(merged, f)
 		}
 		for _, effect := range effects {
 			if !listed[i].Has(effect.Object) {

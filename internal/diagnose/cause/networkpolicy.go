@@ -89,6 +89,9 @@ var protocolNumbers = map[v1.Protocol]uint8{v1.ProtocolTCP: unix.IPPROTO_TCP, v1
 // isolation reports the NetworkPolicies that restrict a Service's target port, which has the given number in a pod.
 func (e *engine) isolation(p *v1.Pod, port v1.ServicePort, number int32) []finding {
 	policies, _ := networkPolicies.list(e, p.Namespace)
+	policies = slices.DeleteFunc(policies, func(n *networkingv1.NetworkPolicy) bool {
+		return !labels.ValidatedSetSelector(n.Spec.PodSelector.MatchLabels).Matches(labels.Set(p.Labels))
+	})
 	for i := range policies { // without their peers, the rules show whether anyone may connect
 		policies[i] = policies[i].DeepCopy()
 		for j := range policies[i].Spec.Ingress {

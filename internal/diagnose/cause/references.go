@@ -46,7 +46,7 @@ func (k kind[T]) require(e *engine, namespace, name, field string) []finding {
 
 // follow returns the findings of a referenced object, or that it does not exist.
 func (k kind[T]) follow(e *engine, namespace, name, field string) []finding {
-	found, _ := k.where(e, namespace, func(o T) bool { return o.GetName() == name })
+	found, _ := k.among(e, namespace, indexKey{name: name}, func(o T) bool { return o.GetName() == name })
 	return append(follow(e, found...), k.require(e, namespace, name, field)...)
 }
 
@@ -67,7 +67,7 @@ func lines(texts ...string) string {
 
 // lastWarning returns the message of an object's newest event with one of the reasons, unless it is older than since.
 func (e *engine) lastWarning(o Resource, since time.Time, reasons ...string) (message string) {
-	found, _ := events.where(e, o.GetNamespace(), func(event *v1.Event) bool {
+	found, _ := events.among(e, o.GetNamespace(), indexKey{involved: o.GetUID()}, func(event *v1.Event) bool {
 		return event.InvolvedObject.UID == o.GetUID() && slices.Contains(reasons, event.Reason)
 	})
 	for _, event := range found {

@@ -24,7 +24,7 @@ type selection struct {
 
 func (e *engine) selectPods(namespace string, selector labels.Selector) (s selection) {
 	var known bool
-	s.pods, known = pods.where(e, namespace, func(p *v1.Pod) bool { return !finished(p) && selector.Matches(labels.Set(p.Labels)) })
+	s.pods, known = pods.among(e, namespace, e.rarestLabel(namespace, selector), func(p *v1.Pod) bool { return !finished(p) && selector.Matches(labels.Set(p.Labels)) })
 	if !known || len(s.pods) > 0 {
 		return s
 	}

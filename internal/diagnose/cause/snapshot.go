@@ -83,9 +83,9 @@ func (k kind[T]) ref(namespace, name string) explain.Ref {
 	return explain.Ref{Group: k.Group, Kind: k.Kind, Namespace: namespace, Name: name}
 }
 
-func (k kind[T]) read(e *engine, namespace string, essential bool) (typed []T, known bool) {
+func (k kind[T]) read(e *engine, namespace string, key indexKey, essential bool) (typed []T, known bool) {
 	l := List{k.groupKind(), namespace}
-	objects, known := e.list(l)
+	objects, known := e.lookup(l, key)
 	if !known {
 		e.needs.Lists[l] = e.needs.Lists[l] || essential
 	}
@@ -99,24 +99,29 @@ func (k kind[T]) read(e *engine, namespace string, essential bool) (typed []T, k
 
 // list returns a new slice of the objects in a namespace.
 func (k kind[T]) list(e *engine, namespace string) (objects []T, known bool) {
-	return k.read(e, namespace, true)
+	return k.read(e, namespace, indexKey{}, true)
 }
 
 // hints is like list, for objects that only improve a remedy.
 func (k kind[T]) hints(e *engine, namespace string) []T {
-	objects, _ := k.read(e, namespace, false)
+	objects, _ := k.read(e, namespace, indexKey{}, false)
 	return objects
 }
 
 // where is like list, but returns only the objects that match.
 func (k kind[T]) where(e *engine, namespace string, match func(T) bool) (objects []T, known bool) {
-	objects, known = k.list(e, namespace)
+	return k.among(e, namespace, indexKey{}, match)
+}
+
+// among is like where, but tries only the objects that have a key.
+func (k kind[T]) among(e *engine, namespace string, key indexKey, match func(T) bool) (objects []T, known bool) {
+	objects, known = k.read(e, namespace, key, true)
 	return slices.DeleteFunc(objects, func(o T) bool { return !match(o) }), known
 }
 
 // get returns an object or nil. absent is true only if the object is known not to exist.
 func (k kind[T]) get(e *engine, namespace, name string) (object T, absent bool) {
-	found, known := k.where(e, namespace, func(o T) bool { return o.GetName() == name })
+	found, known := k.among(e, namespace, indexKey{name: name}, func(o T) bool { return o.GetName() == name })
 	if len(found) == 0 {
 		return object, known
 	}
@@ -125,7 +130,7 @@ func (k kind[T]) get(e *engine, namespace, name string) (object T, absent bool) 
 
 // ownedBy returns the objects that owner controls, the newest first.
 func (k kind[T]) ownedBy(e *engine, owner Resource) []T {
-	owned, _ := k.where(e, owner.GetNamespace(), func(o T) bool { return metav1.IsControlledBy(o, owner) })
+	owned, _ := k.among(e, owner.GetNamespace(), indexKey{controller: owner.GetUID()}, func(o T) bool { return metav1.IsControlledBy(o, owner) })
 	slices.SortStableFunc(owned, func(a, b T) int { return created(b).Compare(created(a)) })
 	return owned
 }

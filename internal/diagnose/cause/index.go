@@ -1,0 +1,65 @@
+package cause
+
+import (
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// indexKey selects objects of a list by one of its fields. The zero value selects all.
+type indexKey struct {
+	name       string
+	controller types.UID
+	involved   types.UID // of an event
+	label      [2]string // key and value
+}
+
+// index keeps a survey from scanning all pods for each workload and Service.
+type index map[indexKey][]Resource
+
+func newIndex(objects []Resource) index {
+	x := index{}
+	for _, o := range objects {
+		add := func(key indexKey) { x[key] = append(x[key], o) }
+		add(indexKey{name: o.GetName()})
+		if owner := metav1.GetControllerOfNoCopy(o); owner != nil {
+			add(indexKey{controller: owner.UID})
+		}
+		switch o := o.(type) {
+		case *v1.Event:
+			add(indexKey{involved: o.InvolvedObject.UID})
+		case *v1.Pod:
+			for key, value := range o.Labels {
+				add(indexKey{label: [2]string{key, value}})
+			}
+		}
+	}
+	return x
+}
+
+// lookup returns the objects of a list that have a key. The caller must not modify the slice.
+func (e *engine) lookup(l List, key indexKey) (objects []Resource, known bool) {
+	if objects, known = e.list(l); key == (indexKey{}) {
+		return objects, known
+	}
+	if e.indexes[l] == nil {
+		e.indexes[l] = newIndex(objects)
+	}
+	return e.indexes[l][key], known
+}
+
+// rarestLabel returns the key with the fewest pods that includes all matches of a selector.
+func (e *engine) rarestLabel(namespace string, selector labels.Selector) (rarest indexKey) {
+	l := List{pods.groupKind(), namespace}
+	fewest, _ := e.list(l)
+	requirements, _ := selector.Requirements()
+	for _, r := range requirements {
+		value, exact := selector.RequiresExactMatch(r.Key())
+		key := indexKey{label: [2]string{r.Key(), value}}
+		if found, _ := e.lookup(l, key); exact && len(found) < len(fewest) {
+			rarest, fewest = key, found
+		}
+	}
+	return rarest
+}
