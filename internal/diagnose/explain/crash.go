@@ -124,7 +124,9 @@ func (a *Report) explainExit(f *Finding) {
 			f.Remedy = fmt.Sprintf("it ran out of memory: its limit is %s; raise the limit, or make it use less", limit)
 		}
 	case exit.ExitCode == 0 && f.Severity == Error:
-		f.Remedy = cmp.Or(f.Remedy, "the restart policy also restarts a container that succeeds") + "; for a task that is meant to finish, use a Job"
+		f.Remedy = cmp.Or(a.mistake(c, exit), f.Remedy, "the restart policy also restarts a container that succeeds") + "; for a task that is meant to finish, use a Job"
+	case f.Severity == Error:
+		f.Remedy = cmp.Or(a.mistake(c, exit), f.Remedy)
 	}
 }
 

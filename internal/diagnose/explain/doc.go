@@ -5,6 +5,7 @@
 //	pod.go       why the pod is not running and ready
 //	waits.go     what the node waits for
 //	crash.go     exits, restarts and logs
+//	mistakes.go  common mistakes behind crashes
 //	probes.go    failing probes and listening sockets
 //	images.go    failed pulls, compared with the node's images
 //	advice.go    remedies

@@ -1,0 +1,50 @@
+package explain
+
+import (
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+)
+
+func TestCommonMistakes(t *testing.T) {
+	for _, c := range []struct {
+		code       int32  // 128 for a start error
+		text, want string // the error or the log, and a part of the remedy
+	}{
+		{0, "", "has no command"},
+		{0, "done", "also restarts"},
+		{128, `exec: "sleep 999": executable file not found in $PATH`, "list item"},
+		{128, `exec: "echo \"a\"": executable file not found in $PATH`, "list item"},
+		{128, `exec: "bash": executable file not found in $PATH`, "does not exist in the image"},
+		{128, `exec: "/s/r": stat /s/r: no such file or directory`, "hides the image's files"},
+		{128, `exec: "/s/r": permission denied`, "defaultMode"},
+		{128, `exec: "/s/data/r": permission denied`, "file mode in volume data"},
+		{128, `exec: "/sbin/r": permission denied`, "file mode in the image"},
+		{128, `error mounting "/v" to rootfs at "/etc/passwd": mount src=/v: not a directory`, "subPath"},
+		{255, "exec /s/r: no such file or directory", "CRLF"},
+		{255, "exec /s/r: exec format error", "architecture"},
+		{1, "open /s/r: no such file or directory", ""},
+		{1, "touch: /s/b: Read-only file system", "emptyDir"},
+		{1, "touch: /s/data/b: Read-only file system", ""},
+		{1, "httpd: bind: Address already in use", "share its ports"},
+		{1, "nc: can't connect to remote host (127.0.0.1): Connection refused", "the pod itself"},
+		{1, "listening on localhost\ndb: connection refused", ""},
+	} {
+		a := Report{Evidence: Evidence{StatusOnly: true, Logs: map[string][]string{"app": nil}}, Pod: pod(t, `{
+			spec: {nodeName: vm, volumes: [{name: scripts, configMap: {}}, {name: data, emptyDir: {}}],
+				containers: [{name: app, volumeMounts: [{name: data, mountPath: /s/data/}, {name: scripts, mountPath: /s}]}, {name: other}]},
+			status: {phase: Running, containerStatuses: [{name: app, state: {waiting: {reason: CrashLoopBackOff}}}]}}`)}
+		exit := &v1.ContainerStateTerminated{ExitCode: c.code}
+		if c.code == 128 {
+			exit.Reason, exit.Message = "StartError", "unable to start container process: error during container init: "+c.text
+		} else if c.text != "" {
+			a.Logs["app"] = strings.Split(c.text, "\n")
+		}
+		a.Pod.Status.ContainerStatuses[0].LastTerminationState.Terminated = exit
+		a.Find()
+		if got := a.Findings[0].Remedy; !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%q: got %q, want %q", c.text, got, c.want)
+		}
+	}
+}
