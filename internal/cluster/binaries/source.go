@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
 
+	"github.com/proa-project/proa/internal/sys/account"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -53,13 +53,13 @@ func findBuilder() (builder, error) {
 
 // as returns a builder that runs as another user.
 func (b builder) as(uid int) (builder, error) {
-	account, err := user.LookupId(strconv.Itoa(uid))
+	u, err := account.ByID(strconv.Itoa(uid))
 	if err != nil {
 		return builder{}, fmt.Errorf("proa-keeper is missing, and cannot be built as the owner of %s (%w): %s", b.source, err, otherWays)
 	}
-	gid, err := strconv.Atoi(account.Gid)
+	gid, err := strconv.Atoi(u.Gid)
 	b.user = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
-	b.env = append(b.env, "HOME="+account.HomeDir)
+	b.env = append(b.env, "HOME="+u.HomeDir)
 	return b, err
 }
 
@@ -79,8 +79,8 @@ func moduleRoot(file, cache string) string {
 // moduleCache returns the module cache of the calling user, unless they have moved it with `go env -w`.
 func moduleCache() string {
 	home := os.Getenv("HOME")
-	if account, err := user.LookupId(os.Getenv("SUDO_UID")); err == nil {
-		home = account.HomeDir
+	if u, err := account.ByID(os.Getenv("SUDO_UID")); err == nil {
+		home = u.HomeDir
 	}
 	first, _, _ := strings.Cut(os.Getenv("GOPATH"), ":")
 	return cmp.Or(os.Getenv("GOMODCACHE"), filepath.Join(cmp.Or(first, filepath.Join(home, "go")), "pkg", "mod"))

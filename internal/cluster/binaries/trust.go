@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"syscall"
 
 	"github.com/proa-project/proa/internal/cluster/rootless"
+	"github.com/proa-project/proa/internal/sys/account"
 )
 
 // trusted is a set of users whose files may be built and run.
@@ -92,9 +92,9 @@ func linkTarget(link string) (string, error) {
 
 // ownsGroup reports whether a group is the private one of a trusted user. Systems with such groups use the umask 002.
 func (t trusted) ownsGroup(gid uint32) bool {
-	group, err := user.LookupGroupId(strconv.Itoa(int(gid)))
+	group, err := account.GroupByID(strconv.Itoa(int(gid)))
 	return err == nil && slices.ContainsFunc(t, func(uid int) bool {
-		account, err := user.LookupId(strconv.Itoa(uid))
-		return err == nil && account.Gid == group.Gid && account.Username == group.Name
+		u, err := account.ByID(strconv.Itoa(uid))
+		return err == nil && u.Gid == group.Gid && u.Username == group.Name
 	})
 }

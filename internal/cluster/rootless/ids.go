@@ -9,6 +9,8 @@ import (
 	"os/user"
 	"strconv"
 	"strings"
+
+	"github.com/proa-project/proa/internal/sys/account"
 )
 
 // idRange is a range of user or group IDs.
@@ -42,7 +44,7 @@ const minSubordinateIDs = 65535
 
 // checkSubordinateIDs returns an error if the user has too few IDs in the file.
 func checkSubordinateIDs(path string) error {
-	u, err := user.Current()
+	u, err := account.Current()
 	if err != nil {
 		return err
 	}
@@ -81,7 +83,7 @@ func HostUID() (uid int) {
 
 // mapIDs writes the UID and GID mappings of a process's user namespace.
 func mapIDs(pid int) error {
-	u, err := user.Current()
+	u, err := account.Current()
 	if err != nil {
 		return err
 	}

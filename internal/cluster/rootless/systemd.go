@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
+
+	"github.com/proa-project/proa/internal/sys/account"
 )
 
 // runtimeFolder returns the user's runtime directory, which pam_systemd(8) creates.
@@ -36,7 +37,7 @@ func InScope(command []string, service string) []string {
 
 // Lingers reports whether the user's processes outlive the last login, see loginctl(1).
 func Lingers() bool {
-	u, err := user.Current()
+	u, err := account.Current()
 	if err != nil {
 		return false
 	}

@@ -3,15 +3,13 @@ package userconfig
 import (
 	"cmp"
 	"os"
-	"os/exec"
-	"os/user"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"golang.org/x/term"
 
 	"github.com/proa-project/proa/internal/cluster/kubeconfig"
+	"github.com/proa-project/proa/internal/sys/account"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -27,7 +25,7 @@ type Account struct {
 func CallingUser() (p Account, ok bool) {
 	id := cmp.Or(os.Getenv("SUDO_UID"), os.Getenv("PKEXEC_UID"))
 	if name := os.Getenv("DOAS_USER"); id == "" && name != "" {
-		if u, err := user.Lookup(name); err == nil {
+		if u, err := account.ByName(name); err == nil {
 			id = u.Uid
 		}
 	}
@@ -39,17 +37,10 @@ func CallingUser() (p Account, ok bool) {
 	return p, err == nil && (term.IsTerminal(int(os.Stdout.Fd())) || term.IsTerminal(int(os.Stderr.Fd())))
 }
 
-// lookUp finds a user by ID. os/user reads only /etc/passwd when built without cgo; getent
-// also asks the directory services that the host is configured for.
 func lookUp(id string) (Account, bool) {
-	u, err := user.LookupId(id)
+	u, err := account.ByID(id)
 	if err != nil {
-		out, err := exec.Command("getent", "passwd", id).Output()
-		f := strings.Split(strings.TrimSpace(string(out)), ":")
-		if err != nil || len(f) < 6 {
-			return Account{}, false
-		}
-		u = &user.User{Username: f[0], Uid: f[2], Gid: f[3], HomeDir: f[5]}
+		return Account{}, false
 	}
 	uid, err := strconv.Atoi(u.Uid)
 	gid, gidErr := strconv.Atoi(u.Gid)

@@ -1,0 +1,63 @@
+// Package account looks up the host's users and groups. In a static binary, os/user reads only /etc/passwd and
+// /etc/group; this package falls back to getent(1), which also queries LDAP, SSSD and systemd-homed.
+package account
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"os/user"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Current returns the real user of this process.
+func Current() (*user.User, error) { return ByID(strconv.Itoa(os.Getuid())) }
+
+// ByID returns the user with a decimal ID.
+func ByID(uid string) (*user.User, error) { return findUser(user.LookupId, uid) }
+
+// ByName returns the user with a login name.
+func ByName(name string) (*user.User, error) { return findUser(user.Lookup, name) }
+
+func findUser(inFile func(string) (*user.User, error), key string) (*user.User, error) {
+	u, err := inFile(key)
+	// For the current user, os/user makes up a missing entry from the environment. It has no full name.
+	if err == nil && (u.Name != "" || u.Uid != strconv.Itoa(os.Getuid())) {
+		return u, nil
+	}
+	if f := getent("passwd", key); len(f) == 7 {
+		return &user.User{Username: f[0], Uid: f[2], Gid: f[3], HomeDir: f[5]}, nil
+	}
+	return u, err
+}
+
+// GroupByID returns the group with a decimal ID.
+func GroupByID(gid string) (*user.Group, error) {
+	g, err := user.LookupGroupId(gid)
+	if err == nil {
+		return g, nil
+	}
+	if f := getent("group", gid); len(f) == 4 {
+		return &user.Group{Name: f[0], Gid: f[2]}, nil
+	}
+	return nil, err
+}
+
+// timeout bounds a query, because a laptop's directory server is often unreachable.
+const timeout = 30 * time.Second
+
+// getent returns the fields of an entry, or nil if there is none.
+func getent(database, key string) []string {
+	if key == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "getent", database, key).Output()
+	if err != nil {
+		return nil
+	}
+	return strings.Split(strings.TrimSpace(string(out)), ":")
+}
