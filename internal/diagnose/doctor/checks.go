@@ -14,9 +14,9 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"github.com/opencontainers/selinux/go-selinux"
-	"github.com/opencontainers/selinux/go-selinux/label"
 
 	"github.com/proa-project/proa/internal/sys/process"
+	"github.com/proa-project/proa/internal/sys/sepolicy"
 )
 
 // Config describes the node that is to run on this host.
@@ -52,7 +52,7 @@ func Checks(c Config) []Check {
 		checks = append(checks, Check{Name: "node", Without: "pods may fail", Try: c.Node})
 	}
 	if selinux.GetEnabled() {
-		checks = append(checks, Check{Name: "SELinux", Remedy: "Install the package container-selinux", Without: "SELinux does not confine containers", Try: containerPolicy})
+		checks = append(checks, Check{Name: "SELinux", Remedy: "Install container-selinux, or the policy of Debian 13 or later", Without: "SELinux does not confine containers", Try: containerPolicy})
 	}
 	if c.Programs != nil {
 		checks = append(checks, Check{Name: "programs", Remedy: "`proa kubectl` still works", Without: "pods can only run on an external container runtime", Try: c.Programs})
@@ -173,7 +173,7 @@ func sharedRoot() error {
 }
 
 func containerPolicy() error {
-	container, _, err := label.InitLabels(nil)
+	container, err := sepolicy.ContainerLabel()
 	if err == nil && container == "" {
 		return errors.New("the policy has no labels for containers")
 	}

@@ -12,6 +12,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/proa-project/proa/internal/runtime/cri/spec"
+	"github.com/proa-project/proa/internal/sys/sepolicy"
 )
 
 // seLinuxLabels returns the labels of a new sandbox, or of a container in the sandbox whose process label is given.
@@ -19,8 +20,8 @@ import (
 // volumes; a new sandbox gets a level that no other one has. The labels are empty where SELinux is off and where its
 // policy knows no containers (package container-selinux).
 func seLinuxLabels(sandbox string, o *runtimeapi.SELinuxOption) (spec.SELinuxLabels, error) {
-	if !selinux.GetEnabled() {
-		return spec.SELinuxLabels{}, nil
+	if container, err := sepolicy.ContainerLabel(); container == "" {
+		return spec.SELinuxLabels{}, err
 	}
 	if err := checkLabelOptions(o); err != nil {
 		return spec.SELinuxLabels{}, err

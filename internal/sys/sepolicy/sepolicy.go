@@ -1,0 +1,53 @@
+// Package sepolicy queries the host's SELinux policy.
+package sepolicy
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/opencontainers/selinux/go-selinux"
+	"github.com/opencontainers/selinux/go-selinux/label"
+	"golang.org/x/sys/unix"
+)
+
+const seLinuxFS = "/sys/fs/selinux"
+
+// ContainerLabel returns the default label of a container's processes, without categories. It is empty if SELinux is
+// disabled or the policy has no type for containers. Debian 12's policy names such a type without defining it.
+func ContainerLabel() (string, error) {
+	process, _, err := label.InitLabels([]string{"level:s0"})
+	if err != nil || process == "" {
+		return "", err
+	}
+	if errors.Is(selinux.SecurityCheckContext(process), unix.EINVAL) { // other errors must not disable confinement
+		return "", nil
+	}
+	return process, nil
+}
+
+// MayTransition reports whether a process may change from one label to another, as security_compute_av(3) does.
+func MayTransition(from, to string) (bool, error) {
+	class, err := selinux.ClassIndex("process")
+	if err != nil {
+		return false, err
+	}
+	text, err := os.ReadFile(seLinuxFS + "/class/process/perms/transition")
+	if err != nil {
+		return false, err
+	}
+	var permission, allowed uint // the first counts the bits of the second from 1
+	if _, err := fmt.Sscan(string(text), &permission); err != nil {
+		return false, err
+	}
+	query, err := os.OpenFile(seLinuxFS+"/access", os.O_RDWR, 0)
+	if err != nil {
+		return false, err
+	}
+	defer query.Close()
+	if _, err := fmt.Fprintf(query, "%s %s %d", from, to, class); err != nil {
+		return false, err
+	}
+	_, err = fmt.Fscanf(query, "%x", &allowed)
+	return allowed>>(permission-1)&1 == 1, err
+}
