@@ -43,6 +43,11 @@ parse_arguments() {
 		shift
 	done
 	base=${base%/}
+	case $prefix in
+	'' | /*) ;;
+	\~ | \~/*) prefix=$HOME${prefix#?} ;; # shells do not expand --prefix=~/.local
+	*) prefix=$PWD/$prefix ;;
+	esac
 	case $version in
 	latest | v[0-9]*) ;;
 	[0-9]*) version=v$version ;;
@@ -83,9 +88,11 @@ detect_method() {
 	esac
 }
 
+writable() { mkdir -p "$1" 2>/dev/null && [ -w "$1" ]; }
+
 # elevate runs a command as root, unless this user can write to the target.
 elevate() {
-	if [ "$(id -u)" = 0 ] || { [ "$method" = archive ] && mkdir -p "$prefix/bin" 2>/dev/null && [ -w "$prefix/bin" ]; }; then
+	if [ "$(id -u)" = 0 ] || { [ "$method" = archive ] && writable "$prefix/bin" && writable "$prefix/share/doc/proa"; }; then
 		"$@"
 	elif has sudo; then
 		sudo "$@"
@@ -137,10 +144,11 @@ fetch() {
 	[ "${sum%% *}" = "${entry%% *}" ] || fail "$name does not match its checksum; nothing was installed"
 }
 
-# New hosts often run their first upgrades at the same time, so this waits for dpkg's lock.
+# New hosts often run their first upgrades at the same time, so this waits for dpkg's lock. dpkg needs sbin on its
+# PATH, which a plain `su` does not add.
 install_deb() {
 	tries=0
-	until elevate env LC_ALL=C dpkg --install "$file" >"$work/log" 2>&1; do
+	until elevate env LC_ALL=C PATH=/usr/sbin:/usr/bin:/sbin:/bin dpkg --install "$file" >"$work/log" 2>&1; do
 		tries=$((tries + 1))
 		if [ $tries -gt 100 ] || ! grep -q 'locked by another process' "$work/log"; then
 			fail "dpkg failed: $(cat "$work/log")"
@@ -159,6 +167,10 @@ install_archive() {
 	elevate mkdir -p "$prefix/bin" "$prefix/share/doc/proa"
 	elevate install -m 644 "$work/files/LICENSE" "$work/files/THIRD_PARTY_NOTICES.txt" "$prefix/share/doc/proa"
 	elevate install -m 755 "$work/files/proa" "$binary.new"
+	"$binary.new" version >/dev/null || {
+		elevate rm -f "$binary.new"
+		fail "the new binary does not run in $prefix/bin, which may be mounted noexec; it was not installed"
+	}
 	elevate mv -f "$binary.new" "$binary"
 }
 

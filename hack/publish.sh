@@ -13,6 +13,10 @@ sha256sum --check --quiet checksums.txt >&2
 [ -e proa-lgpl-sources.tar ] || fail "the LGPL requires proa-lgpl-sources.tar, which the build could not make"
 prerelease=false
 [[ $tag != *-* ]] || prerelease=true
+# A fix for an earlier minor version must not replace the latest release.
+latest=false
+current=$(gh release view --json tagName --jq .tagName 2>/dev/null || true)
+if ! $prerelease && printf '%s\n' "$current" "$tag" | sort --version-sort --check=quiet; then latest=true; fi
 
 case $(gh release view "$tag" --json isDraft --jq .isDraft 2>/dev/null || echo missing) in
 missing) gh release create "$tag" --draft --prerelease="$prerelease" --title "$tag" --notes-file release-notes.md >&2 ;;
@@ -27,7 +31,7 @@ export REGISTRY_AUTH_FILE=$work/auth.json
 skopeo login --username "$REGISTRY_USER" --password-stdin "${image%%/*}" <<<"$REGISTRY_PASSWORD" >&2
 push() { skopeo copy --quiet --all --preserve-digests --digestfile "$work/digest" oci-archive:proa-image.tar "docker://$image:$1" >&2; }
 push "$tag"
-$prerelease || push latest
+if $latest; then push latest; fi
 
-gh release edit "$tag" --draft=false >&2
+gh release edit "$tag" --latest="$latest" --draft=false >&2
 echo "digest=$(cat "$work/digest")"

@@ -4,6 +4,7 @@
 #   setup.sh build            what building and running proa takes
 #   setup.sh test             what its tests take besides
 #   setup.sh cross            what building for arm64 takes besides
+#   setup.sh arm64-vm         what the arm64 VM takes besides
 #   setup.sh network          what measuring the network takes besides
 #   setup.sh busybox          a static busybox, of which images are made
 #   setup.sh traefik          the ingress addon's version from conda-forge, in bin/traefik
@@ -22,12 +23,13 @@ for what in "$@"; do
     cross) want aarch64-linux-gnu-gcc gcc-aarch64-linux-gnu ;;
     test)
       want ip iproute2; want nft nftables; want iptables-nft-restore iptables; want crun; want wireguard-go
-      want curl; want newuidmap uidmap; want pasta passt
-      want nginx nginx-light; want docker-registry; want podman; want dbus-daemon
+      want curl; want ps procps; want losetup mount; want newuidmap uidmap; want pasta passt
+      want nginx nginx-light; want docker-registry; want podman; want dbus-daemon; want systemd-analyze systemd
       want chromium; want mmdebstrap; want mke2fs e2fsprogs; want ssh openssh-client; want qemu-system-x86_64 qemu-system-x86
       # Tests run these programs themselves, on free ports.
       services=([nginx-light]=nginx [docker-registry]=docker-registry)
       ;;
+    arm64-vm) want qemu-system-aarch64 qemu-system-arm; want depmod kmod ;;
     network) want iperf3; want nft nftables; want ip iproute2 ;;
     containerd) want containerd; services[containerd]=containerd ;;
     igzip) want igzip isal ;;

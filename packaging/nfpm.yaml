@@ -21,6 +21,7 @@ contents:
   - {src: dist/share/_proa, dst: /usr/share/zsh/vendor-completions/_proa, packager: deb, file_info: {mode: 0644}}
   - {src: dist/share/_proa, dst: /usr/share/zsh/site-functions/_proa, packager: rpm, file_info: {mode: 0644}}
   - {src: LICENSE, dst: /usr/share/doc/proa/copyright, packager: deb, file_info: {mode: 0644}}
+  - {dst: /usr/share/licenses/proa, type: dir, packager: rpm, file_info: {mode: 0755}}
   - {src: LICENSE, dst: /usr/share/licenses/proa/LICENSE, packager: rpm, file_info: {mode: 0644}}
   - {src: "dist/${ARCH}/THIRD_PARTY_NOTICES.txt", expand: true, dst: /usr/share/doc/proa/THIRD_PARTY_NOTICES.txt, packager: deb, file_info: {mode: 0644}}
   - {src: "dist/${ARCH}/THIRD_PARTY_NOTICES.txt", expand: true, dst: /usr/share/licenses/proa/THIRD_PARTY_NOTICES.txt, packager: rpm, file_info: {mode: 0644}}

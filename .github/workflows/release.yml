@@ -22,6 +22,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      # The mirror has the sources of only the current versions, and the image may be older.
+      - run: apt-get update && apt-get install --yes libc6-dev libseccomp-dev ca-certificates
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE" && hack/setup.sh gh skopeo && make release VERSION="$GITHUB_REF_NAME"
       - uses: actions/attest-build-provenance@v3
         with:
@@ -29,6 +31,7 @@ jobs:
       - id: publish
         run: hack/publish.sh "$GITHUB_REF_NAME" "ghcr.io/$GITHUB_REPOSITORY" >>"$GITHUB_OUTPUT"
         env:
+          GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
           REGISTRY_USER: ${{ github.actor }}
           REGISTRY_PASSWORD: ${{ github.token }}

@@ -68,18 +68,12 @@ func newSite(t *testing.T) site {
 	m, err := cluster.NewMachine(fmt.Sprint("install-", os.Getpid(), "-", strings.ReplaceAll(t.Name(), "/", "-")))
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Remove()) })
-	server := httptest.NewUnstartedServer(files)
-	check(t, server.Listener.Close())
-	server.Listener, err = net.Listen("tcp", net.JoinHostPort(m.Host.String(), "0"))
-	check(t, err)
-	server.Start()
-	t.Cleanup(server.Close)
 	dir, err := os.MkdirTemp("", "install-") // podman limits the length of its paths
 	check(t, err)
 	podman := fmt.Sprintf(`podman() { command podman --root %[1]s/storage --runroot %[1]s/run --tmpdir %[1]s/tmp `+
 		`--network-config-dir %[1]s/networks --runtime runc --cgroup-manager cgroupfs --events-backend none "$@"; }; `, dir)
 	podman += `limits="--ulimit nofile=4096 --ulimit nproc=4096"; ` // not every host may raise them to podman's defaults
-	s := site{machine: m, url: server.URL, dir: dir, shell: func(ctx context.Context, script string) *exec.Cmd {
+	s := site{machine: m, url: serve(t, m, files), dir: dir, shell: func(ctx context.Context, script string) *exec.Cmd {
 		cmd := m.Command(ctx, "bash", "-c", podman+script)
 		cmd.Dir = dir
 		return cmd
@@ -88,6 +82,18 @@ func newSite(t *testing.T) site {
 		s.run(t, "podman rm --all --force --time 0; podman volume rm --all; podman rmi --all; umount storage/overlay || true; rm -rf --one-file-system "+dir)
 	})
 	return s
+}
+
+// serve returns the URL at which a network namespace reaches a handler.
+func serve(t *testing.T, m *cluster.Machine, handler http.Handler) string {
+	server := httptest.NewUnstartedServer(handler)
+	check(t, server.Listener.Close())
+	var err error
+	server.Listener, err = net.Listen("tcp", net.JoinHostPort(m.Host.String(), "0"))
+	check(t, err)
+	server.Start()
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 // debianRoot returns a minimal Debian system with sudo, curl and a user. It also has rpm, but no database for it.
@@ -107,11 +113,12 @@ func debianRoot(t *testing.T) string {
 }
 
 // cleanHost returns the shell of an unprivileged user on a new Debian system, with the checkout in /src.
-func (s site) cleanHost(t *testing.T) shell {
+func (s site) cleanHost(t *testing.T, volumes ...string) shell {
 	source, err := filepath.Abs("../..")
 	check(t, err)
+	volumes = append(volumes, "/var/lib/proa", source+":/src:ro")
 	s.run(t, fmt.Sprintf(`podman run --detach --name host --privileged --init --network host $limits `+
-		`--volume /var/lib/proa --volume %s:/src:ro --rootfs %s:O sleep infinity`, source, debianRoot(t)))
+		`--volume %s --rootfs %s:O sleep infinity`, strings.Join(volumes, " --volume "), debianRoot(t)))
 	return func(ctx context.Context, script string) *exec.Cmd {
 		cmd := s.shell(ctx, `podman exec --user user --workdir /home/user --env HOME=/home/user host bash -o pipefail -c "$0"`)
 		cmd.Args = append(cmd.Args, script)

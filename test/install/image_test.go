@@ -12,10 +12,11 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 )
 
-// fakeGH records its arguments, and knows the release once it has been created.
+// fakeGH records its arguments, and knows the release once it has been created. $LATEST is the latest release.
 const fakeGH = `#!/bin/sh
 log=$(dirname "$0")/gh.log
 [ "$2" = view ] || { echo "$*" >>"$log"; exit; }
+[ "$3" != --json ] || exec printenv LATEST
 [ -e "$log" ] || exit 1
 grep -q draft=false "$log" && echo false || echo true
 `
@@ -48,9 +49,28 @@ func (s site) publish(t *testing.T) (image, command string) {
 func TestPublishUploadsEverythingBeforeTheReleaseIsVisible(t *testing.T) {
 	s := newSite(t)
 	image, command := s.publish(t)
-	s.expect(t, `^release create \S+ --draft .*\nrelease upload .*checksums.txt install.sh .*proa-lgpl-sources.tar .*\nrelease edit \S+ --draft=false\n$`, "cat gh.log")
+	s.expect(t, `^release create \S+ --draft .*\nrelease upload .*checksums.txt install.sh .*proa-lgpl-sources.tar .*\nrelease edit \S+ --latest=\w+ --draft=false\n$`, "cat gh.log")
 	s.expect(t, `"architecture":"amd64".*"architecture":"arm64"`, "./skopeo inspect --raw docker://"+image)
 	s.expect(t, "is already published", "! "+command)
+}
+
+func TestOnlyTheHighestReleaseBecomesTheLatest(t *testing.T) {
+	script, err := filepath.Abs("../../hack/publish.sh")
+	check(t, err)
+	for _, c := range []struct {
+		current, tag string
+		latest       bool
+	}{{"", "v0.1.0", true}, {"v0.9.0", "v0.10.0", true}, {"v0.2.0", "v0.1.1", false}, {"v0.1.0", "v0.2.0-rc.1", false}} {
+		dir := t.TempDir()
+		for name, text := range map[string]string{"gh": fakeGH, "skopeo": `echo "$*"`, "proa": "echo proa version " + c.tag, "proa-lgpl-sources.tar": ""} {
+			check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755))
+		}
+		out := in(dir).run(t, fmt.Sprintf(`sha256sum proa >checksums.txt
+PATH=$PWD:$PATH DIST=. LATEST=%s REGISTRY_USER= REGISTRY_PASSWORD= %s %s localhost/proa; cat gh.log`, c.current, script, c.tag))
+		if strings.Contains(out, "proa:latest") != c.latest || !strings.Contains(out, fmt.Sprint("--latest=", c.latest)) {
+			t.Errorf("%+v:\n%s", c, out)
+		}
+	}
 }
 
 // farewell is a pod that needs longer to stop than `proa down` would give it, and records its starts and stops in a volume.
@@ -79,8 +99,13 @@ func TestImageRunsAClusterThatOutlivesItsContainer(t *testing.T) {
 	run := "podman run --detach --name proa --privileged $limits --publish 127.0.0.1:7443:6443 --volume proa:/var/lib/proa " + image
 	const wait = "podman exec proa proa status --wait 5m"
 	began := time.Now()
-	s.expect(t, "condition met", run+"; "+wait+"; podman exec proa proa kubeconfig --server 127.0.0.1:7443 >kubeconfig; "+firstPod(kubectl))
-	t.Logf("a Ready pod %.1f s after the start of the pull", time.Since(began).Seconds())
+	for _, step := range [][2]string{
+		{"the image", "podman pull --quiet " + image}, {"a container", run}, {"a Ready node", wait},
+		{"a kubeconfig", "podman exec proa proa kubeconfig --server 127.0.0.1:7443 >kubeconfig"}, {"a Ready pod", firstPod(kubectl)},
+	} {
+		s.run(t, step[1])
+		t.Logf("%s %.1f s after the start of the pull", step[0], time.Since(began).Seconds())
+	}
 
 	busybox, err := imagetest.Busybox()
 	check(t, err)

@@ -32,14 +32,14 @@ func TestNewUserInstallsUpgradesAndUninstalls(t *testing.T) {
 
 			const container = `proa kubectl get pod hello -o 'jsonpath={.status.containerStatuses[0].containerID} {.status.containerStatuses[0].ready}'`
 			before := host.run(t, container)
-			host.expect(t, "proa restart", install)
+			host.expect(t, "proa restart", "sudo env PATH=/usr/bin sh -c '"+install+"'") // as after a plain su
 			host.expect(t, "is Ready", "sudo proa restart")
 			if after := host.run(t, container); after != before {
 				t.Errorf("the upgrade changed the container from %s to %s", before, after)
 			}
 
 			host.run(t, c.uninstall)
-			host.expect(t, `^$`, `command -v proa || true; ls -d `+c.notices+`/* 2>/dev/null || true; grep -s proa ~/.kube/config || true
+			host.expect(t, `^$`, `command -v proa || true; ls -d `+c.notices+` 2>/dev/null || true; grep -s proa ~/.kube/config || true
 				sudo sh -c 'grep -ls "^proa\|^quickstart" /proc/[0-9]*/comm' || true`)
 		})
 	}

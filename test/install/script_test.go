@@ -103,7 +103,8 @@ func TestScriptKeepsTheInstalledVersionWhenItFails(t *testing.T) {
 	page["/download/v0.3.0/checksums.txt"] = []byte("<html>Please sign in</html>")
 	missing := fakeRelease(t, "/download/v0.4.0", "v0.4.0")
 	delete(missing, "/download/v0.4.0/"+archiveName)
-	url, prefix := serveFiles(t, fakeRelease(t, "/latest/download", "v0.1.0"), cut, page, missing, fakeRelease(t, "/flat", "v0.5.0")), t.TempDir()
+	broken := fakeRelease(t, "/download/v0.6.0", "v0.6.0; exit 1")
+	url, prefix := serveFiles(t, fakeRelease(t, "/latest/download", "v0.1.0"), broken, cut, page, missing, fakeRelease(t, "/flat", "v0.5.0")), t.TempDir()
 	if out, err := pipe(script(t), url, prefix); err != nil {
 		t.Fatal(err, out)
 	}
@@ -111,6 +112,7 @@ func TestScriptKeepsTheInstalledVersionWhenItFails(t *testing.T) {
 		"--version v0.2.0": "does not match its checksum",
 		"--version v0.3.0": "lists no file",
 		"--version v0.4.0": "the download failed",
+		"--version v0.6.0": "does not run",
 		"--version v9.9.9": "there is no release 'v9.9.9'",
 		"--version v0.1.0 --base-url " + url + "/flat": "another release than v0.1.0",
 		"--version":      "needs a value",
@@ -130,6 +132,16 @@ func TestScriptAcceptsChecksumsWithCRLF(t *testing.T) {
 	release["/checksums.txt"] = bytes.ReplaceAll(release["/checksums.txt"], []byte("\n"), []byte("\r\n"))
 	prefix := t.TempDir()
 	if out, err := pipe(script(t), serveFiles(t, release), prefix); err != nil || installed(prefix) != "v0.1.0" {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestScriptExpandsATildeInThePrefix(t *testing.T) {
+	text, home := script(t), t.TempDir()
+	t.Setenv("HOME", home)
+	t.Chdir(t.TempDir())
+	out, err := pipe(text, serveFiles(t, fakeRelease(t, "", "v0.1.0")), t.TempDir(), "--prefix=~/.local")
+	if err != nil || installed(home+"/.local") != "v0.1.0" {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

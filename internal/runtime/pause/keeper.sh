@@ -8,6 +8,7 @@ mkdir -p "$1"
 bin=$(cd "$1" && pwd)
 sh "$here/build.sh" "$bin/pause" # the module cache has no executable files
 cd "$here/../../.."
+# A build ID would depend on the path of the cross-compiled libraries, which is in the home directory.
 CGO_ENABLED=1 go build -trimpath -tags "seccomp,runc_nocriu,netgo,osusergo" \
-	-ldflags "-s -w -linkmode external -extldflags -static -X main.version=${2:-dev}" \
+	-ldflags "-s -w -buildid= -linkmode external -extldflags -static -X main.version=${2:-dev}" \
 	-o "$bin/proa-keeper" ./cmd/proa-keeper
