@@ -24,7 +24,7 @@ ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 SHELL     := /bin/bash -o pipefail
 
 .DEFAULT_GOAL := help
-.PHONY: verify machine-test-trixie
+.PHONY: verify machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release
 .PHONY: help setup build up down test machine-test torture unit lint fix bench critest conformance compare kubectl-tests generate release clean
 
 help: ## list the targets
@@ -69,15 +69,27 @@ test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e
 	go run ./test/machine -part '^(firewalls|start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
-SUITES ?= machine-test machine-test-trixie install-test tutorial-test torture critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods
+SUITES ?= machine-test machine-test-trixie machine-test-selinux machine-test-arm64 machine-test-release install-test tutorial-test torture critest registry-conformance compare kubectl-tests conformance node-conformance compare-pods
 verify: setup ## the heavy suites, for some hours: VMs, torture, upstream's suites, differential tests
 	$(MAKE) --keep-going --jobs=1 $(SUITES)
 
 machine-test-trixie:
 	$(MAKE) machine-test SUITE=trixie PART='^(firewalls|start|pods|reboot)$$$$'
 
+machine-test-selinux:
+	$(MAKE) machine-test SUITE=selinux
+
+machine-test-arm64: release
+	@hack/setup.sh test arm64-vm
+	go run ./test/machine -suite arm64 -cpus 1 -proa dist/arm64/proa
+
+# The package under systemd, and the image in Docker.
+machine-test-release: release
+	@hack/setup.sh test skopeo
+	go run ./test/machine -proa dist/proa_*_amd64.deb -image dist/proa-image.tar -part '^(start|pods|upgrade|reboot|purge|image)$$'
+
 # PART is a regular expression of the parts to run; KEEP=1 leaves the machine running.
-machine-test: build ## try proa on a stock Debian in QEMU; SUITE=bookworm|trixie|bullseye PART=… KEEP=1 PROA=file
+machine-test: build ## try proa on a stock Debian in QEMU; SUITE=bookworm|trixie|bullseye|selinux PART=… KEEP=1 PROA=file
 	@hack/setup.sh test
 	go run ./test/machine $(if $(SUITE),-suite $(SUITE)) $(if $(PROA),-proa $(PROA)) -part '$(PART)' $(if $(KEEP),-keep)
 

@@ -3,35 +3,45 @@ package main
 import (
 	"context"
 	"crypto/sha256"
-	_ "embed"
+	"embed"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 )
 
-//go:embed image.sh
-var imageScript string
+//go:embed recipes
+var recipes embed.FS
 
 // image is a directory with the files that QEMU boots from: vmlinuz, initrd, disk, and
 // the SSH key of the machine's user.
-type image struct{ dir string }
+type image struct {
+	system system
+	dir    string
+}
 
-// openImage returns the cached image of a Debian release, and builds it first if none matches the current recipe.
-func openImage(ctx context.Context, suite string) (image, error) {
+// openImage returns the cached image of a system, and builds it first if none matches the current recipe.
+func openImage(ctx context.Context, sys system) (image, error) {
+	var script []byte
+	for _, name := range []string{"common.sh", sys.recipe} {
+		text, err := recipes.ReadFile("recipes/" + name)
+		if err != nil {
+			return image{}, err
+		}
+		script = append(script, text...)
+	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return image{}, err
 	}
 	machines := filepath.Join(cache, "proa", "machines")
-	recipe := sha256.Sum256([]byte(imageScript))
-	i := image{dir: filepath.Join(machines, fmt.Sprintf("%s-%x", suite, recipe[:4]))}
+	recipe := sha256.Sum256(script)
+	i := image{system: sys, dir: filepath.Join(machines, fmt.Sprintf("%s-%x", sys.name, recipe[:4]))}
 	if _, err := os.Stat(i.file("disk")); err == nil {
 		return i, nil
 	}
-	fmt.Printf("making a machine of Debian %s in %s (some minutes, once)\n", suite, i.dir)
-	outdated, err := filepath.Glob(filepath.Join(machines, suite+"-*"))
+	fmt.Printf("building the VM image %s in %s (some minutes, once)\n", sys.name, i.dir)
+	outdated, err := filepath.Glob(filepath.Join(machines, sys.name+"-*"))
 	if err != nil {
 		return image{}, err
 	}
@@ -43,10 +53,10 @@ func openImage(ctx context.Context, suite string) (image, error) {
 	if err := os.MkdirAll(i.dir, 0o700); err != nil {
 		return image{}, err
 	}
-	cmd := exec.CommandContext(ctx, "bash", "-s", suite, i.dir)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(imageScript), os.Stdout, os.Stderr
+	cmd := exec.CommandContext(ctx, "bash", "-c", string(script), sys.recipe, sys.name, i.dir)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
-		return image{}, fmt.Errorf("make the image of Debian %s: %w", suite, err)
+		return image{}, fmt.Errorf("build the VM image %s: %w", sys.name, err)
 	}
 	return i, nil
 }

@@ -12,19 +12,22 @@ import (
 )
 
 type options struct {
-	suite  string
-	proa   string
-	part   string
-	memory int
-	keep   bool
+	suite string
+	proa  string
+	part  string
+	image string
+	size  size
+	keep  bool
 }
 
 func main() {
 	var o options
-	flag.StringVar(&o.suite, "suite", "bookworm", "Debian's release")
+	flag.StringVar(&o.suite, "suite", "bookworm", "the system: bullseye, bookworm, trixie, arm64 or selinux")
 	flag.StringVar(&o.proa, "proa", "bin", "what to install: a package, a released file, or the folder that `make build` fills")
 	flag.StringVar(&o.part, "part", "", "only the parts whose names match this regular expression")
-	flag.IntVar(&o.memory, "memory", 4096, "the machine's memory in MiB")
+	flag.StringVar(&o.image, "image", "", "the container image of a release, to run with Docker")
+	flag.IntVar(&o.size.cpus, "cpus", 2, "the number of virtual CPUs")
+	flag.IntVar(&o.size.memoryMiB, "memory", 4096, "the machine's memory in MiB")
 	flag.BoolVar(&o.keep, "keep", false, "leave the machine running after the checks, until interrupted")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -40,21 +43,25 @@ func run(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return fmt.Errorf("-part: %w", err)
 	}
-	i, err := openImage(ctx, o.suite)
+	sys, err := systemNamed(o.suite)
 	if err != nil {
 		return err
 	}
-	m, err := boot(ctx, i, o.memory)
+	i, err := openImage(ctx, sys)
+	if err != nil {
+		return err
+	}
+	m, err := boot(ctx, i, o.size)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, m.stop()) }()
-	s := &session{ctx: ctx, vm: m}
-	fmt.Println(s.run(". /etc/os-release; echo $PRETTY_NAME, Linux $(uname -r), cgroup $(stat -fc %T /sys/fs/cgroup)"))
+	s := &session{ctx: ctx, vm: m, imageArchive: o.image}
+	fmt.Println(s.run(". /etc/os-release; echo $PRETTY_NAME, Linux $(uname -rm), cgroup $(stat -fc %T /sys/fs/cgroup)"))
 	if err := s.install(o.proa); err != nil {
 		return err
 	}
-	for _, p := range parts {
+	for _, p := range sys.parts {
 		if !chosen.MatchString(p.name) || ctx.Err() != nil {
 			continue
 		}
@@ -70,7 +77,7 @@ func run(ctx context.Context, o options) (err error) {
 		<-ctx.Done()
 	}
 	if s.failed > 0 {
-		return fmt.Errorf("%d checks failed on Debian %s", s.failed, o.suite)
+		return fmt.Errorf("%d checks failed on %s", s.failed, o.suite)
 	}
 	return nil
 }

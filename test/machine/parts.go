@@ -12,23 +12,6 @@ type part struct {
 	run  func(*session) error
 }
 
-// parts are in the order in which a user would meet them.
-var parts = []part{
-	{name: "firewalls", run: firewalls},
-	{name: "start", run: start},
-	{name: "pods", run: runPods},
-	{name: "kill", run: kill},
-	{name: "upgrade", run: upgrade},
-	{name: "rules", run: changedRules},
-	{name: "filesystems", run: fileSystems},
-	{name: "container", run: inContainer},
-	{name: "resolver", run: resolver},
-	{name: "reboot", run: reboot},
-	{name: "logout", run: logout},
-	{name: "rootless", run: rootless},
-	{name: "purge", run: purge},
-}
-
 //go:embed pods.yaml
 var podsManifest string
 

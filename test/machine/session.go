@@ -8,8 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
+	"slices"
 	"strings"
 	"time"
+
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 )
@@ -19,6 +23,7 @@ type session struct {
 	ctx            context.Context
 	vm             *vm
 	debian         string // the package that was installed, if it was one
+	imageArchive   string // the container image of a release, if one is to be tested
 	passed, failed int
 }
 
@@ -109,16 +114,34 @@ func (s *session) upload(path string) error {
 	return s.vm.write(s.ctx, filepath.Base(path), f)
 }
 
-// uploadBusybox writes busybox.tar, an archive of the image busybox:1 as `docker save`
-// writes it.
+// uploadBusybox uploads the image busybox:1. A system of another architecture brings its own binary.
 func (s *session) uploadBusybox() error {
-	built, err := imagetest.Busybox()
+	layer, err := imagetest.BusyboxLayer()
 	if err != nil {
 		return err
 	}
+	arch := s.vm.image.system.arch
+	if arch != runtime.GOARCH {
+		binary := slices.IndexFunc(layer, func(f imagetest.File) bool { return f.Path == "bin/busybox" })
+		if layer[binary].Body, err = os.ReadFile(s.vm.image.file("busybox")); err != nil {
+			return err
+		}
+	}
+	busybox, err := imagetest.Build(imagetest.Image{
+		Layers: []imagetest.Layer{layer}, Platform: ocispec.Platform{OS: "linux", Architecture: arch},
+		Config: ocispec.ImageConfig{Cmd: []string{"sh"}, Env: []string{"PATH=/bin"}},
+	})
+	if err != nil {
+		return err
+	}
+	return s.uploadImage("busybox", busybox)
+}
+
+// uploadImage writes NAME.tar, an archive of the image NAME:1 as `docker save` writes it.
+func (s *session) uploadImage(name string, built *imagetest.Built) error {
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(built.WriteDockerArchive(w, "busybox:1")) }()
-	return s.vm.write(s.ctx, "busybox.tar", r)
+	go func() { w.CloseWithError(built.WriteDockerArchive(w, name+":1")) }()
+	return s.vm.write(s.ctx, name+".tar", r)
 }
 
 // apply runs `kubectl apply` on a manifest.

@@ -18,15 +18,17 @@ import (
 // vm is a running machine. Its scratch directory holds its disk, the SSH settings and the
 // console's text.
 type vm struct {
-	image     image
-	memoryMiB int
-	scratch   string
-	qemu      *exec.Cmd
-	ended     chan struct{} // closed when QEMU has exited
+	image   image
+	size    size
+	scratch string
+	qemu    *exec.Cmd
+	ended   chan struct{} // closed when QEMU has exited
 }
 
+type size struct{ cpus, memoryMiB int }
+
 // powerTimeout is the longest that an emulated machine may take to boot, and to shut down.
-const powerTimeout = 6 * time.Minute
+const powerTimeout = 12 * time.Minute
 
 // sshConfig multiplexes all commands over one connection, because a handshake takes seconds on an emulated VM.
 const sshConfig = `Host vm
@@ -45,12 +47,12 @@ const sshConfig = `Host vm
 `
 
 // boot starts a machine with a copy of the image's disk, and returns once SSH responds.
-func boot(ctx context.Context, i image, memoryMiB int) (*vm, error) {
+func boot(ctx context.Context, i image, size size) (*vm, error) {
 	scratch, err := os.MkdirTemp("", "proa-machine-")
 	if err != nil {
 		return nil, err
 	}
-	m := &vm{image: i, memoryMiB: memoryMiB, scratch: scratch}
+	m := &vm{image: i, size: size, scratch: scratch}
 	if out, err := exec.CommandContext(ctx, "cp", "--reflink=auto", i.file("disk"), m.file("disk")).CombinedOutput(); err != nil {
 		return nil, errors.Join(fmt.Errorf("copy the disk: %w: %s", err, out), m.stop())
 	}
@@ -86,11 +88,13 @@ func (m *vm) startQEMU(ctx context.Context) error {
 	if err := os.WriteFile(m.file("ssh"), []byte(config), 0o600); err != nil {
 		return err
 	}
-	qemu := exec.Command("qemu-system-x86_64", "-accel", accelerator(), "-cpu", "max", "-smp", "2", "-m", fmt.Sprint(m.memoryMiB), "-no-reboot",
-		"-kernel", m.image.file("vmlinuz"), "-initrd", m.image.file("initrd"), "-append", "root=/dev/vda rw console=ttyS0 net.ifnames=0 panic=1",
+	binary, processor := m.image.system.emulator()
+	qemu := exec.Command(binary, append(processor, "-smp", fmt.Sprint(m.size.cpus), "-m", fmt.Sprint(m.size.memoryMiB), "-no-reboot",
+		"-kernel", m.image.file("vmlinuz"), "-initrd", m.image.file("initrd"), "-append", "root=/dev/vda rw net.ifnames=0 panic=1 "+m.image.system.kernelArgs,
 		"-drive", "file="+m.file("disk")+",format=raw,if=virtio,cache=unsafe",
-		"-nic", fmt.Sprintf("user,model=virtio,restrict=on,hostfwd=tcp:127.0.0.1:%d-:22", port),
-		"-display", "none", "-monitor", "none", "-serial", "file:"+m.file("console"))
+		"-device", "virtio-rng-pci", "-device", "virtio-net-pci,netdev=net,romfile=",
+		"-netdev", fmt.Sprintf("user,id=net,restrict=on,hostfwd=tcp:127.0.0.1:%d-:22", port),
+		"-display", "none", "-monitor", "none", "-serial", "file:"+m.file("console"))...)
 	qemu.Stderr = os.Stderr
 	if err := qemu.Start(); err != nil {
 		return fmt.Errorf("start QEMU: %w", err)
@@ -104,10 +108,11 @@ func (m *vm) startQEMU(ctx context.Context) error {
 	return m.awaitSSH(ctx)
 }
 
+const emulation = "tcg,thread=multi"
+
 // accelerator returns KVM if the CPU supports hardware virtualization, and otherwise emulation. Some clouds offer an
 // emulated /dev/kvm, which hangs with kernels like Debian's.
 func accelerator() string {
-	const emulation = "tcg,thread=multi"
 	processor, err := os.ReadFile("/proc/cpuinfo")
 	if err != nil || !hasVirtualization.Match(processor) {
 		return emulation
