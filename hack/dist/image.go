@@ -2,6 +2,7 @@ package main
 
 import (
 	"archive/tar"
+	"compress/gzip"
 	"errors"
 	"flag"
 	"os"
@@ -35,7 +36,7 @@ func writeImage(args []string) error {
 		}
 		image, err := imagetest.Build(imagetest.Image{
 			Platform: ocispec.Platform{OS: "linux", Architecture: filepath.Base(dir)},
-			Layers:   []imagetest.Layer{base, layer}, Config: imageConfig(*version),
+			Layers:   []imagetest.Layer{base, layer}, Config: imageConfig(*version), Level: gzip.DefaultCompression,
 		})
 		if err != nil {
 			return err

@@ -3,6 +3,7 @@ package imagetest
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	_ "crypto/sha256" // for go-digest
 	"encoding/json"
@@ -46,6 +47,7 @@ type Image struct {
 	Platform ocispec.Platform // zero = this host's
 	Docker   bool             // Docker's media types instead of OCI's
 	Plain    bool             // the layers are not compressed, with OCI's media types only
+	Level    int              // of gzip; 0 = the fastest
 }
 
 // Blob is content with its descriptor.
@@ -85,7 +87,7 @@ func Build(img Image) (*Built, error) {
 		packed := plain
 		if img.Plain {
 			types[2] = ocispec.MediaTypeImageLayer
-		} else if packed, err = compress(plain); err != nil {
+		} else if packed, err = compress(plain, cmp.Or(img.Level, gzip.BestSpeed)); err != nil {
 			return nil, err
 		}
 		b.layers = append(b.layers, blob(types[2], packed))
@@ -162,9 +164,9 @@ func jsonBlob(mediaType string, v any) (Blob, error) {
 	return blob(mediaType, data), nil
 }
 
-func compress(data []byte) ([]byte, error) {
+func compress(data []byte, level int) ([]byte, error) {
 	var buf bytes.Buffer
-	w, err := gzip.NewWriterLevel(&buf, gzip.BestSpeed)
+	w, err := gzip.NewWriterLevel(&buf, level)
 	if err != nil {
 		return nil, err
 	}
