@@ -28,7 +28,7 @@ func systemNamed(name string) (system, error) {
 			{"start", start}, {"pods", runPods}, {"isolation", isolation}, {"kill", kill}, {"reboot", reboot}, {"purge", purge},
 		}}, nil
 	case "selinux":
-		return system{name, "selinux.sh", "amd64", "console=ttyS0 security=selinux enforcing=1", []part{
+		return system{name, "selinux.sh", "amd64", "console=ttyS0 security=selinux enforcing=1 quiet", []part{
 			{"policy", seLinuxPolicy}, {"start", start}, {"labels", seLinuxLabels}, {"isolation", isolation}, {"kill", kill},
 			{"relabel", seLinuxRelabel}, {"reboot", reboot}, {"unlabelled", seLinuxWithoutContainers}, {"purge", purge},
 		}}, nil
@@ -45,5 +45,6 @@ func (s system) emulator() (binary string, args []string) {
 	if s.arch == "arm64" { // later processors have pointer authentication, which is very slow to emulate
 		return "qemu-system-aarch64", []string{"-accel", accel, "-machine", "virt", "-cpu", "cortex-a72"}
 	}
-	return "qemu-system-x86_64", []string{"-accel", accel, "-cpu", "max"}
+	// With later processors, memory is copied with instructions that QEMU emulates byte by byte.
+	return "qemu-system-x86_64", []string{"-accel", accel, "-cpu", "Nehalem"}
 }

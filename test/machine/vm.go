@@ -90,7 +90,7 @@ func (m *vm) startQEMU(ctx context.Context) error {
 	}
 	binary, processor := m.image.system.emulator()
 	qemu := exec.Command(binary, append(processor, "-smp", fmt.Sprint(m.size.cpus), "-m", fmt.Sprint(m.size.memoryMiB), "-no-reboot",
-		"-kernel", m.image.file("vmlinuz"), "-initrd", m.image.file("initrd"), "-append", "root=/dev/vda rw net.ifnames=0 panic=1 "+m.image.system.kernelArgs,
+		"-kernel", m.image.file("vmlinuz"), "-initrd", m.image.file("initrd"), "-append", "root=/dev/vda rw net.ifnames=0 panic=1 mitigations=off "+m.image.system.kernelArgs,
 		"-drive", "file="+m.file("disk")+",format=raw,if=virtio,cache=unsafe",
 		"-device", "virtio-rng-pci", "-device", "virtio-net-pci,netdev=net,romfile=",
 		"-netdev", fmt.Sprintf("user,id=net,restrict=on,hostfwd=tcp:127.0.0.1:%d-:22", port),

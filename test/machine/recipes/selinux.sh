@@ -3,6 +3,8 @@
 bootstrap trixie linux-image-cloud-amd64,policycoreutils,selinux-utils,auditd \
   --customize-hook='chroot "$1" sh -c "cd /root && apt-get -qq download selinux-policy-default"'
 configure
+# The policy denies dhcpcd its control socket.
+sed -i 's|dhcp|static\n  address 10.0.2.15/24|' "$root/etc/network/interfaces"
 
 # Only the policy's modules for the installed software: with all of them, an emulated semodule takes many minutes.
 dpkg-deb --extract "$root"/root/selinux-policy-default_*.deb "$root"
