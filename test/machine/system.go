@@ -19,7 +19,7 @@ func systemNamed(name string) (system, error) {
 	case "bullseye", "bookworm", "trixie":
 		return system{name, "debian.sh", "amd64", "console=ttyS0", []part{
 			{"firewalls", firewalls}, {"start", start}, {"pods", runPods}, {"isolation", isolation}, {"kill", kill},
-			{"upgrade", upgrade}, {"rules", changedRules}, {"filesystems", fileSystems}, {"container", inContainer},
+			{"nodes", nodes}, {"upgrade", upgrade}, {"rules", changedRules}, {"filesystems", fileSystems}, {"container", inContainer},
 			{"resolver", resolver}, {"reboot", reboot}, {"logout", logout}, {"rootless", rootless}, {"purge", purge},
 			{"image", dockerImage},
 		}}, nil
