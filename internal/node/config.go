@@ -55,7 +55,7 @@ type Config struct {
 
 	// DataDir is the cluster's data directory, for pods' data, logs and the journal.
 	DataDir    string
-	SeccompDir string // of Localhost profiles; default DataDir/seccomp
+	SeccompDir string // directory of Localhost profiles; default DataDir/seccomp
 	// ClusterDomain and ClusterDNS configure DNS in pods. ResolvConf is the file for pods with dnsPolicy Default; if it
 	// is empty, they have no DNS server.
 	ClusterDomain string

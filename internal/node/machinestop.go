@@ -35,7 +35,7 @@ func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Dura
 	return ctx.Err()
 }
 
-// minimumGrace is the minimum grace period for a container whose hook, or the pod's other containers, used up the pod's.
+// minimumGrace is the grace period that a container still gets if its hook or other containers have used up the pod's.
 const minimumGrace = time.Second
 
 func (a *Agent) stopContainer(ctx context.Context, executor *execute.Executor, pod *v1.Pod, c podlife.Instance, deadline time.Time) {

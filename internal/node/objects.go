@@ -22,7 +22,7 @@ import (
 type objects struct {
 	client   kubernetes.Interface
 	services listers.ServiceLister
-	synced   func() bool // services
+	synced   func() bool // reports whether the Service informer has synced
 }
 
 var _ execute.Objects = (*objects)(nil)

@@ -104,7 +104,7 @@ func (a *Agent) terminateOrphans(ctx context.Context, seen map[types.UID]observe
 		left[uid] = podFromSnapshot(s)
 	}
 	for uid, e := range kept {
-		left[uid] = e.Skeleton() // the most complete one
+		left[uid] = e.Skeleton() // the journal's copy is the most complete
 		if e.Source != "" {
 			delete(left, uid) // see terminateStaticOrphans
 		}

@@ -79,7 +79,7 @@ func (b Builtin) Sync(ctx context.Context) {
 	}
 }
 
-// installIngress never changes or deletes CRDs: they may belong to the user, and their objects certainly do.
+// installIngress never changes or deletes CRDs: they may belong to the user, and the custom resources certainly do.
 func (b Builtin) installIngress(ctx context.Context) error {
 	crds, err := b.GatewayAPI()
 	if err == nil {

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	scanInterval    = 2 * time.Second  // between directory scans
-	reapplyInterval = time.Minute      // before an unchanged file is reapplied
-	retryInterval   = 10 * time.Second // after a failure, such as a missing CustomResourceDefinition
+	scanInterval    = 2 * time.Second  // interval between directory scans
+	reapplyInterval = time.Minute      // delay before an unchanged file is reapplied
+	retryInterval   = 10 * time.Second // retry delay after a failure, such as a missing CustomResourceDefinition
 )
 
 // Directory is a directory of manifests. It is searched recursively for .yaml, .yml and .json files.

@@ -44,7 +44,7 @@ func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error)
 		return list[*schedulingv1.PriorityClass](ctx, s, "priorityclasses.scheduling.k8s.io", "")
 	}
 	latestNamespace := func(ctx context.Context, name string) (*corev1.Namespace, error) {
-		return objects.GetLatest[*corev1.Namespace](ctx, s.stores["namespaces"], "", name) // its label may be new
+		return objects.GetLatest[*corev1.Namespace](ctx, s.stores["namespaces"], "", name) // bypass the cache: the namespace may have just been labeled
 	}
 	security, err := admit.NewPodSecurity(getter[*corev1.Namespace](s, "namespaces"),
 		func(ctx context.Context, namespace string) ([]*corev1.Pod, error) {

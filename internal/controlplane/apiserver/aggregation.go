@@ -140,7 +140,7 @@ const localAPIServicesDelay = 2 * time.Second
 // maintainLocalAPIServices creates and deletes the APIService objects that stand for APIs of this server, until ctx is
 // canceled.
 func (s *Server) maintainLocalAPIServices(ctx context.Context) {
-	defer s.signalChanges(ctx, s.definitionsChanged, apiServices)() // one that is deleted is created again
+	defer s.signalChanges(ctx, s.definitionsChanged, apiServices)() // watch APIServices so that deleted ones are recreated
 	for wait := localAPIServicesDelay; ; wait = 0 {
 		select {
 		case <-ctx.Done():

@@ -28,7 +28,7 @@ type Audit struct {
 	LogBackups int    // how many rotated files are kept; 0: all
 	LogMiB     int    // size at which the file is rotated; 0: never
 
-	WebhookFile string // a kubeconfig of the server that events are sent to; "" none
+	WebhookFile string // a kubeconfig of the server that events are sent to; "" disables the webhook
 }
 
 // auditBatches configures the webhook backend: events are sent in batches and at a
@@ -38,7 +38,7 @@ var auditBatches = buffered.BatchConfig{
 	ThrottleEnable: true, ThrottleQPS: 10, ThrottleBurst: 15, AsyncDelegate: true,
 }
 
-const auditRetryAfter = 10 * time.Second // after the first failure; the delay grows with each further one
+const auditRetryAfter = 10 * time.Second // initial backoff; it grows with each failure
 
 // applyTo configures auditing in g.
 func (a Audit) applyTo(g *genericserver.Config) error {

@@ -27,7 +27,7 @@ type Keys struct {
 	Kubelet                 *tls.Config
 }
 
-// SetKeys sets the fields of c that k has.
+// SetKeys copies the fields of k into c.
 func (c *Config) SetKeys(k Keys) {
 	c.ServingCert, c.ServingKey, c.ClientCA, c.RootCA = k.ServingCert, k.ServingKey, k.ClientCA, k.RootCA
 	c.ServiceAccountKeys, c.Proxy, c.Kubelet = k.ServiceAccountKeys, k.Proxy, k.Kubelet
@@ -50,7 +50,7 @@ func (s *Server) SetKeys(ctx context.Context, k Keys) error {
 	return s.publishAuthenticationConfig(ctx)
 }
 
-// trusted is what a server accepts from clients.
+// trusted holds the server's current client authentication state.
 type trusted struct {
 	Keys
 	authenticator authenticator.Request
@@ -121,7 +121,7 @@ func (h handshakeCAs) VerifyOptions() (x509.VerifyOptions, bool) {
 	return h.s.trusted.Load().handshakeCAs.VerifyOptions()
 }
 
-// Handle serves a non-resource path to the users that RBAC allows it.
+// Handle serves a non-resource path to users authorized by RBAC.
 func (s *Server) Handle(path string, handler http.Handler) {
 	s.generic.Handler.NonGoRestfulMux.UnlistedHandle(path, handler)
 }

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
-// Replica is what a server needs that may be one of several. The zero value is for a single one.
+// Replica holds the hooks that a highly available API server needs. The zero value suits a single server.
 type Replica struct {
 	// Header returns the headers that are added to every response.
 	Header func() http.Header

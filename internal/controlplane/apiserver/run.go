@@ -17,7 +17,7 @@ func (s *Server) Ready() <-chan struct{} { return s.ready }
 // Bootstrapped is closed when the default roles exist too; /readyz succeeds from then on.
 func (s *Server) Bootstrapped() <-chan struct{} { return s.bootstrapped }
 
-// Run serves until ctx is done and returns when everything it started has ended.
+// Run serves until ctx is done and returns when everything it started has stopped.
 func (s *Server) Run(parent context.Context) error {
 	defer s.endLifetime()
 	defer s.backend.Stop()
@@ -75,7 +75,7 @@ func (s *Server) writeUntilStarted(ctx context.Context) {
 	for {
 		select {
 		case <-tick.C:
-			_, _ = s.config.Etcd.Put(ctx, "proa.dev/starting", "") // the next one may succeed
+			_, _ = s.config.Etcd.Put(ctx, "proa.dev/starting", "") // best effort: retried on the next tick
 		case <-s.bootstrapped:
 			return
 		case <-ctx.Done():

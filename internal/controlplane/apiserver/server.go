@@ -49,7 +49,7 @@ type Server struct {
 	mapper    apimeta.RESTMapper // discovery-based, initialized lazily
 	rbac      *authz.RBAC
 	issuer    *token.Issuer
-	tokens    authenticator.Token // of service accounts and JWT issuers
+	tokens    authenticator.Token // authenticates service account tokens and external JWTs
 	trusted   atomic.Pointer[trusted]
 	kubelet   *subresource.Kubelet
 	nodePorts *alloc.Ports
@@ -59,7 +59,7 @@ type Server struct {
 	router    routing.Router
 	serving   servingCert
 
-	authentication     *authn.Settings  // nil without a file
+	authentication     *authn.Settings  // nil without an authentication configuration file
 	storages           storageByVersion // read-only once New has returned
 	requestCodecs      quantities.Codecs
 	groups             *groupList                               // groups that are added and removed at run time
@@ -76,7 +76,7 @@ type Server struct {
 }
 
 // New creates a server. When it returns, clients of LoopbackConfig may be created;
-// their requests are answered once Run has been called. ctx limits the creation only.
+// their requests are served once Run has been called. ctx limits the creation only.
 func New(ctx context.Context, c Config) (*Server, error) {
 	enableNativeHistograms()
 	c.setDefaults()

@@ -17,7 +17,7 @@ import (
 
 const serviceCIDRsResource = "servicecidrs.networking.k8s.io"
 
-// retryDelay is the delay before something that failed is tried again.
+// retryDelay is the delay before a failed operation is retried.
 const retryDelay = time.Second
 
 // maintainServiceCIDRs keeps the conditions and finalizers of ServiceCIDR objects up to date until ctx is canceled.
@@ -61,7 +61,7 @@ func (s *Server) signalChanges(ctx context.Context, changed chan<- struct{}, res
 	return watches.Wait
 }
 
-// signalWhileWatching does the same for one resource, and returns when the watch ends.
+// signalWhileWatching signals changes of one resource, and returns when the watch ends.
 func (s *Server) signalWhileWatching(ctx context.Context, changed chan<- struct{}, resource string) {
 	w, err := s.watchStore(resource).WatchWithContext(ctx, metav1.ListOptions{ResourceVersion: "0", TimeoutSeconds: new(int64(600))})
 	if err != nil {

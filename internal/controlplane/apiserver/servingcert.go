@@ -46,7 +46,7 @@ func (c *servingCert) CurrentCertKeyContent() (cert, key []byte) {
 	return c.cert, c.key
 }
 
-// AddListener adds a listener that learns of a new certificate.
+// AddListener adds a listener that is notified of a new certificate.
 func (c *servingCert) AddListener(l dynamiccertificates.Listener) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -57,7 +57,7 @@ type Deps struct {
 	Informers informer.Factory
 	Recorder  func(component string) record.EventRecorder
 	Clock     clock.WithTicker
-	CA        rootca.Source // with which pods verify the API server
+	CA        rootca.Source // the CA that pods use to verify the API server
 	// Signer signs certificates. If it is nil, certificate requests are neither approved nor signed.
 	Signer certificates.Authority
 	// Nodes configures pod CIDR allocation for nodes. It is nil if nodes provide their own pod CIDRs.

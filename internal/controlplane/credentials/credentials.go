@@ -27,7 +27,7 @@ const FrontProxyName = "front-proxy-client"
 type Set struct {
 	dir        string
 	node       string
-	names      []string // of the API server, like addrs
+	names      []string // DNS names of the API server
 	addrs      []net.IP
 	services   []netip.Prefix
 	nodeRanges []netip.Prefix
@@ -39,15 +39,15 @@ type Set struct {
 	changed chan struct{}
 }
 
-// Issued are the certificates from one keyring. They are immutable.
+// Issued holds the certificates issued from one keyring. They are immutable.
 type Issued struct {
 	Keyring pki.Keyring
 	Pool    *x509.CertPool // the trusted cluster CAs
 	// Serving is the API server's certificate. Its chain includes the CA, because joining hosts know only its hash.
 	Serving       tls.Certificate
-	NodeServing   tls.Certificate // of this host's node
-	KubeletClient tls.Certificate // with which the API server connects to nodes
-	FrontProxy    tls.Certificate // with which it connects to aggregated API servers
+	NodeServing   tls.Certificate // serving certificate of this host's node
+	KubeletClient tls.Certificate // the API server's client certificate for nodes
+	FrontProxy    tls.Certificate // the API server's client certificate for aggregated API servers
 
 	nodeCA *pki.Authority
 	at     time.Time
@@ -73,7 +73,7 @@ func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
 	return creds, creds.issue(keyring)
 }
 
-// Use saves a keyring and issues the certificates from it. Renewal.Apply passes them on.
+// Use saves a keyring and issues the certificates from it. Renewal.Apply distributes them.
 func (c *Set) Use(k pki.Keyring) error {
 	c.issuing.Lock()
 	defer c.issuing.Unlock()
@@ -129,7 +129,7 @@ func (c *Set) Current() *Issued { return c.current.Load() }
 // Keyring returns the keys in use.
 func (c *Set) Keyring() pki.Keyring { return c.Current().Keyring }
 
-// ClusterCA returns the CA that signs.
+// ClusterCA returns the signing CA.
 func (c *Set) ClusterCA() *pki.Authority { return c.Keyring().Signing.CA }
 
 // NodeServingCA returns the CA of joined nodes' serving certificates. It excludes the API server's names and addresses.
@@ -141,13 +141,13 @@ func (c *Set) NodeRanges() []netip.Prefix { return c.nodeRanges }
 // Bundle returns the trusted cluster CAs in PEM.
 func (c *Set) Bundle() []byte { return c.Keyring().Trust().CAs }
 
-// Adopt returns the public part of the keyring, for this host's node. That has no certificates of its own to replace.
+// Adopt returns the public part of the keyring, for this host's node. That node has no separate certificates to replace.
 func (c *Set) Adopt(context.Context) (pki.Trust, error) { return c.Keyring().Trust(), nil }
 
 // ServeHTTP serves pki.TrustPath.
 func (c *Set) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(c.Keyring().Trust()) // the client has gone
+	_ = json.NewEncoder(w).Encode(c.Keyring().Trust()) // fails only if the client has disconnected
 }
 
 // Changed returns a channel that is closed when the API server next gets new certificates.

@@ -37,7 +37,7 @@ func (c *Set) WriteKubeconfig(server, path string) error {
 	}
 	err = atomicfile.Write(path, data, 0o600)
 	if _, there := os.Stat(path); errors.Is(err, syscall.ENOSPC) && there == nil {
-		return nil // the one of the last start is still valid
+		return nil // the disk is full, but the previous kubeconfig is still valid
 	}
 	if err != nil {
 		return fmt.Errorf("write kubeconfig: %w", err)
@@ -50,7 +50,7 @@ func (c *Set) WriteKubeconfig(server, path string) error {
 func chosenNamespace(path string) string {
 	config, err := clientcmd.LoadFromFile(path)
 	if err != nil || config.Contexts["proa"] == nil {
-		return "" // there is none yet, or it is made again
+		return "" // the kubeconfig is missing or will be regenerated
 	}
 	return config.Contexts["proa"].Namespace
 }

@@ -41,7 +41,7 @@ func (r *Renewal) Run(ctx context.Context) error {
 			return nil
 		case <-ticks.C:
 		}
-		// Wall-clock time, so that a suspension of the host counts.
+		// Wall-clock time, so that time spent suspended counts.
 		if age := time.Now().Round(0).Sub(r.Credentials.Current().at.Round(0)); err == nil && -pki.ClockSkew < age && age < renewalAge {
 			continue
 		}

@@ -38,10 +38,10 @@ type Config struct {
 	NoFsync bool
 	Logger  *slog.Logger
 
-	tick    time.Duration // of the embedded member; 0 = defaultTick
+	tick    time.Duration // raft tick of the embedded member; 0 = defaultTick
 	limit   int64         // size of the embedded member's database; 0 = defaultLimit
 	contact time.Duration // 0 = defaultContactTimeout
-	initial types.URLsMap // of the members of the cluster that Join joins
+	initial types.URLsMap // peer URLs of the cluster being joined
 }
 
 func (c Config) name() string { return cmp.Or(c.Name, memberName) }

@@ -33,7 +33,7 @@ type diskGuard struct {
 	plentyAt atomic.Pointer[time.Time] // when there was last plenty of space; with a monotonic reading
 
 	mu       sync.Mutex
-	checked  time.Time // when the database's file was last looked at
+	checked  time.Time // when the database file was last checked
 	reserved int64     // size of that file when its space was reserved
 }
 
@@ -119,6 +119,6 @@ func keepSpareSegment(dir string) error {
 func useSpareSegment(dir string) {
 	spare := spareSegment(dir)
 	if _, err := os.Stat(spare); errors.Is(err, fs.ErrNotExist) {
-		_ = os.Rename(filepath.Join(filepath.Dir(spare), "1.tmp"), spare) // there may be none
+		_ = os.Rename(filepath.Join(filepath.Dir(spare), "1.tmp"), spare) // 1.tmp may not exist
 	}
 }

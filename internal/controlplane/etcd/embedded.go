@@ -57,7 +57,7 @@ const (
 	// minutes, and a watch cannot resume from a compacted one.
 	progressInterval = time.Minute
 
-	defaultLimit    = 8 << 30 // of the database's size, which is the most that etcd recommends
+	defaultLimit    = 8 << 30 // database size limit; the maximum that etcd recommends
 	maxRequestBytes = 3 << 20 // twice the API server's largest object, as protobuf and JSON differ in size
 	maxTxnOps       = 128
 )
@@ -144,7 +144,7 @@ func openMember(ctx context.Context, c Config) (*Store, error) {
 	return s, nil
 }
 
-// launch starts the member unless its peers object, and returns when it can serve requests.
+// launch starts the member unless its peers reject it, and returns when it can serve requests.
 func (s *Store) launch(ctx context.Context, c Config, log *zap.Logger) (err error) {
 	attach := func() {}
 	if c.Peers != nil && c.Peers.Listener != nil {
@@ -216,7 +216,7 @@ func startMember(c Config, log *zap.Logger) (server *etcdserver.EtcdServer, err 
 		PeerURLs:                    urls,
 		InitialPeerURLsMap:          initial,
 		InitialClusterToken:         clusterToken,
-		NewCluster:                  c.initial == nil, // looked at only when the directory is empty
+		NewCluster:                  c.initial == nil, // used only when the directory is empty
 		ForceNewCluster:             c.ForceNewCluster,
 		PeerTLSInfo:                 c.Peers.info(),
 		TickMs:                      uint(c.tick / time.Millisecond),

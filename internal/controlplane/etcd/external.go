@@ -19,12 +19,12 @@ const (
 	// connectTimeout bounds the wait for an external cluster, which may be starting or
 	// electing a leader.
 	connectTimeout = 20 * time.Second
-	// healthTimeout bounds the health checks of its members after connectTimeout.
+	// healthTimeout bounds the health checks of an external cluster's members after connectTimeout.
 	healthTimeout = 5 * time.Second
 )
 
 // startExternal connects to the external cluster at c.Endpoints and returns once it
-// answers a read.
+// serves a read.
 func startExternal(ctx context.Context, c Config) (*Store, error) {
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:            c.Endpoints,

@@ -43,7 +43,7 @@ func (t *fencedTxn) Else(ops ...clientv3.Op) clientv3.Txn {
 	return t
 }
 
-// Commit submits a voided transaction again, as its caller is still waiting.
+// Commit resubmits a transaction that the fence aborted, since its caller is still waiting.
 func (t *fencedTxn) Commit() (*clientv3.TxnResponse, error) {
 	for {
 		submitted := t.kv.revision()

@@ -23,7 +23,7 @@ const identifyAttempts = 5
 // cluster, whose node would delete the data and logs of every pod because the API no longer lists them.
 var ErrNoState = errors.New("the cluster has run before, and its state is missing")
 
-// ErrOtherCluster means that the state is another cluster's.
+// ErrOtherCluster means that the state belongs to another cluster.
 var ErrOtherCluster = errors.New("the state belongs to another cluster")
 
 // Identify returns the cluster ID in the store, and assigns one if there is none. known is the ID that the caller has

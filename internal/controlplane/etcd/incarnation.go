@@ -96,7 +96,7 @@ func HasState(dir string) bool {
 
 func isJoining(dir string) bool { return fspath.Exists(filepath.Join(memberDir(dir), joiningFile)) }
 
-// minRevisionBump is the distance that etcd's documentation recommends for Kubernetes.
+// minRevisionBump is the revision bump that etcd's documentation recommends for Kubernetes.
 const minRevisionBump = 1_000_000_000
 
 // firstRevision returns the first revision of an incarnation that continues from last. Clients must never see one
@@ -134,7 +134,7 @@ func reincarnate(ctx context.Context, c Config, log *zap.Logger) error {
 	return os.RemoveAll(staging)
 }
 
-// replayAlone applies the write-ahead log to the database, without contact to other members.
+// replayAlone applies the write-ahead log to the database, without contacting other members.
 func replayAlone(ctx context.Context, c Config, log *zap.Logger) error {
 	if !HasState(c.Dir) {
 		return ErrNoState

@@ -61,7 +61,7 @@ func Join(ctx context.Context, c Config, cluster, own string) (s *Store, err err
 // setAside moves the member directory out of the way, and returns a function that puts it back.
 func setAside(dir string) (undo func() error, err error) {
 	member, aside := memberDir(dir), memberDir(dir)+".replaced"
-	if !fspath.Exists(member) || isJoining(dir) { // what a killed join has left must not replace the state that it has set aside
+	if !fspath.Exists(member) || isJoining(dir) { // leftovers of an interrupted join must not overwrite the state that it set aside
 		return func() error { return os.RemoveAll(member) }, os.RemoveAll(member)
 	}
 	if err := os.RemoveAll(aside); err != nil {
@@ -74,7 +74,7 @@ func setAside(dir string) (undo func() error, err error) {
 type joiner struct {
 	config       Config
 	cluster, own string
-	id           uint64 // of the new member, once it is added
+	id           uint64 // ID of the new member, once it is added
 }
 
 func (j *joiner) dial() (*clientv3.Client, error) {
@@ -214,7 +214,7 @@ func (s *Store) Withdraw(ctx context.Context) error {
 	if err := s.joiner.withdraw(ctx); err != nil && !s.isLearner() {
 		return fmt.Errorf("etcd: remove this member: %w", err)
 	}
-	return nil // a learner that stays does no harm, and the next join removes it
+	return nil // a leftover learner is harmless, and the next join removes it
 }
 
 // Promote makes a learner a voting member as soon as it has caught up. It does nothing for other members.

@@ -15,7 +15,7 @@ const leaderTimeout = 3 * time.Second
 // leadership is what a member knows of its cluster's leader.
 type leadership interface {
 	Leader() types.ID                     // 0 if there is none
-	LeaderChangedNotify() <-chan struct{} // closed when there is a new one
+	LeaderChangedNotify() <-chan struct{} // closed when the leader changes
 }
 
 // requireLeader returns an API error if there is no leader within leaderTimeout. Otherwise the write would time out in

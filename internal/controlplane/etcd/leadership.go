@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// leaderCheckInterval is how often followLeader looks for the loss of the leader, of which etcd sends no notification.
+// leaderCheckInterval is how often followLeader polls for leader loss, for which etcd sends no notification.
 const leaderCheckInterval = time.Second
 
 // Connected returns a context that is cancelled once the member has had no leader for leaderTimeout. When it has one again,
@@ -45,7 +45,7 @@ func (s *Store) followLeader(ctx context.Context) {
 			disconnect = s.connect()
 		}
 		if !fenced && leader == s.member.MemberID() {
-			fenced = s.writeFence(ctx) == nil // or else at the next tick
+			fenced = s.writeFence(ctx) == nil // retried on the next tick if it fails
 		}
 	}
 }

@@ -36,7 +36,7 @@ func errFull(limit int64) error {
 		fmt.Sprintf("the cluster state has reached its quota of %d MiB: writes are rejected until objects are deleted, and for up to a minute afterwards", limit>>20)}
 }
 
-// explainFull replaces etcd's error for a state that has reached its limit.
+// explainFull replaces etcd's error for a database that has reached its quota.
 func explainFull(err error, limit int64) error {
 	if errors.Is(err, rpctypes.ErrNoSpace) {
 		return errFull(limit)

@@ -65,7 +65,7 @@ func clusterVersion(ctx context.Context, transport http.RoundTripper, cluster st
 	return versions.Cluster != noVersion, nil
 }
 
-// removeMember removes a member. It is no error if it is gone already.
+// removeMember removes a member. An already removed member is not an error.
 func removeMember(ctx context.Context, client *clientv3.Client, id uint64) error {
 	_, err := whenHealthy(ctx, func() (*clientv3.MemberRemoveResponse, error) { return client.MemberRemove(ctx, id) })
 	if errors.Is(err, rpctypes.ErrMemberNotFound) {
@@ -90,7 +90,7 @@ func whenHealthy[T any](ctx context.Context, change func() (T, error)) (T, error
 	}
 }
 
-// leaderRetryInterval is the pause before a read is tried again.
+// leaderRetryInterval is the delay before a read is retried.
 const leaderRetryInterval = 20 * time.Millisecond
 
 // retryingKV retries reads that a leader change has interrupted, as etcd's network client does.

@@ -30,7 +30,7 @@ var (
 
 // Outdate returns ErrOutdated with a reason. From then on the state in dir starts only with ForceNewCluster.
 func Outdate(dir, reason string) error {
-	_ = atomicfile.Write(filepath.Join(memberDir(dir), outdatedFile), []byte(reason), 0o600) // or else it is detected again
+	_ = atomicfile.Write(filepath.Join(memberDir(dir), outdatedFile), []byte(reason), 0o600) // best effort: if the write fails, the condition is detected again
 	return outdatedBy(reason)
 }
 

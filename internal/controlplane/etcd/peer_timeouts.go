@@ -15,7 +15,7 @@ import (
 const (
 	// peerTimeout is how long a write may wait. Members write to an idle stream three times in this time.
 	peerTimeout = 2 * time.Second
-	// peerRetransmits is how often in a row a packet may be lost, which takes 0.6 s in a local network.
+	// peerRetransmits is the limit on consecutive retransmissions, which take 0.6 s on a local network.
 	peerRetransmits = 2
 	// peerIdleTimeout closes the idle connections that peers keep for single messages, so that none are left when a
 	// partition begins.
@@ -24,7 +24,7 @@ const (
 
 var errPeerSilent = errors.New("the other server acknowledges no packets")
 
-// peerListener accepts connections whose writes fail soon after the peer has fallen silent.
+// peerListener accepts connections whose writes fail soon after the peer stops responding.
 type peerListener struct{ net.Listener }
 
 func (l peerListener) Accept() (net.Conn, error) {
@@ -47,7 +47,7 @@ func (c peerConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// retransmits returns how often the oldest unacknowledged packet has been sent again; 0 if that is unknown.
+// retransmits returns how often the oldest unacknowledged packet has been retransmitted; 0 if that is unknown.
 func (c peerConn) retransmits() (n uint8) {
 	socket, ok := c.Conn.(syscall.Conn)
 	if !ok {

@@ -49,7 +49,7 @@ func (p *Peers) closeListener() {
 // certificates; gRPC would verify the address.
 func (p *Peers) clientTLS() *tls.Config {
 	c := p.TLS()
-	c.InsecureSkipVerify = true // VerifyConnection does it
+	c.InsecureSkipVerify = true // VerifyConnection verifies the peer instead
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: c.RootCAs, Intermediates: pki.Pool(s.PeerCertificates[1:]...), DNSName: p.ServerName})
 		return err

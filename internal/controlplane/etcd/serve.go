@@ -28,7 +28,7 @@ func (s *Store) Serve(ctx context.Context, l net.Listener) error {
 	protocols.SetUnencryptedHTTP2(true)
 	server := &http.Server{
 		Handler: mux, Protocols: protocols, ReadHeaderTimeout: 10 * time.Second,
-		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32}, // an API server has one for each watch
+		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32}, // an API server uses one stream per watch
 	}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()

@@ -15,17 +15,17 @@ import (
 type Store struct {
 	client *clientv3.Client
 	member *etcdserver.EtcdServer // nil for an external cluster
-	dir    string                 // of the embedded member, as are limit and log
-	limit  int64                  // of its database's size
+	dir    string                 // data directory of the embedded member
+	limit  int64                  // database size limit of the embedded member
 	log    *slog.Logger
 	peers  *Peers       // nil unless other members may connect
-	stop   func()       // ends servePeers; nil unless other servers may connect
+	stop   func()       // stops servePeers; nil unless other servers may connect
 	space  func() error // see CheckSpace; nil for an external cluster
 	close  func() error
 	once   sync.Once
 	err    error
 
-	running context.Context // cancelled, with the cause, when the embedded member has ended; nil for an external one
+	running context.Context // cancelled, with the cause, when the embedded member has stopped; nil for an external one
 	end     context.CancelCauseFunc
 	stuck   atomic.Bool // see ErrStuck
 

@@ -64,7 +64,7 @@ type testimony struct {
 	Process string `json:"process"`
 	// Indexes has, by member ID, an index that is durable in that member's log.
 	Indexes map[uint64]uint64 `json:"indexes"`
-	URLs    []string          `json:"urls"` // of all members
+	URLs    []string          `json:"urls"` // peer URLs of all members
 }
 
 func newWitness(c Config, halt func(reason string)) *witness {
@@ -76,12 +76,12 @@ func newWitness(c Config, halt func(reason string)) *witness {
 		w.start = position
 	}
 	if data, err := os.ReadFile(filepath.Join(memberDir(c.Dir), witnessFile)); err == nil {
-		_ = json.Unmarshal(data, &w.saved) // the next exchange replaces it
+		_ = json.Unmarshal(data, &w.saved) // if the file is corrupt, the next exchange replaces it
 	}
 	return w
 }
 
-// attach tells the witness that the member has started.
+// attach notifies the witness that the member has started.
 func (w *witness) attach(member *etcdserver.EtcdServer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -89,7 +89,7 @@ func (w *witness) attach(member *etcdserver.EtcdServer) {
 	w.member.Store(member)
 }
 
-// close keeps requests that are still being handled from writing to the directory, which another member may get.
+// close stops in-flight requests from writing to the directory, which another member may take over.
 func (w *witness) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -103,7 +103,7 @@ func (w *witness) run(ctx context.Context) {
 	case <-w.member.Load().ReadyNotify():
 	}
 	for ctx.Err() == nil {
-		_ = w.exchange(ctx, nil) // a duplicate finds this member before it starts
+		_ = w.exchange(ctx, nil) // a duplicate member detects the conflict itself, before it starts
 		select {
 		case <-ctx.Done():
 		case <-time.After(exchangeInterval):
@@ -203,7 +203,7 @@ func durableIndex(ctx context.Context, member *etcdserver.EtcdServer) (index uin
 	return index, member.LinearizableReadNotify(ctx) == nil
 }
 
-// hear saves another member's testimony, or halts this member if its log is shorter than it has been.
+// hear saves another member's testimony, or halts this member if its log is shorter than previously recorded.
 func (w *witness) hear(other testimony) {
 	w.mu.Lock()
 	start, member, closed := w.start, w.member.Load(), w.closed
@@ -238,6 +238,6 @@ func (w *witness) save(other testimony, member *etcdserver.EtcdServer) {
 		w.saved.URLs = peerURLsOf(member)
 	}
 	if data, err := json.Marshal(w.saved); err == nil {
-		_ = atomicfile.Write(filepath.Join(memberDir(w.dir), witnessFile), data, 0o600) // on a full disk, older indexes stay true
+		_ = atomicfile.Write(filepath.Join(memberDir(w.dir), witnessFile), data, 0o600) // best effort: if the disk is full, the indexes saved earlier remain valid
 	}
 }

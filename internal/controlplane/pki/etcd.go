@@ -40,7 +40,7 @@ func OpenEtcd(dir, run string) (EtcdFiles, error) {
 	if err != nil {
 		return EtcdFiles{}, err
 	}
-	pair := filepath.Join(run, "etcd-peer.pem") // one file, so that both change at once
+	pair := filepath.Join(run, "etcd-peer.pem") // one file, so that certificate and key change atomically
 	files := EtcdFiles{CA: filepath.Join(run, "etcd-trusted.crt"), Cert: pair, Key: pair}
 	if err := os.MkdirAll(run, 0o700); err != nil {
 		return files, err
@@ -51,7 +51,7 @@ func OpenEtcd(dir, run string) (EtcdFiles, error) {
 	return files, atomicfile.Write(pair, append(cert, key...), 0o600)
 }
 
-// etcdAuthority returns the CA that signs, and all trusted ones in PEM.
+// etcdAuthority returns the signing CA, and all trusted CAs in PEM.
 func etcdAuthority(dir, run string) (*Authority, []byte, error) {
 	if k, err := readKeyring(dir); err == nil && k.Signing.Etcd != nil {
 		return k.Signing.Etcd, k.etcdCAs(), nil

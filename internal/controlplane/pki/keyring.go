@@ -34,14 +34,14 @@ func (s Stage) String() string { return [stages]string{"stable", "trusting", "si
 // StageOf returns the stage of an epoch, which counts the stage changes since the cluster was created.
 func StageOf(epoch uint) Stage { return Stage(epoch % stages) }
 
-// The maximum lengths of cross-signed chains. That of etcd is longer, because a member keeps the CAs from its start.
+// The maximum lengths of cross-signed chains. etcd's is longer, because a member loads its CAs only at startup.
 const maxCrossed, maxEtcdCrossed = 5, 50
 
 // Keys are the keys that rotate together.
 type Keys struct {
-	CA         *Authority `json:"ca"` // with the service account key
+	CA         *Authority `json:"ca"` // includes the service account key
 	FrontProxy *Authority `json:"frontProxy"`
-	Etcd       *Authority `json:"etcd,omitempty"` // nil unless the cluster had a persistent one when a rotation began
+	Etcd       *Authority `json:"etcd,omitempty"` // nil unless the cluster had a persistent etcd CA when a rotation began
 }
 
 // Keyring is the state of a cluster's keys. Of two keyrings of one cluster, that with the higher Epoch is current.
@@ -81,7 +81,7 @@ func (k Keyring) Next(now time.Time) (Keyring, error) {
 	return next, nil
 }
 
-// Trusted returns the trusted keys, beginning with those that sign.
+// Trusted returns the trusted keys, signing keys first.
 func (k Keyring) Trusted() []Keys {
 	if k.Other == nil {
 		return []Keys{k.Signing}
@@ -92,12 +92,12 @@ func (k Keyring) Trusted() []Keys {
 // Trust is the public part of a keyring, which nodes follow.
 type Trust struct {
 	Epoch    uint   `json:"epoch"`
-	CAs      []byte `json:"cas"`      // PEM; the first one signs
+	CAs      []byte `json:"cas"`      // PEM; the first is the signing CA
 	TokenKey string `json:"tokenKey"` // ID of the key that signs service account tokens
 	Network  uint32 `json:"network"`  // see Keyring
 }
 
-// NetworkID derives the number that tells a cluster's tunnels from those of others. All nodes must agree on it, so it
+// NetworkID derives the number that distinguishes a cluster's tunnels from those of others. All nodes must agree on it, so it
 // stays that of the cluster's first CA.
 func NetworkID(ca *x509.Certificate) uint32 {
 	sum := sha256.Sum256(ca.Raw)
@@ -133,7 +133,7 @@ func (k Keyring) etcdCAs() (bundle []byte) {
 
 // TokenKeyID returns the "kid" header of the tokens that the service account key signs.
 func (a *Authority) TokenKeyID() string {
-	der, _ := x509.MarshalPKIXPublicKey(a.ServiceAccountKey.Public()) // it supports every ECDSA key that can be loaded
+	der, _ := x509.MarshalPKIXPublicKey(a.ServiceAccountKey.Public()) // cannot fail for an ECDSA key that was loaded
 	sum := sha256.Sum256(der)
 	return base64.RawURLEncoding.EncodeToString(sum[:])
 }

@@ -117,9 +117,9 @@ func KeepLaterKeyring(current, restored string) error {
 	return have.Save(restored)
 }
 
-// SignsWithRetired reports whether the keys that sign in dir are retired in the given epoch of the cluster.
+// SignsWithRetired reports whether the signing keys in dir are retired in the given epoch of the cluster.
 func SignsWithRetired(dir string, epoch uint) bool {
-	k, _ := readKeyring(dir) // without one, the epoch is 0
+	k, _ := readKeyring(dir) // without a keyring, the epoch is 0
 	return (k.Epoch+1)/stages < epoch/stages
 }
 
@@ -163,7 +163,7 @@ func (a *Authority) UnmarshalJSON(data []byte) (err error) {
 }
 
 func keyDER(key *ecdsa.PrivateKey) []byte {
-	der, _ := x509.MarshalPKCS8PrivateKey(key) // it supports every ECDSA key that can be loaded or generated
+	der, _ := x509.MarshalPKCS8PrivateKey(key) // cannot fail for an ECDSA key that was loaded or generated
 	return der
 }
 

@@ -170,7 +170,7 @@ func (a *Authority) InternalClient(user string, groups ...string) (tls.Certifica
 }
 
 // issue signs a certificate with a new key for template, which has the subject, the names
-// and the usages. It is valid for CertValidity unless the template says how long.
+// and the usages. It is valid for CertValidity unless the template specifies a lifetime.
 func (a *Authority) issue(template *x509.Certificate) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -12,7 +12,7 @@ type FitError struct {
 	rejected  *rejections
 	// AllNodes is set when one reason holds for all nodes. rejected is empty then.
 	AllNodes      string
-	failedFilters Filters // in addition to those of rejected
+	failedFilters Filters // filters that failed, besides those recorded in rejected
 	// Preemption is the outcome of the attempt to preempt other pods.
 	Preemption string
 }

@@ -66,8 +66,8 @@ func (s *Scheduler) countAttempt(result string, began time.Time) {
 // attempt is one attempt to schedule a pod.
 type attempt struct {
 	began time.Time
-	count int       // of the pod's attempts so far, this one included
-	first time.Time // when the first of them began
+	count int       // number of attempts for the pod, including this one
+	first time.Time // start of the first attempt
 }
 
 // manyAttempts is the attempt count from which all counts share one label value.

@@ -11,7 +11,7 @@ import (
 type node struct {
 	name             string
 	index            int // unique among the nodes of a Cluster, and reused
-	position         int // in Cluster.existingNodes
+	position         int // index in Cluster.existingNodes
 	requested        quantities
 	nonZeroRequested quantities // see requestsOf
 	allocatable      quantities

@@ -88,7 +88,7 @@ func (c Config) claimKinds() (kinds []claimKind) {
 	if c.Volumes != nil {
 		kinds = append(kinds, claimKind{c.Volumes, VolumeBinding, VolumeBinding})
 	}
-	if c.Devices != nil { // they may meet requests for extended resources: see ExtendedResourceProvider
+	if c.Devices != nil { // devices may satisfy requests for extended resources: see ExtendedResourceProvider
 		kinds = append(kinds, claimKind{c.Devices, DynamicResources, DynamicResources | NodeResourcesFit})
 	}
 	return kinds

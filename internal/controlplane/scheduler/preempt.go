@@ -134,7 +134,7 @@ func (p *placement) selectVictims(n *node, budgets []*policyv1.PodDisruptionBudg
 	return out, nil
 }
 
-// reprieve adds the pods again that fit together with the incoming pod, and returns the others.
+// reprieve adds back the pods that still fit alongside the incoming pod, and returns the rest.
 func (s *simulation) reprieve(pods []*podInfo) (victims []*podInfo) {
 	for _, p := range pods {
 		s.add(p)
@@ -203,7 +203,7 @@ type harm struct {
 	// sumOfPriorities has all priorities shifted above zero, so that two pods of negative priority don't cost less than one.
 	sumOfPriorities int64
 	victims         int
-	started         int64 // the start of the most important victim, in Unix nanoseconds; a later one is less harm
+	started         int64 // start time of the most important victim, in Unix nanoseconds; later is preferred
 }
 
 // harmOf computes the cost of a preemption. victims must be sorted by importance.

@@ -32,7 +32,7 @@ const podsPerRound = 64
 type Queue struct {
 	pods          map[types.UID]*queuedPod
 	active        podHeap // sorted by priority, then by round, then by arrival
-	backoff       podHeap // this and the following are sorted by due time
+	backoff       podHeap // this heap and the next two are sorted by due time
 	errorBackoff  podHeap
 	unschedulable podHeap
 	rejectedBy    map[Filters]int // number of unschedulable pods by failedFilters

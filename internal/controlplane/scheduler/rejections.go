@@ -27,7 +27,7 @@ type rejectedNode struct {
 	*node
 	reasons    []Reason
 	resolvable bool // preemption can resolve all reasons
-	changed    bool // since it was examined
+	changed    bool // the node has changed since it was evaluated
 
 	// The results of selectVictims; both are nil until it is called.
 	preemption *Preemption

@@ -17,7 +17,7 @@ type PodRequest struct {
 	DefaultSelector func() (selector labels.Selector, final bool)
 	// Claims restrict the nodes on which the pod can run.
 	Claims []PodClaims
-	info   *podInfo // of Pod; nil if it has to be computed
+	info   *podInfo // derived from Pod; nil if not computed yet
 }
 
 func (r PodRequest) defaultSelector() (selector labels.Selector, final bool) {
@@ -39,7 +39,7 @@ func (r PodRequest) isProvidedByClaims(resource v1.ResourceName) bool {
 type placement struct {
 	cluster  *Cluster
 	class    *equivalenceClass
-	required *constraintCounts // those of the class, or a copy in a simulation
+	required *constraintCounts // the equivalence class's counts, or a copy in a simulation
 	pod      *podInfo
 	request  PodRequest
 	volumes  volumeConflicts
@@ -112,7 +112,7 @@ func requiredNodeNames(pod *v1.Pod) sets.Set[string] {
 type simulation struct {
 	placement
 	node   node
-	counts constraintCounts // placement.required
+	counts constraintCounts // backing storage for placement.required
 }
 
 // simulate returns a simulation of a node. It is valid until the next call, which reuses its memory.

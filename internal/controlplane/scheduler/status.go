@@ -18,7 +18,7 @@ import (
 
 // statusUpdate is what is reported about a pod that was not scheduled.
 type statusUpdate struct {
-	reason, message string     // of the PodScheduled condition, which stays as it is if reason is empty
+	reason, message string     // for the PodScheduled condition, which is left unchanged if reason is empty
 	nomination      Nomination // KeepNomination if unchanged
 	node            string     // the nominated node, for SetNomination
 }

@@ -6,8 +6,8 @@ import "slices"
 // counts can then be slices, which are much faster than maps.
 type topology struct {
 	key     string
-	domains map[string]int // numbers by label value
-	ofNodes []int32        // numbers by node.index
+	domains map[string]int // domain number by label value
+	ofNodes []int32        // domain number by node.index
 }
 
 // maxTopologies limits the number of cached topology keys, to bound memory.

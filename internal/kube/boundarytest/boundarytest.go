@@ -63,7 +63,7 @@ func allocated(fn func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// maxAllocation is well above what a burst of small pods takes, and far below one pointer for each of ten million replicas.
+// maxAllocation is well above what a burst of small pods allocates, and far below one pointer for each of ten million replicas.
 const maxAllocation = 16 << 20
 
 // Bounded runs fn, and fails the test if it allocates more than maxAllocation.

@@ -12,7 +12,7 @@ import (
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 )
 
-// Names in the API.
+// Names used in API objects.
 const (
 	Class       = "local-path"
 	Provisioner = "proa.dev/local-path"

@@ -38,11 +38,11 @@ const (
 // Failure describes a failed pull. It holds no secrets.
 type Failure struct {
 	Class Class  `json:"class,omitempty"`
-	Host  string `json:"host,omitempty"`  // that failed: the registry, a mirror, a token server or the target of a redirect
+	Host  string `json:"host,omitempty"`  // the host that failed: the registry, a mirror, a token server or the target of a redirect
 	Proxy string `json:"proxy,omitempty"` // host and port of the proxy that was used, if any
 }
 
-// text is what users read about a class. HOST and PROXY stand for the fields of a Failure.
+// text is the user-facing description of a class. HOST and PROXY stand for the fields of a Failure.
 type text struct{ cause, remedy string }
 
 const setProxy = "set it with `proa up --http-proxy URL`"

@@ -80,7 +80,7 @@ func (r ResourceClaims) Usage(claim *resourceapi.ResourceClaim) (v1.ResourceList
 	return used, nil
 }
 
-// devicesByClass returns the most devices that a claim may get of each class.
+// devicesByClass returns the maximum number of devices that a claim may be allocated, by class.
 func devicesByClass(claim *resourceapi.ResourceClaim) map[string]int64 {
 	devices := func(mode resourceapi.DeviceAllocationMode, count int64) int64 {
 		switch mode {

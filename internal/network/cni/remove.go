@@ -9,7 +9,7 @@ import (
 
 // Attached returns the number of sandboxes recorded in stateDir whose network namespace still exists.
 func Attached(stateDir string) (sandboxes int) {
-	all, _ := records{stateDir}.all() // those that can't be read are logged by New
+	all, _ := records{stateDir}.all() // New logs unreadable records
 	for _, r := range all {
 		if r.live() {
 			sandboxes++

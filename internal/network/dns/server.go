@@ -69,7 +69,7 @@ func (c Config) Validate() error {
 type Server struct {
 	zone             *Zone
 	clients          clients
-	ranges           atomic.Pointer[[]netip.Prefix] // if set, they replace those of zone and clients
+	ranges           atomic.Pointer[[]netip.Prefix] // if set, overrides the ranges in zone and clients
 	queries, lookups *semaphore.Weighted
 	synced           []cache.DoneChecker
 	forward          *forwarder

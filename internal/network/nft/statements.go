@@ -94,7 +94,7 @@ func (f *Family) dnatToRegisters(register uint32) expr.Any {
 	}
 }
 
-// Masquerade rewrites the source to the node's address on the way out.
+// Masquerade rewrites the source to the node's address on egress.
 func Masquerade() Statement {
 	return Statement{"masquerade fully-random", []expr.Any{&expr.Masq{FullyRandom: true}}}
 }

@@ -2,7 +2,7 @@
 //
 // The compilers for Services, host ports and network policies submit changes to the desired rules
 // (internal/network/nft). The kernel's tables are updated one transaction at a time. The desired tables are held in
-// memory; a table left by a previous run stays in force until this run's first change to it replaces it.
+// memory; a table left by a previous run stays in effect until this run's first change to it replaces it.
 //
 //	Apply(change) ─▶ wanted tables ─▶ difference ─▶ one transaction ─▶ kernel
 //	                      ▲                                             │

@@ -57,7 +57,7 @@ func (d firewalld) call(method string, args ...any) *dbus.Call {
 	return d.object.CallWithContext(d.ctx, firewalldName+"."+method, dbus.FlagNoAutoStart, args...)
 }
 
-// clusterLinks returns the links that the packets of pods arrive by, in firewalld's syntax.
+// clusterLinks returns the links on which pod traffic arrives, in firewalld's syntax.
 func clusterLinks(clusterID string) []string {
 	return []string{nft.PodLinkPrefix(clusterID) + "+", nft.VXLANLink(clusterID), nft.WireGuardLink(clusterID)}
 }

@@ -23,10 +23,10 @@ var legacyFilters = []legacyFilter{
 	{"ip6tables-legacy", "/proc/thread-self/net/ip6_tables_names"},
 }
 
-// errNoLegacyBinary means that the machine has no program that can change the rules of ip_tables.
+// errNoLegacyBinary means that the host has no iptables binary that can modify ip_tables rules.
 var errNoLegacyBinary = errors.New("the kernel also filters packets with ip_tables, and iptables-legacy, which is needed to accept pod traffic there, is not installed: install the iptables package")
 
-// inUse reports whether anybody has made it filter packets.
+// inUse reports whether the legacy filter table is in use.
 func (l legacyFilter) inUse() (bool, error) {
 	tables, err := os.ReadFile(l.tables)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -65,7 +65,7 @@ func (s *socketOptions) isOwn(port uint32) bool {
 	return own
 }
 
-// tableSet is the tables that another program changed.
+// tableSet is the set of tables that another process changed.
 type tableSet map[nft.TableID]bool
 
 func (s tableSet) addTo(all map[nft.TableID]bool) {

@@ -11,7 +11,7 @@ import (
 // maxAdded bounds the added ranges, since each one adds rules that packets traverse.
 const maxAdded = 16
 
-// Pods returns all ranges of pods: those that the cluster was created with, then the added ones.
+// Pods returns all cluster CIDRs: those that the cluster was created with, then the added ones.
 func (r Ranges) Pods() []netip.Prefix { return append(r.Clusters(), r.Added...) }
 
 // Add returns the ranges with another one for pods, or an error if the cluster cannot use it. Adding a range again
@@ -71,7 +71,7 @@ func Containing(ranges []netip.Prefix, p netip.Prefix) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// clusters returns the ranges of all nodes' pods.
+// clusters returns the cluster CIDRs.
 func (s Subnet) clusters() []netip.Prefix { return append([]netip.Prefix{s.Cluster}, s.Added...) }
 
 // inCluster returns rules that apply the statements to packets whose field is a pod address.
@@ -82,7 +82,7 @@ func (s Subnet) inCluster(f nft.Field, statements ...nft.Statement) (rules []nft
 	return rules
 }
 
-// outsideCluster matches packets whose field is no pod address.
+// outsideCluster matches packets whose field is not a pod address.
 func (s Subnet) outsideCluster(f nft.Field) (matches nft.Rule) {
 	for _, r := range s.clusters() {
 		matches = append(matches, f.NotIn(r))
@@ -126,7 +126,7 @@ func (n *Network) changeSubnets(change func(i int, s *Subnet)) error {
 	return nil
 }
 
-// current returns the configuration with the ranges that are in force.
+// current returns the configuration with the ranges currently in effect.
 func (n *Network) current() Config {
 	n.ranges.Lock()
 	defer n.ranges.Unlock()

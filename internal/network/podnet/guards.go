@@ -41,7 +41,7 @@ func guardChains(c Config, s Subnet) []nft.Chain {
 // Sets of the tunnel's table.
 const (
 	tunnelPeers    = nft.TunnelPeers   // hosts of other nodes
-	plaintextPeers = "plaintext_peers" // those that may send by VXLAN
+	plaintextPeers = "plaintext_peers" // peers that may send unencrypted VXLAN
 )
 
 // table returns the tunnel's rules for one IP family. VXLAN has no authentication, so it is accepted only from the
@@ -49,7 +49,7 @@ const (
 // It is forwarded only for peers, and never reached by a Service: a pod's packet would be masqueraded on the way, and
 // arrive with the address of a host.
 //
-// The table is separate from the node's, so that it stays in force from a restart until the first Sync.
+// The table is separate from the node's, so that it stays in effect from a restart until the first Sync.
 func (t *Tunnel) table(f *nft.Family, peers []Peer, encrypts func(Peer) bool) *nft.Table {
 	change := nft.NewChange(nft.TableID{Family: f.Table, Name: "proa-tunnel-" + t.clusterID})
 	change.PutSet(nft.Set{Name: tunnelPeers, Key: []nftables.SetDatatype{f.Address}})

@@ -28,7 +28,7 @@ type Config struct {
 	ReservedPorts []uint16
 	// MTU is the MTU of pod links. If 0, the MTU of the host's path to the internet is used, capped at 1500.
 	MTU int
-	// ForeignPods is true if CNI plugins or an external runtime attach the pods, by links and routes of their own.
+	// ForeignPods is true if CNI plugins or an external runtime attach the pods, using their own links and routes.
 	ForeignPods bool
 }
 
@@ -88,7 +88,7 @@ type Network struct {
 	hostPorts sync.Mutex // serializes host port changes; acquired before mu
 
 	ranges  sync.Mutex // guards subnets, and serializes changes of their rules
-	subnets []Subnet   // those of config, as grown and extended since
+	subnets []Subnet   // config.Subnets, including later growth and added ranges
 }
 
 // attachment is the content of a sandbox's state file.
@@ -163,7 +163,7 @@ func New(config Config) (*Network, error) {
 	if err := config.Filter.Apply(tables...); err != nil {
 		return nil, fmt.Errorf("add packet rules: %w", err)
 	}
-	return n, raiseConntrackLimits(conntrackSettings) // the rules have loaded connection tracking
+	return n, raiseConntrackLimits(conntrackSettings) // applying the rules has loaded the conntrack module
 }
 
 // NodeAddrs returns the node's own addresses, the first one of each of its pod ranges.

@@ -71,7 +71,7 @@ func (c claims) peers(nodes []*v1.Node) (accepted map[string]Peer, rejected map[
 	return accepted, rejected
 }
 
-// usesIPv4 returns the one IP family that the tunnel sends by: this host's if a peer has it too, or else the first peer's.
+// usesIPv4 returns the tunnel's underlay IP family: this host's if a peer has it too, or else the first peer's.
 func (c claims) usesIPv4(candidates []*v1.Node, claimed map[string]Peer) bool {
 	own := c.addrs.Own
 	if own.IsValid() && slices.ContainsFunc(candidates, func(n *v1.Node) bool { return claimed[n.Name].Machine.Is4() == own.Is4() }) {

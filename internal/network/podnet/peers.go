@@ -19,21 +19,21 @@ import (
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 )
 
-// MachineAnnotation of a Node is the address of its machine, where other machines reach
-// it. The Node's own address is of its pod range and says nothing of that.
+// MachineAnnotation is the Node annotation with the address at which other hosts reach the node's
+// host. It cannot be derived from the Node's own address, which is in its pod CIDR.
 const MachineAnnotation = "proa.dev/machine-address"
 
-// KeyAnnotation of a Node is the public key by which other nodes encrypt packets to its pods.
+// KeyAnnotation is the Node annotation with the public key that other nodes use to encrypt traffic to its pods.
 const KeyAnnotation = nodemeta.WireGuardKey
 
-// responsePeriod is how soon it is seen that a peer answers by the encrypted link. After responseChecks it
+// responsePeriod is the interval for checking whether a peer responds over the encrypted link. After responseChecks it
 // is looked at every addressPeriod.
 const (
 	responsePeriod = 500 * time.Millisecond
 	responseChecks = 40
 )
 
-// addressPeriod is how soon a machine notices that its address, or the server's, has
+// addressPeriod is how soon a host notices that its address, or the server's, has
 // changed.
 const addressPeriod = 10 * time.Second
 
@@ -41,34 +41,34 @@ const addressPeriod = 10 * time.Second
 // takes. Thousands of new nodes would otherwise keep a processor busy.
 const restForEach = 50 * time.Microsecond
 
-// MachineAddrs are the addresses by which machines reach each other. Either may be invalid.
+// MachineAddrs are the addresses at which hosts reach each other. Either may be invalid.
 type MachineAddrs struct {
-	Own    netip.Addr // this machine's
-	Server netip.Addr // the control plane's, if that is on another machine
+	Own    netip.Addr // address of this host
+	Server netip.Addr // address of the control plane, if it runs on another host
 }
 
-// Nodes has the nodes of the cluster.
+// Nodes provides the cluster's Node objects.
 type Nodes interface {
 	Informer() cache.SharedIndexInformer
 	Lister() corelisters.NodeLister
 }
 
-// PeersConfig of Peers. All fields are required.
+// PeersConfig configures Peers. All fields are required.
 type PeersConfig struct {
 	Node     string
-	PodCIDRs []netip.Prefix // this node's
+	PodCIDRs []netip.Prefix // this node's pod CIDRs
 	Cluster  Ranges
 	Nodes    Nodes
 	Tunnel   *Tunnel
 	// Grow is called when the API shows a larger pod CIDR of this node, which begins with the same address.
 	Grow     func(podCIDRs []netip.Prefix) error
-	Remote   bool // the control plane is on another machine
+	Remote   bool // the control plane is on another host
 	Addrs    func(context.Context) MachineAddrs
-	Announce func(annotation, value string) // of this node, to the others
+	Announce func(annotation, value string) // publishes an annotation on this node's Node
 	Log      *slog.Logger
 }
 
-// Peers keeps the tunnel in step with the cluster's nodes.
+// Peers keeps the tunnel in sync with the cluster's nodes.
 type Peers struct {
 	PeersConfig
 	changed           chan struct{}
@@ -205,7 +205,7 @@ func (p *Peers) announceKey() (waiting bool) {
 	return e.Waiting
 }
 
-// refresh returns the current addresses, and announces this host's if it has changed. While the machine is offline it
+// refresh returns the current addresses, and announces this host's if it has changed. While the host is offline it
 // returns the old ones.
 func (p *Peers) refresh(ctx context.Context, old MachineAddrs) MachineAddrs {
 	now := p.Addrs(ctx)

@@ -20,7 +20,7 @@ type Ranges struct {
 	Service       netip.Prefix `json:"service"`
 	SecondCluster netip.Prefix `json:"secondCluster,omitzero"`
 	SecondService netip.Prefix `json:"secondService,omitzero"`
-	// Added are further ranges of pods, of either family.
+	// Added are additional cluster CIDRs, of either IP family.
 	Added []netip.Prefix `json:"added,omitempty"`
 }
 
@@ -50,10 +50,10 @@ func Join(ranges []netip.Prefix) string {
 	return strings.Join(texts, ",")
 }
 
-// Clusters returns the first range of pods in each IP family, the primary one first.
+// Clusters returns the first cluster CIDR in each IP family, the primary one first.
 func (r Ranges) Clusters() []netip.Prefix { return valid(r.Cluster, r.SecondCluster) }
 
-// Services returns the ranges of services, the primary one first.
+// Services returns the Service CIDRs, the primary one first.
 func (r Ranges) Services() []netip.Prefix { return valid(r.Service, r.SecondService) }
 
 // All returns all ranges.
@@ -145,7 +145,7 @@ type route struct {
 }
 
 // isDefault reports whether the route is part of a default route, like the two halves by which a VPN overrides it. Such
-// a route does not say that any particular network exists.
+// a route does not imply that any particular network exists.
 func (u route) isDefault() bool { return u.to.Bits() < 8 || u.to.Addr().Is6() && u.to.Bits() == 8 }
 
 // inside reports whether the route competes with ours for a range. A wider one, such as a VPN's to 10.0.0.0/8, does not:

@@ -64,7 +64,7 @@ func subscribe(conn *netlink.Conn) error {
 		bpf.JumpIf{Val: swapped(unix.RTM_DELROUTE), SkipTrue: 3},
 		bpf.JumpIf{Val: swapped(unix.RTM_NEWNETCONF), SkipFalse: 3},
 		bpf.LoadAbsolute{Off: settingLinkAt, Size: 4},
-		bpf.JumpIf{Val: math.MaxUint32, SkipFalse: 1}, // everyLink
+		bpf.JumpIf{Val: math.MaxUint32, SkipFalse: 1}, // the link index is everyLink
 		bpf.RetConstant{Val: math.MaxUint32},          // accept the whole message
 		bpf.RetConstant{Val: 0},
 	})
@@ -124,7 +124,7 @@ func gather(removed <-chan int, reports chan<- map[int]bool) {
 	}
 }
 
-// removedFrom returns the index of the link that a message says has lost an address or a route.
+// removedFrom returns the index of the link that lost an address or a route, according to a netlink message.
 func removedFrom(m netlink.Message) (link int, ok bool) {
 	switch m.Header.Type {
 	case unix.RTM_DELADDR:

@@ -19,8 +19,8 @@ type PacketFilter interface {
 // Names of the sets in the table.
 const (
 	hostPorts     = "host_ports"       // protocol . port → address . port of a pod
-	hostPortsByIP = "host_ports_by_ip" // host address . protocol . port → the same
-	hairpin       = "hairpin"          // pods with host ports, which may reach themselves by them
+	hostPortsByIP = "host_ports_by_ip" // host address . protocol . port → address . port of a pod
+	hairpin       = "hairpin"          // pods with host ports, which may reach themselves through those ports
 )
 
 func tableID(f *nft.Family, clusterID string) nft.TableID {

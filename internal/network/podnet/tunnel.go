@@ -56,14 +56,14 @@ type Tunnel struct {
 	clusterID string
 	name      string
 	vni       uint32
-	pods      []netip.Prefix // this node's
-	own       []netip.Addr   // this node's, of its pod ranges
+	pods      []netip.Prefix // this node's pod CIDRs
+	own       []netip.Addr   // this node's address in each of its pod CIDRs
 	filter    PacketFilter
 
 	mu        sync.Mutex
 	tables    map[*nft.Family]*nft.Table // as last handed to the filter
-	peers     []Peer                     // of the last Sync
-	applied   []Peer                     // by the last Sync; nil after one that failed
+	peers     []Peer                     // peers passed to the last Sync
+	applied   []Peer                     // peers applied by the last Sync; nil if it failed
 	wireguard wireguardLink
 }
 
@@ -173,7 +173,7 @@ func (t *Tunnel) Encryption() Encryption {
 	return Encryption{Key: t.wireguard.key, Waiting: t.wireguard.waiting(t.peers), Missing: t.wireguard.missing}
 }
 
-// Problem reports why the requirement of encryption keeps other nodes unreachable, with the remedy.
+// Problem reports why mandatory encryption leaves other nodes unreachable, with the remedy.
 func (t *Tunnel) Problem() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

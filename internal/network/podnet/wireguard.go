@@ -21,9 +21,9 @@ import (
 
 const (
 	wireguardPort = nft.WireGuardPort
-	// wireguardOverhead is what WireGuard's headers take beyond those of VXLAN.
+	// wireguardOverhead is WireGuard's header overhead in excess of VXLAN's.
 	wireguardOverhead = 10
-	// wireguardMetric is better than the 1024 that IPv6 routes have by default.
+	// wireguardMetric takes precedence over the default IPv6 route metric of 1024.
 	wireguardMetric = 512
 	// keepalive keeps NAT mappings between the hosts open, and triggers the handshake before any pod traffic.
 	keepalive = 25 * time.Second
@@ -41,11 +41,11 @@ func wireguardName(clusterID string) string { return nft.WireGuardLink(clusterID
 type wireguardLink struct {
 	name       string
 	own        []netip.Addr
-	key        wgtypes.Key        // public
+	key        wgtypes.Key        // public key
 	missing    error              // why WireGuard is unavailable; never retried
 	configured []Peer             // as of the last sync
-	responsive []Peer             // those with routes over this link
-	since      map[Peer]time.Time // when each of them got its routes
+	responsive []Peer             // peers with routes over this link
+	since      map[Peer]time.Time // when each responsive peer got its routes
 	now        func() time.Time
 }
 

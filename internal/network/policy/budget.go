@@ -28,7 +28,7 @@ func (c cost) withinBudget() bool {
 	return c.rules <= namespaceBudget*maxRules && c.sets <= namespaceBudget*maxSets && c.selectors <= namespaceBudget*maxSelectors
 }
 
-// admit decides which policies of a namespace take effect, oldest first. One that does not fit allows nothing.
+// admit decides which policies of a namespace take effect, oldest first. A policy over the budget allows no traffic.
 func (m *Model) admit(namespace string) {
 	before, now := m.policies[namespace], map[string]*policy{}
 	var used cost

@@ -110,7 +110,7 @@ type rule struct {
 func rulesOf(o *networking.NetworkPolicy, d direction) (rules []rule) {
 	byPorts := map[string]int{}
 	add := func(peers []networking.NetworkPolicyPeer, ports []networking.NetworkPolicyPort) {
-		key, _ := json.Marshal(ports) // plain data
+		key, _ := json.Marshal(ports) // cannot fail: ports is plain data
 		switch i, ok := byPorts[string(key)]; {
 		case !ok:
 			byPorts[string(key)] = len(rules)

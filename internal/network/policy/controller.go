@@ -42,7 +42,7 @@ type Controller struct {
 	config  Config
 	synced  []cache.DoneChecker
 	changed chan struct{}
-	ready   chan struct{} // closed when the first table is in force
+	ready   chan struct{} // closed once the first table is applied
 
 	mu       sync.Mutex            // guards models and attached, and serializes calls to Filter
 	models   []*Model              // one per IP family
@@ -231,7 +231,7 @@ func (p *Controller) Attach(ctx context.Context, a Attachment) error {
 	case <-p.ready:
 		return p.apply()
 	default:
-		return nil // Run applies it all
+		return nil // Run applies pending changes when it becomes ready
 	}
 }
 

@@ -43,7 +43,7 @@ type members struct {
 }
 
 const (
-	selfSet = "isolated_pods" // pairs of an isolated pod's address with itself
+	selfSet = "isolated_pods" // (address, address) pairs that match hairpin traffic of isolated pods
 	podMap  = "_pods"         // suffix after a direction: verdict map by address
 )
 
@@ -138,14 +138,14 @@ func (m *Model) SetPod(id string, p *Pod) {
 }
 
 // SetPolicy adds or replaces a policy; nil removes it. A policy that cannot be compiled allows nothing, and the error
-// says why.
+// explains why.
 func (m *Model) SetPolicy(namespace, name string, o *networking.NetworkPolicy) error {
 	p, err := m.compile(o)
 	m.setCompiled(namespace, name, p)
 	return err
 }
 
-// compile returns nil for nil. Unlike the other methods, it is safe for concurrent use.
+// compile compiles a policy; nil yields nil. Unlike the other methods, it is safe for concurrent use.
 func (m *Model) compile(o *networking.NetworkPolicy) (*policy, error) {
 	if o == nil {
 		return nil, nil

@@ -22,7 +22,7 @@ const dnsPort = 53
 
 var dnsPorts = []NamedPort{{"dns", Port{unix.IPPROTO_UDP, dnsPort}}, {"dns-tcp", Port{unix.IPPROTO_TCP, dnsPort}}}
 
-// Peer returns the server as the end of a connection.
+// Peer returns the server as a connection endpoint.
 func (r Resolver) Peer() Peer {
 	pod := &Pod{Namespace: r.Namespace, Labels: r.Labels, Ports: dnsPorts}
 	return Peer{Pod: pod, Namespace: labels.Set{v1.LabelMetadataName: r.Namespace}, Addr: r.Addr}

@@ -10,8 +10,8 @@ import (
 
 // selector picks pods of one namespace, or of all namespaces with certain labels.
 type selector struct {
-	namespace  string          // "" = see namespaces
-	namespaces labels.Selector // nil = see namespace
+	namespace  string          // if "", namespaces applies
+	namespaces labels.Selector // if nil, namespace applies
 	pods       labels.Selector
 }
 

@@ -37,7 +37,7 @@ type Frontend struct {
 
 // Action specifies how a frontend's packets are handled.
 type Action struct {
-	Pool string // name of the endpoints that packets go to; "" = none
+	Pool string // name of the endpoint pool that packets go to; "" = none
 	// InternalPool replaces Pool for in-cluster clients (pods and this node's processes); if "", Pool serves all
 	// clients. The two differ for externalTrafficPolicy: Local, where Pool holds only this node's endpoints.
 	InternalPool string

@@ -14,7 +14,7 @@ type endpoint struct {
 	at          netip.AddrPort
 	node        string
 	ready       bool
-	terminating bool     // and still serving
+	terminating bool     // terminating, but still serving
 	nodes       []string // topology hints: the nodes and zones that should use it
 	zones       []string
 }
@@ -32,7 +32,7 @@ type portKey struct {
 type slicePort struct {
 	slice     *discovery.EndpointSlice
 	number    uint16
-	addresses int // in the slice
+	addresses int // number of addresses in the slice
 }
 
 type slicesByPort map[portKey][]slicePort

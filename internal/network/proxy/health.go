@@ -64,7 +64,7 @@ func serveHealth(check HealthCheck) (*healthServer, error) {
 	return s, err
 }
 
-// serve answers requests until stop is called.
+// serve handles requests until stop is called.
 func serve(address string, handler http.Handler) (stop func(), err error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {

@@ -11,7 +11,7 @@ const (
 	maxPorts         = 5_000   // each has a set, and the kernel finds a set by linear search
 	maxFrontends     = 100_000 // ports × addresses
 	maxTargets       = 250_000 // ports × endpoints
-	maxStickyTargets = 5_000   // the same with session affinity, where each has a set
+	maxStickyTargets = 5_000   // like maxTargets, but with session affinity, which needs a set per target
 )
 
 // maxNodeAddresses bounds what is read from the status of a Node, which the node writes itself.

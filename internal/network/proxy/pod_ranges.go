@@ -2,7 +2,7 @@ package proxy
 
 import "net/netip"
 
-// SetPods replaces the ranges of the cluster's pods.
+// SetPods replaces the cluster CIDRs.
 func (p *Proxy) SetPods(pods []netip.Prefix) {
 	p.mu.Lock()
 	p.newPods, p.hostsChanged = pods, true
@@ -10,7 +10,7 @@ func (p *Proxy) SetPods(pods []netip.Prefix) {
 	p.notify()
 }
 
-// setPods replaces the chains that tell pods from external clients.
+// setPods replaces the chains that distinguish pods from external clients.
 func (m *model) setPods(pods []netip.Prefix) {
 	m.pods = m.family.Only(pods)
 	m.addNATChains()

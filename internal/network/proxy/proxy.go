@@ -99,10 +99,10 @@ type Proxy struct {
 	node           Node
 	portConflicts  map[string]bool   // Services whose load balancer port is used by a host process
 	notOnLocalhost map[string]bool   // Services with a port that Localhost cannot serve
-	rejections     map[string]string // by service, the last one reported
-	panicked       map[string]bool   // services to compile again
+	rejections     map[string]string // last reported rejection, by Service
+	panicked       map[string]bool   // Services whose compilation panicked and must be retried
 	healthChecks   map[string]HealthCheck
-	programmed     map[string]time.Time // by service, the newest change of its endpoints that was counted
+	programmed     map[string]time.Time // time of the last endpoint change recorded in the metrics, by Service
 	started        time.Time
 }
 

@@ -17,7 +17,7 @@ func tableID(f *nft.Family, clusterID string) nft.TableID {
 // Names of sets and chains.
 const (
 	clusterIPs      = "cluster_ips"
-	hairpin         = "hairpin" // local endpoints: one may reach itself by its service
+	hairpin         = "hairpin" // local endpoints, which may reach themselves through their Service
 	rejectChain     = "refuse"  // rejects connections to services without endpoints
 	ownAddressChain = "own_address"
 	affinityLimit   = 65535 // clients that are remembered for one endpoint

@@ -194,7 +194,7 @@ func (t *Tree) hierarchies() []string {
 	}
 	var out []string
 	for _, e := range list {
-		if e.IsDir() { // links (cpu → cpu,cpuacct) name hierarchies a second time
+		if e.IsDir() { // skip symlinks (cpu → cpu,cpuacct), which alias a hierarchy
 			out = append(out, filepath.Join(t.root, e.Name()))
 		}
 	}
@@ -203,7 +203,7 @@ func (t *Tree) hierarchies() []string {
 
 // removeTree removes leaves first; in cgroupfs only directories can be removed.
 func removeTree(dir string) error {
-	if syscall.Rmdir(dir) == nil { // most have no cgroups below them
+	if syscall.Rmdir(dir) == nil { // fast path: most cgroups have no children
 		return nil
 	}
 	list, err := os.ReadDir(dir)

@@ -14,7 +14,7 @@ import (
 // Input holds what a container's config needs besides the pod.
 type Input struct {
 	Attempt   int    // restart count
-	Hash      string // of the container's spec, see podlife.HashContainer
+	Hash      string // hash of the container's spec, see podlife.HashContainer
 	ImageRef  string // ID of the image, as returned by the pull
 	ImageUser ImageUser
 	Env       *Env

@@ -77,7 +77,7 @@ func findEnvValue(file io.Reader, key string) (string, error) {
 
 type envParser struct {
 	lines  *bufio.Scanner
-	number int // of the current line
+	number int // current line number
 }
 
 func (p *envParser) nextLine() bool {

@@ -9,7 +9,7 @@ import (
 type SandboxInput struct {
 	Attempt      uint32
 	CgroupParent string                    // the pod's cgroup, relative to the root of each controller
-	Userns       *runtimeapi.UserNamespace // of a pod with hostUsers: false
+	Userns       *runtimeapi.UserNamespace // set for a pod with hostUsers: false
 }
 
 // Sandbox returns the CRI config of the pod's sandbox.

@@ -24,7 +24,7 @@ func (p *Providers) fromFiles() []Credential {
 		for _, dir := range p.dirs {
 			path := filepath.Join(dir, name)
 			file, err := dockerconfig.Read(path)
-			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // a rootless node cannot read root's
+			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // a rootless node cannot read root's files
 				continue
 			}
 			if err != nil {

@@ -36,13 +36,13 @@ type Providers struct {
 
 type provider struct {
 	kubelet.CredentialProvider
-	binary string // its path
+	binary string // path of the plugin binary
 	cache  *cache
 }
 
 // Credential holds credentials and the registry pattern that they apply to (see Matches).
 type Credential struct {
-	Provider, File                    string // where they are from; one is set
+	Provider, File                    string // source of the credentials; exactly one is set
 	Registry                          string
 	Username, Password, IdentityToken string
 	// ServiceAccount is the account that they were issued for. If empty, they are valid for all pods.
@@ -104,7 +104,7 @@ func (p provider) run(ctx context.Context, request credentialprovider.Credential
 		cmd.Env = append(cmd.Env, e.Name+"="+e.Value)
 	}
 	cmd.Stdin = bytes.NewReader(input)
-	cmd.WaitDelay = time.Second // a child of the program may hold its output open
+	cmd.WaitDelay = time.Second // a child of the plugin may hold its output open
 	out, err := cmd.Output()
 	var exit *exec.ExitError
 	switch {

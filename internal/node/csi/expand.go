@@ -26,7 +26,7 @@ func (m *Manager) Expand(ctx context.Context, v *Volume, dir string) error {
 	release := m.lockVolume(volumeID{v.driver(), v.handle()})
 	defer release()
 	if r, err := readRecord(dir); err != nil || r == nil {
-		return err // it is unmounted by now
+		return err // the volume has been unmounted
 	}
 	claims := expansion.Claims{Node: m.cfg.Node, Client: m.cfg.Client, Events: m.cfg.Events}
 	return claims.Expand(ctx, v.Pod, v.Persistent.Name, func(volume *v1.PersistentVolume, size resource.Quantity) error {
@@ -38,7 +38,7 @@ func (m *Manager) Expand(ctx context.Context, v *Volume, dir string) error {
 			request.StagingTargetPath = m.pathFor(d, filepath.Join(m.stagingDir(volumeID{v.driver(), v.handle()}), globalMount))
 		}
 		if request.Secrets, err = m.secret(ctx, "NodeExpandSecretRef", cmp.Or(volume.Spec.CSI, v.Persistent.Spec.CSI).NodeExpandSecretRef); err != nil {
-			return status.Error(codes.Unavailable, err.Error()) // the driver was not asked
+			return status.Error(codes.Unavailable, err.Error()) // the driver was not called
 		}
 		_, err := d.node.NodeExpandVolume(ctx, request)
 		return err

@@ -17,8 +17,8 @@ import (
 
 // Path components that match the kubelet's.
 const (
-	PluginDir   = "kubernetes.io~csi" // below a pod's volumes
-	pluginName  = "kubernetes.io/csi" // below Plugins
+	PluginDir   = "kubernetes.io~csi" // subdirectory of a pod's volumes directory
+	pluginName  = "kubernetes.io/csi" // subdirectory of Config.Plugins
 	globalMount = "globalmount"
 	mountDir    = "mount"
 	deviceFile  = "dev"
@@ -29,7 +29,7 @@ type Config struct {
 	Node    string // name of this node
 	Plugins string // directory in which volumes are staged
 	Pods    string // parent of the pod directories
-	// Kubelet is a directory in which Plugins and Pods are mounted too, as plugins and pods; may be "".
+	// Kubelet is a directory in which Plugins and Pods are mounted too, as plugins and pods; it may be empty.
 	Kubelet string
 	Client  kubernetes.Interface
 	Events  events.EventRecorder
@@ -47,7 +47,7 @@ type Manager struct {
 
 	mu     sync.Mutex
 	locks  map[volumeID]*lock
-	staged map[volumeID]bool // since the start of this process
+	staged map[volumeID]bool // volumes staged since this process started
 }
 
 // lock is a per-volume lock. It prevents unstaging a volume for one pod while it is being published for another.

@@ -65,7 +65,7 @@ func (m *Manager) stage(ctx context.Context, d *driver, object *storagev1.CSIDri
 	return attached, path, nil
 }
 
-// unstage undoes stage, once no pod of this node has the volume. The caller has locked the volume.
+// unstage undoes stage, once no pod of this node uses the volume. The caller has locked the volume.
 func (m *Manager) unstage(ctx context.Context, d *driver, v volumeID) error {
 	dir := m.stagingDir(v)
 	r, err := readRecord(dir)

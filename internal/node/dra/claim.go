@@ -22,7 +22,7 @@ type claim struct {
 	Allocated []string `json:"allocated"`
 	// Drivers has the claim's devices by driver. They are known once they are prepared.
 	Drivers  map[string][]device `json:"drivers"`
-	Prepared bool                `json:"prepared,omitempty"` // by all drivers
+	Prepared bool                `json:"prepared,omitempty"` // all drivers have prepared the claim
 
 	releasing bool // no pod may begin to use it: its devices are being unprepared
 }
@@ -101,7 +101,7 @@ func (c *claim) conflict(now *claim) error {
 // use is a claim, or a single request of it, that a container uses.
 type use struct {
 	claim, request string
-	reference      string // as the container names it; "": it has asked for an extended resource
+	reference      string // name in the container's spec; "" for an extended resource
 }
 
 // usesOf returns what a container uses of the pod's claims.

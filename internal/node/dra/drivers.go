@@ -18,7 +18,7 @@ const component = "dra"
 
 var _ plugins.Handler = (*Manager)(nil)
 
-// Register starts to use an instance of a driver.
+// Register registers an instance of a driver.
 func (m *Manager) Register(_ context.Context, p plugins.Plugin) (release func(context.Context), err error) {
 	d, err := connect(p)
 	if err != nil {

@@ -31,7 +31,7 @@ type deviceID struct{ pool, name string }
 type deviceHealth struct {
 	state   v1.ResourceHealthStatus
 	message string
-	until   time.Time // from then on the state is unknown
+	until   time.Time // expiry time, after which the health is unknown
 }
 
 func newDeviceHealth(d *healthapi.DeviceHealth, now time.Time) deviceHealth {
@@ -90,7 +90,7 @@ func (m *Manager) watchHealth(ctx context.Context, d *driver) {
 // takeHealth applies a health report, which may omit devices.
 func (m *Manager) takeHealth(d *driver, report *healthapi.NodeWatchResourcesResponse) {
 	changed := m.storeHealth(d, report)
-	m.wakeUp() // there may be an earlier time at which a report expires
+	m.wakeUp() // the next expiry may now be earlier
 	if changed {
 		m.healthChanged(d.Name)
 	}

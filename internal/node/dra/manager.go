@@ -34,7 +34,7 @@ type Manager struct {
 	cfg  Config
 	boot string
 
-	wake chan struct{} // Run has something new to wait for
+	wake chan struct{} // wakes Run to recompute its next deadline
 
 	mu      sync.Mutex
 	claims  map[string]*claim      // by namespace/name

@@ -54,8 +54,8 @@ func (e *Executor) providedCredentials(ctx context.Context, pod *v1.Pod, image s
 
 // credential is one entry of a Docker config file, or one that a credential provider has returned.
 type credential struct {
-	secret   string    // name of the Secret; "": of a provider
-	uid      types.UID // of the Secret, or of the service account for which a provider returned it
+	secret   string    // name of the Secret; "" for credentials from a provider
+	uid      types.UID // UID of the Secret, or of the service account that a provider used
 	provider string    // describes the plugin or the node's file
 	registry string    // host[:port][/path]; "*" matches a part of the host between dots
 	auth     *runtimeapi.AuthConfig

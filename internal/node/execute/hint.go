@@ -14,7 +14,7 @@ import (
 type pullAttempt struct {
 	image      string
 	secrets    []credential // credentials in the pod's pull secrets, for any registry
-	matching   []credential // those for this image
+	matching   []credential // credentials that match this image
 	unreadable []string     // pull secrets that could not be read
 }
 

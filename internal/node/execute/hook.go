@@ -21,7 +21,7 @@ import (
 
 // A hook's error ends up in the pod's status, its history and the log. These limits are in bytes.
 const (
-	maxHookOutput  = 2 << 10 // of each stream of a command
+	maxHookOutput  = 2 << 10 // bytes per output stream of a command
 	maxHookCommand = 1 << 10
 	maxHookError   = 16 << 10
 )
@@ -127,7 +127,7 @@ func (e *Executor) sendHTTPHook(ctx context.Context, pod *v1.Pod, c *v1.Containe
 	return nil
 }
 
-// send uses each connection once, but does not announce that with "Connection: close", which the kubelet's hooks lack.
+// send does not reuse connections, but omits "Connection: close" to match the kubelet's hooks.
 func (e *Executor) send(request *http.Request) error {
 	defer e.HTTP.CloseIdleConnections()
 	response, err := e.HTTP.Do(request)

@@ -33,7 +33,7 @@ func (r idRange) overlaps(other idRange) bool {
 // Userns allocates ranges of IDs to pods. The allocation is persisted in the pods' data directories.
 type Userns struct {
 	dir    string
-	blocks uint32 // for each new pod
+	blocks uint32 // number of ID blocks allocated to each new pod
 	// subordinate lists the files, in the format of subuid(5), whose IDs belong to users of the host.
 	subordinate []string
 
@@ -55,7 +55,7 @@ func OpenUserns(podsDir string, idsPerPod int64) (*Userns, error) {
 			return nil, fmt.Errorf("read user namespaces: %w", err)
 		}
 		r := idRange{blocks: 1}
-		if n, _ := fmt.Sscan(string(b), &r.first, &r.blocks); n > 0 { // otherwise incomplete because of a crash, and not used yet
+		if n, _ := fmt.Sscan(string(b), &r.first, &r.blocks); n > 0 { // otherwise a crash left the file incomplete before the range was used
 			u.ranges[types.UID(filepath.Base(filepath.Dir(f)))] = r
 		}
 	}

@@ -39,7 +39,7 @@ type Span struct {
 type Kind string
 
 const (
-	Phase     Kind = "phase" // of the pod; Note has its name
+	Phase     Kind = "phase" // a pod phase; Note holds its name
 	Cgroup    Kind = "cgroup"
 	Volumes   Kind = "volumes"
 	Devices   Kind = "devices"

@@ -21,13 +21,13 @@ const (
 
 // Dirs has the directories of a cluster that are provided.
 type Dirs struct {
-	Root string // of the host's file system; "" means "/"
+	Root string // root of the host's file system; "" means "/"
 	// Mounted in /var/lib/kubelet:
 	Pods, Plugins, Registry, DevicePlugins, PodResources, PodsAPI string
 	// Mounted in /var/log:
 	PodLogs, ContainerLogs string
 
-	Lock string // directory that is locked meanwhile, the same one for all clusters of the host
+	Lock string // directory to lock during changes, shared by all clusters on the host
 }
 
 // ErrTaken means that another process uses one of the paths.

@@ -110,7 +110,7 @@ func makeShared(dir string, mode fs.FileMode) error {
 func undoShared(dir string) error {
 	found, err := mountinfo.GetMounts(mountinfo.ParentsFilter(dir))
 	if err != nil || !boundToItself(dir, found) {
-		return err // the user's mount, or none
+		return err // not mounted, or mounted by the user
 	}
 	if err := unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
 		return fmt.Errorf("unmount %s: %w", dir, err)

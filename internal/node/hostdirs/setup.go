@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// Paths tells a node's components where other software sees their directories.
+// Paths holds the paths at which other software sees a node's directories.
 type Paths struct {
 	Kubelet string // /var/lib/kubelet if it belongs to this cluster, else ""
 	// The directories for sockets. They are below Kubelet if possible, because a socket's path must be short.

@@ -29,15 +29,15 @@ type Records struct {
 	pulled, pulling string // directories
 
 	mu    sync.Mutex
-	pulls map[string]int // the number in progress, by image name
+	pulls map[string]int // number of pulls in progress, by image name
 }
 
 // record specifies who may use an image, by the repository that it was pulled from.
 type record map[string]users
 
 type users struct {
-	All  bool     `json:"all,omitempty"`  // the registry asks for no credentials, or for those of the node
-	Keys []string `json:"keys,omitempty"` // of the credentials that the registry has accepted
+	All  bool     `json:"all,omitempty"`  // the image needs no credentials, or only the node's
+	Keys []string `json:"keys,omitempty"` // keys of the credentials that the registry has accepted
 }
 
 // Open reads the records in a directory, creating it if needed. images lists the images that are present; records of

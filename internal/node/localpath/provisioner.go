@@ -40,14 +40,14 @@ const dirMode = 0o777
 // volumePrefix marks the keys of volumes in the queue. Those of claims are namespace/name.
 const volumePrefix = "volume|"
 
-// Config of a Provisioner; Log may be nil.
+// Config configures a Provisioner; Log may be nil.
 type Config struct {
-	Node      string // this one's name
-	Root      string // absolute, where the directories are made
+	Node      string // name of this node
+	Root      string // absolute path under which volume directories are created
 	Client    kubernetes.Interface
 	Informers informer.Factory
 	Recorder  record.EventRecorder
-	// InUse reports whether a pod on this node still has the volume of that name.
+	// InUse reports whether a pod on this node still uses the volume of that name.
 	InUse func(volume string) (bool, error)
 	Log   *slog.Logger
 }
@@ -167,7 +167,7 @@ func (p *Provisioner) provision(ctx context.Context, claim *v1.PersistentVolumeC
 		return p.reportFailure(ctx, claim, err)
 	}
 	if class.Provisioner != localpath.Provisioner {
-		return nil // the claim's author can set the annotation; the claim stays as it is for the class's provisioner
+		return nil // users can set the annotation; leave the claim to its class's provisioner
 	}
 	if err := unsupported(claim, class); err != nil {
 		return p.reportFailure(ctx, claim, fmt.Errorf("failed to provision volume with StorageClass %q: %w", class.Name, err))
@@ -214,7 +214,7 @@ func makeDir(root, dir string) error {
 	if err != nil {
 		return err
 	}
-	return os.Chmod(dir, dirMode) // whatever the umask is
+	return os.Chmod(dir, dirMode) // override the umask
 }
 
 // resize updates the capacity of a bound claim and of its volume when the claim asks for more.

@@ -27,7 +27,7 @@ func planFor(log string, names []string, keep int) plan {
 		case strings.Trim(strings.TrimSuffix(stamp, ".gz"), "0123456789-.") != "":
 			// Not a rotated log.
 		case strings.HasSuffix(stamp, ".gz") && slices.Contains(names, strings.TrimSuffix(name, ".gz")):
-			// The compressed file is complete, but a crash came before the other one was removed.
+			// The compressed file is complete, but a crash occurred before the original was removed.
 			p.remove = append(p.remove, strings.TrimSuffix(name, ".gz"))
 			old = append(old, name)
 		case slices.Contains(names, name+".gz"):

@@ -167,7 +167,7 @@ func compress(name string) (err error) {
 	}
 	defer in.Close()
 	temporary := name + ".tmp"
-	_ = os.Remove(temporary) // if it stays, O_EXCL reports it
+	_ = os.Remove(temporary) // if removal fails, the O_EXCL open reports it
 	out, err := os.OpenFile(temporary, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err

@@ -110,7 +110,7 @@ func (l *Loop) releaseResources(pod *v1.Pod) {
 	l.updateReservation(pod, podlife.Memory{})
 }
 
-// updateReservation makes the reservation match the pod's memory: a pod that has terminated reserves nothing.
+// updateReservation makes the reservation match the pod's podlife.Memory: a pod that has terminated reserves nothing.
 func (l *Loop) updateReservation(pod *v1.Pod, m podlife.Memory) {
 	var had, has bool
 	l.locked(func() {

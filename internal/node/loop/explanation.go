@@ -81,7 +81,7 @@ type podRecord struct {
 	// maxDeletedPods are kept.
 	history history.History
 	onDisk  bool
-	unsaved []history.Span // ended since the last update
+	unsaved []history.Span // spans that ended since the last update
 }
 
 // historyOf returns a copy of the pod's history. It is empty if its file is lost.

@@ -42,9 +42,9 @@ func statusPatch(object *v1.Pod, status v1.PodStatus) ([]byte, error) {
 // statusField describes a field of v1.PodStatus.
 type statusField struct {
 	name     string
-	key      int      // of lists merged by key: index of the key field in an element; -1: not merged
+	key      int      // for lists merged by key: index of the key field in an element; -1: not merged
 	json     string   // JSON name of the key
-	elements []string // of lists merged by key: JSON names of the elements' fields
+	elements []string // for lists merged by key: JSON names of the elements' fields
 }
 
 var statusFields = fieldsOf(reflect.TypeFor[v1.PodStatus]())

@@ -63,7 +63,7 @@ type pendingStatus struct {
 	sentVersion string        // the resource version that it resulted in
 	final       bool          // the object is about to be deleted: send urgent changes immediately and drop the others
 	sending     bool          // a goroutine is sending
-	changed     chan struct{} // holds a token after a change of status or unsent
+	changed     chan struct{} // signaled when status or unsent changes
 	idle        chan struct{} // closed when sending ends
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podstatus"
 )
 
-// statusInputs identifies what a status is computed from, besides the pod's memory.
+// statusInputs identifies what a status is computed from, besides the pod's podlife.Memory.
 type statusInputs struct {
 	pod, mirror      *v1.Pod
 	seq              uint64

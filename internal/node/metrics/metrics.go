@@ -37,7 +37,7 @@ func New(others ...prometheus.Collector) *Metrics {
 
 	m.Starts = newStarts(m.Agent)
 	m.podStart = histogram(m.Agent, "kubelet_pod_start_duration_seconds", "Duration in seconds from kubelet seeing a pod for the first time to the pod starting to run", podStartBuckets)
-	m.podStart.WithLabelValues() // it is served before the first pod starts
+	m.podStart.WithLabelValues() // export the series before the first pod starts
 	m.podWorker = histogram(m.Agent, "kubelet_pod_worker_duration_seconds", "Duration in seconds to sync a single pod. Broken down by operation type: create, update, or sync", podStartBuckets, "operation_type")
 	m.runtimeOperations = counter(m.Agent, "kubelet_runtime_operations_total", "Cumulative number of runtime operations by operation type.", "operation_type")
 	m.runtimeErrors = counter(m.Agent, "kubelet_runtime_operations_errors_total", "Cumulative number of runtime operation errors by operation type.", "operation_type")

@@ -19,8 +19,8 @@ import (
 
 // Limits of a termination message, as documented in the API.
 const (
-	maxMessage      = 4096 // bytes, of the file
-	maxLogMessage   = 2048 // bytes, of the log
+	maxMessage      = 4096 // maximum bytes read from the termination message file
+	maxLogMessage   = 2048 // maximum bytes read from the log
 	maxMessageLines = 80
 )
 
@@ -90,7 +90,7 @@ func logTail(path string) string {
 // readTail reads at most the last n bytes of a regular file. The container controls the path, so it
 // may be something else, such as a FIFO.
 func readTail(path string, n int64) ([]byte, error) {
-	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // not even a link to a neighboring file
+	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // reject symlinks, even to a file in the same directory
 		return nil, errors.New("is not a regular file")
 	}
 	f, err := safeopen.Regular(filepath.Dir(path), filepath.Base(path))

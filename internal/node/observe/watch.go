@@ -137,7 +137,7 @@ func (o *Observer) fingerprints(ctx context.Context) (map[types.UID]uint64, erro
 	}
 	out := make(map[types.UID]uint64, len(list))
 	for uid, it := range list {
-		var sum uint64 // independent of the order
+		var sum uint64 // a sum, so that the result is order-independent
 		for _, s := range it.sandboxes {
 			sum += hash(s.Id, int32(s.State))
 		}

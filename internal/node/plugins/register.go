@@ -29,7 +29,7 @@ type Plugin struct {
 	Started  time.Time
 }
 
-// Handler uses the plugins of one type.
+// Handler manages the plugins of one type.
 type Handler interface {
 	// Register starts to use a plugin. An error is reported to the plugin, which is registered again later. The release
 	// function is called once, when the plugin is gone or the agent stops; in the latter case its context is already

@@ -11,7 +11,7 @@ import (
 // Allocation holds the resources that the node has allocated to a pod (KEP-1287). Containers
 // without requests, limits or claims are left out.
 type Allocation struct {
-	Pod        *v1.ResourceRequirements           `json:"pod,omitempty"` // of the pod as a whole
+	Pod        *v1.ResourceRequirements           `json:"pod,omitempty"` // pod-level resources
 	Containers map[string]v1.ResourceRequirements `json:"containers,omitempty"`
 }
 

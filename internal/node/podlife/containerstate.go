@@ -122,7 +122,7 @@ func newer(a, b *Instance) bool {
 	return a.CreatedAt.After(b.CreatedAt)
 }
 
-// saveContainers writes the containers' memories back.
+// saveContainers writes the per-container state back to the pod's Memory.
 func (d *decision) saveContainers() {
 	for _, v := range d.containers {
 		d.mem.Containers[v.spec.Name] = *v.mem

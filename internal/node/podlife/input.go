@@ -23,7 +23,7 @@ type Input struct {
 
 // Desired is the desired state of the pod. The zero value means that it should run.
 type Desired struct {
-	Stop StopKind // "": run
+	Stop StopKind // "" if the pod should keep running
 	// Reason and Message are set in the pod's status by the stop kinds that fail the pod.
 	Reason, Message string
 	Grace           time.Duration
@@ -38,7 +38,7 @@ type Desired struct {
 // Admission is the node's decision on a pod or on a resize.
 type Admission struct {
 	Admitted        bool
-	Reason, Message string // of a rejection, such as OutOfcpu
+	Reason, Message string // set for a rejection, such as OutOfcpu
 }
 
 // StopKind is the reason for stopping a pod.
@@ -107,7 +107,7 @@ type Instance struct {
 	ExitCode   int32         `json:"exitCode,omitempty"`
 	Reason     string        `json:"reason,omitempty"`
 	Message    string        `json:"message,omitempty"`
-	Hash       string        `json:"hash,omitempty"` // of the container's spec, see HashContainer
+	Hash       string        `json:"hash,omitempty"` // hash of the container's spec, see HashContainer
 	Image      string        `json:"image,omitempty"`
 	ImageRef   string        `json:"imageRef,omitempty"`
 	LogPath    string        `json:"logPath,omitempty"`

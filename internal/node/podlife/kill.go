@@ -7,7 +7,7 @@ import (
 
 // killRequest specifies how and why to stop an instance.
 type killRequest struct {
-	message  string // of the Killing event
+	message  string // message of the Killing event
 	why      string // for the decision log
 	deadline time.Time
 	// replace is true if another instance takes its place, regardless of the restart policy.
@@ -88,7 +88,7 @@ func (d *decision) forgetFinishedKills() {
 // repeats the request only with an earlier time.
 func (d *decision) stopContainer(v *containerState, at time.Time) {
 	k := v.mem.Kill
-	const slack = 100 * time.Millisecond // an earlier time by less than this is not worth another request
+	const slack = 100 * time.Millisecond // a deadline that moves up by less than this is not worth another request
 	if !k.KillAt.IsZero() && at.Before(k.KillAt.Add(-slack)) {
 		k.Attempts++
 		k.KillAt = at

@@ -51,7 +51,7 @@ func newMetrics() *metrics {
 func (s *Server) Collector() prometheus.Collector { return s.metrics.registry }
 
 func (m *metrics) count(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	version, _, _ := strings.Cut(info.FullMethod[1:], ".") // of "/v1.PodResourcesLister/List"
+	version, _, _ := strings.Cut(info.FullMethod[1:], ".") // FullMethod is like "/v1.PodResourcesLister/List"
 	method := path.Base(info.FullMethod)
 	m.total.WithLabelValues(version).Inc()
 	m.requests[method].WithLabelValues(version).Inc()

@@ -26,7 +26,7 @@ import (
 type Config struct {
 	Settings  *settings.Settings
 	ImagesDir string
-	Cgroups   *cgroup.Tree // of all pods
+	Cgroups   *cgroup.Tree // cgroup tree of all pods
 
 	Agent     *node.Agent
 	Runtime   node.Runtime

@@ -158,7 +158,7 @@ func allocatableOf(capacity v1.ResourceList, reserve Reserve) v1.ResourceList {
 	return out
 }
 
-// withResources returns the list with those of more added.
+// withResources returns the list with the resources in more added.
 func withResources(list, more v1.ResourceList) v1.ResourceList {
 	out := list.DeepCopy()
 	maps.Copy(out, more)

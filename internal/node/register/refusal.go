@@ -18,7 +18,7 @@ type rejection struct {
 	since time.Time
 }
 
-// next returns the refusal after a status update returned err.
+// next returns the rejection after a status update returned err.
 func (f rejection) next(err error, now time.Time) rejection {
 	if !apierrors.IsInternalError(err) && !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) || etcdTimedOut(err) {
 		return rejection{}

@@ -41,7 +41,7 @@ func (s *Settings) showDefaults(c *kubelet.KubeletConfiguration) {
 	showFixed(c)
 }
 
-// showFixed sets the fields that cannot be configured to what the node does.
+// showFixed sets the fields that cannot be configured to the node's actual behavior.
 func showFixed(c *kubelet.KubeletConfiguration) {
 	c.Authentication.Anonymous.Enabled, c.Authentication.Webhook.Enabled = new(false), new(true)
 	c.Authorization.Mode = kubelet.KubeletAuthorizationModeWebhook

@@ -44,7 +44,7 @@ type Settings struct {
 	Policy   podlife.Policy
 	Limits   container.LimitPolicy
 
-	Port          int32 // of the node's HTTPS server; 0 = 10250, or any if that is taken
+	Port          int32 // port of the node's HTTPS server; 0 = 10250, or a free port if that is in use
 	PodPIDs       int64 // limit of processes and threads in a pod; 0 = no limit
 	IDsPerPod     int64 // users and groups in a pod's own user namespace; 0 = the default
 	Sysctls       sysctl.Allowed
@@ -53,7 +53,7 @@ type Settings struct {
 	ResolvConf    string // "" = none
 	RuntimeSocket string // "" = the built-in runtime
 	LogFiles      bool   // serve the node's log directory
-	LogQueries    bool   // serve the logs of the machine's services too
+	LogQueries    bool   // also serve the logs of the host's services
 	ImagePolicy   imageaccess.Policy
 	// EnforceAllocatable limits all pods together to what is not reserved for the system.
 	EnforceAllocatable bool
@@ -146,7 +146,7 @@ func (s *Settings) images(c *kubelet.KubeletConfiguration) (errs field.ErrorList
 		if *value < 0 || *value > 100 {
 			errs = append(errs, field.Invalid(field.NewPath(name), *value, "must be between 0 and 100"))
 		}
-		*to, s.Images.MaxCapacity = int(*value), 0 // an explicit percentage is of the whole disk
+		*to, s.Images.MaxCapacity = int(*value), 0 // an explicit percentage refers to the whole disk
 	}
 	percent("imageGCHighThresholdPercent", c.ImageGCHighThresholdPercent, &s.Images.HighPercent)
 	percent("imageGCLowThresholdPercent", c.ImageGCLowThresholdPercent, &s.Images.LowPercent)

@@ -28,7 +28,7 @@ type claimSampler struct {
 type claimVolume struct {
 	fileSystem FileSystem
 	known      bool
-	running    chan struct{} // closed when the sample is taken; nil: none is being taken
+	running    chan struct{} // closed when sampling finishes; nil if none is in progress
 }
 
 // sample returns the newest known statistics of the file system at path.

@@ -184,7 +184,7 @@ type FileSystem struct {
 	Inodes, InodesFree, InodesUsed uint64
 }
 
-// ReadFileSystem samples the file system that holds path. Available is what non-root users have.
+// ReadFileSystem samples the file system that holds path. Available is the space available to non-root users.
 func ReadFileSystem(path string) (FileSystem, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(path, &s); err != nil {

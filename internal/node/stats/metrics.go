@@ -22,7 +22,7 @@ type labels = prometheus.Labels
 // samples collects the samples of one response. Unlike registered metrics, they have timestamps and varying labels.
 type samples struct {
 	all  []prometheus.Metric
-	help map[string]string // by name; the first one counts, since a name can have only one
+	help map[string]string // help text by metric name; the first one wins
 }
 
 // Describe sends nothing: the samples are not known in advance.

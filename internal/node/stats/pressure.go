@@ -11,7 +11,7 @@ import (
 
 // readPressure reads the host's pressure stall information for a resource (Documentation/accounting/psi.rst).
 func readPressure(root fs.FS, resource string) (out statsapi.PSIStats) {
-	data, _ := fs.ReadFile(root, "proc/pressure/"+resource) // the kernel may have none
+	data, _ := fs.ReadFile(root, "proc/pressure/"+resource) // the kernel may not support PSI
 	for line := range strings.Lines(string(data)) {
 		var kind string
 		var d statsapi.PSIData

@@ -43,7 +43,7 @@ type Input struct {
 // PodDisk is the disk usage of a pod.
 type PodDisk struct {
 	Volumes map[string]Usage
-	// Logs are by container.
+	// Logs is the disk usage of logs, by container.
 	Logs map[string]Usage
 	// Files are /etc/hosts and the termination messages.
 	Files Usage

@@ -81,7 +81,7 @@ func (m *Manager) requestCertificate(ctx context.Context, pod *v1.Pod, want *v1.
 	for range int(awaitCertificate / pollCertificate) {
 		request, err := m.cfg.Client.CertificatesV1().PodCertificateRequests(pod.Namespace).Get(ctx, c.pending.name, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
-			c.pending = nil // it was deleted: make a new one
+			c.pending = nil // the request was deleted: create a new one
 			return errNotIssued
 		}
 		if err != nil {
@@ -179,7 +179,7 @@ func newKey(kind string) (crypto.Signer, error) {
 	return nil, fmt.Errorf("unknown key type %q", kind)
 }
 
-// cleanChain returns the certificates of a PEM text without anything else that it holds.
+// cleanChain returns only the certificates in a PEM text, dropping everything else.
 func cleanChain(chain string) []byte {
 	var out bytes.Buffer
 	for rest := []byte(chain); ; {

@@ -66,7 +66,7 @@ func (c *csiVolume) setUp(ctx context.Context, m *Manager, v *podVolume, _ *inpu
 			return err
 		}
 	}
-	if c.mounted.Fresh && c.mounted.Expands { // it may have been expanded while no pod had it
+	if c.mounted.Fresh && c.mounted.Expands { // the volume may have been expanded while it was unmounted
 		if err := m.cfg.CSI.Expand(ctx, c.request(v), v.dir); err != nil {
 			m.cfg.Log.Warn("Failed to expand a volume, will retry", pods.LogAttr(v.pod), "volume", v.name, "err", err)
 		}
@@ -78,7 +78,7 @@ func (c *csiVolume) setUp(ctx context.Context, m *Manager, v *podVolume, _ *inpu
 		return setGroup(c.mounted.Path, fsGroup(v.pod), false, changePolicy(v.pod))
 	})
 	if err != nil {
-		// The next try publishes it again.
+		// The next attempt publishes the volume again.
 		return errors.Join(fmt.Errorf("applyFSGroup failed for vol %s: %w", v.name, err), m.cfg.CSI.Unmount(ctx, v.dir))
 	}
 	return nil

@@ -88,7 +88,7 @@ func unixMode(bits int32) fs.FileMode {
 	return mode
 }
 
-// makeDir makes dir with exactly this mode, whatever the umask is. isNew is false when dir was there.
+// makeDir makes dir with exactly this mode, regardless of the umask. isNew is false if dir already existed.
 func makeDir(dir string, mode fs.FileMode) (isNew bool, err error) {
 	err = os.Mkdir(dir, mode)
 	if errors.Is(err, fs.ErrExist) {

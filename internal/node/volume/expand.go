@@ -30,7 +30,7 @@ func (m *Manager) expandVolumes(ctx context.Context) {
 		m.mu.Unlock()
 		for _, state := range states {
 			if !state.mu.TryLock() {
-				continue // Setup or TearDown works on the pod
+				continue // Setup or TearDown is in progress for the pod
 			}
 			if state.ready && !state.gone {
 				m.expand(ctx, state)

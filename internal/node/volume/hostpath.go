@@ -85,7 +85,7 @@ func kindOf(mode fs.FileMode) string {
 	return "other kind of file"
 }
 
-// createFile creates an empty file. Its directory must be there: FileOrCreate does not make it.
+// createFile creates an empty file. Its directory must exist: FileOrCreate does not create it.
 func createFile(name string) error {
 	file, err := os.OpenFile(filepath.Clean(name), os.O_CREATE|os.O_RDONLY, 0o644)
 	if err != nil {

@@ -70,7 +70,7 @@ func (l local) setUp(_ context.Context, _ *Manager, v *podVolume, _ *inputs) err
 		if v.shared || v.readOnly {
 			return nil
 		}
-		directory, err := filepath.EvalSymlinks(root) // the path may be a link to it
+		directory, err := filepath.EvalSymlinks(root) // the path may be a symlink
 		if err != nil {
 			return err
 		}

@@ -29,7 +29,7 @@ import (
 const volumesDir = "volumes"
 
 const (
-	// retryToken is the least time between two attempts to rotate a token.
+	// retryToken is the minimum interval between two attempts to rotate a token.
 	retryToken = 10 * time.Second
 	// retryBusy is the requeue delay for refreshing a pod whose volumes are being set up or torn down.
 	retryBusy = time.Second
@@ -41,7 +41,7 @@ const (
 type Config struct {
 	// Root is the parent of the pod directories.
 	Root string
-	// Storage is the directory of the volumes of the built-in storage class, as the provisioner has it.
+	// Storage is the provisioner's root directory for volumes of the built-in storage class.
 	Storage string
 	// Client reads the objects that volumes are made of.
 	Client kubernetes.Interface
@@ -74,7 +74,7 @@ type Manager struct {
 	unblocked func(types.UID)
 }
 
-// podState is what is known of one pod; its lock is held while the pod's volumes are worked on.
+// podState is the volume state of one pod. Its lock is held during operations on the pod's volumes.
 type podState struct {
 	mu  sync.Mutex
 	pod *v1.Pod
@@ -147,7 +147,7 @@ func (m *Manager) Run(ctx context.Context, changed func(types.UID)) error {
 	return ctx.Err()
 }
 
-// refreshNext refreshes the volumes of the next pod in the queue; false once that is shut down.
+// refreshNext refreshes the volumes of the next pod in the queue. It returns false once the queue is shut down.
 func (m *Manager) refreshNext(ctx context.Context) bool {
 	uid, down := m.queue.Get()
 	if down {

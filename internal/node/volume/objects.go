@@ -78,7 +78,7 @@ func (o *objects) release(ref Ref) {
 	delete(o.held, ref)
 }
 
-// endUnused ends the watch of s if it still has no user.
+// endUnused stops the watch of s if it still has no user.
 func (o *objects) endUnused(ref Ref, s *objectStore) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -88,7 +88,7 @@ func (o *objects) endUnused(ref Ref, s *objectStore) {
 	}
 }
 
-// close ends all watches and waits for them.
+// close stops all watches and waits for them.
 func (o *objects) close() {
 	o.mu.Lock()
 	for ref, s := range o.held {
@@ -248,7 +248,7 @@ func (s *objectStore) sorted() []runtime.Object {
 	return out
 }
 
-// merge adds objects that were read from the API server, and returns for each of them the newer of that one and the watch's.
+// merge adds objects read directly from the API server, and returns for each the newer of the read and the cached version.
 func (s *objectStore) merge(found []runtime.Object) []runtime.Object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -279,7 +279,7 @@ func (s *objectStore) put(obj any) error {
 		return nil
 	}
 	s.mu.Lock()
-	// An object that was read from the API server may be newer than what the watch brings.
+	// An object that was read from the API server may be newer than the watch event.
 	stale := s.items[nameOf(object)] != nil && newer(s.items[nameOf(object)], object)
 	if !stale {
 		s.items[nameOf(object)] = object

@@ -39,7 +39,7 @@ func (p Payload) size() (bytes int) {
 	return bytes
 }
 
-// defaultFileMode is the API's default. It is needed for static pods, whose defaults nobody has filled in.
+// defaultFileMode is the API's default. It is needed for static pods, which may not have been defaulted.
 const defaultFileMode = 0o644
 
 // ownership is the user and group that must be able to read a pod's tokens and trust bundles.

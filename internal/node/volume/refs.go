@@ -50,7 +50,7 @@ func usedVolumes(pod *v1.Pod) []*v1.Volume {
 	return out
 }
 
-// Needs lists, each once, the API objects that the contents of the pod's volumes are made of.
+// Needs returns the distinct API objects that the contents of the pod's volumes come from.
 func Needs(pod *v1.Pod) []Ref {
 	var refs []Ref
 	for _, vol := range usedVolumes(pod) {

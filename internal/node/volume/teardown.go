@@ -47,7 +47,7 @@ func unmountBelow(dir string) error {
 	return hostdirs.UnmountBinds(filepath.Dir(dir), filepath.Base(dir))
 }
 
-// mounted reports whether name is a mount point. It is cheaper than to read the mount table.
+// mounted reports whether name is a mount point. It is cheaper than reading the mount table.
 func mounted(name string) (bool, error) {
 	var stat unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, name, unix.AT_SYMLINK_NOFOLLOW|unix.AT_NO_AUTOMOUNT, unix.STATX_BASIC_STATS, &stat)

@@ -17,7 +17,7 @@ const (
 	maxTokenAge = 24 * time.Hour
 	// clockTolerance is the clock skew that the API server tolerates.
 	clockTolerance = time.Minute
-	// defaultTokenSeconds is what the API fills in.
+	// defaultTokenSeconds is the API's default token lifetime.
 	defaultTokenSeconds = 3600
 )
 

@@ -25,7 +25,7 @@ type volumeType interface {
 	// setUp makes the volume v ready. It is called until it succeeds, and again after a restart of the agent: what is there must
 	// stay as it is. Types with contents from the API (see contentVolume) are also set up again when those change.
 	setUp(ctx context.Context, m *Manager, v *podVolume, in *inputs) error
-	// hostPath is what containers mount of the volume. It is called for each container that is created.
+	// hostPath returns the host path that containers mount. It is called for each container that is created.
 	hostPath(v *podVolume) (string, error)
 }
 
@@ -104,7 +104,7 @@ func persistentVolumeType(volume *v1.PersistentVolume, storage string) (kind vol
 	return nil, false, fmt.Errorf("volumes of type %s are not supported on this node", sourceField(volume.Spec.PersistentVolumeSource))
 }
 
-// sourceField names the one field of a volume source that is set, as it stands in a manifest.
+// sourceField names the one field of a volume source that is set, as it is spelled in a manifest.
 func sourceField(source any) string {
 	fields := reflect.ValueOf(source)
 	for i := range fields.NumField() {

@@ -31,7 +31,7 @@ const (
 // (aa-remove-unknown removes every profile that has no file in /etc/apparmor.d).
 type profileLoader struct {
 	mu        sync.Mutex
-	refreshed bool // this run has loaded it
+	refreshed bool // this process has loaded the profile
 }
 
 // ensure returns when the default profile is loaded.

@@ -26,7 +26,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/mounts"
 )
 
-// CreateContainer prepares a container's root file system and process. Nothing of them is left when it fails.
+// CreateContainer prepares a container's root file system and process. On failure, it rolls both back.
 func (s *Service) CreateContainer(ctx context.Context, req *runtimeapi.CreateContainerRequest) (*runtimeapi.CreateContainerResponse, error) {
 	if req.GetConfig().GetMetadata().GetName() == "" {
 		return nil, newError(codes.InvalidArgument, "container config must include metadata with a name")

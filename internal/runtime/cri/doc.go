@@ -21,7 +21,7 @@
 // At the start reconcile compares the records with the keeper, the image store and the mount points, and decides what
 // is adopted and what is cleaned up (recovery.go). From then on the keeper's events update the statuses
 // (keeper_events.go). A status only moves forward (created → running → exited), so it does not matter whether the
-// answer of a call or its event arrives first. Subscribers get an event for each step, with the statuses of the whole
+// response to a call or its event arrives first. Subscribers get an event for each step, with the statuses of the whole
 // pod.
 //
 // Locking. Service.mu guards the maps and the values in them, and is never held during slow work. sandbox.op and

@@ -30,7 +30,7 @@ func newError(code codes.Code, format string, args ...any) error {
 	return &Error{Code: code, Err: fmt.Errorf(format, args...)}
 }
 
-// wrap adds what was being done to an error and gives it the gRPC code of its cause.
+// wrap adds the failed operation to an error and gives it the gRPC code of its cause.
 func wrap(err error, format string, args ...any) error {
 	if err == nil {
 		return nil

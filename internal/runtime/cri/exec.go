@@ -130,7 +130,7 @@ func (s *Service) execWithin(ctx context.Context, timeout time.Duration, c *cont
 		return 0, cmp.Or(run.Err(), err)
 	}
 	defer session.Close()
-	w.closeProcessEnds() // so that the pipes end with the process
+	w.closeProcessEnds() // so that the pipes reach EOF when the process exits
 	w.start()
 	exit, err := session.Wait(run)
 	if err != nil {

@@ -50,7 +50,7 @@ func probeHost() (spec.Host, error) {
 	}
 	h.MinOOMScoreAdj = -1000
 	if nested || !slices.Contains(caps, "CAP_SYS_RESOURCE") {
-		// Without the capability the score can only be raised.
+		// Without the capability the OOM score can only be raised.
 		if h.MinOOMScoreAdj, err = strconv.Atoi(readString("/proc/self/oom_score_adj")); err != nil {
 			return h, fmt.Errorf("OOM score: %w", err)
 		}

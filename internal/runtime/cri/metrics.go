@@ -37,7 +37,7 @@ type reading struct {
 	resources *runtimeapi.LinuxContainerResources
 	started   time.Time
 	disk      Usage
-	volume    unix.Statfs_t // of the file system with the writable layers
+	volume    unix.Statfs_t // statistics of the file system with the writable layers
 	openFiles uint64        // soft limit of the first process
 	links     []link
 }

@@ -13,7 +13,7 @@ import (
 func pingGroups() string {
 	file, err := os.Open("/proc/self/gid_map")
 	if err != nil {
-		return "0 0" // root's
+		return "0 0" // only root's group
 	}
 	defer file.Close()
 	return fmt.Sprintf("0 %d", lastGroup(file))

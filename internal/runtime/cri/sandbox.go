@@ -86,7 +86,7 @@ func containerName(sandboxID string, m *runtimeapi.ContainerMetadata) string {
 	return fmt.Sprintf("%s_%d_%s", m.GetName(), m.GetAttempt(), sandboxID)
 }
 
-// cgroupParent returns the cgroup in which the cgroups of a pod's containers are.
+// cgroupParent returns the parent cgroup of a pod's containers.
 func (s *Service) cgroupParent(c *runtimeapi.PodSandboxConfig) string {
 	if p := c.GetLinux().GetCgroupParent(); p != "" {
 		return filepath.Join("/", p)

@@ -21,10 +21,10 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// cleanupTimeout bounds the removal of what a failed call has created.
+// cleanupTimeout bounds the rollback of a failed call.
 const cleanupTimeout = 30 * time.Second
 
-// cleanupContext returns a context for the removal of what a failed call has created. It outlives the caller's context.
+// cleanupContext returns a context for rolling back a failed call. It outlives the caller's context.
 func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 }
@@ -192,7 +192,7 @@ func attachRequest(sb *sandbox) AttachRequest {
 	return req
 }
 
-// dropSandbox removes what makeSandbox has created, also after an error in the middle of it.
+// dropSandbox removes what makeSandbox has created, even if it failed partway.
 func (s *Service) dropSandbox(ctx context.Context, sb *sandbox) error {
 	if err := s.cfg.Keeper.StopSandbox(ctx, sb.id); err != nil {
 		return err

@@ -89,7 +89,7 @@ func New(ctx context.Context, cfg Config) (*Service, error) {
 func (s *Service) prepareSeccomp(ctx context.Context) {
 	for _, profile := range spec.CommonSeccomp(s.host) {
 		if err := s.cfg.Keeper.PrepareSeccomp(ctx, profile); err != nil {
-			if ctx.Err() == nil { // a keeper of an earlier release can't do that
+			if ctx.Err() == nil { // an older keeper does not support PrepareSeccomp
 				s.cfg.Log.Info("Seccomp profiles are compiled when the first container starts", "reason", err)
 			}
 			return

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// sandboxRecord is what this package knows of a sandbox and the keeper does not. Later versions read it.
+// sandboxRecord is the sandbox state that the keeper does not store. Later versions must be able to read it.
 type sandboxRecord struct {
 	ID      string
 	Config  *runtimeapi.PodSandboxConfig
@@ -32,7 +32,7 @@ type sandboxRecord struct {
 	Detached bool
 }
 
-// containerRecord is what this package knows of a container and the keeper does not. Later versions read it.
+// containerRecord is the container state that the keeper does not store. Later versions must be able to read it.
 type containerRecord struct {
 	ID, SandboxID string
 	Config        *runtimeapi.ContainerConfig

@@ -85,7 +85,7 @@ func (s *Service) PortForward(_ context.Context, req *runtimeapi.PortForwardRequ
 	return s.streams.GetPortForward(req)
 }
 
-// streams are the calls behind these URLs.
+// streams implements the sessions served at the streaming URLs.
 type streams struct{ s *Service }
 
 // Exec runs a command with the caller's streams. An exit code other than 0 is returned as a utilexec.CodeExitError,
@@ -161,7 +161,7 @@ func resizeBy(sizes <-chan remotecommand.TerminalSize, set func(keeper.WindowSiz
 				if !ok {
 					return
 				}
-				_ = set(keeper.WindowSize{Width: size.Width, Height: size.Height}) // the process may have gone
+				_ = set(keeper.WindowSize{Width: size.Width, Height: size.Height}) // the process may have exited
 			case <-ctx.Done():
 				return
 			}

@@ -45,7 +45,7 @@ func (s *Service) UpdateContainerResources(ctx context.Context, req *runtimeapi.
 	return &runtimeapi.UpdateContainerResourcesResponse{}, nil
 }
 
-// merge returns old with the fields replaced that are set in change.
+// merge returns old, overridden by the fields that are set in change.
 func merge(old, change *runtimeapi.LinuxContainerResources) *runtimeapi.LinuxContainerResources {
 	out := &runtimeapi.LinuxContainerResources{}
 	if old != nil {

@@ -35,7 +35,7 @@ type User struct{ UID, GID uint32 }
 // SandboxStatus is the status of a sandbox.
 type SandboxStatus struct {
 	ID        string
-	PID       int    // of the pause process; 0 when it has exited
+	PID       int    // PID of the pause process; 0 when it has exited
 	NetNS     string // path that stays valid until the sandbox is removed; "" with HostNetwork
 	IPCNS     string
 	UTSNS     string
@@ -91,7 +91,7 @@ type ContainerStatus struct {
 	// container that exited while no keeper ran.
 	ExitCode  int
 	ExitKnown bool
-	Signal    int // that ended the container, 0 = none
+	Signal    int // signal that killed the container; 0 = none
 	OOMKilled bool
 	// StartError is the message for users if the command could not be run; the exit code is then StartExitCode.
 	StartError string

@@ -74,7 +74,7 @@ func Replace(ctx context.Context, socket, path string) error {
 	return c.Upgrade(ctx, path)
 }
 
-// Close closes the connections that no call uses; later calls fail.
+// Close closes the idle connections; later calls fail.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,7 +157,7 @@ func (c *Client) roundTrip(ctx context.Context, m Method, in any, send ...*os.Fi
 	return conn, body, files, nil
 }
 
-// call is roundTrip for requests that no stream follows.
+// call is roundTrip for non-streaming requests.
 func (c *Client) call(ctx context.Context, m Method, in, out any) error {
 	conn, body, files, err := c.roundTrip(ctx, m, in)
 	if err != nil {
@@ -295,7 +295,7 @@ func (c *Client) Stats(ctx context.Context, ids ...string) (all []Stats, err err
 	return all, c.call(ctx, MethodStats, StatsRequest{ids}, &all)
 }
 
-// PrepareSeccomp compiles a seccomp profile ahead; see [Keeper].
+// PrepareSeccomp precompiles a seccomp profile; see [Keeper].
 func (c *Client) PrepareSeccomp(ctx context.Context, profile *specs.LinuxSeccomp) error {
 	return c.call(ctx, MethodPrepareSeccomp, profile, nil)
 }

@@ -2,7 +2,7 @@ package keeper
 
 import "errors"
 
-// Errors that callers tell apart with errors.Is, also those that the client received from the keeper.
+// Sentinel errors for errors.Is. They also match errors that the client received from the keeper.
 var (
 	ErrNotFound   = errors.New("not found")
 	ErrExists     = errors.New("already exists")
@@ -22,7 +22,7 @@ const StartExitCode = 128
 // StartError reports why a process could not be started in a container: the command does not exist, a mount failed, the
 // user is invalid. Its text is the message of the container's status.
 type StartError struct {
-	ID      string // of the container
+	ID      string // container ID
 	Message string
 }
 

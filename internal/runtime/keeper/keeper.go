@@ -63,7 +63,7 @@ type Keeper interface {
 	// for example. Without IDs it reads all running containers. IDs that do not exist are left out.
 	Stats(ctx context.Context, ids ...string) ([]Stats, error)
 
-	// PrepareSeccomp compiles a seccomp profile ahead, so that the first container with it starts sooner.
+	// PrepareSeccomp precompiles a seccomp profile, so that the first container with it starts sooner.
 	PrepareSeccomp(ctx context.Context, profile *specs.LinuxSeccomp) error
 
 	// Version returns the version of the running keeper.
@@ -83,7 +83,7 @@ type WindowSize struct{ Width, Height uint16 }
 // ExitStatus is the exit status of a process that was started by Exec.
 type ExitStatus struct {
 	Code   int // 0–255, 128+signal after a signal
-	Signal int // that ended the process, 0 = none
+	Signal int // signal that killed the process; 0 = none
 	// OOMKilled is set if the OOM killer has killed a process of the container while this one ran.
 	OOMKilled bool
 }
@@ -94,7 +94,7 @@ type ExecSession interface {
 	// Terminal returns the master end of the process's terminal, nil without TTY. The caller closes it. Reading fails with
 	// EIO when the process has exited.
 	Terminal() *os.File
-	Resize(size WindowSize) error // an error without TTY
+	Resize(size WindowSize) error // fails without a TTY
 	Signal(sig syscall.Signal) error
 	// Wait returns when the process has exited. It may be called once.
 	Wait(ctx context.Context) (ExitStatus, error)

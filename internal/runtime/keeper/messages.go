@@ -78,7 +78,7 @@ type (
 type errorHead struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
-	ID      string `json:"id,omitempty"` // of a StartError
+	ID      string `json:"id,omitempty"` // container ID of a StartError
 }
 
 var codes = map[string]error{

@@ -37,7 +37,7 @@ func (r *Runtime) launch(ctx context.Context, id string, config *configs.Config,
 			_ = os.Remove(fifo)
 		}
 	}()
-	if err := os.Chmod(fifo, 0o622); err != nil { // whatever the umask is
+	if err := os.Chmod(fifo, 0o622); err != nil { // override the umask
 		return 0, err
 	}
 	cgroups, err := manager.New(config.Cgroups)

@@ -26,7 +26,7 @@ var rlimits = map[string]int{
 // example, the kernel rejects a lower oom_score_adj and higher hard limits than its own, and libcontainer then fails to
 // start the container.
 type limits struct {
-	unlimited   bool // CAP_SYS_RESOURCE
+	unlimited   bool // the process has CAP_SYS_RESOURCE
 	oomScoreAdj int
 	hard        map[string]uint64
 }

@@ -113,7 +113,7 @@ func killOnCancel(ctx context.Context, p *libcontainer.Process) (stop func(), er
 	})
 	return func() {
 		if !cancel() {
-			_ = unix.Shutdown(int(parent.Fd()), unix.SHUT_RD) // no pidfd may ever come
+			_ = unix.Shutdown(int(parent.Fd()), unix.SHUT_RD) // unblock the receive: the pidfd may never arrive
 			<-killed
 		}
 		_, _ = parent.Close(), child.Close()

@@ -22,7 +22,7 @@ import (
 type Runtime struct {
 	root   string // libcontainer's state, a directory for each container
 	limits limits
-	x32    bool // the kernel runs x32 programs
+	x32    bool // the kernel runs x32 binaries
 
 	seccomp  *seccompPrograms
 	launcher *launch.Launcher // nil = libcontainer starts all containers
@@ -168,7 +168,7 @@ func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdi
 	return start(ctx, c, process, io)
 }
 
-// logFallback logs why libcontainer has started a process in a container. If it could not either, the caller gets its error.
+// logFallback logs why libcontainer has started a process in a container. If libcontainer failed too, the caller gets that error.
 func (r *Runtime) logFallback(id string, reason error) {
 	level := slog.LevelWarn
 	if errors.Is(reason, launch.ErrUnsupported) {

@@ -8,7 +8,7 @@ import (
 	_ "unsafe" // for go:linkname
 
 	"github.com/opencontainers/runc/libcontainer/configs"
-	// patchbpf has generatePatch.
+	// Imported for generatePatch, which is reached through go:linkname.
 	_ "github.com/opencontainers/runc/libcontainer/seccomp/patchbpf"
 	"golang.org/x/net/bpf"
 )

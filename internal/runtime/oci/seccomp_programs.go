@@ -19,7 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/memfile"
 )
 
-// compileArg is the argument with which this program compiles a seccomp profile and exits.
+// compileArg is the argument with which this binary compiles a seccomp profile and exits.
 const compileArg = "compile-seccomp"
 
 // maxSeccompPrograms is how many programs are kept, of about 20 KB each. The pods of a node have a few profiles.

@@ -21,7 +21,7 @@ import (
 type Runtime struct {
 	// Command is the runtime's binary with its global options.
 	Command []string
-	// Root has the bundles, and below "state" the runtime's own state.
+	// Root is the directory of the bundles. Its subdirectory "state" holds the runtime's own state.
 	Root string
 	// Clamp returns a process with values that the keeper can grant, see oci.Runtime.ClampProcess.
 	Clamp func(*specs.Process) *specs.Process
@@ -164,7 +164,7 @@ func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile 
 	return pid, terminal, err
 }
 
-// comm returns the name that the kernel gives a process that runs the program: at most 15 bytes.
+// comm returns the name that the kernel gives a process that runs the binary: at most 15 bytes.
 func comm(binary string) string {
 	name := filepath.Base(binary)
 	return name[:min(len(name), 15)]

@@ -22,7 +22,7 @@ import (
 type forwarding struct {
 	runtime streaming.Runtime
 	sandbox string
-	ctx     context.Context // ends with the client
+	ctx     context.Context // canceled when the client disconnects
 
 	mu     sync.Mutex
 	halves map[string]half // streams that are waiting for the other stream of their pair
@@ -104,7 +104,7 @@ func (f *forwarding) opened(stream *spdy.Stream) {
 		data, failure = other, stream
 	}
 	if isData(failure) || !isData(data) {
-		_, _ = data.Reset(), failure.Reset() // two of one type
+		_, _ = data.Reset(), failure.Reset() // the pair must be one data stream and one error stream
 		return
 	}
 	go f.forward(data, failure)
@@ -127,7 +127,7 @@ func requestID(s *spdy.Stream) string {
 }
 
 func (f *forwarding) forward(data, failure *spdy.Stream) {
-	port, _ := strconv.ParseInt(data.Headers().Get(portforward.PortHeader), 10, 32) // checkForward has read it
+	port, _ := strconv.ParseInt(data.Headers().Get(portforward.PortHeader), 10, 32) // checkForward has validated the header
 	err := f.runtime.PortForward(f.ctx, f.sandbox, int32(port), data)
 	// A client that cancels a connection, such as a browser that leaves a page, closes the stream of data. That is no
 	// failure: kubectl port-forward would end all of its connections.

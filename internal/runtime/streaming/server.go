@@ -37,7 +37,7 @@ type Server struct {
 	legacy  streaming.Server // for the protocols of older clients
 
 	mu      sync.Mutex
-	waiting map[string]waiting // by the last part of the address
+	waiting map[string]waiting // pending requests, by the last URL path segment
 }
 
 type waiting struct {
@@ -166,7 +166,7 @@ func (s *Server) serveLegacy(w http.ResponseWriter, r *http.Request, address fun
 
 const spdyVersion = "SPDY/3.1"
 
-// speaksSPDY reports whether the client wants SPDY streams and knows the protocol for their use.
+// speaksSPDY reports whether the client requests SPDY and supports the subprotocol.
 func speaksSPDY(r *http.Request, protocol string) bool {
 	if !httpstream.IsUpgradeRequest(r) || !strings.EqualFold(r.Header.Get(httpstream.HeaderUpgrade), spdyVersion) {
 		return false

@@ -30,7 +30,7 @@ type session struct {
 	run func(ctx context.Context, in io.Reader, out, errOut io.WriteCloser, sizes <-chan remotecommand.TerminalSize) error
 	// withClient also cancels run's context when the client disconnects.
 	withClient bool
-	failed     string // what an error of run means
+	failed     string // message prefix for errors from run
 }
 
 func (s *Server) execSession(q *runtimeapi.ExecRequest) session {
@@ -51,7 +51,7 @@ func (s *Server) attachSession(q *runtimeapi.AttachRequest) session {
 	}
 }
 
-// streams are those of the client. Those that it did not ask for are nil.
+// streams holds the client's streams. Those that it did not request are nil.
 type streams struct {
 	in          io.Reader
 	out, errOut io.WriteCloser
@@ -174,7 +174,7 @@ func (s session) streams(opened map[string]*spdy.Stream) streams {
 	return c
 }
 
-// overWebSocket serves a client with version 5 of the protocol, in which numbers tell the streams apart.
+// overWebSocket serves a client with version 5 of the protocol, in which streams are identified by channel number.
 func (s session) overWebSocket(w http.ResponseWriter, r *http.Request) {
 	kind := func(wanted bool, t wsstream.ChannelType) wsstream.ChannelType {
 		if wanted {
@@ -221,7 +221,7 @@ func (s session) overWebSocket(w http.ResponseWriter, r *http.Request) {
 		defer end()
 		s.connect(s.context(ctx), c)
 	}()
-	readSizes(ctx, channels[remotecommand.StreamResize], c.sizes) // they end with the connection
+	readSizes(ctx, channels[remotecommand.StreamResize], c.sizes) // returns when the connection closes
 	// When the session has ended first, the client may still be reading.
 	if ctx.Err() != nil {
 		<-closed

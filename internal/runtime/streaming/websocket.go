@@ -21,7 +21,7 @@ func (w lingeringWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		return nil, nil, err
 	}
 	c := &lingeringConn{Conn: conn, reader: buffered.Reader}
-	return c, bufio.NewReadWriter(bufio.NewReaderSize(c, 16), buffered.Writer), nil // reader has a buffer
+	return c, bufio.NewReadWriter(bufio.NewReaderSize(c, 16), buffered.Writer), nil // minimal size: c.reader is already buffered
 }
 
 // lingeringConn is closed by whichever side of the session finishes first, while the other side may still be reading.

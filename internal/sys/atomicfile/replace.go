@@ -36,7 +36,7 @@ func Replace(path string, data []byte, mode os.FileMode, uid, gid int) error {
 
 // follow resolves symlinks in the last element of path. The final target need not exist.
 func follow(path string) (string, error) {
-	for range 40 { // the kernel's own limit
+	for range 40 { // the kernel's limit on symlinks in a path
 		target, err := os.Readlink(path)
 		if err != nil {
 			return path, nil // not a symlink, or does not exist

@@ -44,7 +44,7 @@ func available(root string) uint64 {
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		switch {
 		case len(parts) < 3:
-		case parts[1] == "memory": // cgroup v1; the limit takes those of the groups above into account
+		case parts[1] == "memory": // cgroup v1; the hierarchical limit includes those of ancestors
 			note(field(filepath.Join(mounts, "memory", parts[2], "memory.stat"), "hierarchical_memory_limit"))
 		case parts[1] == "": // cgroup v2
 			for group := parts[2]; ; group = filepath.Dir(group) {

@@ -14,8 +14,8 @@ import (
 type mapping struct {
 	from, to uintptr
 	writable bool
-	file     string // "" if it maps none
-	changed  bool   // it has pages that are not those of a file
+	file     string // "" for an anonymous mapping
+	changed  bool   // the mapping has pages that are not file-backed
 }
 
 // ownMappings returns this process's mappings. changed is only set if detailed is true, which makes the kernel walk

@@ -41,7 +41,7 @@ func parseLimit(setting string) (uint64, error) {
 	return size, nil
 }
 
-// Resident returns the bytes of this process's resident memory that no file backs, or 0 if they are unknown.
+// Resident returns the bytes of this process's anonymous resident memory, or 0 if they are unknown.
 func Resident() uint64 {
 	statm, _ := os.ReadFile("/proc/self/statm")
 	var size, resident, shared uint64

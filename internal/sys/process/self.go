@@ -32,7 +32,7 @@ func CommandName() string {
 // CloseOnExec marks all descriptors above standard error close-on-exec. It is the fallback for
 // kernels before 5.11, whose close_range(2) cannot do that.
 func CloseOnExec() {
-	open, _ := os.ReadDir("/proc/self/fd") // without /proc nothing else works
+	open, _ := os.ReadDir("/proc/self/fd") // the error is ignored: proa cannot run without /proc anyway
 	for _, e := range open {
 		if fd, err := strconv.Atoi(e.Name()); err == nil && fd > 2 {
 			unix.CloseOnExec(fd)

@@ -27,13 +27,13 @@ const (
 
 // Entry is a file or directory of a tree. It is valid only during the call that receives it.
 type Entry struct {
-	Name   string // in its directory
+	Name   string // base name
 	parent int
 	isDir  bool
 }
 
 // Handle returns an O_PATH descriptor of the entry; of a symbolic link, the link itself. The entry
-// may have been replaced since it was listed, so only the handle tells its type.
+// may have been replaced since it was listed, so only the handle reveals its type.
 func (e Entry) Handle() (*os.File, error) {
 	fd, err := unix.Openat(e.parent, e.Name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -60,7 +60,7 @@ type walker struct {
 	removes bool
 
 	stack []level // stack[0] is the parent of root
-	err   error   // the first one
+	err   error   // the first error
 }
 
 // level is a directory on the path from root to the current position.

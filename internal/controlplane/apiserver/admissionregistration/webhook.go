@@ -60,7 +60,7 @@ var reviewVersions = []string{"v1", "v1beta1"}
 type leniency struct {
 	sideEffects, versions, names, conditions bool
 	selector                                 *metav1.LabelSelector // a stored selector with an invalid value
-	stored                                   sets.Set[string]      // expressions
+	stored                                   sets.Set[string]      // CEL expressions in the stored object
 }
 
 func lenient(hooks, old []admissionv1.MutatingWebhook) leniency {

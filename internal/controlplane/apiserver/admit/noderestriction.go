@@ -33,7 +33,7 @@ type NodeObjects struct {
 	Driver  func(ctx context.Context, name string) (*storagev1.CSIDriver, error)
 	Account func(ctx context.Context, namespace, name string) (*corev1.ServiceAccount, error)
 	Nodes   func(ctx context.Context) ([]*corev1.Node, error)
-	// OwnsVolume reports whether a volume is one of the built-in provisioner on the node.
+	// OwnsVolume reports whether a volume belongs to the built-in provisioner on the node.
 	OwnsVolume func(ctx context.Context, node string, volume *corev1.PersistentVolume) bool
 	// Authorizer decides on token audiences and certificate signers that a pod does not name.
 	Authorizer authorizer.UnconditionalAuthorizer
@@ -110,7 +110,7 @@ func restrictPods(ctx context.Context, o NodeObjects, node string, a admission.A
 	return fmt.Errorf("unexpected pod subresource %q, only 'status' and 'eviction' are allowed", a.GetSubresource())
 }
 
-// restrictMirrorPod lets a node create only mirror pods of its own.
+// restrictMirrorPod lets a node create only mirror pods that are bound to it.
 func restrictMirrorPod(ctx context.Context, o NodeObjects, node string, a admission.Attributes) error {
 	pod, ok := a.GetObject().(*corev1.Pod)
 	switch {
@@ -203,7 +203,7 @@ func restrictNodes(ctx context.Context, o NodeObjects, node string, a admission.
 	return restrictNodeIdentity(ctx, o, now, old)
 }
 
-// Labels in Kubernetes' domains that a node may set on itself. All others are refused,
+// Labels in Kubernetes' domains that a node may set on itself. All others are rejected,
 // because they could attract pods that are not meant for the node.
 var (
 	nodeLabels = sets.New(
@@ -248,7 +248,7 @@ func restrictLeases(ctx context.Context, o NodeObjects, node string, a admission
 }
 
 // restrictName requires that an object that belongs to the node has the node's name.
-// The authorizer refuses updates of other nodes' objects.
+// The authorizer denies updates of other nodes' objects.
 func restrictName[T any](what string, name func(T) string) func(context.Context, NodeObjects, string, admission.Attributes) error {
 	return func(_ context.Context, _ NodeObjects, node string, a admission.Attributes) error {
 		if a.GetName() != "" && a.GetName() != node {

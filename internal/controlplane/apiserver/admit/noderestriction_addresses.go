@@ -15,8 +15,8 @@ import (
 
 // AddressRanges limits the addresses that nodes claim for themselves.
 type AddressRanges struct {
-	Pods     []netip.Prefix // of the whole cluster; nil if nodes bring their own pod CIDRs
-	Reserved []netip.Prefix // services and the server's own pods
+	Pods     []netip.Prefix // cluster CIDRs; nil if nodes bring their own pod CIDRs
+	Reserved []netip.Prefix // Service CIDRs and the server's pod CIDRs
 	// Added returns the pod ranges that were added to the running cluster. It may be nil.
 	Added func() []netip.Prefix
 }

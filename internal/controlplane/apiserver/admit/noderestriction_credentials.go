@@ -163,7 +163,7 @@ func restrictPodCertificates(ctx context.Context, o NodeObjects, node string, a 
 	return restrictSigner(ctx, o, pod, s.SignerName, a)
 }
 
-// restrictSigner requires that the pod mounts a certificate of the signer, or that the node is authorized to ask it anyway.
+// restrictSigner requires that the pod mounts a certificate of the signer, or that the node is authorized to request one regardless.
 func restrictSigner(ctx context.Context, o NodeObjects, pod *corev1.Pod, signer string, a admission.Attributes) error {
 	isOfSigner := func(s corev1.VolumeProjection) bool {
 		return s.PodCertificate != nil && s.PodCertificate.SignerName == signer

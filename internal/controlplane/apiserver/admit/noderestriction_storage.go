@@ -66,7 +66,7 @@ func restrictVolumes(ctx context.Context, o NodeObjects, node string, a admissio
 	return nil
 }
 
-// restrictNewVolume requires that the volume is reserved for a claim that waits for this node, so that it captures no other.
+// restrictNewVolume requires that the volume is reserved for a claim that waits for this node, so that it cannot bind to another claim.
 func restrictNewVolume(ctx context.Context, o NodeObjects, node string, volume *corev1.PersistentVolume) error {
 	denial := fmt.Errorf("node %q can only create the volume of a claim for which it was selected", node)
 	ref := volume.Spec.ClaimRef
@@ -81,7 +81,7 @@ func restrictNewVolume(ctx context.Context, o NodeObjects, node string, volume *
 		volume.Spec.StorageClassName != storagehelpers.GetPersistentVolumeClaimClass(claim) {
 		return denial
 	}
-	// Other annotations and labels are instructions to controllers, and the Recycle policy would have one run a pod.
+	// Other annotations and labels are instructions to controllers, and the Recycle policy would make a controller run a pod.
 	if path.Base(volume.Spec.Local.Path) != volume.Name || len(volume.Spec.MountOptions) > 0 ||
 		len(volume.Annotations) > 1 || len(volume.Labels) > 0 || len(volume.OwnerReferences) > 0 ||
 		volume.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRecycle {

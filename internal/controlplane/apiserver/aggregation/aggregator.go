@@ -98,7 +98,7 @@ func (a *Aggregator) updateRoutes(f func(routes) routes) {
 	a.routes.Store(&r)
 }
 
-// Run follows the APIServices until ctx is canceled. It returns when all monitors have ended.
+// Run follows the APIServices until ctx is canceled. It returns when all monitors have stopped.
 func (a *Aggregator) Run(ctx context.Context) {
 	defer a.wg.Wait()
 	informer := a.config.APIServices

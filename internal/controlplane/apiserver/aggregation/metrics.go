@@ -11,7 +11,7 @@ import (
 var availability = sync.OnceValue(func() *metrics.Metrics {
 	m := metrics.New()
 	if err := m.Register(legacyregistry.Register, legacyregistry.CustomRegister); err != nil {
-		panic(err) // their names are constants
+		panic(err) // cannot happen: the metric names are constants
 	}
 	return m
 })

@@ -39,15 +39,15 @@ const (
 // SettingsConfig locates an AuthenticationConfiguration.
 type SettingsConfig struct {
 	Path      string
-	OwnIssuer string   // of service account tokens, which the file may not claim
-	Audiences []string // of the API server
+	OwnIssuer string   // issuer of service account tokens, which the file must not use
+	Audiences []string // the API server's audiences
 	Log       *slog.Logger
 }
 
 // Settings is an AuthenticationConfiguration file. It authenticates the tokens of the file's JWT issuers.
 type Settings struct {
 	config SettingsConfig
-	// Anonymous is the file's section of that name, or nil. As upstream, changing it takes a restart.
+	// Anonymous is the file's section of that name, or nil. As upstream, changing it requires a restart.
 	Anonymous *apiserver.AnonymousAuthConfig
 
 	seen    []byte // the last content that was applied or is invalid
@@ -130,7 +130,7 @@ func (s *Settings) reload(ctx context.Context) error {
 		return err
 	}
 	s.seen = data
-	time.AfterFunc(time.Minute, s.issuers.Swap(next).stop) // requests in flight still use the previous ones
+	time.AfterFunc(time.Minute, s.issuers.Swap(next).stop) // in-flight requests still use the previous issuers
 	s.config.Log.Info("Reloaded the authentication configuration", "path", s.config.Path)
 	return nil
 }
@@ -191,7 +191,7 @@ func (s *Settings) newIssuer(ctx context.Context, c apiserver.JWTAuthenticator) 
 
 // await waits until all issuers have been discovered.
 func (i *issuers) await(ctx context.Context) (problem error) {
-	_ = wait.PollUntilContextTimeout(ctx, discoveryPoll, discoveryTimeout, true, func(context.Context) (bool, error) { // problem has the cause
+	_ = wait.PollUntilContextTimeout(ctx, discoveryPoll, discoveryTimeout, true, func(context.Context) (bool, error) { // the cause of a timeout is saved in problem
 		problem = nil
 		for _, check := range i.checks {
 			problem = errors.Join(problem, check())

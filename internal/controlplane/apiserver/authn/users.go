@@ -44,7 +44,7 @@ func (h Hooks) reporting(next authenticator.Request) authenticator.Request {
 		return next
 	}
 	return authenticator.RequestFunc(func(req *http.Request) (*authenticator.Response, bool, error) {
-		_, token, _ := strings.Cut(req.Header.Get("Authorization"), " ") // next removes the header
+		_, token, _ := strings.Cut(req.Header.Get("Authorization"), " ") // read it now: the next authenticator removes the header
 		response, ok, err := next.AuthenticateRequest(req)
 		if ok && err == nil {
 			var cert *x509.Certificate

@@ -22,7 +22,7 @@ func New(node *Node, rbac *RBAC) (authorizer.Authorizer, error) {
 
 var publicRule = parseRules([]string{`get | /healthz /livez /readyz /version`})[0]
 
-// allowPublic lets everybody read the health endpoints, also before the default roles exist.
+// allowPublic lets everybody read the health endpoints, even before the default roles exist.
 func allowPublic(_ context.Context, a authorizer.Attributes) (authorizer.Decision, string, error) {
 	if Allows(&publicRule, a) {
 		return authorizer.DecisionAllow, "", nil

@@ -123,7 +123,7 @@ var everything = parseRules([]string{`* | * | *`, `* | *`})
 // maxPermissions bounds the escalation check, which expands each rule to the product of its lists.
 const maxPermissions = 100_000
 
-func countPermissions(rules []rbacv1.PolicyRule) (n float64) { // cannot overflow
+func countPermissions(rules []rbacv1.PolicyRule) (n float64) { // a float, so that the count cannot overflow
 	for _, r := range rules {
 		resources := float64(len(r.APIGroups)) * float64(len(r.Resources)) * float64(max(1, len(r.ResourceNames)))
 		n += float64(max(1, len(r.Verbs))) * (resources + float64(len(r.NonResourceURLs)))

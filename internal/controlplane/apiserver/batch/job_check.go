@@ -20,7 +20,7 @@ const (
 	mostParallel       = 100_000
 	mostFailedIndexes  = 100_000
 	manyCompletions    = 100_000
-	mostForMany        = 10_000 // parallelism, and failed indexes, above manyCompletions
+	mostForMany        = 10_000 // limit on parallelism and failed indexes when completions exceeds manyCompletions
 	longestManagedBy   = 63
 	mostFailureRules   = 20
 	mostExitCodes      = 255

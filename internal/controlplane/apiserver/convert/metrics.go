@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Metrics of autoscaling/v1 have no type of target: it follows from which value is set.
+// autoscaling/v1 metrics have no target type: it is inferred from which value is set.
 
 func metricToHub(in autoscalingv1.MetricSpec) autoscalingv2.MetricSpec {
 	out := autoscalingv2.MetricSpec{Type: autoscalingv2.MetricSourceType(in.Type)}
@@ -15,7 +15,7 @@ func metricToHub(in autoscalingv1.MetricSpec) autoscalingv2.MetricSpec {
 		target := autoscalingv2.MetricTarget{Type: autoscalingv2.ValueMetricType, Value: &m.TargetValue}
 		if m.AverageValue != nil {
 			target = autoscalingv2.MetricTarget{Type: autoscalingv2.AverageValueMetricType, AverageValue: m.AverageValue}
-			if !m.TargetValue.IsZero() { // zero is what v1 has for none
+			if !m.TargetValue.IsZero() { // in v1, zero means unset
 				target.Value = &m.TargetValue
 			}
 		}

@@ -69,7 +69,7 @@ func Namespaces() resource.Resource {
 
 // defaultNamespace labels every namespace with its name, for selectors.
 func defaultNamespace(ns *v1.Namespace) {
-	if ns.Name != "" { // a name that is to be generated is still missing
+	if ns.Name != "" { // with generateName, the name is not set yet
 		metav1.SetMetaDataLabel(&ns.ObjectMeta, v1.LabelMetadataName, ns.Name)
 	}
 	if ns.Status.Phase == "" {

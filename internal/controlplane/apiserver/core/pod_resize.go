@@ -94,7 +94,7 @@ func nodeCanResize(pod *v1.Pod) bool {
 			return s.Resources != nil
 		}
 	}
-	return true // nothing runs yet, so the status does not show it
+	return true // no container is running, so assume that the node supports it
 }
 
 func checkPodLevelResize(r, old *v1.ResourceRequirements, at *field.Path) field.ErrorList {

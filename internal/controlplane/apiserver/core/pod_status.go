@@ -30,7 +30,7 @@ func podStatus() resource.Update {
 // clients drop.
 func preparePodStatus(pod, old *v1.Pod) {
 	pod.Spec = old.Spec
-	pod.DeletionTimestamp = nil // the library restores the stored one
+	pod.DeletionTimestamp = nil // k8s.io/apiserver restores the stored value
 	pod.OwnerReferences = old.OwnerReferences
 	status, was := &pod.Status, &old.Status
 	if status.QOSClass == "" {

@@ -47,7 +47,7 @@ func ExternallyAccessible(s *corev1.Service) bool {
 	return NeedsNodePorts(s) || s.Spec.Type == corev1.ServiceTypeClusterIP && len(s.Spec.ExternalIPs) > 0
 }
 
-// Headless reports whether the service has no cluster IP of its own.
+// Headless reports whether the service has no cluster IP.
 func Headless(s *corev1.Service) bool {
 	return len(s.Spec.ClusterIPs) == 1 && s.Spec.ClusterIPs[0] == corev1.ClusterIPNone
 }

@@ -120,7 +120,7 @@ type writer struct {
 	cond *sync.Cond
 	buf  []byte
 	done bool  // no more will be written
-	err  error // why the reader gets no more, or has closed the body
+	err  error // set when the response is aborted or the reader closes the body
 }
 
 const maxBuffered = 1 << 20

@@ -86,7 +86,7 @@ func OneOf[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
 	return Supported(path, value, allowed...)
 }
 
-// Supported rejects a value that is not allowed, also an empty one.
+// Supported rejects a value that is not allowed, including an empty one.
 func Supported[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
 	if slices.Contains(allowed, value) {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// runtimeClasses describes the RuntimeClass, which selects a container runtime and says
+// runtimeClasses describes the RuntimeClass, which selects a container runtime and specifies
 // what it costs and which nodes have it.
 func runtimeClasses() resource.Resource {
 	return resource.Resource{

@@ -32,7 +32,7 @@ var _ managedfields.TypeConverter = (*Converter)(nil)
 // NewConverter returns a converter for the types of s.
 func NewConverter(s *runtime.Scheme) *Converter { return &Converter{scheme: s} }
 
-// Warm creates the converter, or waits for it if that has begun.
+// Warm creates the converter, or waits for it if creation is in progress.
 func (c *Converter) Warm() error {
 	c.once.Do(func() { c.c, c.err = managedfields.NewTypeConverter(schemas(c.scheme), false) })
 	return c.err

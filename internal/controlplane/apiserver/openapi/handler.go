@@ -39,7 +39,7 @@ type Handler struct {
 	// Aggregated serves the v3 documents of aggregated APIs. Nil if there are none.
 	Aggregated AggregatedSpecs
 
-	custom *mux.PathRecorderMux // serves V2 and V3 alone
+	custom *mux.PathRecorderMux // serves only V2 and V3
 	index  func() (map[string]string, error)
 }
 

@@ -20,7 +20,7 @@ import (
 // shape locates the quantities in a type. It is nil for a type without any. A list has the shape of its elements.
 type shape struct {
 	isQuantity bool
-	values     *shape            // of a map
+	values     *shape            // shape of a map's values
 	byName     map[string]*shape // fields of a struct in JSON
 	byNumber   map[int]*shape    // fields of a struct in protobuf
 }
@@ -67,7 +67,7 @@ func newStructShape(t reflect.Type, known map[reflect.Type]*shape) *shape {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
 			s.byName[name] = field
 		} else {
-			maps.Copy(s.byName, field.byName) // inline
+			maps.Copy(s.byName, field.byName) // inlined struct
 		}
 		if tag := strings.Split(f.Tag.Get("protobuf"), ","); len(tag) > 1 {
 			number, _ := strconv.Atoi(tag[1])

@@ -44,7 +44,7 @@ type Backend struct {
 	mu      sync.Mutex
 	cachers []*cacher.Cacher
 
-	unreadable chan *UnreadableError // holds the first one
+	unreadable chan *UnreadableError // holds the first error
 }
 
 type stoppableCompactor interface {
@@ -98,7 +98,7 @@ func (b *Backend) noteUnreadable(err *UnreadableError) {
 	}
 }
 
-// Healthy returns an error if etcd does not answer.
+// Healthy returns an error if etcd does not respond.
 func (b *Backend) Healthy(ctx context.Context) error {
 	_, err := b.client.Get(ctx, Prefix+"/health")
 	return err

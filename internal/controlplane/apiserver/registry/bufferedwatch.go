@@ -105,7 +105,7 @@ func (w bufferedWatch) forward(ctx context.Context, source *watchSource) {
 type watchSource struct {
 	open    openWatch
 	options storage.ListOptions
-	current watch.Interface // nil after the last one
+	current watch.Interface // nil after the last watch has ended
 	// position is the resource version to resume from. It is empty after an error, and until the first bookmark if the watch begins
 	// with the existing objects, which are not ordered by version.
 	position  string

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// maxDepth is how deep the JSON decoder goes (sigs.k8s.io/json).
+// maxDepth is the JSON decoder's nesting limit (sigs.k8s.io/json).
 const maxDepth = 10000
 
 // nestingCodec rejects objects that are nested too deeply to be decoded again. The server adds managedFields to what
@@ -19,7 +19,7 @@ type nestingCodec struct{ runtime.Codec }
 
 func (c nestingCodec) Encode(obj runtime.Object, w io.Writer) error {
 	var own bytes.Buffer
-	out, ok := w.(*bytes.Buffer) // as runtime.Encode calls it
+	out, ok := w.(*bytes.Buffer) // fast path: runtime.Encode passes a buffer
 	if !ok {
 		out = &own
 	}

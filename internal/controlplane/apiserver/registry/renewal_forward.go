@@ -7,7 +7,7 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// All methods but Watch are those of the current cache.
+// All methods except Watch delegate to the current cache.
 var _ storage.Interface = (*renewedCache)(nil)
 
 func (r *renewedCache) Versioner() storage.Versioner {

@@ -32,7 +32,7 @@ type Scheme struct {
 	Parameter runtime.ParameterCodec
 }
 
-// NewScheme registers the types of the groups, each also as hub.
+// NewScheme registers the types of the groups, each also as its own hub version.
 func NewScheme(groups []Group, resources []resource.Resource, conversions ...Convert) (*Scheme, error) {
 	s := &Scheme{Scheme: runtime.NewScheme()}
 	metav1.AddToGroupVersion(s.Scheme, schema.GroupVersion{Version: "v1"})
@@ -123,7 +123,7 @@ func (s *Scheme) addResource(r resource.Resource) {
 func (s *Scheme) StorageCodec(gv schema.GroupVersion) (runtime.Codec, runtime.GroupVersioner) {
 	info, ok := runtime.SerializerInfoForMediaType(s.Codecs.SupportedMediaTypes(), runtime.ContentTypeProtobuf)
 	if !ok {
-		panic("no protobuf serializer") // built in above
+		panic("no protobuf serializer") // cannot happen: it is built in
 	}
 	encode := runtime.NewMultiGroupVersioner(gv, schema.GroupKind{Group: gv.Group})
 	decode := schema.GroupVersion{Group: gv.Group, Version: runtime.APIVersionInternal}

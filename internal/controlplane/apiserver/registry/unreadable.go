@@ -11,7 +11,7 @@ import (
 
 // UnreadableError indicates that a stored value cannot be decrypted with the keys that the server was started with.
 type UnreadableError struct {
-	Key string // in etcd
+	Key string // etcd key
 	Err error
 }
 
@@ -35,7 +35,7 @@ func (t watchedTransformer) TransformFromStorage(ctx context.Context, data []byt
 }
 
 // keyServerFailed reports whether data may be readable later: a key management
-// service (KMS) is configured for it and did not answer.
+// service (KMS) is configured for it and did not respond.
 func keyServerFailed(data []byte, err error) bool {
 	// The texts are those of the library: a prefix of stored values, the error for a
 	// value that no configured provider wrote, and the one without any provider.

@@ -21,11 +21,11 @@ import (
 // connection proxies a client's connection to a node. The client and the node speak the protocol end to end; the server
 // at most copies bytes, so an idle session uses little memory.
 type connection struct {
-	location *url.URL     // at the node
-	local    http.Handler // the node, if it is in this process
+	location *url.URL     // URL of the node's endpoint
+	local    http.Handler // the node's handler, if the node runs in this process
 	kubelet  http.RoundTripper
 	errors   proxy.ErrorResponder
-	streams  translator.Options // of an exec or attach session
+	streams  translator.Options // stream options of an exec or attach session
 }
 
 // session serves exec and attach.

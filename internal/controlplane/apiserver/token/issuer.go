@@ -16,12 +16,12 @@ import (
 // Issuer signs tokens with the cluster's keys.
 type Issuer struct {
 	URL       string   // issuer, the claim "iss"
-	Audiences []string // of the API server
+	Audiences []string // the API server's audiences
 	keys      atomic.Pointer[keySet]
 }
 
 type keySet struct {
-	all  []key // the first signs
+	all  []key // the first key is the signing key
 	jwks []map[string]string
 }
 
@@ -111,7 +111,7 @@ func (i *Issuer) Keys() http.Handler {
 
 func document(contentType string, content func() any) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		body, _ := json.Marshal(content()) // it has only strings
+		body, _ := json.Marshal(content()) // cannot fail: the content has only strings
 		w.Header().Set("Content-Type", contentType)
 		w.Header().Set("Cache-Control", "public, max-age=3600")
 		_, _ = w.Write(body)

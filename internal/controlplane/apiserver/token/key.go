@@ -59,7 +59,7 @@ func (k key) jwk() (map[string]string, error) {
 	case *rsa.PublicKey:
 		m["kty"], m["n"], m["e"] = "RSA", encode(p.N.Bytes()), encode(big.NewInt(int64(p.E)).Bytes())
 	case *ecdsa.PublicKey:
-		raw, err := p.Bytes() // 0x04, x, y
+		raw, err := p.Bytes() // uncompressed point: 0x04, x, y
 		if err != nil {
 			return nil, err
 		}

@@ -50,7 +50,7 @@ type controller struct {
 
 	mu        sync.Mutex
 	histories map[string]History
-	selectors map[string]labels.Selector // of all autoscalers, to find two that select the same pods
+	selectors map[string]labels.Selector // selectors of all autoscalers, to detect overlaps
 }
 
 // New returns a controller that watches autoscalers. It makes no discovery requests until an autoscaler exists.

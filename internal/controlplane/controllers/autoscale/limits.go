@@ -39,8 +39,8 @@ func with(list []event, e event, keep time.Duration) []event {
 // limited is a recommendation after all limits were applied.
 type limited struct {
 	replicas           int32
-	ableReason, able   string // of the AbleToScale condition
-	limitReason, limit string // of the ScalingLimited condition
+	ableReason, able   string // reason and message of the AbleToScale condition
+	limitReason, limit string // reason and message of the ScalingLimited condition
 	isLimited          bool
 	history            History
 }

@@ -30,7 +30,7 @@ type sample struct {
 type grouped struct {
 	ready            int
 	unready, missing []string
-	samples          map[string]sample // of ready pods
+	samples          map[string]sample // samples of ready pods
 }
 
 func groupPods(pods []*v1.Pod, all map[string]sample, resource v1.ResourceName, now time.Time) grouped {

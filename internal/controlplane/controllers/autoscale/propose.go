@@ -48,7 +48,7 @@ type proposal struct {
 
 // failure is the reason why there is no proposal.
 type failure struct {
-	reason      string // of the condition and the event
+	reason      string // reason of the condition and the event
 	err         error  // message of the event
 	eventPrefix string // prefix for the autoscaler's own event
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 )
 
-// interval between two checks. Secrets are not cached, so there are no events.
+// interval is the polling period. Secrets are not cached, so there are no events.
 const interval = 10 * time.Minute
 
 // New returns a controller that checks the tokens at the start and at regular intervals.

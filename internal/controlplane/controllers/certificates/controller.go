@@ -143,7 +143,7 @@ func (c *controller) sign(ctx context.Context, r *certificatesv1.CertificateSign
 	} else if r.Status.Certificate, err = sign(ca, request, r.Spec.Usages, r.Spec.ExpirationSeconds, c.clock.Now()); err != nil {
 		return fmt.Errorf("csr %q: %w", r.Name, err)
 	} else if r.Spec.SignerName == certificatesv1.KubeletServingSignerName {
-		r.Status.Certificate = append(r.Status.Certificate, ca.CrossPEM()...) // for scrapers that have an earlier CA
+		r.Status.Certificate = append(r.Status.Certificate, ca.CrossPEM()...) // for scrapers that trust only an earlier CA
 	}
 	_, err = c.client.CertificatesV1().CertificateSigningRequests().UpdateStatus(ctx, r, metav1.UpdateOptions{})
 	return err

@@ -23,7 +23,7 @@ type snapshot struct {
 	ds      *appsv1.DaemonSet
 	nodes   []*v1.Node
 	pods    []*v1.Pod // controlled by the DaemonSet
-	hash    string    // of the current template
+	hash    string    // hash of the current template
 	now     time.Time
 	backoff func(node string) time.Duration // delay until a failed pod there may be replaced
 }

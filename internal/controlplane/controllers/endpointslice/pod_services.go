@@ -21,7 +21,7 @@ func PodServices(services cache.SharedIndexInformer) (func(old, current any) []s
 		candidates := append(find(change.Namespace, change.Labels), find(change.Namespace, change.OldLabels)...)
 		concerned, err := util.GetServicesToUpdate(listed{services: candidates}, change)
 		if err != nil {
-			return nil // listed never fails
+			return nil // cannot happen: this lister never fails
 		}
 		return concerned.UnsortedList()
 	}, err

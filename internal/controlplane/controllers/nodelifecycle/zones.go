@@ -10,8 +10,8 @@ import (
 // When most nodes fail at the same time, the cause is probably the network or the control plane, and their pods are
 // still running. Evictions are therefore rate-limited per zone, with kube-controller-manager's defaults.
 const (
-	evictionInterval          = 10 * time.Second  // between two nodes (node-eviction-rate)
-	secondaryEvictionInterval = 100 * time.Second // in a large zone that is unhealthy
+	evictionInterval          = 10 * time.Second  // minimum interval between evicting two nodes (node-eviction-rate)
+	secondaryEvictionInterval = 100 * time.Second // the interval in a large, unhealthy zone
 	largeZoneSize             = 50
 	unhealthyZonePercent      = 55 // a zone is unhealthy if this percentage of its nodes is not ready
 	unhealthyZoneNodes        = 3  // and at least this many nodes are not ready

@@ -58,7 +58,7 @@ func holding(ranges []Family, share netip.Prefix) Family {
 
 // record returns the object that lists the added ranges, or nil.
 func (n *controller) record() *networkingv1.ServiceCIDR {
-	obj, _, _ := n.records.GetByKey(RecordName) // a cache does not fail
+	obj, _, _ := n.records.GetByKey(RecordName) // reading from an informer's cache never fails
 	record, _ := obj.(*networkingv1.ServiceCIDR)
 	return record
 }

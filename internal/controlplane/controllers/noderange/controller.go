@@ -48,7 +48,7 @@ type Family struct {
 	Cluster  netip.Prefix       // the cluster CIDR
 	Bits     func(pods int) int // prefix length for a node with this many pods; 0 gives the default
 	Reserved netip.Prefix       // the server's own range, which is reserved even if its node does not exist
-	// Added returns the further ranges of the family that the record lists. It may be nil.
+	// Added returns the additional CIDRs of the IP family that the record lists. It may be nil.
 	Added func(record *networkingv1.ServiceCIDR) []Family
 }
 

@@ -19,7 +19,7 @@ type removal struct {
 	pod *v1.Pod
 	// markFailed sets the phase to Failed first, because no node agent will report how the pod ended.
 	markFailed bool
-	message    string // of the DisruptionTarget condition; "" keeps the condition that the pod has
+	message    string // message of the DisruptionTarget condition; "" keeps the pod's condition
 }
 
 // plan returns the pods to delete. missing maps each nonexistent node to when it was first found missing; nodeNamed

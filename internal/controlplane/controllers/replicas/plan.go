@@ -29,7 +29,7 @@ type Status struct {
 	Replicas, FullyLabeled, Ready, Available, Terminating int32
 
 	ObservedGeneration int64
-	Failure            *Failure // of the last attempt to create or delete pods
+	Failure            *Failure // failure of the last attempt to create or delete pods
 }
 
 // Failure is the ReplicaFailure condition.

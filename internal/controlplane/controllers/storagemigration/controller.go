@@ -132,7 +132,7 @@ func store(ctx context.Context, objects metadata.Getter, object *metav1.PartialO
 		return err
 	}
 	_, err = objects.Namespace(object.Namespace).Patch(ctx, object.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldManager})
-	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) { // deleted, or written since
+	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) { // deleted or rewritten concurrently
 		return nil
 	}
 	return err

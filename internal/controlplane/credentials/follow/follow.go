@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// interval is the pause before a sync that was asked for, and before a failed watch is restarted.
+// interval is the delay before a requested sync, and before a failed watch is restarted.
 const interval = time.Second
 
 // Prefix calls sync once, after every change of a key with the prefix, and again after a pause if it returns true. It

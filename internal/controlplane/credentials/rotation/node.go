@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// caAnnotation has the hash of the new CA once a node and its pods have nothing of the old keys left.
+// caAnnotation has the hash of the new CA once a node and its pods no longer use the old keys.
 const caAnnotation = "proa.dev/ca-hash"
 
 const (
@@ -28,7 +28,7 @@ const (
 type Source interface {
 	// Changed returns a channel that is closed when the cluster may have moved to another stage.
 	Changed() <-chan struct{}
-	// Adopt makes the node trust the cluster's CAs and gives it certificates of the one that signs.
+	// Adopt makes the node trust the cluster's CAs and gives it certificates from the signing CA.
 	Adopt(context.Context) (pki.Trust, error)
 }
 

@@ -10,7 +10,7 @@ import (
 type Request string
 
 const (
-	// Continue only completes the steps that need no decision of the operator.
+	// Continue only completes the steps that need no operator decision.
 	Continue Request = "continue"
 	// Rotate begins a rotation, unless one is in progress.
 	Rotate Request = "rotate"
@@ -20,33 +20,33 @@ const (
 	ForceRetire Request = "force-retire"
 )
 
-// observation is the state of the cluster, as far as the stage needs it.
+// observation is the cluster state that the current stage depends on.
 type observation struct {
 	epoch   uint
-	ca      string            // hash of the CA that signs
-	servers []string          // those that are alive
+	ca      string            // hash of the signing CA
+	servers []string          // live servers
 	reports map[string]report // by server
 
 	nodes        []nodeState
-	credentials  []credentialState // those that are active and have a certificate of the old CA
-	tokenSecrets []string          // NAMESPACE/NAME of those with a token of the old key
+	credentials  []credentialState // active credentials with a certificate from the old CA
+	tokenSecrets []string          // NAMESPACE/NAME of Secrets with a token signed by the old key
 }
 
-// report is what a server says about itself.
+// report is a server's self-reported rotation state.
 type report struct {
 	Epoch uint     `json:"epoch"`
-	Users []string `json:"users,omitempty"` // who recently authenticated with the old keys
+	Users []string `json:"users,omitempty"` // users who recently authenticated with the old keys
 }
 
 type nodeState struct {
 	name  string
 	ready bool
-	ca    string // that it has completely moved to
+	ca    string // the CA that the node has fully switched to
 }
 
 type credentialState struct{ id, user, renewedBy string }
 
-// Holdout is something that prevents the next stage.
+// Holdout is a host, credential or client that blocks the next stage.
 type Holdout struct {
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
@@ -55,7 +55,7 @@ type Holdout struct {
 	Automatic bool `json:"automatic,omitempty"`
 }
 
-// decide returns whether the rotation moves to the next stage, and who is not ready for that.
+// decide returns whether the rotation moves to the next stage, and the holdouts that are not ready for it.
 func decide(o observation, r Request) (advance bool, holdouts []Holdout) {
 	switch pki.StageOf(o.epoch) {
 	case pki.Trusting:
@@ -80,7 +80,7 @@ func (o observation) laggingServers() (holdouts []Holdout) {
 	return holdouts
 }
 
-// dependents returns who would be cut off by retiring the old keys.
+// dependents returns the clients that would lose access if the old keys were retired.
 func (o observation) dependents() (holdouts []Holdout) {
 	for _, n := range o.nodes {
 		switch {

@@ -46,7 +46,7 @@ func CatchUp(ctx context.Context, etcd *clientv3.Client, keys Keys) (revision in
 // Server takes part in rotations. Every server of a cluster runs one.
 type Server struct {
 	Name   string
-	Dir    string // of the keys
+	Dir    string // key directory
 	Etcd   *clientv3.Client
 	Client kubernetes.Interface
 	Keys   Keys
@@ -65,11 +65,11 @@ type Server struct {
 // Status is the state of a rotation.
 type Status struct {
 	Stage    string    `json:"stage"`
-	CAHash   string    `json:"caHash"`            // of the CA that signs
-	Switched time.Time `json:"switched,omitzero"` // when that began
-	// Holdouts prevent the next stage. If Retired is set, they were cut off.
+	CAHash   string    `json:"caHash"`            // hash of the signing CA
+	Switched time.Time `json:"switched,omitzero"` // when that CA began signing
+	// Holdouts prevent the next stage. If Retired is set, they have lost access.
 	Holdouts []Holdout `json:"holdouts,omitempty"`
-	Retired  bool      `json:"retired,omitempty"` // by this request
+	Retired  bool      `json:"retired,omitempty"` // this request retired the old keys
 }
 
 // Run follows the keyring until ctx is cancelled.

@@ -17,7 +17,7 @@ const (
 	reportPrefix = "proa.dev/keys/servers/"
 )
 
-// store keeps the keyring outside the API's keys and encrypted, so that neither an API client nor a reader of etcd gets it.
+// store keeps the keyring encrypted and outside the API's key prefix, so that neither API clients nor etcd readers can obtain it.
 type store struct{ etcd *clientv3.Client }
 
 func newAEAD(secret []byte) (cipher.AEAD, error) {

@@ -64,7 +64,7 @@ func (u *Uses) Record(who user.Info, cert *x509.Certificate, token string) {
 	switch {
 	case isOld && (known || len(u.last) < maxUses):
 		u.last[name] = time.Now()
-	case !isOld && len(pod) > 0: // it has read its new token; other names may stand for several clients
+	case !isOld && len(pod) > 0: // the pod has reloaded its token; other names may be shared by several clients
 		delete(u.last, name)
 	}
 }

@@ -33,7 +33,7 @@ func (c Credential) Active(now time.Time) bool { return !c.Revoked && now.Before
 // retention is how long the record of an expired credential is kept, in case the clock is ahead.
 const retention = 30 * 24 * time.Hour
 
-// obsolete reports whether the record can be dropped. That of a revoked kubeconfig file stays, to prevent its renewal.
+// obsolete reports whether the record can be dropped. A revoked kubeconfig file's record is kept, to prevent its renewal.
 func (c Credential) obsolete(now time.Time) bool {
 	return (!c.Revoked || c.Kubeconfig == "") && now.After(c.Expires.Add(retention))
 }

@@ -30,7 +30,7 @@ type Request struct {
 	User   string
 	Groups []string
 	TTL    time.Duration
-	Server string // this node
+	Server string // name of this node
 	// Kubeconfig, if set, is the file that gets the certificate. Its existing credential is renewed unless revoked.
 	Kubeconfig string
 	// Unattended prevents a new credential from replacing the revoked one of Kubeconfig.

@@ -23,7 +23,7 @@ const (
 	quorumTimeout = 3 * time.Second
 )
 
-// Registry has the cluster's credentials in etcd.
+// Registry stores the cluster's credentials in etcd.
 type Registry struct {
 	Etcd *clientv3.Client
 	File File

@@ -32,7 +32,7 @@ var (
 // releaseTimeout bounds the release of a Lease.
 const releaseTimeout = time.Second
 
-// Config of Run.
+// Config configures Run.
 type Config struct {
 	Client   kubernetes.Interface
 	Lease    string // name in kube-system
@@ -111,8 +111,8 @@ func (c Config) term(ctx context.Context) error {
 // Lead in a separate goroutine.
 type leaseLock struct {
 	resourcelock.Interface
-	duration time.Duration // of the Lease, for the other servers
-	term     time.Duration // without a renewal
+	duration time.Duration // Lease duration advertised to the other servers
+	term     time.Duration // how long leadership lasts without a renewal
 	expiry   *time.Timer   // fires when the last renewal is older than term
 	end      func()
 	acquired bool

@@ -25,7 +25,7 @@ import (
 const (
 	// heartbeatWindow is the time in which a running node renews its Lease at least once; it does so every 10 s.
 	heartbeatWindow = 15 * time.Second
-	// claimInterval is the pause between two requests of a claim.
+	// claimInterval is the delay between a claim's API requests.
 	claimInterval = time.Second
 	// firstClaimTimeout is how long unreachable servers delay the start of an agent.
 	firstClaimTimeout = 3 * time.Second
@@ -87,7 +87,7 @@ func isDecided(err error) bool {
 type claim struct {
 	Applicant
 	own, services   kubernetes.Interface
-	window, timeout time.Duration // of the wait for a heartbeat, and of a request
+	window, timeout time.Duration // how long to wait for a heartbeat; request timeout
 }
 
 func (c claim) retry(ctx context.Context, member *join.Member) error {
@@ -165,7 +165,7 @@ func (c claim) lastHeartbeat(ctx context.Context) (*metav1.MicroTime, error) {
 	return lease.Spec.RenewTime, nil
 }
 
-// checkPodCIDRs returns a conflict unless the cluster's nodes leave this host the pod CIDRs that it uses.
+// checkPodCIDRs returns a conflict if this host's pod CIDRs are no longer available to it.
 func (a Applicant) checkPodCIDRs(nodes []v1.Node) error {
 	for _, n := range nodes {
 		for _, taken := range noderange.RangesOf([]*v1.Node{&n}) {
@@ -185,7 +185,7 @@ func (a Applicant) checkPodCIDRs(nodes []v1.Node) error {
 // has joined twice, and then it or the cluster goes back to an earlier state.
 func CheckOwnPodCIDR(saved config.Cluster, node *v1.Node) error {
 	assigned, used := noderange.RangesOf([]*v1.Node{node}), saved.PodRanges()
-	if len(assigned) == 0 || len(used) == 0 || assigned[0].Addr() == used[0].Addr() { // a range grows at its end
+	if len(assigned) == 0 || len(used) == 0 || assigned[0].Addr() == used[0].Addr() { // a CIDR that has grown keeps its first address
 		return nil
 	}
 	return conflict{fmt.Errorf("this host uses the pod CIDR %s, but its Node has %s: run `kubectl delete node %s` on a working server, and `proa up` here", used[0], assigned[0], node.Name)}

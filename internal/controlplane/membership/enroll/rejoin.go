@@ -135,7 +135,7 @@ func (a Applicant) rejoinWithToken(ctx context.Context) (*etcd.Store, error) {
 	return a.rejoin(ctx, a.Config.Join.Server, got.Cluster.EtcdPort)
 }
 
-// rejoin is joinEtcd for a server that already has pod CIDRs. It fails if the cluster does not leave it those.
+// rejoin is joinEtcd for a server that already has pod CIDRs. It fails if those are no longer available to it.
 func (a Applicant) rejoin(ctx context.Context, server string, peerPort int) (*etcd.Store, error) {
 	api, err := adminAt(a.Config.Layout, server)
 	if err != nil {

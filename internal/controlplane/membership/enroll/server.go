@@ -33,7 +33,7 @@ type Attempt struct {
 	// Store is the embedded etcd, which is a learner; nil with an external one. The caller closes it.
 	Store *etcd.Store
 
-	files []string             // that the join creates
+	files []string             // files that the join creates
 	api   kubernetes.Interface // nil until the join has registered its Node
 	node  string
 }

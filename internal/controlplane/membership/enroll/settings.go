@@ -13,7 +13,7 @@ import (
 
 // newServerSettings is what an existing server sends to a joining one.
 type newServerSettings struct {
-	Cluster config.Cluster    `json:"cluster"` // of the server that gives them
+	Cluster config.Cluster    `json:"cluster"` // cluster configuration of the server that sends the settings
 	Files   map[string][]byte `json:"files"`   // by their paths in the data directory
 }
 

@@ -17,7 +17,7 @@ import (
 // A stray is a first server whose data directory was rolled back to before it had peers. It knows of no other server and
 // has no peer port, so it would run as a second cluster with the same keys. The other servers fence it through its API.
 
-// FencePath is the API path at which a stray is fenced.
+// FencePath is the API path at which a stray server is fenced.
 const FencePath = "/proa/fence"
 
 // FenceHandler halts the embedded etcd and marks its state as outdated, if it has never had peers. It first calls

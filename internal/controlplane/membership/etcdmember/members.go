@@ -57,7 +57,7 @@ func RemoveDeleted(ctx context.Context, store *etcd.Store, registry *servers.Reg
 				return !apierrors.IsNotFound(err) || slices.ContainsFunc(alive, func(a servers.Server) bool { return a.Node == name })
 			})
 			for _, name := range missing {
-				if slices.Contains(suspects, name) { // a server that rejoins is a member shortly before it is alive
+				if slices.Contains(suspects, name) { // wait for a second check: a rejoining server is a member shortly before it is live
 					remove(name)
 				}
 			}

@@ -47,7 +47,7 @@ type latestIncarnation struct {
 func openLatestIncarnation(path string) *latestIncarnation {
 	l := &latestIncarnation{path: path}
 	if data, err := os.ReadFile(path); err == nil {
-		l.n, _ = strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64) // without it, the next response sets it
+		l.n, _ = strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64) // if the value is invalid, the next response sets it
 	}
 	return l
 }
@@ -72,10 +72,10 @@ func (l *latestIncarnation) admit(resp *http.Response) error {
 // Sighting is a server of the cluster that has responded.
 type Sighting struct {
 	Addr        string // HOST:PORT
-	Ready       bool   // it serves, which needs a quorum
+	Ready       bool   // the server is serving, which requires quorum
 	Incarnation int64
-	Epoch       uint // of its keyring
-	PeerPort    int  // of its etcd member; 0 if unknown
+	Epoch       uint // epoch of the server's keyring
+	PeerPort    int  // peer port of the server's etcd member; 0 if unknown
 }
 
 // Survey concurrently probes the API servers at addrs, which are HOST:PORT, until ctx is cancelled. It returns those
@@ -153,7 +153,7 @@ func OtherServers(dir string) []string {
 
 // IsLocal reports whether an interface of this host has the address.
 func IsLocal(addr netip.Addr) bool {
-	all, _ := net.InterfaceAddrs() // none are known then
+	all, _ := net.InterfaceAddrs() // on error, no address counts as local
 	return slices.ContainsFunc(all, func(a net.Addr) bool {
 		prefix, ok := a.(*net.IPNet)
 		return ok && prefix.IP.Equal(addr.AsSlice())

@@ -44,7 +44,7 @@ const (
 
 var errUnknownToken = errors.New("the token is unknown to the server or has expired: create another with `proa token create`")
 
-// Config of a Member. Token and CAHash are needed until Dir has the node's keys.
+// Config configures a Member. Token and CAHash are needed until Dir has the node's keys.
 type Config struct {
 	Dir    string
 	Server string // https://HOST:PORT

@@ -32,8 +32,8 @@ type servers struct {
 	path  string
 	given string
 
-	connections *connrotation.ConnectionTracker // of dial
-	suspicions  chan suspicion                  // buffers one until supervise handles it
+	connections *connrotation.ConnectionTracker // tracks the connections opened by dial
+	suspicions  chan suspicion                  // buffers one report until supervise handles it
 	latest      *latestIncarnation
 	epoch       seenEpoch
 
@@ -41,7 +41,7 @@ type servers struct {
 	addrs []string
 }
 
-// KeepServers stores the cluster's servers in dir, as HOST:PORT, for ReachableServer.
+// KeepServers persists the cluster's servers in dir, as HOST:PORT, for ReachableServer.
 func KeepServers(dir string, addrs []string) error {
 	return openServers(dir, "").set(addrs)
 }
@@ -65,7 +65,7 @@ func openServers(dir, given string) *servers {
 	s := &servers{path: filepath.Join(dir, "servers.json"), given: given, connections: connrotation.NewConnectionTracker(), suspicions: make(chan suspicion, 1)}
 	s.latest = openLatestIncarnation(filepath.Join(dir, "incarnation"))
 	if data, err := os.ReadFile(s.path); err == nil {
-		_ = json.Unmarshal(data, &s.addrs) // without it there is the given one
+		_ = json.Unmarshal(data, &s.addrs) // if the file is corrupt, fall back to the given address
 	}
 	s.addrs = s.withGiven(s.addrs)
 	return s

@@ -49,7 +49,7 @@ const certificateCacheTime = time.Second
 type seenEpoch struct {
 	mu      sync.Mutex
 	value   string
-	changed chan struct{} // nil if nobody waits
+	changed chan struct{} // nil if there are no waiters
 }
 
 func (e *seenEpoch) note(resp *http.Response) {
@@ -78,7 +78,7 @@ func (e *seenEpoch) get() (string, <-chan struct{}) {
 // authorities are the CAs that a node trusts.
 type authorities struct {
 	pem   []byte
-	certs []*x509.Certificate // the first one signs
+	certs []*x509.Certificate // the first is the signing CA
 	pool  *x509.CertPool
 }
 
@@ -196,7 +196,7 @@ func (m *Member) renewOutdated(ctx context.Context, api kubernetes.Interface) (e
 	if err == nil && !m.isCurrent(m.client) {
 		if err = requestCert(ctx, api, m.client, m.clientTemplate(), certificatesv1.KubeAPIServerClientKubeletSignerName, clientUsages); err == nil {
 			time.Sleep(certificateCacheTime)
-			m.servers.connections.CloseAll() // they have the previous certificate
+			m.servers.connections.CloseAll() // open connections still use the previous certificate
 		}
 	}
 	if err == nil && (!m.isCurrent(m.client) || !m.isCurrent(m.servingStore)) {

@@ -22,7 +22,7 @@ import (
 
 const (
 	prefix = "proa.dev/servers/"
-	// ttl is how many seconds the entry of a dead server stays.
+	// ttl is the lease TTL in seconds, after which a dead server's entry expires.
 	ttl = 6
 	// retryDelay is the pause after a failed request.
 	retryDelay = time.Second
@@ -33,7 +33,7 @@ const (
 // Server is a server of the cluster.
 type Server struct {
 	Node    string     `json:"node"`
-	Address netip.Addr `json:"address"` // of the node, for pods
+	Address netip.Addr `json:"address"` // node address at which pods reach the server
 	// Encryption identifies the encryption configuration, see EncryptionDigest. Older releases leave it empty.
 	Encryption string `json:"encryption,omitempty"`
 }
@@ -43,14 +43,14 @@ type Registry struct {
 	client   *clientv3.Client
 	own      Server
 	log      *slog.Logger
-	revision int64 // of the first list
+	revision int64 // etcd revision of the initial list
 
 	mu      sync.Mutex
 	servers map[string]Server // by key
 	changed chan struct{}
 }
 
-// Open reads the entries of the servers that are alive. Run adds own.
+// Open reads the entries of the live servers. Run adds this server's entry, own.
 func Open(ctx context.Context, client *clientv3.Client, own Server, log *slog.Logger) (*Registry, error) {
 	r := &Registry{client: client, own: own, log: log, servers: map[string]Server{}, changed: make(chan struct{})}
 	return r, r.list(ctx)
@@ -101,7 +101,7 @@ func (r *Registry) register(ctx context.Context) error {
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 		defer cancel()
-		_, _ = r.client.Revoke(ctx, lease.ID) // otherwise it expires
+		_, _ = r.client.Revoke(ctx, lease.ID) // best effort: the lease expires anyway
 	}()
 	if _, err := r.client.Put(ctx, prefix+r.own.Node, string(value), clientv3.WithLease(lease.ID)); err != nil {
 		return err

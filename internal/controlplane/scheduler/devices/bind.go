@@ -30,7 +30,7 @@ type reservation struct {
 	bindings []binding
 
 	extended   *extendedClaim                // to be created; nil if there is none
-	allocation *resourceapi.AllocationResult // of extended
+	allocation *resourceapi.AllocationResult // allocation of the extended resource claim
 }
 
 // binding is a claim that has to be reserved for the pod, and allocated if allocation is not nil.
@@ -111,7 +111,7 @@ func (r *reservation) createExtended(ctx context.Context) error {
 		r.allocated.set(claim.UID, claim.Status.Allocation)
 		err = r.setExtendedClaimStatus(ctx, claim.Name)
 	}
-	r.finishAllocation(r.extended.ResourceClaim) // until here, the devices belong to the claim in memory
+	r.finishAllocation(r.extended.ResourceClaim) // until now, the in-memory claim held the devices
 	if err != nil {
 		return errors.Join(err, r.discard(ctx, created))
 	}

@@ -10,7 +10,7 @@ import (
 
 // ScoreDevices prefers nodes that have devices for the first alternatives of prioritized lists.
 func (p *podClaims) ScoreDevices(node *v1.Node) (score int64) {
-	found := p.results[node.Name].allocations // of the claims that are not allocated yet, in the same order
+	found := p.results[node.Name].allocations // allocations for the unallocated claims, in the same order
 	for _, claim := range p.claims {
 		allocation := claim.Status.Allocation
 		if allocation == nil && len(found) > 0 {

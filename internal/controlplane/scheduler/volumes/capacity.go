@@ -10,7 +10,7 @@ import (
 // storageCapacity gives access to the capacity that CSI drivers publish.
 type storageCapacity struct {
 	drivers    func(name string) *storagev1.CSIDriver                                     // nil if the driver is unknown
-	capacities func(class string, node map[string]string) []*storagev1.CSIStorageCapacity // those that a node with these labels can access
+	capacities func(class string, node map[string]string) []*storagev1.CSIStorageCapacity // the capacities that a node with these labels can access
 }
 
 // find reports whether the claim's provisioner has enough capacity on a node, and returns where. For drivers that don't

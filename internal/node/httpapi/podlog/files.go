@@ -173,7 +173,7 @@ func (l *logFile) next() ([]byte, error) {
 // before the others are listed, so that no file is missed if the log is rotated in between.
 type fileList struct {
 	rotated []string
-	current *logFile // nil: there is none
+	current *logFile // nil if there is no current file
 	// lastSegment is the size of a file's last segment in bytes; each one before it is twice as large.
 	lastSegment int64
 }

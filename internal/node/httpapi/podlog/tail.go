@@ -27,7 +27,7 @@ func findTail(p *fileList, opts *Options, n int64) (startPoint, error) {
 		s := segments[found.segment]
 		return startPoint{file: s.file, offset: s.from, skip: found.skip}
 	}
-	var scans []segmentScan // of the segments from i on
+	var scans []segmentScan // scans of segment i and later ones
 	for i := len(segments) - 1; i >= 0; i-- {
 		s, err := scanSegment(p, segments[i], opts, n)
 		if err != nil {

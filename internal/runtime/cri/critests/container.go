@@ -41,7 +41,7 @@ func testContainerLifecycle(t *testing.T, s *suite) {
 	if st.State != runtimeapi.ContainerState_CONTAINER_EXITED || st.ExitCode != 137 || st.FinishedAt < st.StartedAt {
 		t.Errorf("killed: %v", st)
 	}
-	p.stop(id, 10) // nothing to do
+	p.stop(id, 10) // stopping an exited container is a no-op
 	for range 2 {
 		must(s.rt.RemoveContainer(within(t), &runtimeapi.RemoveContainerRequest{ContainerId: id}))(t)
 	}
@@ -150,7 +150,7 @@ func testStartError(t *testing.T, s *suite) {
 	}
 }
 
-// obeys ends with code 3 on TERM and 4 on USR1.
+// obeys exits with code 3 on TERM and 4 on USR1.
 const obeys = "trap 'exit 3' TERM; trap 'exit 4' USR1; echo ready; " + idle
 
 // waitReady waits until a script has set its traps.

@@ -11,7 +11,7 @@ import (
 
 func itoa(n uint16) string { return strconv.Itoa(int(n)) }
 
-// subscribe opens an event stream that is known to be open.
+// subscribe opens an event stream and waits until it is established.
 func (s *suite) subscribe(t testing.TB) grpc.ServerStreamingClient[runtimeapi.ContainerEventResponse] {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), deadline)

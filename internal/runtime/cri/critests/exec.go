@@ -96,7 +96,7 @@ func stream(t *testing.T, address string, opts remotecommand.StreamOptions) erro
 	return streamWithin(within(t), t, address, opts)
 }
 
-// streamWithin connects a client that goes when ctx is done.
+// streamWithin connects a client that disconnects when ctx is done.
 func streamWithin(ctx context.Context, t *testing.T, address string, opts remotecommand.StreamOptions) error {
 	t.Helper()
 	u, err := url.Parse(address)
@@ -134,7 +134,7 @@ func testExecStream(t *testing.T, s *suite) {
 	wantCode(t, err, codes.NotFound, "exec in an absent container")
 }
 
-// sizes is a window that has one size.
+// sizes is a terminal size queue with a single size.
 type sizes struct {
 	once sync.Once
 	done chan struct{}

@@ -78,7 +78,7 @@ func testMountRejected(t *testing.T, s *suite) {
 	}
 }
 
-// sharedDir is a directory on a shared mount of its own.
+// sharedDir is a directory on a dedicated shared mount.
 func sharedDir(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()

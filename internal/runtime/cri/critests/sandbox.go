@@ -47,7 +47,7 @@ func testSandboxLifecycle(t *testing.T, s *suite) {
 	if _, err := netip.ParseAddr(st.GetNetwork().GetIp()); err != nil {
 		t.Errorf("address of the pod: %v", err)
 	}
-	for range 2 { // the second time there is nothing to do
+	for range 2 { // the second call is a no-op
 		must(s.rt.StopPodSandbox(within(t), &runtimeapi.StopPodSandboxRequest{PodSandboxId: p.id}))(t)
 	}
 	if got := p.status().Status.State; got != runtimeapi.PodSandboxState_SANDBOX_NOTREADY {

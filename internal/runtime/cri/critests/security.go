@@ -48,7 +48,7 @@ func testUsers(t *testing.T, s *suite) {
 	for name, c := range map[string]struct {
 		sc      func(*securityContext)
 		want    string
-		plainer bool // the image without users
+		plainer bool // use the image that defines no users
 	}{
 		"image":  {func(*securityContext) {}, "1000 1001 1001 1002", false},
 		"root":   {func(*securityContext) {}, "0 0 0", true},
@@ -87,7 +87,7 @@ func testUsers(t *testing.T, s *suite) {
 	}
 }
 
-// capsOf reads a set of /proc/self/status in a container.
+// capsOf reads a capability set from /proc/self/status in a container.
 func (p *pod) capsOf(name, set string, changes ...change) uint64 {
 	p.t.Helper()
 	out := p.output(name, `sed -n 's/^`+set+`:[[:space:]]*//p' /proc/self/status`, changes...)
@@ -164,7 +164,7 @@ func testPrivileged(t *testing.T, s *suite) {
 		t.Errorf("capabilities %x, the host has %x", got, hostCaps(t))
 	}
 	const sysfs = `awk '$2=="/sys"{print $4}' /proc/mounts`
-	// It runs first, and its read-only /sys is of the same network namespace.
+	// Start an unprivileged container first: its read-only /sys belongs to the same network namespace.
 	if got := p.sh(p.run("beside", idle), sysfs); !strings.HasPrefix(got, "ro") {
 		t.Errorf("an unprivileged container has /sys mounted %s", got)
 	}
@@ -225,7 +225,7 @@ func testMaskedPaths(t *testing.T, s *suite) {
 	if got := p.output("open", script); strings.Contains(got, "[]") {
 		t.Errorf("nothing was to be masked: %q", got)
 	}
-	// A masked program is an empty device, which nothing can execute.
+	// A masked binary is an empty device, which nothing can execute.
 	id := p.run("program", idle, secure(func(sc *securityContext) { sc.MaskedPaths = []string{"/bin/uname"} }))
 	_, err := s.rt.ExecSync(within(t), &runtimeapi.ExecSyncRequest{ContainerId: id, Cmd: []string{"/bin/uname"}})
 	if err == nil || !strings.Contains(err.Error(), "permission denied") {
@@ -339,7 +339,7 @@ func testUserNamespace(t *testing.T, s *suite) {
 	p := s.pod(t, func(c *runtimeapi.PodSandboxConfig) {
 		c.Linux.SecurityContext.NamespaceOptions.UsernsOptions = &runtimeapi.UserNamespace{Mode: runtimeapi.NamespaceMode_POD, Uids: mapping, Gids: mapping}
 	})
-	// A volume comes from a directory that only root may pass.
+	// A volume comes from a directory that only root may traverse.
 	dir := t.TempDir()
 	if err := os.Chmod(dir, 0o700); err != nil {
 		t.Fatal(err)

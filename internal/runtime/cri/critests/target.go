@@ -19,8 +19,8 @@ import (
 
 // Target is a runtime under test.
 type Target struct {
-	Socket string // of the CRI, a path
-	// Image is present and has the programs of busybox; ImageUser is the same
+	Socket string // path of the CRI socket
+	// Image is present and has the busybox applets; ImageUser is the same
 	// with a user "tester" (uid 1000, gid 1001, also in group 1002), who is its
 	// default; it may be empty.
 	Image, ImageUser string
@@ -173,7 +173,7 @@ type pod struct {
 	config *runtimeapi.PodSandboxConfig
 }
 
-// podConfig is a plain pod as a node agent asks for it.
+// podConfig returns a basic sandbox config, like one from a node agent.
 func (s *suite) podConfig(t testing.TB) *runtimeapi.PodSandboxConfig {
 	n := podCount.Add(1)
 	name := strings.ToLower(strings.ReplaceAll(filepath.Base(t.Name()), "_", "-"))
@@ -270,7 +270,7 @@ func (p *pod) run(name, script string, changes ...change) string {
 	return id
 }
 
-// output runs a script to its end and returns what it printed to either stream.
+// output runs a script to completion and returns what it printed to either stream.
 func (p *pod) output(name, script string, changes ...change) string {
 	p.t.Helper()
 	config := p.containerConfig(name, script)
@@ -288,7 +288,7 @@ func (p *pod) container(id string) *runtimeapi.ContainerStatus {
 	return must(p.rt.ContainerStatus(within(p.t), &runtimeapi.ContainerStatusRequest{ContainerId: id}))(p.t).Status
 }
 
-// exited waits for the end of a container.
+// exited waits for a container to exit.
 func (p *pod) exited(id string) *runtimeapi.ContainerStatus {
 	p.t.Helper()
 	var st *runtimeapi.ContainerStatus
@@ -309,7 +309,7 @@ func (p *pod) exec(id string, cmd ...string) *runtimeapi.ExecSyncResponse {
 	return must(p.rt.ExecSync(within(p.t), &runtimeapi.ExecSyncRequest{ContainerId: id, Cmd: cmd, Timeout: 30}))(p.t)
 }
 
-// sh is the standard output of a script run in a container.
+// sh returns the standard output of a script run in a container.
 func (p *pod) sh(id, script string) string {
 	p.t.Helper()
 	r := p.exec(id, "sh", "-c", script)

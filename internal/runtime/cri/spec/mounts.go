@@ -146,7 +146,7 @@ func ownMounts(in *Input, s *specs.Spec) ([]specs.Mount, error) {
 			s.Linux.RootfsPropagation = "rslave"
 		}
 		mount := specs.Mount{Destination: filepath.Clean(m.ContainerPath), Type: "bind", Source: source, Options: options}
-		if m.Image == nil { // the mount of an image has its mappings already
+		if m.Image == nil { // an image mount already has its ID mappings
 			mount.UIDMappings, mount.GIDMappings = idMappings(m.UidMappings), idMappings(m.GidMappings)
 		}
 		out = append(out, mount)

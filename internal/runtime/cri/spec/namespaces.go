@@ -8,7 +8,7 @@ import (
 )
 
 // setNamespaces makes the container join the sandbox's namespaces. It has a mount namespace of its own, and a PID
-// namespace as its config says.
+// namespace as its config specifies.
 func setNamespaces(in *Input, s *specs.Spec) error {
 	ns := []specs.LinuxNamespace{{Type: specs.MountNamespace}}
 	join := func(kind specs.LinuxNamespaceType, path string) {
@@ -19,7 +19,7 @@ func setNamespaces(in *Input, s *specs.Spec) error {
 	join(specs.NetworkNamespace, in.Sandbox.NetNS)
 	join(specs.IPCNamespace, in.Sandbox.IPCNS)
 	join(specs.UTSNamespace, in.Sandbox.UTSNS)
-	// Without mappings: a spec may not have both them and a user namespace to join.
+	// Omit the ID mappings: a spec that joins a user namespace must not have any.
 	join(specs.UserNamespace, in.Sandbox.UserNS)
 	pid, err := pidNamespace(in)
 	if err != nil {

@@ -87,7 +87,7 @@ func SeccompProfile(c *runtimeapi.ContainerConfig) *runtimeapi.SecurityProfile {
 // privileged one only what it names.
 func (in *Input) AppArmorProfile() string {
 	p := in.security().GetApparmor()
-	switch p.GetProfileType() { // of an absent profile: RuntimeDefault
+	switch p.GetProfileType() { // a nil profile yields RuntimeDefault
 	case runtimeapi.SecurityProfile_Localhost:
 		return strings.TrimPrefix(p.LocalhostRef, "localhost/")
 	case runtimeapi.SecurityProfile_RuntimeDefault:

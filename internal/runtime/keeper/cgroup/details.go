@@ -16,12 +16,12 @@ type Details struct {
 	// Memory in bytes, and how often the limit was reached.
 	Kernel, Mapped, MaxUsage uint64
 	LimitFailures            uint64
-	HighEvents, MaxEvents    uint64 // of memory.events; cgroup v2 only
+	HighEvents, MaxEvents    uint64 // from memory.events; cgroup v2 only
 	Devices                  []DeviceIO
 	HugePages                []HugeUsage
 	IOPressure               *keeper.Pressure // cgroup v2 only
 	Threads, ThreadLimit     uint64
-	Processes, Files         int // members, and the descriptors they have open
+	Processes, Files         int // number of processes, and of their open file descriptors
 	Sockets                  int
 }
 
@@ -34,7 +34,7 @@ type DeviceIO struct {
 
 // HugeUsage is the use of one size of huge pages, in bytes.
 type HugeUsage struct {
-	Size       string // as the kernel has it: "2MB"
+	Size       string // in the kernel's format, such as "2MB"
 	Usage, Max uint64
 }
 
@@ -127,7 +127,7 @@ func (t deviceTable) readV1(file string, fields func(*DeviceIO) (r, w *uint64)) 
 	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)
 		if len(words) != 3 {
-			continue // "Total 4096"
+			continue // skip lines such as "Total 4096"
 		}
 		d := t.get(words[0])
 		n, err := strconv.ParseUint(words[2], 10, 64)
@@ -176,7 +176,7 @@ func hugePages(dir, usage, most string) []HugeUsage {
 	for _, file := range files {
 		size := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(file), "hugetlb."), "."+usage)
 		if strings.Contains(size, ".") {
-			continue // hugetlb.2MB.rsvd.current
+			continue // skip files such as hugetlb.2MB.rsvd.current
 		}
 		u := HugeUsage{Size: size, Usage: readNumber(file)}
 		if most != "" {

@@ -23,13 +23,13 @@ const initGroup = "init"
 func EnableNesting(root string) error {
 	controllers, err := os.ReadFile(filepath.Join(root, "cgroup.controllers"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // v1
+		return nil // cgroup v1
 	}
 	if err != nil {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(root, "cgroup.type")); errors.Is(err, fs.ErrNotExist) {
-		return nil // only the real root has no type
+		return nil // only the host's root cgroup has no cgroup.type
 	}
 	// Retry, because newly started processes may appear in root in the meantime.
 	for range 10 {

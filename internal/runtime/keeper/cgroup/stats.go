@@ -92,7 +92,7 @@ func (h Hierarchies) statsV1(path string, s *keeper.Stats) {
 	}
 }
 
-// readKeys reads a file of "key number" lines; what it can't read is missing.
+// readKeys reads a file of "key number" lines; unreadable entries are omitted.
 func readKeys(file string) map[string]uint64 {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -108,7 +108,7 @@ func readKeys(file string) map[string]uint64 {
 	return keys
 }
 
-// readNumber reads a file of one number; "max" and what it can't read are 0.
+// readNumber reads a file of one number; "max" and unreadable values yield 0.
 func readNumber(file string) uint64 {
 	text, err := os.ReadFile(file)
 	if err != nil {

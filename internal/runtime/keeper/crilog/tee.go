@@ -24,7 +24,7 @@ type Tee struct {
 	clients       map[*client]struct{}
 	closed        bool
 	beginning     []byte // the stream so far, until beginningDone
-	beginningDone bool   // a client has got the beginning, or nobody will
+	beginningDone bool   // the beginning was delivered to a client or discarded
 }
 
 // SkipBeginning marks the stream as older than this Tee, so that no client receives its beginning.
@@ -39,7 +39,7 @@ type client struct {
 	pipe *os.File
 	tee  *Tee
 
-	done chan struct{} // closed when the pipe is
+	done chan struct{} // closed when the pipe is closed
 
 	mu       sync.Mutex
 	queue    [][]byte

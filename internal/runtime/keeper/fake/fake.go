@@ -83,7 +83,7 @@ func (k *Keeper) Resources(id string) *specs.LinuxResources {
 	return k.resources[id]
 }
 
-// KillSandbox ends the pause process of a sandbox, as if it had crashed.
+// KillSandbox kills the pause process of a sandbox, as if it had crashed.
 func (k *Keeper) KillSandbox(id string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -143,7 +143,7 @@ func (k *Keeper) Version(ctx context.Context) (keeper.Version, error) {
 	return keeper.Version{Version: "fake", Protocol: keeper.Protocol, PID: os.Getpid(), Started: k.started}, nil
 }
 
-// Upgrade only checks that the program exists.
+// Upgrade only checks that the binary exists.
 func (k *Keeper) Upgrade(ctx context.Context, path string) error {
 	if err := k.begin(ctx, "Upgrade"); err != nil {
 		return err
@@ -156,7 +156,7 @@ func (k *Keeper) Upgrade(ctx context.Context, path string) error {
 	return nil
 }
 
-// Shutdown ends the fake; later calls fail with ErrUnavailable.
+// Shutdown stops the fake; later calls fail with ErrUnavailable.
 func (k *Keeper) Shutdown(ctx context.Context, force bool) error {
 	if err := k.begin(ctx, "Shutdown"); err != nil {
 		return err

@@ -18,7 +18,7 @@ type process struct {
 	done    chan struct{}
 
 	mu      sync.Mutex
-	killer  syscall.Signal // the signal that ended the process, 0 = none
+	killer  syscall.Signal // the signal that killed the process, 0 = none
 	trapped bool           // the program handles its signals
 	exit    keeper.ExitStatus
 }

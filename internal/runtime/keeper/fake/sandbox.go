@@ -49,7 +49,7 @@ func (k *Keeper) StartSandbox(ctx context.Context, s keeper.Sandbox) (keeper.San
 	return st, nil
 }
 
-// StopSandbox ends pause and the sandbox's containers.
+// StopSandbox stops the pause process and the sandbox's containers.
 func (k *Keeper) StopSandbox(ctx context.Context, id string) error {
 	if err := k.begin(ctx, "StopSandbox"); err != nil {
 		return err

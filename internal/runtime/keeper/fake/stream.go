@@ -76,7 +76,7 @@ type fanout struct {
 	mu      sync.Mutex
 	closed  bool
 	joined  bool
-	head    []byte // while nobody has joined
+	head    []byte // output buffered until the first reader joins
 	readers map[*feed]struct{}
 }
 

@@ -125,7 +125,7 @@ func (x Target) Sandbox(t testing.TB, change ...func(*keeper.Sandbox)) keeper.Sa
 	return st
 }
 
-// Request is a container of a sandbox that runs a command.
+// Request returns a request for a container that runs a command in a sandbox.
 func (x Target) Request(t testing.TB, sb keeper.SandboxStatus, name string, args ...string) keeper.Container {
 	t.Helper()
 	id := ID(t, name)
@@ -227,7 +227,7 @@ func startError(t *testing.T, x Target) {
 	sb := x.Sandbox(t)
 	r := x.Request(t, sb, "c", "no-such-command")
 	must[keeper.ContainerStatus](t)(x.Keeper.Create(ctx, r))
-	for range 2 { // the second time, too
+	for range 2 { // a repeated Start must fail too
 		_, err := x.Keeper.Start(ctx, r.ID)
 		var start *keeper.StartError
 		if !errors.As(err, &start) && !errors.Is(err, keeper.ErrInvalid) {
@@ -349,11 +349,11 @@ func eventsInOrder(t *testing.T, x Target) {
 		t.Fatalf("got %q", got)
 	}
 	cancel()
-	for range events { // closed by the end of the context
+	for range events { // the channel closes when the context is canceled
 	}
 }
 
-// ReadLog gives back what a stream of a CRI log file holds.
+// ReadLog returns the content of one stream in a CRI log file.
 func ReadLog(t testing.TB, path, stream string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -381,7 +381,7 @@ func ReadLog(t testing.TB, path, stream string) string {
 	return out.String()
 }
 
-// Eventually waits until ok.
+// Eventually polls until ok returns true.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(timeout); !ok(); time.Sleep(5 * time.Millisecond) {
@@ -546,7 +546,7 @@ func attach(t *testing.T, x Target) {
 		t.Fatalf("resize without a terminal: %v", err)
 	}
 	check(t, x.Keeper.Signal(ctx, r.ID, syscall.SIGKILL, false))
-	must[[]byte](t)(io.ReadAll(two.Stdout())) // ends with the container
+	must[[]byte](t)(io.ReadAll(two.Stdout())) // reaches EOF when the container exits
 }
 
 func attachStdinOnce(t *testing.T, x Target) {
@@ -600,7 +600,7 @@ func meta(t *testing.T, x Target) {
 	if st := must[keeper.ContainerStatus](t)(x.Keeper.Container(ctx, r.ID)); string(st.Meta) != `{"attempt":3}` {
 		t.Fatalf("container meta %s", st.Meta)
 	}
-	check(t, x.Keeper.Remove(ctx, r.ID)) // before the directory of its log
+	check(t, x.Keeper.Remove(ctx, r.ID)) // must happen before its log directory is removed
 }
 
 func cancelledContext(t *testing.T, x Target) {

@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/checkout"
 )
 
-// Programs are a keeper and a pause built from this tree.
+// Programs are the keeper and pause binaries built from this tree.
 type Programs struct{ Keeper, Pause string }
 
 // binariesEnv names a directory with a proa-keeper and a pause to test instead of building them, for example a build
@@ -71,7 +71,7 @@ func (s Suite) Run() int {
 // buildDir is the temporary directory of Build, once it has one.
 var buildDir atomic.Pointer[string]
 
-// Build builds the programs, once per test binary. Use Main with it.
+// Build builds the binaries, once per test binary. Use Main with it.
 func Build(t testing.TB) Programs {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -80,7 +80,7 @@ func Build(t testing.TB) Programs {
 	return must[Programs](t)(build())
 }
 
-// Real is a keeper process of its own, with a root file system.
+// Real is a dedicated keeper process, with a root file system.
 type Real struct {
 	Target
 	Client   *keeper.Client
@@ -185,7 +185,7 @@ func (r *Real) CgroupDirs(t testing.TB) []string {
 		dirs = append(dirs, "/sys/fs/cgroup"+r.Cgroup)
 	}
 	var own []string
-	for _, d := range dirs { // cpu and cpuacct may be links to one
+	for _, d := range dirs { // cpu and cpuacct may be symlinks to the same hierarchy
 		if st, err := os.Lstat(filepath.Dir(d)); err == nil && st.IsDir() {
 			own = append(own, d)
 		}
@@ -193,7 +193,7 @@ func (r *Real) CgroupDirs(t testing.TB) []string {
 	return own
 }
 
-// Mounts are those below the keeper's run directory.
+// Mounts returns the mounts below the keeper's run directory.
 func (r *Real) Mounts(t testing.TB) []string {
 	t.Helper()
 	var all []string

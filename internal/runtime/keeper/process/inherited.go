@@ -53,7 +53,7 @@ func ResetInherited() error {
 
 const (
 	ioprioWhoProcess  = 1      // ioprio_set(2)
-	defaultTimerSlack = 50_000 // nanoseconds, that of the init process
+	defaultTimerSlack = 50_000 // nanoseconds; the init process's default
 )
 
 // rawCall makes a system call whose other arguments are zero.

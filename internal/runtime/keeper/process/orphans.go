@@ -16,7 +16,7 @@ import (
 )
 
 // orphanAge is how long a zombie must exist before it counts as an orphan that nobody waits for. libcontainer
-// waits for its helper processes by PID, within milliseconds; reaping any child at once would take them away
+// waits for its helper processes by PID, within milliseconds; reaping any child immediately would take them away
 // from it.
 const orphanAge = 5 * time.Second
 

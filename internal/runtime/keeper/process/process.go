@@ -12,12 +12,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// ErrGone is the error for a process that has exited, also when another one has got its PID.
+// ErrGone is the error for a process that has exited, even if its PID has been reused.
 var ErrGone = errors.New("process is gone")
 
 // Exit is the exit status of a process.
 type Exit struct {
-	Known  bool // false if the kernel could not tell the exit code; the other fields are then zero
+	Known  bool // false if the kernel could not report the exit code; the other fields are then zero
 	Code   int  // 0–255, 128+signal for a signal death
 	Signal int
 }
@@ -56,7 +56,7 @@ func WatchFD(pid int, startTime uint64, pidfd *os.File) (*Process, error) {
 		return nil, err
 	}
 	p, err := watch(pid, startTime, fd)
-	if errors.Is(err, ErrGone) { // another process has the PID; the descriptor is still that of the first
+	if errors.Is(err, ErrGone) { // the PID was reused, and the descriptor refers to the earlier process
 		return Watch(pid, startTime)
 	}
 	return p, err

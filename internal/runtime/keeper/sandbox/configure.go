@@ -160,7 +160,7 @@ func setThreadEUID(uid int) error {
 	return nil
 }
 
-// hostGroupRange translates a range of the sandbox's groups, "FIRST LAST", to the host's IDs, and cuts it off at the last
+// hostGroupRange translates a range of the sandbox's groups, "FIRST LAST", to the host's IDs, and truncates it at the last
 // mapped group. It returns anything else unchanged.
 func (ns Namespaces) hostGroupRange(value string) string {
 	var first, last int64
@@ -172,7 +172,7 @@ func (ns Namespaces) hostGroupRange(value string) string {
 	first = max(first, int64(m.ContainerID)) + offset
 	last = min(min(last, int64(m.ContainerID)+int64(m.Size)-1)+offset, math.MaxInt32) // the kernel's limit
 	if first > last || first < 0 {
-		return "1 0" // no group
+		return "1 0" // an empty range
 	}
 	return fmt.Sprintf("%d %d", first, last)
 }

@@ -101,7 +101,7 @@ func (p *Pause) Detach() error {
 
 // Close closes the descriptors. The process exits if it is not detached.
 func (p *Pause) Close() error {
-	_ = p.recorded.Close() // closed already if it is detached
+	_ = p.recorded.Close() // already closed if the process was detached
 	return p.FDs.Close()
 }
 

@@ -93,7 +93,7 @@ func (s *Server) releaseDescriptors(c *containerEntry) {
 	}
 	select {
 	case <-sb.exited:
-		return // the store ended with the pause process
+		return // the descriptor store was destroyed when the pause process exited
 	default:
 	}
 	if err := sb.fds.Drop(storedPrefix(c.id)); err != nil && !errors.Is(err, os.ErrClosed) {

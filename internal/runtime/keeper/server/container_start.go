@@ -51,7 +51,7 @@ func (s *Server) startPrepared(c *containerEntry) (keeper.ContainerStatus, error
 		return st, fmt.Errorf("container %s is %s: %w", c.id, st.State, keeper.ErrInvalid)
 	case c.proc == nil:
 		return s.recordStartError(c, c.prepareErr)
-	case c.prepareErr != nil: // an earlier start failed, and its process is ending
+	case c.prepareErr != nil: // an earlier start failed, and its process is exiting
 		return st, &keeper.StartError{ID: c.id, Message: c.prepareErr.Error()}
 	}
 	if err := s.runCommand(c, func() error { return s.runtimeOf(c.record).Start(c.id) }); err != nil {

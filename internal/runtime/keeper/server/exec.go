@@ -21,7 +21,7 @@ import (
 type execSession struct {
 	ContainerID string
 	PID         int
-	OOMKills    uint64 // of the container, counted before the process started
+	OOMKills    uint64 // the container's OOM kill count before the process started
 
 	proc *process.Process
 	exit chan process.Exit // receives one value

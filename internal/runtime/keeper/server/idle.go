@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/memory"
 )
 
-// idleAfter is how long after the last activity the keeper gives memory back.
+// idleAfter is how long after the last activity the keeper returns memory to the OS.
 const idleAfter = 3 * time.Second
 
 // idleCollector returns memory to the OS once the keeper is idle. Starting a container leaves a few hundred KB of

@@ -15,7 +15,7 @@ import (
 // this work does not slow down those starts.
 const refillAfter = 100 * time.Millisecond
 
-// spareSandbox is a pause process in namespaces of its own that belongs to no sandbox yet. It exits when the keeper is
+// spareSandbox is a pause process in dedicated namespaces that belongs to no sandbox yet. It exits when the keeper is
 // killed.
 type spareSandbox struct {
 	*sandbox.Pause
@@ -66,7 +66,7 @@ func (s *Server) startPause(ns sandbox.Namespaces, user *keeper.User) (*spareSan
 	return &spareSandbox{pause, proc}, nil
 }
 
-// kill ends the pause process and reaps it.
+// kill terminates the pause process and reaps it.
 func (spare *spareSandbox) kill() {
 	_ = spare.Close()
 	_ = spare.proc.Signal(syscall.SIGKILL)

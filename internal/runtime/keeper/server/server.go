@@ -39,7 +39,7 @@ type Runtime interface {
 	FinishStart(id string, pid int) (running bool, err error)
 	Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error)
 	Update(id string, r *specs.LinuxResources) error
-	// PrepareSeccomp compiles a profile ahead, where that saves time when a container starts.
+	// PrepareSeccomp precompiles a profile, where that saves time when a container starts.
 	PrepareSeccomp(profile *specs.LinuxSeccomp) error
 	// Delete removes what Prepare created, except for the cgroup. The caller has killed all processes.
 	Delete(id string) error

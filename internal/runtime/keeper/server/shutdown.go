@@ -41,7 +41,7 @@ func (s *Server) shutdown(force bool) error {
 	for range sandboxes {
 		all = append(all, <-errs)
 	}
-	for _, c := range s.listContainers() { // those whose sandbox record was lost
+	for _, c := range s.listContainers() { // containers whose sandbox record was lost
 		all = append(all, s.removeContainer(context.Background(), c.ID))
 	}
 	if err := errors.Join(all...); err != nil {

@@ -20,7 +20,7 @@ func newStartLimiter() *startLimiter {
 	return &startLimiter{slots: make(chan struct{}, runtime.GOMAXPROCS(0)+1), maxHold: 2 * time.Second}
 }
 
-// acquire waits for a slot and returns the function that gives it back.
+// acquire waits for a slot and returns the function that releases it.
 func (l *startLimiter) acquire() (release func()) {
 	l.slots <- struct{}{}
 	free := sync.OnceFunc(func() { <-l.slots })

@@ -18,14 +18,14 @@ import (
 type sandboxRecord struct {
 	Status     keeper.SandboxStatus
 	Namespaces sandbox.Namespaces `json:"Kind"`
-	StartTime  uint64             // of the pause process; with its PID it identifies the process
+	StartTime  uint64             // start time of the pause process, to detect PID reuse
 }
 
 // containerRecord is the state of a container on disk. Keepers of later versions read it.
 type containerRecord struct {
 	Status       keeper.ContainerStatus
-	PID          int      // of the init process, once it is prepared
-	StartTime    uint64   // of the init process
+	PID          int      // PID of the init process, once it is prepared
+	StartTime    uint64   // start time of the init process
 	Starting     bool     // the init process is being told to run the container's command
 	Runtime      []string `json:",omitempty"` // keeper.Container.Runtime
 	Libcontainer bool     `json:",omitempty"` // keeper.Container.Libcontainer
@@ -80,7 +80,7 @@ func load[T any](dir string, file func(id string) string, id func(name string) s
 		}
 		text, err := os.ReadFile(file(name))
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // a crash came between making the directory and writing the file
+			continue // a crash occurred between creating the directory and writing the file
 		}
 		if err == nil && len(text) == 0 {
 			// The record was corrupted by a power failure, which also killed the processes.

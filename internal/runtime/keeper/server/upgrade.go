@@ -183,7 +183,7 @@ func (s *Server) handover(requester *connection) (*Handover, error) {
 	for c := range s.conns.all {
 		file, err := c.conn.File()
 		if err != nil {
-			continue // closed
+			continue // the descriptor is closed
 		}
 		ch := ConnHandover{FD: s.keepFile(file), Kind: c.kind, Stdin: -1, Stdout: -1, Stderr: -1}
 		_ = file.Close()
@@ -254,7 +254,7 @@ func (s *Server) keepOpen(raw syscall.RawConn, err error) int {
 	return fd
 }
 
-// execute replaces this binary by the one at path; it returns only errors.
+// execute replaces this binary with the one at path. It returns only on failure.
 func (s *Server) execute(path string, h *Handover) error {
 	fd, err := unix.MemfdCreate("handover", 0)
 	if err != nil {

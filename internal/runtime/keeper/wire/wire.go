@@ -172,7 +172,7 @@ func receivedFiles(oob []byte, flags int) ([]*os.File, error) {
 	for _, m := range messages {
 		fds, err := unix.ParseUnixRights(&m)
 		if err != nil {
-			continue // not descriptors
+			continue // not an SCM_RIGHTS message
 		}
 		for _, fd := range fds {
 			unix.CloseOnExec(fd)

@@ -18,7 +18,7 @@ var deviceTypes = map[devices.Type]uint32{
 // makeDevices creates the device files, and the links that every container has in /dev.
 func (r *rootfs) makeDevices(all []*devices.Device) error {
 	for _, d := range all {
-		if d.Path == "" || filepath.Clean(d.Path) == "/dev/ptmx" { // a rule without a file; a link, see below
+		if d.Path == "" || filepath.Clean(d.Path) == "/dev/ptmx" { // skip rules without a device file, and /dev/ptmx, which becomes a symlink below
 			continue
 		}
 		if err := r.makeDevice(d); err != nil {

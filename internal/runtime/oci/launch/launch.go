@@ -112,7 +112,7 @@ func (l *Launcher) spawn(c *Container, p *process, fifo string) (err error) {
 	return p.start(l.pause, files, flags)
 }
 
-// chownStreams gives the standard streams to the container's user, who could not open /dev/stdout otherwise.
+// chownStreams chowns the standard streams to the container's user, who could not open /dev/stdout otherwise.
 func (c *Container) chownStreams() error {
 	for _, f := range c.Streams {
 		if f == nil {
@@ -248,7 +248,7 @@ func (c *Container) build(r *rootfs, p *process, mounts []*configs.Mount, links 
 		return err
 	}
 	r.open = append(r.open, proc)
-	if c.Config.Namespaces.Contains(configs.NEWCGROUP) { // the process is in its own one now
+	if c.Config.Namespaces.Contains(configs.NEWCGROUP) { // the process has entered its new cgroup namespace by now
 		if err := join(fmt.Sprintf("/proc/%d/ns/cgroup", p.pid), unix.CLONE_NEWCGROUP); err != nil {
 			return err
 		}

@@ -157,7 +157,7 @@ func (p *plan) setCapabilities(own, config *configs.Capabilities) error {
 	}
 	// Includes capabilities that the kernel has and that have no name here yet.
 	p.Dropped = (1<<(last+1) - 1) &^ bounding
-	// The kernel raises no others, and libcontainer skips them.
+	// Ambient capabilities must be both permitted and inheritable. Like libcontainer, skip any others.
 	p.Ambient &= p.Permitted & p.Inheritable
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 type rootfs struct {
 	dir  int   // the root directory
 	dev  int   // the tmpfs that was mounted at /dev
-	open []int // descriptors that close closes
+	open []int // descriptors to release in close
 	// readOnly has the mounts that become read-only when everything in them has been created.
 	readOnly []int
 }
@@ -28,7 +28,7 @@ func (r *rootfs) close() {
 	}
 }
 
-// keep remembers a descriptor, which close closes.
+// keep tracks a descriptor, so that close releases it.
 func (r *rootfs) keep(fd int, err error) (int, error) {
 	if err == nil {
 		r.open = append(r.open, fd)
@@ -75,7 +75,7 @@ func (r *rootfs) enter(config *configs.Config) (err error) {
 func (r *rootfs) find(path string, resolve uint64) (fd int, err error) {
 	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS | resolve}
 	for range 128 {
-		// EAGAIN: somebody has mounted or renamed something while ".." was followed.
+		// EAGAIN: a concurrent mount or rename raced with the resolution of "..".
 		if fd, err = unix.Openat2(r.dir, path, &how); err != unix.EAGAIN && err != unix.EINTR {
 			break
 		}

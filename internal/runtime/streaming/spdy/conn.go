@@ -26,21 +26,21 @@ const (
 	controlBit = 1 << 31
 	flagLast   = 1 // FLAG_FIN: the sender sends no more on this stream
 	maxControl = 32 << 10
-	maxData    = 32 << 10 // of a data frame that this side sends; a longer one of the client is read in parts
+	maxData    = 32 << 10 // maximum size of a data frame that is sent; larger received frames are read in parts
 	cancelled  = 5
 )
 
 // Per-client resource limits.
 const (
-	maxStreams     = 4096     // open at a time; more are reset
-	maxUnreadTotal = 64 << 20 // bytes that wait in all streams; more end the connection
+	maxStreams     = 4096     // maximum concurrent streams; additional ones are reset
+	maxUnreadTotal = 64 << 20 // maximum unread bytes across all streams; exceeding it closes the connection
 )
 
 var errTooMuchUnread = errors.New("too much unread data")
 
 // Config configures a Conn.
 type Config struct {
-	// Idle is how long no frame may come or go before the connection is closed.
+	// Idle is the idle timeout: the connection is closed if no frame is sent or received for this long.
 	Idle time.Duration
 	// Check rejects a stream by its headers. It may be nil.
 	Check func(http.Header) error
@@ -181,7 +181,7 @@ func (c *Conn) handleControl(kind int, body []byte, last bool) error {
 			c.forget(s)
 		}
 	case framePing:
-		if id := binary.BigEndian.Uint32(body); id%2 == 1 { // not a response
+		if id := binary.BigEndian.Uint32(body); id%2 == 1 { // odd IDs are the client's pings, not responses
 			return c.control(framePing, id)
 		}
 	case frameGoAway:

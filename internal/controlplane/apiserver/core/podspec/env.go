@@ -128,7 +128,7 @@ func checkEnvFrom(sources []v1.EnvFromSource, path *field.Path) field.ErrorList 
 			count++
 			errs = append(errs, checkEnvFromName(ref.Name, at.Child("secretRef", "name"))...)
 		}
-		// Upstream reports this error at the list.
+		// Upstream reports this error at the list's field path.
 		if count == 0 {
 			errs = append(errs, field.Invalid(path, "", "must specify one of: `configMapRef` or `secretRef`"))
 		} else if count > 1 {

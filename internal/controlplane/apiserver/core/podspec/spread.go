@@ -118,7 +118,7 @@ func checkMatchLabelKeys(match, mismatch []string, selector *metav1.LabelSelecto
 		checkLabelKeys(mismatch, selector, at.Child("mismatchLabelKeys")),
 	)
 	if selector != nil {
-		index := map[string]int{} // of a key's last occurrence
+		index := map[string]int{} // index of each key's last occurrence
 		for i, key := range match {
 			index[key] = i
 		}

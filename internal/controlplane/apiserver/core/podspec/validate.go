@@ -18,7 +18,7 @@ import (
 type scope struct {
 	Options
 	spec    *v1.PodSpec
-	path    *field.Path // of the spec
+	path    *field.Path // field path of the pod spec
 	pod     *metav1.ObjectMeta
 	volumes map[string]*v1.VolumeSource // the valid volumes by name
 	claims  sets.Set[string]            // names of spec.resourceClaims
