@@ -1,23 +1,23 @@
-# Each rule is here because it has caught, or would catch, a mistake of a kind
-# that matters to this project; the reason stands beside it.
+# Each linter is enabled because it has caught, or would catch, a class of bug
+# that matters to this project; its comment gives the reason.
 version: "2"
 run:
   timeout: 20m
 linters:
   default: none
   enable:
-    - bidichk        # text that reads otherwise than it runs
+    - bidichk        # bidirectional Unicode characters that disguise code
     - bodyclose      # a response that is not closed leaks a descriptor for each call
     - copyloopvar    # copies that Go has not needed since 1.22
     - durationcheck  # time.Second * time.Second
     - errorlint      # wrapped errors compared by ==
     - fatcontext     # a context that grows in a loop is a leak
-    - govet          # the compiler's own second opinion
-    - ineffassign    # a value set and never read is a thought not finished
+    - govet          # suspicious constructs that the compiler accepts
+    - ineffassign    # a value that is assigned and never read
     - makezero       # append to a slice that was made with a length
     - misspell       # messages are read by users
-    - nolintlint     # an exception without its reason
-    - reassign       # other packages' variables are theirs
+    - nolintlint     # a nolint directive without an explanation
+    - reassign       # reassigning another package's variables
     - rowserrcheck
     - staticcheck
     - unused         # dead code
@@ -26,30 +26,30 @@ linters:
     staticcheck:
       checks:
         - all
-        - -ST1000 # a package is documented in doc.go, or where it has one file, there
+        - -ST1000 # a package is documented in doc.go, or in its only file
         - -ST1003 # names follow the API's (Id, Uid) where they mirror its fields
-        - -ST1005 # messages in the API's wording begin as the API's do
-        - -ST1013 # status codes read as numbers in tables
+        - -ST1005 # errors that mirror Kubernetes keep its capitalization
+        - -ST1013 # numeric status codes are easier to read in tables
         - -ST1016 # receivers of generated types
-        - -ST1023 # a type that is named where it matters
-        - -QF1011 # a type that is named where it matters
-        - -QF1008 # naming the embedded field says which one is meant
+        - -ST1023 # an explicit type can aid the reader
+        - -QF1011 # an explicit type can aid the reader
+        - -QF1008 # naming the embedded field avoids ambiguity
         - -SA1019 # deprecated fields of the API are still served
     errorlint:
-      errorf: false # a message for the user alone is often meant to end the chain
+      errorf: false # user-facing errors often deliberately do not wrap their cause
     misspell:
       ignore-rules: [creater] # an interface of k8s.io/apiserver
     govet:
       enable: [nilness, unusedwrite]
     nolintlint:
-      allow-unused: true # a reason beside a line is worth keeping
+      allow-unused: true # the explanation is useful even if no linter fires
       require-explanation: true
       require-specific: true
   exclusions:
     generated: strict
     rules:
       - path: _test\.go
-        linters: [bodyclose, usestdlibvars, errorlint] # goleak watches in tests; the rest is noise there
+        linters: [bodyclose, usestdlibvars, errorlint] # goleak catches leaks in tests; the rest is noise there
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

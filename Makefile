@@ -1,13 +1,13 @@
-# proa: two commands do it all — `sudo make up` and `sudo make test`.
+# The main targets are `sudo make up` and `sudo make test`.
 
 export PATH := $(PATH):/usr/local/go/bin
 # kustomize_disable_go_plugin_support: kubectl kustomize's Go plugins would need the dynamic
 # linker, and with it a table of all symbols and every method of every type: 34 MB of the binary.
-# fieldsv1string: objects share equal managed fields, as the replicas of a workload have them.
+# fieldsv1string: objects share equal managed fields, such as those of a workload's replicas.
 # netgo, osusergo: the resolver and user lookup of a release, so that tests cover them, and a release reuses the build cache.
 TAGS := kustomize_disable_go_plugin_support,fieldsv1string,netgo,osusergo
-# The same build from any folder, so that checkouts and tests share one cache. The linker
-# drops the information for debuggers, which takes an eighth of the compiler's time.
+# Builds are identical in any directory, so that checkouts and tests share one cache. The linker
+# drops debug information, whose generation takes an eighth of the compiler's time.
 export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TAGS)
 # Tests neither fill the host's image cache nor depend on it. `make up` keeps the user's setting.
 up down: export PROA_IMAGE_CACHE := $(PROA_IMAGE_CACHE)
@@ -30,14 +30,14 @@ SHELL     := /bin/bash -o pipefail
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-setup: ## install what is missing on a Debian-like machine
+setup: ## install missing dependencies on a Debian-based host
 	@hack/setup.sh build
 
 build: bin/proa bin/proa-keeper bin/quickstart.tar bin/gateway-api.yaml ## build bin/proa and bin/proa-keeper
 
-# Go knows best what is up to date. With the flags that tests are built with, so
+# Phony, because go build tracks staleness itself. The flags match those of tests, so
 # that the two share one build cache; a release is built without cgo.
-# GOGC is the compiler's: more memory for an eighth less time.
+# GOGC applies to the compiler: it uses more memory and an eighth less time.
 .PHONY: bin/proa bin/proa-keeper
 bin/proa:
 	@mkdir -p bin
@@ -93,38 +93,38 @@ machine-test: build ## try proa on a stock Debian in QEMU; SUITE=bookworm|trixie
 	@hack/setup.sh test
 	go run ./test/machine $(if $(SUITE),-suite $(SUITE)) $(if $(PROA),-proa $(PROA)) -part '$(PART)' $(if $(KEEP),-keep)
 
-torture: build ## kill processes, damage files, fill disks and upgrade, for some minutes; PROA_TORTURE_SEED=n repeats a run
+torture: build ## kill processes, corrupt files, fill disks and upgrade (takes minutes); PROA_TORTURE_SEED=n repeats a run
 	PROA_TORTURE=1 go test -count=1 -timeout 60m -v ./test/torture $(if $(PART),-run '$(PART)')
 	$(if $(PART),,PROA_TORTURE=1 go test -count=1 -timeout 60m -v ./test/e2e -run TestServersCutOffAndPaused)
 
-unit: ## the tests that need no cluster
+unit: ## run the tests that need no cluster
 	go test $$(go list ./... | grep -v /test/)
 
-lint: ## format and the linter's rules, vet among them
+lint: ## check formatting and run the linters, including vet
 	@test -z "$$(gofmt -l cmd hack internal pkg test | tee /dev/stderr)" || { echo "run make fix"; exit 1; }
 	go run $(LINTER) run ./...
 	@hack/setup.sh shellcheck
 	shellcheck --severity=warning install.sh hack/*.sh packaging/*.sh
 	go run $(ACTIONLINT)
 
-fix: ## format, and what the linter can mend itself
+fix: ## format the code and apply the linters' automatic fixes
 	gofmt -w cmd hack internal pkg test
 	go run $(LINTER) run --fix ./...
 
 # PAGE=docs/reference/benchmarks.md writes the last results' page, ONLY=pods,memory measures a part.
-# ONLY=density runs 500 pods on this machine.
+# ONLY=density runs 500 pods on this host.
 # ONLY=scale simulates a large cluster; NODES=n and PODS=n are its size.
-# ONLY=churn measures the memory that stays after 1,800 pods.
+# ONLY=churn measures the memory retained after 1,800 pods.
 # ONLY=podman and ONLY=containerd compare with these and runc, in turns; they are installed if they are missing.
 # ONLY=pull compares image pulls with podman, containerd and a shell pipeline; ONLY=cache runs that image in a second cluster.
 # ONLY=kube-apiserver compares with the official API server and etcd, which are built first: some minutes, once.
-# AGAINST=file compares with the program of another release, in turns, and says what is worse: for every release, with the last one.
-# ONLY=network compares services with those of kube-proxy, which is built first: some minutes, once.
-bench: build ## measure start, pods, deletion, memory and services, beside the goals, podman, containerd and kube-proxy
+# AGAINST=file compares with another release's binary in alternating runs and reports regressions; run it before each release, against the previous one.
+# ONLY=network compares services with those of kube-proxy, whose first build takes a few minutes.
+bench: build ## benchmark startup, pods, deletion, memory and services against the goals, podman, containerd and kube-proxy
 	@hack/setup.sh busybox podman runc catatonit containerd network curl igzip
 	go run ./test/bench $(if $(PAGE),-page $(PAGE)) $(if $(ONLY),-only $(ONLY)) $(if $(NODES),-nodes $(NODES)) $(if $(PODS),-pods $(PODS)) $(if $(AGAINST),-against $(AGAINST))
 
-critest: build ## the official tests of container runtimes: make critest [FOCUS=regexp] [SKIP=regexp]
+critest: build ## run upstream's CRI validation suite: make critest [FOCUS=regexp] [SKIP=regexp]
 	@hack/setup.sh test
 	go run ./test/critest -focus '$(FOCUS)' -skip '$(SKIP)'
 
@@ -135,7 +135,7 @@ registry-conformance: build ## run the OCI distribution conformance suite agains
 
 # FOCUS and SKIP are regular expressions; KEEP=1 leaves the cluster to the next run,
 # RERUN=1 runs only what has not passed, ANY=1 chooses among all of the suite's tests.
-conformance: build ## hold proa against the official suite; FOCUS=… SKIP=… PARALLEL=n NODES=n DUAL=1 KEEP=1 RERUN=1 ANY=1 LIST=1
+conformance: build ## run upstream's conformance suite; FOCUS=… SKIP=… PARALLEL=n NODES=n DUAL=1 KEEP=1 RERUN=1 ANY=1 LIST=1
 	@hack/setup.sh test bzip2
 	go -C test/conformance build -o $(CURDIR)/bin/conformance .
 	@bin/conformance -root $(CURDIR) -focus '$(value FOCUS)' -skip '$(value SKIP)' $(if $(PARALLEL),-parallel $(PARALLEL)) $(if $(NODES),-nodes $(NODES)) $(if $(LIMIT),-limit $(LIMIT)) \
@@ -150,7 +150,7 @@ node-conformance: build ## run upstream's node suite (e2e_node) against a proa a
 		$(if $(RERUN),-rerun) $(if $(LIST),-list)
 
 # KINDS is a regular expression over names like apps/v1/Deployment.
-compare: build ## send the same requests to the official API server and to proa's, and show where answers differ; KINDS=…
+compare: build ## send the same requests to the official API server and to proa's, and show where responses differ; KINDS=…
 	go -C test/conformance run ./compare -root $(CURDIR) -kinds '$(value KINDS)'
 
 # FOCUS is a regular expression over the pods' names; SEED chooses the random pods. Upstream's
@@ -163,7 +163,7 @@ compare-pods: build ## give the same pods to the upstream kubelet with container
 kubectl-tests: build ## run kubectl's official tests against proa's API server and controllers; WHAT='pod kubectl_apply' runs some
 	go -C test/conformance run ./kubectl -root $(CURDIR) -groups '$(WHAT)'
 
-generate: ## make the generated files anew
+generate: ## regenerate the generated files
 	go generate ./...
 
 release: setup ## build archives, packages and the container image into dist/; ARCHS=amd64 builds one architecture
@@ -171,7 +171,7 @@ release: setup ## build archives, packages and the container image into dist/; A
 	VERSION=$(VERSION) hack/release.sh
 
 .PHONY: install-test
-install-test: release ## try each way to install on a clean Debian system; PART=regexp
+install-test: release ## test each installation method on a clean Debian system; PART=regexp
 	@hack/setup.sh test podman runc catatonit skopeo
 	PROA_DIST=$(CURDIR)/dist go test -vet=off -count=1 -timeout 2h -v ./test/install -run '$(PART)'
 
