@@ -63,7 +63,7 @@ func (s *system) startAgent(ctx context.Context, components *errgroup.Group) (er
 	return nil
 }
 
-// applicant returns this host as it presents itself to a cluster that it joins.
+// applicant returns the description of this host that is used to join a cluster.
 func (s *system) applicant() enroll.Applicant {
 	return enroll.Applicant{Config: s.config, Cluster: &s.cluster, Node: &v1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: s.cluster.Node, Labels: s.node.settings.Register.Labels, Annotations: s.podRange().Annotation()},

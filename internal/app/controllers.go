@@ -19,7 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/network/podrange"
 )
 
-// leaseWork maps a Lease to the name by which safe mode pauses its work.
+// leaseWork maps each leader election Lease to the name of its component in safe mode.
 var leaseWork = map[string]string{schedulerName: safemode.Scheduler, controllerManagerName: safemode.Controllers}
 
 // elect runs a component while this server holds the named Lease. start creates the component with dedicated informers

@@ -6,7 +6,8 @@ import (
 	"github.com/proa-project/proa/internal/network/proxy/localhost"
 )
 
-// openLocalhost returns what serves load balancer ports on a server's loopback addresses, or nil.
+// openLocalhost creates the forwarder that serves load balancer ports on a server's loopback addresses. It returns nil
+// on an agent, or if localhost ports are disabled.
 func (s *system) openLocalhost() *localhost.Forwarder {
 	switch {
 	case !s.role.hasControlPlane() || !s.config.LocalhostPorts:

@@ -86,7 +86,7 @@ func (s *system) replica() apiserver.Replica {
 	return apiserver.Replica{Header: join.WithEpoch(join.CachedServerHeader(store.Incarnation(), store.PeerPort), epoch), Connected: store.Connected}
 }
 
-// addServerHealth adds the state of the cluster's servers to the status of a ready one.
+// addServerHealth adds the health of all servers to st, if this server is ready and has peers.
 func (s *system) addServerHealth(st *control.Status) {
 	if !st.Ready || len(st.Servers) < 2 {
 		return

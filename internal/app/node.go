@@ -235,7 +235,7 @@ func (p *nodeAgent) clusterDNS() []string {
 	if len(p.node.settings.ClusterDNS) > 0 {
 		return p.node.settings.ClusterDNS
 	}
-	return toStrings(p.cluster.DNSAddrs()[:1]) // it knows the addresses of both IP families
+	return toStrings(p.cluster.DNSAddrs()[:1]) // one DNS address suffices: it serves the records of both IP families
 }
 
 // staticPodConfig returns the configuration of the static pod sources.

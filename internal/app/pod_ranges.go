@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/network/podrange"
 )
 
-// followRanges passes the pod ranges that are added to the cluster on to the components that know its ranges.
+// followRanges watches for pod CIDRs that are added to the cluster, and passes them to the network components.
 func (s *system) followRanges(ctx context.Context, clients *kubeClients, components *errgroup.Group) error {
 	follower := podrange.NewFollower(s.cluster.Ranges)
 	s.network.ranges.set(follower)

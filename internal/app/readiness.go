@@ -51,8 +51,8 @@ func (s *system) problem(ctx context.Context) error {
 	return nil
 }
 
-// waitingFor returns the progress message for the wait for a Ready node. It names the server
-// and the external runtime that this depends on.
+// waitingFor returns the progress message that is shown until the node is Ready. The message names the remote server
+// and the external runtime, if the node depends on them.
 func (s *system) waitingFor() string {
 	what := "Waiting for the node to become Ready"
 	if s.role == RoleAgent {

@@ -72,7 +72,8 @@ func printIngress(ctx context.Context, out, warnings io.Writer, c config.Config)
 	}
 }
 
-// ingressPort returns the addon's HTTP port on localhost. If it has none, an error means that waiting will not help.
+// ingressPort returns the addon's HTTP port on localhost. An error means that there is no such port and that waiting
+// will not help.
 func ingressPort(status control.Status) (uint16, error) {
 	for _, f := range status.Localhost {
 		switch {

@@ -123,7 +123,7 @@ func (b clusterBackup) probe(ctx context.Context, absent []absentVolume) (source
 	return sources
 }
 
-// copy writes this server's backup with the volumes of the nodes, and returns the names of those by node.
+// copy writes this server's backup, merged with the volumes of the given nodes. It returns the volume names by node.
 func (b clusterBackup) copy(ctx context.Context, w io.Writer, nodes []string) (map[string][]string, error) {
 	if len(nodes) == 0 {
 		return nil, b.LocalNode.Backup(ctx, w, true)
@@ -143,13 +143,14 @@ func (b clusterBackup) copy(ctx context.Context, w io.Writer, nodes []string) (m
 	return held, err
 }
 
-// check returns an error that names the volumes that are not in the backup, or with allowPartial prints them.
+// check returns an error that names the volumes that are not in the backup. If allowPartial is set, it prints their
+// names instead.
 func (b clusterBackup) check(ctx context.Context, absent []absentVolume) error {
 	absent = slices.DeleteFunc(slices.Clone(absent), func(v absentVolume) bool { return v.problem == nil })
 	if len(absent) == 0 {
 		return nil
 	}
-	if now, err := listVolumes(ctx, b.layout); err == nil { // a volume that is being deleted is not missed
+	if now, err := listVolumes(ctx, b.layout); err == nil { // volumes that are being deleted do not count as missing
 		absent = slices.DeleteFunc(absent, func(v absentVolume) bool {
 			return !slices.ContainsFunc(now, func(n v1.PersistentVolume) bool { return n.UID == v.UID && n.DeletionTimestamp == nil })
 		})

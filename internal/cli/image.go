@@ -37,8 +37,8 @@ other nodes of the cluster.`,
 	return cmd
 }
 
-// withImages calls fn with the cluster's image store: through the running server, or
-// opened directly in the data directory when no server runs. If there is none, it is created.
+// withImages calls fn with the cluster's image store: through the running server, or opened directly in the data
+// directory when no server runs. A missing store is created.
 func withImages(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error {
 	l, err := findCluster()
 	if err != nil {
@@ -64,7 +64,8 @@ func withPresentImages(ctx context.Context, findCluster clusterFinder, fn func(i
 	return withStore(ctx, l, root, fn)
 }
 
-// withStore calls fn with the running server's images, or else with those in root.
+// withStore calls fn with the running server's image store or, if no server is running, with the store in the given
+// directory.
 func withStore(ctx context.Context, l layout.Layout, root string, fn func(images.Manager) error) error {
 	if client, ok := images.Dial(l.ImagesSocket()); ok {
 		return fn(client)
@@ -160,13 +161,13 @@ func newImageList(findCluster clusterFinder) *cobra.Command {
 	return cmd
 }
 
-// listedImage is an image with the name of its node, unless that is this host's.
+// listedImage is an image with the name of its node. Node is empty for this host's node.
 type listedImage struct {
 	Node string `json:"node,omitempty"`
 	images.Image
 }
 
-// printImages prints a row for each tag; one without tags shows its digest.
+// printImages prints a row for each tag; an image without tags shows its digest.
 func printImages(w io.Writer, all []listedImage, now time.Time) error {
 	t := tabwriter.NewWriter(w, 0, 8, 3, ' ', 0)
 	if len(all) > 0 && all[0].Node != "" {

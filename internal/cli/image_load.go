@@ -59,7 +59,8 @@ func isArchive(arg string) bool {
 	return err == nil && info.Mode()&0o111 == 0 || fspath.Exists(filepath.Join(arg, ocispec.ImageLayoutFile))
 }
 
-// callersEngines returns the engines to search. Each is tried as the user behind sudo first, who has built the image.
+// callersEngines returns the engines to search. Under sudo, each engine is tried as the invoking user first, who
+// probably built the image.
 func callersEngines(only string) (engines []engine.Engine, err error) {
 	user, _ := userconfig.CallingUser()
 	for _, binary := range []string{"docker", "podman"} {
@@ -79,7 +80,7 @@ func callersEngines(only string) (engines []engine.Engine, err error) {
 
 // load imports an engine's image under the name that the user has typed, which podman would prefix with localhost/.
 func (s *imageStores) load(cmd *cobra.Command, engines []engine.Engine, name string, opts images.ImportOptions) error {
-	if rootless.Inside() { // the engines are not reachable from there
+	if rootless.Inside() { // Docker and Podman are not reachable from the rootless namespaces
 		return errors.New("the cluster is not running: start it with `proa up`, or pipe `docker save` into `proa image import -`")
 	}
 	found, err := engine.Find(cmd.Context(), engines, name)

@@ -43,7 +43,7 @@ func dockerLogin(ctx context.Context, warnings io.Writer, image string) *images.
 	return nil
 }
 
-// dockerConfigDirs returns $DOCKER_CONFIG, or else the directories of the user behind sudo and of this process.
+// dockerConfigDirs returns $DOCKER_CONFIG, or else the directories of the user who invoked sudo and of this process.
 func dockerConfigDirs(user userconfig.Account) (dirs []string) {
 	if dir := os.Getenv("DOCKER_CONFIG"); dir != "" {
 		return []string{dir}
@@ -57,7 +57,8 @@ func dockerConfigDirs(user userconfig.Account) (dirs []string) {
 	return dirs
 }
 
-// runAs makes a credential helper run as the user behind sudo, whose keyring it needs, unless dir is root's own.
+// runAs makes a credential helper run as the user who invoked sudo, because the helper needs that user's keyring. If
+// dir is not that user's Docker config directory, the helper runs as root, but only if root owns config.json.
 func runAs(helper *exec.Cmd, user userconfig.Account, dir string) {
 	usersDir := dir == filepath.Join(user.Home, ".docker") || dir == os.Getenv("DOCKER_CONFIG")
 	if os.Geteuid() != 0 {
@@ -73,7 +74,7 @@ func runAs(helper *exec.Cmd, user userconfig.Account, dir string) {
 	dropTo(helper, user)
 }
 
-// dropTo makes a command run as the user behind sudo, in that user's session.
+// dropTo makes a command run as the user who invoked sudo, in that user's session.
 func dropTo(cmd *exec.Cmd, user userconfig.Account) {
 	runtimeDir := fmt.Sprintf("/run/user/%d", user.Owner.UID)
 	cmd.Dir = "/"
@@ -98,7 +99,7 @@ func pullWithLogin(ctx context.Context, m images.Manager, image string, opts ima
 	return img, err
 }
 
-// withRemedy adds what the user can do to the error of a pull.
+// withRemedy adds a suggested fix to a pull error.
 func withRemedy(err error) error {
 	f := images.FailureOf(err)
 	remedy := f.Remedy()

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// checkCopies makes `kubectl cp` warn about files that it will not copy. It treats local file names as glob patterns,
-// so it silently skips [slug].js, or copies s.js instead.
+// checkCopies makes `kubectl cp` warn about files that it will not copy. kubectl treats local file names as glob
+// patterns, so it silently skips [slug].js, or copies s.js instead.
 func checkCopies(kubectl *cobra.Command, w io.Writer) {
 	cp, _, err := kubectl.Find([]string{"cp"})
 	if err != nil || cp.Run == nil {

@@ -18,8 +18,9 @@ import (
 
 const apiPortFlag = "api-port"
 
-// registerCluster registers a cluster other than the default one, and gives a new one a free port. That happens outside
-// the namespaces of a rootless cluster, where the host's ports are. The caller calls release when the command ends.
+// registerCluster registers a cluster other than the default one, and chooses a free API port if the cluster is new. It
+// does nothing inside the rootless namespaces, where the host's ports are not visible. The caller calls release when
+// the command ends.
 func registerCluster(cmd *cobra.Command, c *config.Config) (release func(), err error) {
 	l := c.Layout
 	name := datadir.NameOf(l.Data)

@@ -21,7 +21,8 @@ func registryFlag(f *pflag.FlagSet, r *config.Registry) {
 	f.VarPF(r, "registry", "", "serve an image registry for all nodes on localhost, at port 5000 or a following one; --registry=PORT chooses it").NoOptDefVal = "true"
 }
 
-// awaitRegistry waits until the registry accepts pushes, gives the user behind sudo access, and prints the address.
+// awaitRegistry waits until the registry accepts pushes, gives access to the user who invoked sudo, and prints the
+// address.
 func awaitRegistry(ctx context.Context, out io.Writer, c config.Config) error {
 	if !c.Registry.Enabled {
 		return nil

@@ -35,7 +35,7 @@ func downRootless(ctx context.Context, out io.Writer, l layout.Layout, keepPods 
 	case !datadir.NeedsRoot(l) && !l.Used() && !l.HasImageStore() && !(rootless.Config{Run: l.UserRun()}).Exist():
 		fmt.Fprintf(out, "there is no cluster in %s\n", l.Data)
 		return nil
-	case keepPods: // they live in the namespaces
+	case keepPods: // pods cannot outlive the rootless namespaces
 		return rerunRootless(ctx, l, rootless.Temporary)
 	}
 	return rerunRootless(ctx, l, rootless.Ending)

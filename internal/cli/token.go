@@ -91,7 +91,7 @@ who has such a token can obtain the cluster's private keys.`,
 	return cmd
 }
 
-// asServer is the value of --server when it is given without one. The space distinguishes it from any URL.
+// asServer is the value of --server when it is given without an argument. The space distinguishes it from any URL.
 const asServer = "another server"
 
 // createToken creates a join token and prints the join command. The token is for a server if there are settings, and

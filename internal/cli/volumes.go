@@ -41,8 +41,8 @@ func listVolumes(ctx context.Context, l layout.Layout) ([]v1.PersistentVolume, e
 	return list.Items, nil
 }
 
-// confirmPurge asks a user at a terminal before the volumes of a node that has joined a cluster are deleted: the
-// cluster lives on, so it is easily overlooked that they exist nowhere else.
+// confirmPurge asks a user at a terminal before the volumes of a node that has joined a cluster are deleted. The rest
+// of the cluster keeps running, so users may not realize that this node has the only copy of the data.
 func confirmPurge(ctx context.Context, in io.Reader, w io.Writer, l layout.Layout) error {
 	c := config.PeekCluster(l)
 	dirs, _ := os.ReadDir(l.Storage()) // missing if there never was a volume

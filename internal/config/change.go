@@ -29,7 +29,7 @@ func (c Config) Validate() error {
 	return err
 }
 
-// CheckRestart returns an error if the cluster cannot restart with the flags in want while its pods keep running.
+// CheckRestart returns an error if the cluster cannot restart with the requested flags while its pods keep running.
 func (c Cluster) CheckRestart(want Config) error {
 	if _, err := c.with(want); err != nil {
 		return err
@@ -45,7 +45,7 @@ func (c Cluster) CheckRestart(want Config) error {
 	return nil
 }
 
-// RevertFlags restores the fields that a failed start with the flags in failed may have changed.
+// RevertFlags undoes a failed start: each field that the start's flags may have changed gets its previous value back.
 func (c *Cluster) RevertFlags(failed Config, before Cluster) {
 	if before.Node == "" && failed.Join.Server != "" { // the node has joined with them
 		return

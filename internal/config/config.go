@@ -53,7 +53,8 @@ type Config struct {
 	Owner layout.Layout
 	// LocalhostPorts serves the ports of LoadBalancer Services on a server's loopback addresses.
 	LocalhostPorts bool
-	// Registries replaces the registries.yaml of an earlier proa.yaml, or removes it if it points to nil; nil = as before.
+	// Registries is the registries.yaml content from proa.yaml. A nil pointer keeps the previously generated file, and
+	// a pointer to nil removes it.
 	Registries *[]byte
 	// Images are the names and archives of images that `proa up` puts on the node.
 	Images []string

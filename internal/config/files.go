@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// FileOrDefault returns the file that a flag names. Without the flag it returns inData, the
-// file of that purpose in the data directory, or "" if that does not exist.
+// FileOrDefault returns flag if it is set. Otherwise it returns the default path inData if that file exists, or else
+// "".
 func FileOrDefault(flag, inData string) string {
 	if flag != "" {
 		return flag

@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
-// LoadCluster reads cluster.json and applies the flags in want to it. For a new cluster it creates the file, with
-// address ranges that do not overlap those in others.
+// LoadCluster reads cluster.json and applies the requested flags to it. For a new cluster it creates the file, with
+// address ranges that do not overlap the ranges of the other clusters.
 func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
 	network, err := Network{}.with(want.Network) // for a new cluster.json
 	if err != nil {

@@ -40,8 +40,8 @@ func (r *Registry) String() string {
 // Type implements pflag.Value.
 func (r *Registry) Type() string { return "port" }
 
-// FirstPort returns the port to try first. It follows the API port of a named cluster, which no other cluster has, so
-// that it does not take the port of a stopped one.
+// FirstPort returns the port to try first. By default, its offset from DefaultRegistryPort equals the API port's offset
+// from DefaultAPIPort. API ports are unique per cluster, so this avoids the registry ports of stopped clusters.
 func (r *Registry) FirstPort(apiPort int) int {
 	switch offset := apiPort - DefaultAPIPort; {
 	case r.Port != 0:

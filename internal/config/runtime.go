@@ -28,8 +28,8 @@ func RuntimeSocket(named ...string) string {
 // pluginDirs are the default directories of CNI plugins; the second is Debian's.
 var pluginDirs = []string{"/opt/cni/bin", "/usr/lib/cni"}
 
-// ResolveCNI returns the CNI plugins to use: those that flags name, or those used at the last
-// start. They are remembered because pods of the built-in network would not reach the others.
+// ResolveCNI returns the CNI plugins to use: those that flags name, or those used at the last start. The choice is
+// remembered because new pods on the built-in network could not reach the pods that the plugins attached.
 func ResolveCNI(flags, before CNI, runtime string) (CNI, error) {
 	c := CNI{ConfDir: cmp.Or(flags.ConfDir, before.ConfDir), PluginDirs: before.PluginDirs}
 	if len(flags.PluginDirs) > 0 {

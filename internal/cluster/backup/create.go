@@ -18,14 +18,14 @@ func Staging(l layout.Layout) layout.Layout {
 	return layout.Layout{Data: filepath.Join(l.Data, stagingName)}
 }
 
-// Install moves the files in Staging into the data directory. If it is interrupted, it has either changed nothing, or
-// Installing is true until Resume has completed it.
+// Install moves the files in Staging into the data directory. After an interruption, either nothing has changed, or
+// Installing reports true until Resume completes the move.
 func Install(l layout.Layout) error {
 	_, err := install(l)
 	return err
 }
 
-// Installing reports whether the data directory is incomplete until Resume is called.
+// Installing reports whether an Install or restore was interrupted and must be completed by Resume.
 func Installing(l layout.Layout) bool { return fspath.Exists(filepath.Join(l.Data, readyName)) }
 
 // SnapshotIn returns the path of the etcd snapshot that Extract has written to dir.

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxReserve is the space in bytes that a backup leaves free, or half of the free space if that is less. The disk may be
-// etcd's, and pods and other nodes determine the size of the volumes.
+// maxReserve is the space in bytes that a backup leaves free, or half of the free space if that is less. etcd may share
+// the disk, and the size of the volumes is not under this server's control.
 const maxReserve = 1 << 30
 
 // WriteFile writes a backup to the file at path, reads it back to check it, and returns its

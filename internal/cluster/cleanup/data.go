@@ -104,9 +104,9 @@ func ownPaths(l layout.Layout) (paths []string, err error) {
 	return paths, err
 }
 
-// withoutMounts decides what happens to the mounts at and below paths. A disk for a directory that only proa fills is
-// emptied, a disk for volumes loses only those, and any other stays as it is. A deeper mount is an error: it may be a
-// directory of the host or a remote volume.
+// withoutMounts decides what happens to the mounts at and below paths. A disk mounted at a directory that only proa
+// writes to is emptied. On a disk mounted for volumes, only the volumes are deleted. Other disks are left unchanged. A
+// deeper mount is an error: it may be a directory of the host or a remote volume.
 func withoutMounts(l layout.Layout, paths []string, mounted []*mountinfo.Info) (remove []string, err error) {
 	for _, path := range paths {
 		isMount := slices.ContainsFunc(mounted, func(m *mountinfo.Info) bool { return m.Mountpoint == path })

@@ -65,13 +65,12 @@ type Span struct {
 	Kind   string    `json:"kind"`           // phase, pull, start, run, ready, backOff, …
 	ID     string    `json:"id"`
 	From   time.Time `json:"from"`
-	To     time.Time `json:"to,omitzero"` // zero if it lasts
+	To     time.Time `json:"to,omitzero"` // zero while the span is ongoing
 	Note   string    `json:"note,omitempty"`
 	Failed bool      `json:"failed,omitempty"`
 }
 
-// HandleWhy adds GET /why to mux. The JSON of explain's result must be that of
-// []Explanation.
+// HandleWhy adds GET /why to mux. The callback's result must have the same JSON encoding as []Explanation.
 func HandleWhy[E any](mux *http.ServeMux, explain func(namespace, name string) []E) {
 	handlePodQuery(mux, "/why", func(_ context.Context, namespace, name string) []E { return explain(namespace, name) })
 }

@@ -11,7 +11,7 @@ type Rejection struct {
 	Reasons []string `json:"reasons"`
 }
 
-// HandleRejections adds GET /refusals to mux. The JSON of the result must be that of []Rejection.
+// HandleRejections adds GET /refusals to mux. The callback's result must have the same JSON encoding as []Rejection.
 func HandleRejections[R any](mux *http.ServeMux, rejections func(ctx context.Context, namespace, name string) []R) {
 	handlePodQuery(mux, "/refusals", rejections)
 }

@@ -13,7 +13,7 @@ type Member struct {
 	Joining   bool   `json:"joining,omitempty"` // it has no vote yet
 }
 
-// Spare returns how many more servers may fail before the quorum is lost. It is negative if that has happened.
+// Spare returns how many more servers may fail before the quorum is lost. It is negative if the quorum is already lost.
 func (s Status) Spare() int {
 	voting := 0
 	for _, m := range s.Members {

@@ -19,11 +19,12 @@ import (
 
 const (
 	innerLink = "eth0"
-	// rulePriority is that of the pod network's routing rules, ahead of those of VPNs.
+	// rulePriority is the priority of the pod network's routing rules, which take precedence over VPN rules.
 	rulePriority = 98
 )
 
-// link returns the name of the host's end. It has the prefix for which package packetfilter configures firewalld.
+// link returns the name of the host's end of the veth. Package packetfilter configures firewalld for links with this
+// name prefix.
 func (e *Enclave) link() string { return nft.PodLinkPrefix(e.layout.ID) + e.layout.ID }
 
 // linkGroup returns the device group of the host's end, by which rules recognize the enclave's group.
@@ -40,7 +41,7 @@ func (e *Enclave) createLink(avoid []netip.Prefix) error {
 	if err := e.removeLink(); err != nil {
 		return err
 	}
-	unlock, err := filelock.Dir(filepath.Dir(e.layout.Run)) // until the address shows other processes that the subnet is taken
+	unlock, err := filelock.Dir(filepath.Dir(e.layout.Run)) // held until the link has its address, which marks the subnet as taken
 	if err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (e *Enclave) createLink(avoid []netip.Prefix) error {
 
 // connect brings up both ends of the link, with their routes.
 func (e *Enclave) connect() error {
-	// No rule covers IPv6, by which the enclave would reach the host's link-local address.
+	// The firewall rules cover only IPv4. With IPv6 enabled, the enclave could reach the host's link-local address.
 	if err := os.WriteFile("/proc/sys/net/ipv6/conf/"+e.link()+"/disable_ipv6", []byte("1"), 0); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

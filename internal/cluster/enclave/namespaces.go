@@ -75,7 +75,7 @@ func join(path string) error {
 	return nil
 }
 
-// createNamespaces creates those that are missing. Each is mounted only when it is complete.
+// createNamespaces creates the missing namespaces. Each is mounted only when it is complete.
 func (e *Enclave) createNamespaces(hostname string) error {
 	if err := mountPrivateDir(e.pins()); err != nil {
 		return err

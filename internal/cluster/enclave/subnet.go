@@ -45,7 +45,7 @@ func chooseSubnet(id string, used []netip.Prefix) (netip.Prefix, error) {
 var errNoSubnet = errors.New("the host has routes to all address ranges that a network namespace can use")
 
 // routedRanges returns the destinations in all IPv4 routing tables, which include the addresses of links that are down.
-// It omits default routes, and the halves by which VPNs override them.
+// It omits default routes, and routes wider than /8, with which VPNs override the default route.
 func routedRanges() (ranges []netip.Prefix, err error) {
 	routes, err := netdump.Consistent(func() ([]netlink.Route, error) {
 		return netlink.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)

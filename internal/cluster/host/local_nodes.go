@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// nodesDir is the subdirectory of a data directory that has those of its local nodes.
+// nodesDir is the subdirectory that holds the data directories of a cluster's local nodes.
 const nodesDir = "nodes"
 
 // LocalNode returns the layout of a cluster's local node, which need not exist.
@@ -48,7 +48,7 @@ func LocalNodes(l layout.Layout) (nodes []layout.Layout) {
 	return nodes
 }
 
-// ServerOf returns the data directory of the cluster whose local node l is, or "".
+// ServerOf returns the data directory of the server that owns the local node l, or "" if l is not a local node.
 func ServerOf(l layout.Layout) string {
 	server := layout.Layout{Data: filepath.Dir(filepath.Dir(l.Data))}
 	if filepath.Base(filepath.Dir(l.Data)) != nodesDir || !server.Used() {

@@ -26,7 +26,7 @@ func SelectRuntime(c *config.Config, saved *config.Cluster, fromFile string) (er
 	}
 	saved.Runtime, saved.CNI = c.CRISocket, c.CNI
 	if _, err := os.Stat(c.Layout.Cluster()); err != nil {
-		return nil // a node that has not joined yet: kept when it has
+		return nil // the node has not joined yet; the choice is saved when it joins
 	}
 	return saved.Save(c.Layout.Cluster())
 }

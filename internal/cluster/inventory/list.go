@@ -66,7 +66,7 @@ func candidates(contexts []kubeconfig.Entry) []string {
 			dirs = append(dirs, filepath.Join(parent, name))
 		}
 	}
-	if os.Geteuid() != 0 { // it cannot read root's lists, whereas root must not trust a user's file
+	if os.Geteuid() != 0 { // unprivileged users cannot read root's cluster lists, and root must not trust a user's kubeconfig
 		for _, c := range contexts {
 			if filepath.IsAbs(c.DataDir) {
 				dirs = append(dirs, c.DataDir)

@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// unnamedLinks returns the directory with a symbolic link to each of an unprivileged user's clusters that has no name.
-// Root's are in the list of package host.
+// unnamedLinks returns the directory of symbolic links to an unprivileged user's unnamed clusters. Package host lists
+// root's clusters.
 func unnamedLinks() string { return filepath.Join(datadir.Parents()[0], ".unnamed") }
 
 // Register prepares for a new cluster in a data directory, so that List will find it.
@@ -36,7 +36,7 @@ func Register(l layout.Layout) error {
 	return nil
 }
 
-// Unregister removes what Register has left of a cluster, if that is deleted.
+// Unregister undoes Register if the cluster no longer exists.
 func Unregister(l layout.Layout) {
 	if l.HoldsCluster() {
 		return

@@ -70,8 +70,8 @@ func apply(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	return status, nil
 }
 
-// Revert gives one saved setting of the running server its value in before. It is for a setting that fails only after
-// the node is Ready.
+// Revert restores one saved setting of the running server to its previous value. It is for a setting that fails only
+// after the node is Ready.
 func Revert(ctx context.Context, progress io.Writer, l layout.Layout, name string, before settings.Values) error {
 	running, _ := findManaged(ctx, l)
 	if running == nil {
@@ -91,7 +91,7 @@ func (s *managedServer) changesFor(c config.Config, wanted settings.Command) set
 	return settings.Changes(s.command.Flags, recordedSettings(c.Layout), flags)
 }
 
-// replace restarts the server with other arguments or, if that fails, with its own.
+// replace restarts the server with new arguments. If that fails, it restarts the server with the previous arguments.
 func (s *managedServer) replace(ctx context.Context, progress io.Writer, c config.Config, args []string, changes settings.Values) (control.Status, error) {
 	cluster, err := config.ReadCluster(c.Layout.Cluster())
 	if err == nil {

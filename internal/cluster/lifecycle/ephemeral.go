@@ -24,8 +24,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// CreateEphemeral creates the in-memory data directory of an ephemeral cluster, and records in c the
-// process whose exit deletes the cluster.
+// CreateEphemeral creates the in-memory data directory of an ephemeral cluster. It stores the caller's PID in c.Parent;
+// the cluster is deleted when that process exits.
 func CreateEphemeral(progress io.Writer, c *config.Config) error {
 	if os.Geteuid() != 0 && !c.APIOnly {
 		return fmt.Errorf("%w; or run the API without a node: --api-only", process.ErrNotRoot)

@@ -31,7 +31,7 @@ func CheckPurge(ctx context.Context, l layout.Layout) error {
 	return ctx.Err() // the checks may have been cut short
 }
 
-// checkLeave returns an error unless the other members keep a quorum after the server with this status has left.
+// checkLeave returns an error if the remaining etcd members would have no quorum after this server leaves.
 func checkLeave(status control.Status) error {
 	var down []string
 	voters := 0

@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// reportDifference prints how the running server differs from the requested one. Its flags differ only if they are not
-// proa's to choose.
+// reportDifference prints how the running server differs from the requested one. The flags can differ only if this
+// command cannot change them, as with a server that was started in the foreground.
 func reportDifference(w io.Writer, l layout.Layout, running control.Status, wanted settings.Values) {
 	args := process.Arguments(running.PID)
 	if command, ok := settings.ParseCommand(l, args[min(1, len(args)):]); ok {

@@ -19,7 +19,8 @@ func Serve(ctx context.Context, progress io.Writer, c config.Config, run RunFunc
 	})
 }
 
-// enterCopy creates the copy that --from requests. For any copy, it continues the process in the copy's namespaces.
+// enterCopy creates the cluster from its template if --from is set. If the cluster is a copy of a template, new or
+// existing, enterCopy then re-executes this process in the cluster's namespaces.
 func enterCopy(ctx context.Context, progress io.Writer, c config.Config, moreArgs ...string) error {
 	if err := template.Create(ctx, progress, c); err != nil {
 		return err

@@ -97,8 +97,8 @@ func (c Config) deleteNode(ctx context.Context, name string) error {
 	return err
 }
 
-// deleteVolumes deletes PersistentVolumes, without the finalizer that only their node would remove. Each stays until its
-// claim is deleted.
+// deleteVolumes deletes PersistentVolumes and removes the finalizer that only their node would remove. A bound volume
+// remains until its claim is deleted.
 func (c Config) deleteVolumes(ctx context.Context, volumes []control.NodeVolume) (err error) {
 	api := c.API.CoreV1().PersistentVolumes()
 	patch := fmt.Appendf(nil, `{"metadata":{"$deleteFromPrimitiveList/finalizers":[%q]}}`, localpath.Finalizer)

@@ -71,8 +71,8 @@ func (all specs) index(name string) int {
 	return slices.IndexFunc(all, func(n spec) bool { return n.Name == name })
 }
 
-// with returns the list with new nodes at its end. Those without a name get the first free one. taken are the names of
-// the cluster's Nodes.
+// with returns the list with new nodes at its end. Unnamed nodes get the first worker-N name that is neither in the
+// list nor taken by a Node of the cluster.
 func (all specs) with(added []control.NodeSpec, taken []string) (specs, error) {
 	if 1+len(all)+len(added) > MaxNodes {
 		return nil, fmt.Errorf("a cluster can have at most %d nodes on one host", MaxNodes)

@@ -88,7 +88,7 @@ func (s *Supervisor) locked(f func(specs) error) error {
 	return f(all)
 }
 
-// run starts a node unless it is running. One that has failed skips its backoff.
+// run starts a node unless it is running. A node that has failed skips its backoff.
 func (s *Supervisor) run(n control.NodeSpec) {
 	if r := s.runners[n.Name]; r != nil {
 		if _, err := r.result(); err == nil {

@@ -121,8 +121,8 @@ func serveSockets(listener net.Listener) error {
 	}
 }
 
-// sendSocket creates only TCP, UDP and sock_diag sockets; the last show the owners of connections with the host's user
-// IDs. The client notices a failure to respond.
+// sendSocket creates only TCP, UDP and sock_diag sockets; sock_diag sockets report the owners of connections with the
+// host's user IDs. The client notices a failure to respond.
 func sendSocket(conn *net.UnixConn) {
 	_ = conn.SetDeadline(time.Now().Add(brokerTimeout))
 	request := make([]byte, 2)

@@ -54,7 +54,8 @@ const (
 	earlyDeath = 5 * time.Minute
 	// crashMemory is how long a crash counts toward a series. It is long enough to cover manual restarts.
 	crashMemory = time.Hour
-	// The length of a series that pauses its suspect, and of one that pauses everything.
+	// The number of crashes in a series after which safe mode pauses the suspected component, or all components if
+	// there is no suspect.
 	crashesWithSuspect, crashesWithout = 2, 3
 	// maxCrashes bounds the series of a server that crashes even with everything paused.
 	maxCrashes = 10
@@ -63,7 +64,7 @@ const (
 // MaxStarts is the number of starts after which a server that always crashes has paused everything.
 const MaxStarts = crashesWithout + 2
 
-// after returns the state that follows a crash of the run that s describes.
+// after returns the next state, given that the current run has crashed.
 func (s State) after(crash Crash) State {
 	if crash.At.Sub(s.Started) >= earlyDeath {
 		if s.Paused == "" {
@@ -96,7 +97,8 @@ func (s State) blames(component string) (crashes int) {
 	return crashes
 }
 
-// Cause returns the latest crash that has a suspect, or else the latest one. There must be one, as in safe mode.
+// Cause returns the latest crash that has a suspect, or else the latest one. Crashes must not be empty, which always
+// holds in safe mode.
 func (s State) Cause() Crash {
 	for _, c := range slices.Backward(s.Crashes) {
 		if c.Component != "" {

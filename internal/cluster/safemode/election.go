@@ -8,8 +8,8 @@ import (
 // electionHeadStart is the time in which another server takes over a Lease, with a wide margin.
 const electionHeadStart = 15 * time.Second
 
-// AwaitCandidacy blocks until this server may compete for the Lease of work, which is Scheduler or Controllers, or
-// until ctx is cancelled. A server that has paused all of that work does not compete. A server with one paused
+// AwaitCandidacy blocks until this server may compete for the Lease of the given component (Scheduler or Controllers),
+// or until ctx is cancelled. A server that has paused the whole component does not compete. A server with one paused
 // controller gives the other servers a head start, since the cause may be local; if they crash too, it runs the
 // remaining controllers.
 func (g *Guard) AwaitCandidacy(ctx context.Context, work string, hasOtherServers bool) {

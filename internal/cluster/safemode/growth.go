@@ -50,8 +50,8 @@ func (g *growth) observe(resident uint64, calls []contain.Call, nameOf names) {
 	}
 }
 
-// suspect returns the newest call that was running during most of the growth. An older one, such as an image pull, had
-// already been running without harm.
+// suspect returns the newest call that was running during most of the growth. Older calls, such as an image pull, are
+// less likely causes, because they were already running without harm.
 func (g *growth) suspect() (found Suspect) {
 	var newest time.Time
 	for suspect, s := range g.shares {

@@ -13,7 +13,7 @@ import (
 type Config struct {
 	Dir         string // the run directory
 	MemoryLimit uint64 // resident bytes beyond which the process exits
-	// Controller returns the name of the controller that a component of package contain belongs to, or "".
+	// Controller maps a component name, as the "contain" package reports it, to the name of its controller, or to "".
 	Controller func(loop string) string
 	Log        *slog.Logger
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// names maps a component of package contain to one that can be paused, or to "".
+// names maps a component name, as the "contain" package reports it, to the component that safe mode can pause, or to
+// "".
 type names func(contained string) string
 
-// namesWith adds the other components to the names of the controllers.
+// namesWith extends the given mapping for controllers to cover all other components.
 func namesWith(controller func(loop string) string) names {
 	return func(contained string) string {
 		switch contained {

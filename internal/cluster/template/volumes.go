@@ -19,8 +19,8 @@ func isLocalPath(volume *v1.PersistentVolume) bool {
 	return localpath.Directory(volume, layout.Layout{}.Storage()) != ""
 }
 
-// moveVolume points a volume at its copy in storage. Any other volume is retained when the copy releases it, because its
-// data is the template's.
+// moveVolume points a local-path volume at its copy in the given storage directory. Any other volume gets the Retain
+// reclaim policy, because its data still belongs to the template.
 func moveVolume(volume *v1.PersistentVolume, storage string) {
 	if isLocalPath(volume) {
 		volume.Spec.Local.Path = localpath.Directory(volume, storage)

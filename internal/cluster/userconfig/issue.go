@@ -38,8 +38,9 @@ func Issue(ctx context.Context, l layout.Layout, r users.Request) (kubeconfig.Ac
 	return access, nil
 }
 
-// adminAccess returns what `proa up` writes to the kubeconfig file at path, or prints if that is "". An ephemeral
-// cluster has nothing to revoke, and a running older release accepts no revocable credential, so both get the cluster's own.
+// adminAccess returns the credentials that `proa up` writes to the kubeconfig file at path, or prints if path is "". An
+// ephemeral cluster has nothing to revoke, and a running older release accepts no revocable credential, so both get the
+// credentials of the kubeconfig in the data directory.
 func adminAccess(ctx context.Context, c config.Config, path string, unattended bool) (kubeconfig.Access, error) {
 	if !c.Ephemeral && c.Parent == 0 {
 		r := AdminRequest()

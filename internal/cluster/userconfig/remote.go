@@ -32,7 +32,8 @@ func ServerURLs(local, named string, all []string) (urls []string, err error) {
 	return urls, nil
 }
 
-// completeURL adds what is missing to a server's URL, name or address. The port is that of local.
+// completeURL expands a host name, address or partial URL to a full server URL. The port defaults to the local
+// server's.
 func completeURL(local, server string) (string, error) {
 	usual, err := url.Parse(local)
 	if err != nil {

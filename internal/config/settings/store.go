@@ -34,7 +34,7 @@ func (v Values) Save(path string) error {
 	return writeIfChanged(path, append(data, '\n'))
 }
 
-// writeIfChanged lets a cluster with unchanged settings start on a full disk.
+// writeIfChanged skips the write if the content is unchanged, so that a cluster can start on a full disk.
 func writeIfChanged(path string, data []byte) error {
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
 		return nil

@@ -66,7 +66,7 @@ func (v Values) Only(match func(name string) bool) Values {
 	return kept
 }
 
-// With returns the settings of both. Those of other take precedence.
+// With returns the union of both sets of settings. The argument's values take precedence.
 func (v Values) With(other Values) Values {
 	both := Values{}
 	maps.Copy(both, v)

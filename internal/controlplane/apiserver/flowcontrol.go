@@ -84,8 +84,8 @@ func (s *Server) bootstrapFlowControl(ctx context.Context) error {
 	return g.Wait()
 }
 
-// updateSpec sets have to want if the object is auto-updated: it is mandatory, its annotation enables that, or it has
-// no annotation and was never modified. It reports whether anything changed.
+// updateSpec replaces the existing spec with the desired spec if the object is auto-updated: it is mandatory, its
+// annotation enables that, or it has no annotation and was never modified. It reports whether anything changed.
 func updateSpec[T any](obj metav1.Object, mandatory bool, have, want *T) bool {
 	annotations := obj.GetAnnotations()
 	auto, err := strconv.ParseBool(annotations[flowcontrolv1.AutoUpdateAnnotationKey])

@@ -73,8 +73,8 @@ func (s *Server) installGroup(c *genericserver.Config, g registry.Group, all map
 	return nil
 }
 
-// groupPriorityBase ranks the built-in groups before those of CRDs and aggregated APIs.
-// A kind that is asked for without its group is taken from the highest one.
+// groupPriorityBase ranks the built-in groups before those of CRDs and aggregated APIs. A kind that is asked for
+// without its group is taken from the group with the highest priority.
 const groupPriorityBase = 17000
 
 func (s *Server) installDiscovery(group metav1.APIGroup) {

@@ -41,8 +41,8 @@ func (d storeClient) delete(ctx context.Context, resource, namespace, name strin
 	return err
 }
 
-// ensure creates obj unless an object of its name exists. An existing one is passed to
-// change, which edits it and reports whether it did; nil leaves it alone.
+// ensure creates obj unless an object of its name exists. An existing object is passed to the change callback, which
+// edits it and reports whether anything changed. With a nil callback, the object is left alone.
 func ensure[T runtime.Object](ctx context.Context, d storeClient, resource string, obj T, change func(have T) bool) error {
 	return ensureThrough(ctx, d, resource, d.s.stores[resource], obj, change)
 }

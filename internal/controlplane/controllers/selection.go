@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 )
 
-// controllerNames are the names of the controllers for --controllers, by those of their
-// loops: kube-controller-manager's names, as far as it has the controller.
+// controllerNames maps reconcile loop names to the controller names for --controllers. The names match
+// kube-controller-manager's where it has the same controller.
 var controllerNames = map[string]string{
 	"accounttoken":                        "serviceaccount-token-controller",
 	"attachdetach":                        "persistentvolume-attach-detach-controller",

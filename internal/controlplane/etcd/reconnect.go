@@ -23,8 +23,8 @@ func (s *streams) reconnectInactivePeers() zap.Option {
 	return zap.WrapCore(func(core zapcore.Core) zapcore.Core { return inactivePeerCore{core, s} })
 }
 
-// appendStream returns the path of the stream on which a peer receives log entries. While it reconnects, they take the
-// peer's other stream.
+// appendStream returns the path of the stream on which a peer receives log entries. While that stream reconnects, the
+// entries use the peer's other stream.
 func appendStream(peerID string) string {
 	return path.Join(rafthttp.RaftStreamPrefix, "msgapp", peerID)
 }

@@ -111,8 +111,8 @@ func (w *witness) run(ctx context.Context) {
 	}
 }
 
-// exchange exchanges testimonies with all known members and those at the URLs in more. It returns ErrDuplicate if one of
-// them is this member in another process.
+// exchange exchanges testimonies with all known members and with the members at the additional URLs. It returns
+// ErrDuplicate if one of them is this member in another process.
 func (w *witness) exchange(ctx context.Context, more []string) error {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()

@@ -97,8 +97,8 @@ type Trust struct {
 	Network  uint32 `json:"network"`  // see Keyring
 }
 
-// NetworkID derives the number that distinguishes a cluster's tunnels from those of others. All nodes must agree on it, so it
-// stays that of the cluster's first CA.
+// NetworkID derives the number that distinguishes a cluster's tunnels from other clusters' tunnels. All nodes must
+// agree on it, so it is always derived from the cluster's first CA.
 func NetworkID(ca *x509.Certificate) uint32 {
 	sum := sha256.Sum256(ca.Raw)
 	return binary.BigEndian.Uint32(sum[:])

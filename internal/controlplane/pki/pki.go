@@ -46,8 +46,8 @@ var released = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 type Authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
-	// cross (DER) is the chain to the CAs that this one has replaced: its own certificate signed by its predecessor, that
-	// one's, and so on. Every issued certificate comes with it.
+	// cross is the chain of cross-signed certificates (DER) to the previous CAs: this CA signed by its predecessor, the
+	// predecessor signed by the CA before it, and so on. The chain is appended to every issued certificate.
 	cross [][]byte
 	// ServiceAccountKey signs service account tokens. It is nil in the front proxy's CA.
 	ServiceAccountKey *ecdsa.PrivateKey

@@ -7,7 +7,8 @@
 // The caller starts with an empty snapshot and repeats until it can add nothing more, so only what the rules consult is read.
 //
 // Each kind has a rule, listed in rules.go. A rule returns the object's own findings and those of the objects that it
-// depends on; the engine records the object as affected by the latter, and merges findings with the same cause.
+// depends on; the engine records the object as affected by its dependencies' findings, and merges findings with the
+// same cause.
 //
 // What the snapshot lacks is unknown, never absent: a rule claims that something does not exist only if its list was read.
 // A rule that cannot be sure of a remedy gives none.

@@ -96,7 +96,8 @@ func (e *engine) examine(o Resource) verdict {
 	return v
 }
 
-// follow returns the findings of dependencies. Each is recorded as affected by those whose cause lies elsewhere.
+// follow returns the findings of the given dependencies. If a finding's cause is in another object, the dependency is
+// added to the finding's affected objects.
 func follow[T Resource](e *engine, objects ...T) (found []finding) {
 	for _, o := range objects {
 		v, ref := e.examine(o), refOf(o)
@@ -162,7 +163,8 @@ func withoutInfo(findings []finding) []finding {
 	return slices.DeleteFunc(findings, func(f finding) bool { return f.Severity == explain.Info })
 }
 
-// settled returns severity once controllers have had time to act on a new object, and Progress before.
+// settled returns Progress while the object is so new that controllers may not have acted yet, and the given severity
+// afterwards.
 func (e *engine) settled(o Resource, severity explain.Severity) explain.Severity {
 	return explain.After(explain.Patience, created(o), e.Now, severity)
 }

@@ -46,8 +46,8 @@ func (e *engine) ingress(in *networkingv1.Ingress) verdict {
 	return v
 }
 
-// ingressController explains why no controller serves an Ingress. Controllers need neither have a class nor publish an
-// address, so either counts as evidence of one.
+// ingressController explains why no controller serves an Ingress. A controller may lack an IngressClass or may not
+// publish an address, so either one counts as evidence that a controller exists.
 func (e *engine) ingressController(in *networkingv1.Ingress) []finding {
 	classes, known := ingressClasses.list(e, "")
 	name := ptr.Deref(in.Spec.IngressClassName, in.Annotations["kubernetes.io/ingress.class"])

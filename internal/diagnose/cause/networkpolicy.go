@@ -86,7 +86,8 @@ func (e *engine) unmatchedPeers(namespace string, peers []networkingv1.NetworkPo
 
 var protocolNumbers = map[v1.Protocol]uint8{v1.ProtocolTCP: unix.IPPROTO_TCP, v1.ProtocolUDP: unix.IPPROTO_UDP, v1.ProtocolSCTP: unix.IPPROTO_SCTP}
 
-// isolation reports the NetworkPolicies that restrict a Service's target port, which has the given number in a pod.
+// isolation reports the NetworkPolicies that restrict ingress to a Service's target port on pod p. The number parameter
+// is the resolved target port.
 func (e *engine) isolation(p *v1.Pod, port v1.ServicePort, number int32) []finding {
 	policies, _ := networkPolicies.list(e, p.Namespace)
 	policies = slices.DeleteFunc(policies, func(n *networkingv1.NetworkPolicy) bool {

@@ -170,7 +170,7 @@ func essential(all []finding) (kept []finding) {
 
 var missingObject = regexp.MustCompile(`(configmap|secret)s? "([^"]+)" not found`)
 
-// missingSource returns the ConfigMap or Secret for lack of which a pod failed to start.
+// missingSource returns the missing ConfigMap or Secret that kept a pod from starting.
 func (e *engine) missingSource(p *v1.Pod, f finding) (root finding, found bool) {
 	m := missingObject.FindStringSubmatch(f.Because)
 	if m == nil || f.Reason != explain.StartFailure {

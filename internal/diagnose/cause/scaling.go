@@ -46,7 +46,7 @@ func (e *engine) autoscaler(h *autoscalingv2.HorizontalPodAutoscaler) verdict {
 	return v
 }
 
-// missingRequests reports a container without the request that a utilization target is a percentage of. It examines pods,
+// missingRequests reports a container that lacks the resource request needed to compute utilization. It examines pods,
 // not the template, because admission adds defaults and containers.
 func (e *engine) missingRequests(h *autoscalingv2.HorizontalPodAutoscaler, target Resource) []finding {
 	owned := pods.ownedBy(e, target)

@@ -113,7 +113,7 @@ func (e *engine) targetPort(s *v1.Service, port v1.ServicePort, p *v1.Pod, all [
 	return []finding{f}
 }
 
-// failsOnPort is the What of every finding that concerns only one port of a Service.
+// failsOnPort returns the text of the What field for every finding that concerns only one port of a Service.
 func failsOnPort(port v1.ServicePort) string {
 	return fmt.Sprintf("does not work on port %d/%s", port.Port, port.Protocol)
 }

@@ -63,7 +63,8 @@ func (e *engine) replicaSet(r *appsv1.ReplicaSet) verdict {
 	return e.replicas(r, r.Status.ReadyReplicas, ptr.Deref(r.Spec.Replicas, 1), failure)
 }
 
-// replicas examines a controller that keeps a number of pods running. failure is its status's error of creating one.
+// replicas examines a controller that keeps a number of pods running. The failure parameter is the pod creation error
+// from the controller's status, if any.
 func (e *engine) replicas(o Resource, ready, want int32, failure string) verdict {
 	v := verdict{state: fmt.Sprintf("has %d of %d pods ready", ready, want)}
 	if want == 0 {
@@ -89,7 +90,8 @@ func (e *engine) replicas(o Resource, ready, want int32, failure string) verdict
 	return v
 }
 
-// failedCreate returns a controller's error of creating a pod, unless it has created one since. owned is newest first.
+// failedCreate returns the message of a controller's latest FailedCreate event, unless the controller has created a pod
+// since. The owned pods must be sorted newest first.
 func (e *engine) failedCreate(o Resource, owned []*v1.Pod) string {
 	var since time.Time
 	if len(owned) > 0 {

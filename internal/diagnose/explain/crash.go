@@ -25,7 +25,7 @@ func WantedLogs(pod *v1.Pod, now time.Time) map[string]bool {
 	return previous
 }
 
-// RestartedRecently reports whether a container runs, but not yet long enough to have outlasted what ended its last run.
+// RestartedRecently reports whether any of the pod's containers restarted too recently to be considered stable.
 func RestartedRecently(pod *v1.Pod, now time.Time) bool {
 	return slices.ContainsFunc(statuses(pod), func(s v1.ContainerStatus) bool { return restartedRecently(s, now) })
 }

@@ -93,7 +93,7 @@ func Sort(findings []Finding) {
 // Patience is how long a controller or a starting process may take before the wait counts as a problem.
 const Patience = 10 * time.Second
 
-// After returns Progress until a state has lasted for the given time, and severity from then on.
+// After returns Progress until a state has lasted for the given time, and the given severity from then on.
 func After(wait time.Duration, since, now time.Time, severity Severity) Severity {
 	if since.IsZero() || now.Sub(since) < wait {
 		return Progress

@@ -8,7 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-// waits returns what the node waits for or, without the node, what the pod's status shows of that.
+// waits returns what the node agent is waiting for. Without a report from the node, it derives the waits from the pod's
+// status.
 func (a *Report) waits() (waits []control.Wait) {
 	if e := a.Explanation; e != nil {
 		if e.GoneAt.IsZero() {
@@ -41,7 +42,8 @@ func waitOfStatus(s v1.ContainerStatus) string {
 	return "the container to start: " + joinReason(w.Reason, w.Message)
 }
 
-// failedWaits maps the beginnings of waits that follow a failure to reasons. The first match is used.
+// failedWaits maps message prefixes to finding reasons, for waits that are caused by a failure. The first match is
+// used.
 var failedWaits = []struct{ prefix, reason string }{
 	{"back-off", Crash},
 	{"another attempt to pull", ImagePull},

@@ -25,7 +25,8 @@ import (
 const (
 	readTimeout   = 20 * time.Second
 	parallelReads = 16
-	// maxPodQueries bounds the pods whose reports, and those whose sockets, one diagnosis requests.
+	// maxPodQueries limits how many pod reports one diagnosis requests, and likewise how many lists of listening
+	// sockets.
 	maxPodQueries = 300
 )
 

@@ -12,7 +12,7 @@ import (
 type Delayed struct {
 	Factory
 	Until  <-chan struct{}
-	Cancel <-chan struct{} // if it is closed first, the handlers are never added
+	Cancel <-chan struct{} // if Cancel is closed before Until, the handlers are never added
 }
 
 // Informer returns the shared informer of a resource.

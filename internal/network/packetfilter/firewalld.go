@@ -26,9 +26,9 @@ const (
 	firewalldTimeout = 15 * time.Second
 )
 
-// firewalld is a session with firewalld's D-Bus interface (firewalld.dbus(5)), the only way to change its table once it
-// owns it. Only the runtime configuration is changed. A reload discards that and rewrites the table, which the nftables
-// monitor reports, so Run applies it again.
+// firewalld is a session with firewalld's D-Bus interface (firewalld.dbus(5)), the only way to change its table once
+// firewalld owns the table. Only the runtime configuration is changed. A reload discards the runtime configuration and
+// rewrites the table, which the nftables monitor reports, so Run applies the changes again.
 type firewalld struct {
 	ctx       context.Context
 	object    dbus.BusObject

@@ -230,8 +230,8 @@ func (c *compiler) peers(d direction, peers []networking.NetworkPolicyPeer) (mat
 	return matches, nil
 }
 
-// ports returns one match for all single ports together, and one for each of the others.
-// Names are looked up among the pods at the destination.
+// ports compiles a rule's ports to nftables matches. All single port numbers share one match; each port range, named
+// port and protocol-only entry gets a separate match. Named ports are resolved against the destination pods.
 func (c *compiler) ports(ports []networking.NetworkPolicyPort, destination selector) (all []nft.Rule, err error) {
 	if len(ports) == 0 {
 		return []nft.Rule{nil}, nil

@@ -308,8 +308,9 @@ func usesNodeAddresses(s *v1.Service) bool {
 	return c != nil && c.Message == strings.Join(loadBalancerIPs(s), ", ")
 }
 
-// cannotVerify reports whether an address of another node is outside the pod ranges, where a node can report any address.
-// Packets to it must be routed to its real owner: translating them would let one node capture all others' traffic to it.
+// cannotVerify reports whether an address of another node is outside the pod ranges, where a node can report any
+// address. Packets to such an address must not be translated, or one node could hijack the other nodes' traffic to the
+// address's real owner.
 func (n Node) cannotVerify(a netip.Addr) bool {
 	return !slices.Contains(n.Addresses, a) && !n.Protected.isPodAddress(a)
 }

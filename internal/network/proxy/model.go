@@ -33,8 +33,8 @@ type rankedRules struct {
 	order string
 }
 
-// claim is a Service's claim on a frontend. Several Services may claim one through their external addresses; the first
-// in order holds it until it releases it.
+// claim is a Service's claim on a frontend. Several Services may claim the same frontend through their external
+// addresses; the first Service in order holds the frontend until it releases its claim.
 type claim struct {
 	order  string
 	action Action

@@ -173,8 +173,8 @@ func (m *Manager) Unprepare(ctx context.Context, pod types.UID) error {
 	return m.save()
 }
 
-// beginRelease returns the claims that only this pod uses: no other pod can begin to use them. It
-// removes the pod from its other claims. It reports whether the pod has any.
+// beginRelease returns the claims that only this pod uses, and keeps other pods from starting to use them. It removes
+// the pod from the users of shared claims, and reports whether the pod has any claims.
 func (m *Manager) beginRelease(pod types.UID) (last []*claim, found bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

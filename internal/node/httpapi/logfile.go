@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/node/container"
 )
 
-// logFile returns the path of a container's log. The runtime knows it, unless it has lost the container: after a reboot or
-// `proa down` only the pod's status has it, and its log files are still there.
+// logFile returns the path of a container's log. The runtime reports the path, unless it has lost the container after a
+// reboot or `proa down`. The container is then known only from the pod's status, but its log files still exist.
 func (s *Server) logFile(ctx context.Context, pod *v1.Pod, name, id string, previous bool) (string, error) {
 	resp, err := s.cfg.Runtime.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: id})
 	if err == nil {

@@ -148,8 +148,8 @@ func (r *Records) add(id, repository string, keys []string) error {
 	return atomicfile.Overwrite(filepath.Join(r.pulled, fileName(id)), text)
 }
 
-// May reports whether a pod may use an image that is present. keys returns those of the pod's credentials for the image;
-// it is called only if they matter.
+// May reports whether a pod may use an image that is present. The keys callback identifies the pod's credentials for
+// the image; it is called only if the decision depends on them.
 func (r *Records) May(image, id string, keys func() []string) bool {
 	name, repository, err := parse(image)
 	if err != nil {

@@ -49,7 +49,7 @@ func (l *Loop) admit(w *worker) *podlife.Admission {
 }
 
 // readmit rejects a pod that has lost its sandbox while the agent was down, as in a reboot, unless its device plugins
-// have confirmed its devices since. They may be different ones now. It returns nil for any other pod.
+// have confirmed its devices since. The devices may have changed meanwhile. It returns nil for any other pod.
 func (l *Loop) readmit(w *worker) *podlife.Desired {
 	ready := slices.ContainsFunc(w.observed.Sandboxes, func(s podlife.Sandbox) bool { return s.Ready })
 	if l.cfg.DevicePlugins == nil || ready || w.memory.Stop != nil {

@@ -23,8 +23,9 @@ import (
 	"github.com/proa-project/proa/internal/node/stats"
 )
 
-// CredentialProviders returns the node's own sources of registry credentials: its Docker configuration, and the plugins
-// in the file that a flag names, or else in the one in the data directory if it exists.
+// CredentialProviders returns the node's own sources of registry credentials: its Docker configuration, and the
+// credential provider plugins. The plugins are configured by the file that a flag names or, without the flag, by the
+// default file in the data directory.
 func CredentialProviders(c config.Node, l layout.Layout, log *slog.Logger) (execute.CredentialProviders, error) {
 	path := cmp.Or(c.CredentialProviders, l.CredentialProviders())
 	var plugins *credentialprovider.Providers

@@ -91,9 +91,9 @@ func (d *decision) addContainer(c *v1.Container, role Role) {
 	d.containers = append(d.containers, v)
 }
 
-// lostBeforeStart reports whether an instance that the runtime no longer has never ran: a runtime that is killed while
-// it prepares a container drops it. That counts as neither a run nor a restart. If the sandbox is lost too, as in a
-// reboot, the instance may have been started after it was last observed.
+// lostBeforeStart reports whether a container instance disappeared from the runtime before it ever ran. This happens if
+// the runtime is killed while it prepares the container. That counts as neither a run nor a restart. If the sandbox is
+// lost too, as in a reboot, the instance may have been started after it was last observed.
 func (d *decision) lostBeforeStart(last *Instance) bool {
 	sb := d.sandbox()
 	return last.State == InstanceCreated && sb != nil && sb.ID == last.SandboxID

@@ -51,8 +51,8 @@ func inheritsPodLimit(c *v1.Container) bool {
 	return c.Resources.Limits.Cpu().IsZero() || c.Resources.Limits.Memory().IsZero()
 }
 
-// outdatedCgroupAllocation returns what the pod's cgroup was last set to if that is not what is
-// allocated now, else nil.
+// outdatedCgroupAllocation returns the resources last applied to the pod's cgroup if they differ from the current
+// allocation, and otherwise nil.
 func (d *decision) outdatedCgroupAllocation() *Allocation {
 	if d.mem.CgroupAllocation == nil || d.mem.CgroupAllocation.matches(d.in.Pod) {
 		return nil

@@ -240,8 +240,8 @@ func merged(base, top map[string]string) map[string]string {
 	return out
 }
 
-// withExtended returns the desired resources and the extended ones of the capacity that are not among them. Clients add
-// these to the node's capacity, and they are fully allocatable.
+// withExtended returns the desired resources, plus any other extended resources in the node's existing capacity.
+// Clients add extended resources to the capacity, and they are fully allocatable.
 func withExtended(desired, capacity v1.ResourceList) v1.ResourceList {
 	out := desired.DeepCopy()
 	for name, amount := range capacity {

@@ -75,8 +75,8 @@ func (m *Manager) Active() bool {
 	return m.active
 }
 
-// Shutdown terminates all pods and returns when they have stopped or their grace period has expired. steps replace the
-// configured ones. No pods are admitted until Resume is called.
+// Shutdown terminates all pods and returns when they have stopped or their grace period has expired. If steps are
+// given, they override the configured shutdown steps. No pods are admitted until Resume is called.
 func (m *Manager) Shutdown(ctx context.Context, steps ...Step) error {
 	if len(steps) == 0 {
 		steps = m.cfg.Steps

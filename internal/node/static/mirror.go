@@ -23,10 +23,9 @@ type MirrorPods struct {
 	Node func() *v1.Node
 }
 
-// Ensure creates the mirror pod or replaces an outdated one, and returns it. terminal specifies
-// whether the static pod has a terminal phase. Ensure returns nil without
-// an error if that is not possible now: there is no API server or node object, or the old mirror
-// pod is being deleted.
+// Ensure creates the mirror pod or replaces an outdated one, and returns it. terminal specifies whether the static pod
+// has a terminal phase. Ensure returns nil without an error if the mirror pod cannot be created yet: there is no API
+// server or node object, or the old mirror pod is being deleted.
 func (m *MirrorPods) Ensure(ctx context.Context, static *v1.Pod, terminal bool) (*v1.Pod, error) {
 	node := m.Node()
 	if node == nil {

@@ -20,7 +20,7 @@ type Config struct {
 	NodeName string
 	// Path is a directory of manifests or a single file.
 	Path string
-	// URL is requested with Header.
+	// URL is polled for static pod manifests. Header holds the HTTP headers to send with each request.
 	URL    string
 	Header http.Header
 	Rules  Rules

@@ -23,7 +23,8 @@ const (
 
 // writeAtomic makes dir show exactly the payload. Readers see the old files or the new ones, never a mix: files go into
 // a new directory "..<time>", and one rename moves the link "..data" over to it; what users open (dir/key) is a link to
-// ..data/key. own is called on the new directory before it becomes visible. It returns whether anything changed.
+// ..data/key. The "own" callback is called on the new directory before it becomes visible. It returns whether anything
+// changed.
 //
 //	dir/key      -> ..data/key
 //	dir/sub      -> ..data/sub

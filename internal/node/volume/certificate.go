@@ -22,7 +22,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// A signer usually responds immediately. The request is polled every pollCertificate for up to awaitCertificate.
+// The timeout and poll interval for a pending PodCertificateRequest. Both are short, because signers usually respond
+// immediately.
 const (
 	awaitCertificate = 3 * time.Second
 	pollCertificate  = 100 * time.Millisecond

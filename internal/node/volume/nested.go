@@ -58,8 +58,8 @@ func hasAPIContents(vol *v1.Volume) bool {
 // isBelow reports whether inner is below outer. Both are clean and end with a slash.
 func isBelow(outer, inner string) bool { return inner != outer && strings.HasPrefix(inner, outer) }
 
-// makeMountPoint creates a directory or an empty file in the volume's directory, like what is mounted on it. It follows
-// no symbolic links out of the directory: those that the volume has lead to its own files.
+// makeMountPoint creates a directory or an empty file in the volume's directory, matching the type of the mount's
+// source. It follows no symbolic links out of the directory; the volume's own links stay inside it.
 func makeMountPoint(dir, path string, mount *runtimeapi.Mount) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

@@ -89,8 +89,8 @@ func (s *Service) resync(ctx context.Context) error {
 	return nil
 }
 
-// containerLost handles a container that the keeper no longer knows. One that was never started is removed, so that the
-// caller creates a new one: the keeper exited while it prepared it.
+// containerLost handles a container that the keeper no longer knows. A container that was never started is removed, so
+// that the caller creates a new one: the keeper exited while preparing the container.
 func (s *Service) containerLost(ctx context.Context, c *container) {
 	switch st, _ := s.snapshot(c); st.State {
 	case keeper.Created:

@@ -58,8 +58,8 @@ func relay(conn *net.TCPConn, stream io.ReadWriteCloser) error {
 		once.Do(func() { _ = conn.CloseWrite() })
 	}()
 	_, err := idlecopy.Copy(stream, conn)
-	// A server may reset the connection, which is not a failure of the forwarding: kubectl port-forward would close all
-	// of its connections.
+	// Do not report a connection reset by the server in the pod as an error. On any error, kubectl port-forward closes
+	// all of its other connections too.
 	if errors.Is(err, net.ErrClosed) || errors.Is(err, unix.ECONNRESET) {
 		return nil
 	}

@@ -84,7 +84,7 @@ func (m *containerCreation) mountVolume(ctx context.Context, n int, volume *runt
 }
 
 // mountAt mounts what an image store has prepared. With an SELinux label all files appear with that label, regardless
-// of their own; a bind mount, which can't do that, shows that of the layers.
+// of their own; a bind mount cannot override labels, so its files keep the layers' labels.
 func mountAt(mounts []mount.Mount, at, seLinuxLabel string) error {
 	if seLinuxLabel != "" {
 		if err := labelLayers(mounts); err != nil {

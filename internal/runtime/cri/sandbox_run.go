@@ -160,8 +160,8 @@ var defaultSysctls = sync.OnceValue(func() map[string]string {
 	}
 })
 
-// sysctls returns those of the config, and the default ones that it does not set, unless the pod is in the host's network
-// namespace.
+// sysctls returns the sandbox's configured sysctls. Unless the pod uses the host network, it adds the defaults that the
+// config does not override.
 func sysctls(config *runtimeapi.PodSandboxConfig) map[string]string {
 	own := config.GetLinux().GetSysctls()
 	if hostNetwork(config) {

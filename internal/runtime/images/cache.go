@@ -97,7 +97,8 @@ func (s *Store) openCache(ctx context.Context) (err error) {
 	return nil
 }
 
-// copyFromCache gives the store its own files of a layer. It keeps holding the cached ones, on which containers may run.
+// copyFromCache copies a layer's files from the cache into the store. The store keeps its reference to the cached
+// layer, which running containers may still use.
 func (s *Store) copyFromCache(ctx context.Context, l snapshot) error {
 	if err := s.blobs.Lock(ctx, l.chainID); err != nil {
 		return err
@@ -126,7 +127,7 @@ func (s *Store) unpackDir() string {
 }
 
 // keepsBlobs reports whether imported images keep their layer blobs, from which repair restores them on another host.
-// Even without a cache for new layers, an image may reuse a layer that the store has in a previous one.
+// Even without a cache for new layers, an image may reuse a layer that the store has in a previously selected cache.
 func (s *Store) keepsBlobs() bool {
 	return s.config.Cache.Selected != layercache.Off && s.holders.hasCache() && !layercache.InMemory(s.config.Root)
 }
@@ -153,8 +154,8 @@ func (s *Store) maintainCache(ctx context.Context) {
 // lowerDirs returns the directories of the layers for a mount. They are the links, whose common prefix lets the paths of
 // 128 layers fit into the mount options.
 //
-// An idmapped mount maps the common parent of its layers, out of which links would lead. Its layers must be either all in
-// one cache or all in the store.
+// An idmapped mount maps only the common parent directory of its layers, and symbolic links would point outside that
+// directory. So the layers must be either all in one cache or all in the store.
 func (s *Store) lowerDirs(ctx context.Context, layers []snapshot, opts RootFSOptions) (dirs []string, err error) {
 	mapped := mappingOptions(opts) != nil
 	if mapped || len(layers) == 1 {

@@ -53,7 +53,7 @@ func pullFailure(err error) pullerror.Failure {
 	return remoteFailure(err)
 }
 
-// localClasses has the classes of the kinds that need no knowledge of the network.
+// localClasses maps error kinds to pull error classes, where the class does not depend on network details.
 var localClasses = map[error]pullerror.Class{
 	ErrNoPlatform: pullerror.WrongPlatform, ErrDiskFull: pullerror.DiskFull, ErrCorrupt: pullerror.Corrupt,
 	ErrUnsupported: pullerror.Unsupported, ErrInterrupted: pullerror.Interrupted,

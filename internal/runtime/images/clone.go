@@ -27,10 +27,10 @@ const (
 // databases are the bbolt files of a store. Without the last one, it is not a store.
 var databases = []string{"snapshots/metadata.db", "meta.db"}
 
-// Clone gives the missing or empty directory to all images of the store in from, without its containers. A process may
-// have that store open; it is only read. A missing store has no images.
+// Clone copies all images, but no containers, from one store directory to another. The destination must be missing or
+// empty. The source is only read, and may be open in another process. A missing source counts as empty.
 //
-// Layers in a cache are shared, and others are copied. Files in from that are not the store's are left out.
+// Layers in a cache are shared, and others are copied. Unrelated files in the source directory are left out.
 func Clone(ctx context.Context, from, to string) error {
 	if _, err := os.Stat(filepath.Join(from, "meta.db")); errors.Is(err, fs.ErrNotExist) {
 		return nil

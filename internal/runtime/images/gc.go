@@ -75,7 +75,7 @@ func (s *Store) runGC(ctx context.Context) error {
 	return nil
 }
 
-// markUnclean records that a process that is killed from now on may leave content to
+// markUnclean creates the unclean-shutdown marker file, which tells the next process that there may be garbage to
 // collect.
 func (s *Store) markUnclean() error {
 	f, err := os.OpenFile(s.uncleanPath(), os.O_CREATE|os.O_WRONLY, 0o600)
@@ -85,7 +85,7 @@ func (s *Store) markUnclean() error {
 	return f.Close()
 }
 
-// clearUnclean removes the record, unless an operation still has a lease.
+// clearUnclean removes the unclean-shutdown marker file, unless a running operation still holds a lease.
 func (s *Store) clearUnclean() {
 	if held, err := s.leases.List(s.ctx); err == nil && len(held) == 0 {
 		os.Remove(s.uncleanPath())
@@ -174,8 +174,8 @@ func (s *Store) endLease(lease string, abort func(context.Context), failure erro
 	}
 }
 
-// abortIngests removes unfinished blobs whose reference matches. One with wrong content
-// would fail every later attempt.
+// abortIngests removes the partially written blobs for which match returns true. If a corrupt partial blob were kept,
+// every retry would resume it and fail.
 func (s *Store) abortIngests(ctx context.Context, match func(ref string) bool) {
 	statuses, err := s.backing.ListStatuses(ctx)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
-// holders keeps a store's references in caches equal to its links. Layers stay in the cache that was selected when they
-// were unpacked, so there can be several.
+// holders keeps a store's layer references in each cache in sync with the store's symbolic links into that cache. A
+// store can use several caches, because a layer stays in the cache that was selected when the layer was unpacked.
 type holders struct {
 	root string
 
@@ -24,7 +24,7 @@ func newHolders(root string) *holders {
 	return &holders{root: root, users: map[string]*layercache.User{}}
 }
 
-// in returns the store's user of a cache.
+// in returns the layercache.User that represents this store in the given cache.
 func (h *holders) in(cache *layercache.Cache) (*layercache.User, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

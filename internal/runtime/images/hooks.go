@@ -11,8 +11,8 @@ import (
 type Hooks struct {
 	// Added is called with the names that a pull or an import has given an image. It must not block or call the store.
 	Added func(names []string)
-	// Untag removes those of the names that are tags of a registry on this node, and reports whether there were any.
-	// It is called by Store.Untag, but not for the node's garbage collection.
+	// Untag removes the given image names from the registry on this node, and reports whether the registry had any of
+	// them. It is called by Store.Untag, but not for the node's garbage collection.
 	Untag func(names []string) (found bool, err error)
 	// ClusterRegistry returns the transport for a registry host if that is the cluster's own registry, or else nil.
 	ClusterRegistry func(ctx context.Context, host string) http.RoundTripper

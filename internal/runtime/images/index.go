@@ -133,7 +133,7 @@ func (x *indexed) lookup(ref string) (string, error) {
 	return x.lookupShort(ref, notFound(named.String()))
 }
 
-// lookupShort returns the ID with the prefix ref. If there is none, it returns the error passed as otherwise.
+// lookupShort returns the ID with the prefix ref. If there is none, it returns the given fallback error.
 func (x *indexed) lookupShort(ref string, otherwise error) (string, error) {
 	if !shortID.MatchString(ref) {
 		return "", otherwise

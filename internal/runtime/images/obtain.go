@@ -40,7 +40,7 @@ func (l *layer) obtain(ctx context.Context) (labels map[string]string, err error
 
 // obtainOwn extracts the layer into the store.
 func (l *layer) obtainOwn(ctx context.Context) error {
-	dir, err := os.Open(string(l.dir)) // only a descriptor that predates a write error reports it after another flush has
+	dir, err := os.Open(string(l.dir)) // open before writing, or syncfs could miss a write error that another flush has reported
 	if err != nil {
 		return err
 	}
@@ -64,8 +64,8 @@ func (l *layer) obtainOwn(ctx context.Context) error {
 	return l.store.useFlushed(l.dir)
 }
 
-// obtainCached makes the store hold the layer's files in the cache. It takes those of another store if it can prove its
-// access to the layer, and otherwise extracts them.
+// obtainCached returns the layer's entry in the shared cache, and protects the entry from deletion. If the layer is not
+// cached, it is extracted. If it is already cached, this store must prove that it has access to the layer.
 func (l *layer) obtainCached(ctx context.Context) (layercache.Layer, error) {
 	cache := l.store.cache
 	release, err := cache.Claim(ctx, l.chainID)
@@ -128,8 +128,8 @@ func (l *layer) proveAccess(ctx context.Context) error {
 	return err
 }
 
-// consume passes the layer's blob to verify, and releases it, so that a later flush does not write it to the disk. record
-// adds the blob's origin to the cached layer.
+// consume passes the layer's blob to the verify callback, then releases the blob so that a later flush does not write
+// it to disk. The returned function records the blob's origin in the cache.
 func (l *layer) consume(ctx context.Context, verify func(layerBlob) error) (record func(), err error) {
 	blob, err := l.layers.open(ctx, l.desc)
 	if err != nil {

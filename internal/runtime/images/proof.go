@@ -21,11 +21,13 @@ const tailSize = 64
 
 // prover is a layerSource that can prove access to a layer without downloading it.
 type prover interface {
-	// prove reports whether an origin still gives the proof that recorded returns for it.
+	// prove reports whether one of the layer's origins still serves data that matches the proof recorded for that
+	// origin.
 	prove(ctx context.Context, desc ocispec.Descriptor, recorded func(origin string) string) bool
 }
 
-// provable is a verified layerBlob that can tell where it came from.
+// provable is an optional interface of a verified layerBlob. It reports where the blob was downloaded from, and the
+// value with which other stores can later prove their access to the layer.
 type provable interface {
 	// proof returns "" as the origin if there is none.
 	proof() (origin, proof string)

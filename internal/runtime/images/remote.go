@@ -117,8 +117,8 @@ func (s *source) explain(err error) *causeError {
 	return &causeError{f, fmt.Errorf("asked %s://%s: %w", e.Scheme, e.Host, err)}
 }
 
-// mostRelevant combines the failures of all endpoints. The cause is that of the last one that responded, or else of the
-// first one: on an air-gapped host the registry itself is never reachable.
+// mostRelevant combines the failures of all endpoints. The main cause is the failure of the last endpoint that
+// responded or, if none did, of the first endpoint: on an air-gapped host the registry itself is never reachable.
 func mostRelevant(failures []*causeError) error {
 	if len(failures) == 0 {
 		return &causeError{pullerror.Failure{Class: pullerror.BadSettings}, errors.New("no endpoint may resolve tags: all mirrors have digestsOnly")}

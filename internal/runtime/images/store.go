@@ -61,7 +61,7 @@ type Config struct {
 	Leader string
 	// NotifyFollowers, if set, is called after an import, and after a user has removed an image.
 	NotifyFollowers func(context.Context) error
-	// NoSync does not flush unpacked layers to the disk. That is faster, and a power failure may leave corrupt layers.
+	// NoSync skips flushing unpacked layers to disk. Unpacking is faster, but a power failure may corrupt layers.
 	NoSync bool
 	// StallTimeout aborts a download that receives nothing for this long; 0 = a minute. The next pull resumes it.
 	StallTimeout time.Duration

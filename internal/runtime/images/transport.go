@@ -51,7 +51,8 @@ var _ http.RoundTripper = (*transport)(nil)
 
 func origin(u *url.URL) string { return u.Scheme + "://" + canonicalHost(u.Scheme, u.Host) }
 
-// sameParty reports whether credentials for from may be sent to to: it has the same origin, or upgrades it to HTTPS.
+// sameParty reports whether credentials for the first URL may be sent to the second. The second URL must have the same
+// origin, or differ only by an upgrade to HTTPS.
 func sameParty(from, to *url.URL) bool {
 	return canonicalHost(from.Scheme, from.Host) == canonicalHost(to.Scheme, to.Host) && (from.Scheme == to.Scheme || to.Scheme == "https")
 }
@@ -133,7 +134,7 @@ func (t *transport) addHeaders(req *http.Request, own, trusted bool) {
 }
 
 // rejection returns the class of a response that must end the request. containerd would repeat a 429 without a pause,
-// and the others would look like a lack of credentials for the registry.
+// and a proxy's 407 or a redirect target's 403 would be mistaken for missing registry credentials.
 func rejection(resp *http.Response, trusted bool) pullerror.Class {
 	switch {
 	case resp.StatusCode == http.StatusTooManyRequests:

@@ -22,7 +22,7 @@ func generatePatch(profile *configs.Seccomp) ([]bpf.Instruction, error)
 // completeFilter returns the filter that libcontainer would load for a profile, from the record of its compilation
 // (seccomp_cache.c), as an array of struct sock_filter.
 func completeFilter(profile *configs.Seccomp, record []byte) ([]byte, error) {
-	const head = 16 // a magic number, the length of the calls and that of the program
+	const head = 16 // header size: magic number (8 bytes), syscall list length (4), BPF program length (4)
 	if len(record) < head {
 		return nil, errors.New("corrupt seccomp profile record")
 	}

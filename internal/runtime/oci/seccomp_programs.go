@@ -36,8 +36,8 @@ type seccompPrograms struct {
 	compiled map[[sha256.Size]byte]func() seccompProgram
 }
 
-// seccompProgram is a compiled profile: the record for libcontainer's processes, and the filter that they make of it. Both
-// are empty if it could not be compiled; libcontainer then reports the reason.
+// seccompProgram is a compiled profile: the record for libcontainer's processes, and the filter that they derive from
+// the record. Both are empty if the profile could not be compiled; libcontainer then reports the reason.
 type seccompProgram struct {
 	record []*os.File
 	filter []byte

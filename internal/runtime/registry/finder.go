@@ -20,7 +20,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// probeTimeout is the delay of a pull from an ordinary registry on loopback while no API server responds.
+// probeTimeout bounds a probe of the gateway. While no API server responds, pulls from other registries on localhost
+// are delayed by up to this long.
 const probeTimeout = 5 * time.Second
 
 // Finder tells a node's image store which image names belong to the cluster's registry.
@@ -67,7 +68,7 @@ func (f *Finder) Transport(ctx context.Context, host string) http.RoundTripper {
 	return f.gateway
 }
 
-// remember needs f.mu.
+// remember stores the registry's port. The caller must hold f.mu.
 func (f *Finder) remember(port string) {
 	f.port = port
 	if err := atomicfile.Write(f.file, []byte(port), 0o600); err != nil {
@@ -102,7 +103,8 @@ type gatewayTransport struct {
 	base *url.URL
 }
 
-// RoundTrip has the node's permissions, and a manifest can name any URL for a layer. So it checks the path.
+// RoundTrip rejects paths outside the registry, because it sends requests with the node's credentials and a manifest
+// can name any URL for a layer.
 func (t gatewayTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !staysInRegistry(strings.TrimPrefix(req.URL.Path, "/")) {
 		return nil, fmt.Errorf("%q is not a path of the registry", req.URL.Path)

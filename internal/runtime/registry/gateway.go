@@ -53,7 +53,7 @@ func staysInRegistry(p string) bool {
 	return strings.HasPrefix(p+"/", "v2/") && path.Clean(p) == p && !strings.ContainsAny(p, `%?#\`)
 }
 
-// forward has the server's permissions, so it passes on only the path and the range.
+// forward proxies a request with the server's credentials, so it passes on only the path and the Range header.
 func (g Gateway) forward(w http.ResponseWriter, r *http.Request, node, rest string) {
 	proxy := httputil.ReverseProxy{Transport: g.Transport, Rewrite: func(p *httputil.ProxyRequest) {
 		p.Out.URL = g.Client.CoreV1().RESTClient().Get().Resource("nodes").Name(node).SubResource("proxy").Suffix(NodePath, rest).URL()

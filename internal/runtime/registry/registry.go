@@ -29,7 +29,8 @@ const startTimeout = 30 * time.Second
 type Config struct {
 	Layout layout.Layout
 	Node   string // of this server
-	// Port is the port to listen at. With AnyPort, the previous one takes precedence, and later ones are tried too.
+	// Port is the port to listen at. If AnyPort is set, the port of the previous run is used instead; on the first run,
+	// the first free port from Port upwards is used.
 	Port    int
 	AnyPort bool
 	// Socket creates sockets of the host; nil = this process is in the host's namespaces.

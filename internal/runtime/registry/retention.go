@@ -67,7 +67,8 @@ func (r *Registry) digestsInUse(ctx context.Context) (map[digest.Digest]bool, er
 	return used, nil
 }
 
-// Untag removes those of the full image names that are tags of this registry, and reports whether there were any. r may be nil.
+// Untag removes the given fully qualified image names from this registry, and reports whether it had any of them. r may
+// be nil.
 func (r *Registry) Untag(names []string) (found bool, failed error) {
 	for _, name := range names {
 		repository, tag, ok := r.ownTag(name)

@@ -35,7 +35,8 @@ func writeNumber(l layout.Layout, file string, n int) error {
 // SetOwner gives a user access to an open registry, in place of the previous owner. It applies to new connections.
 func SetOwner(l layout.Layout, uid int) error { return writeNumber(l, ownerFile, uid) }
 
-// listen never leaves the previous port by itself, because that is part of the images' names.
+// listen opens the registry's port. If the port of the previous run is in use, listen fails instead of choosing
+// another, because the port is part of the image names.
 func listen(c Config) (listeners loopback.Listeners, port int, err error) {
 	first, count := c.Port, 1
 	if previous := readNumber(c.Layout, portFile); c.AnyPort && previous != 0 {

@@ -53,7 +53,7 @@ func openNull(mode int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), os.DevNull), nil
 }
 
-// descriptors refer to the bare namespace and to its /dev.
+// descriptors holds open file descriptors for the minimal mount namespace (see makeBare) and its /dev directory.
 type descriptors struct{ namespace, dev int }
 
 // bare creates the namespace, which lasts as long as the process.

@@ -17,8 +17,9 @@ const (
 // returns systemd-resolved's list of upstream servers.
 func Find(path string) string { return find(path, resolvedServers) }
 
-// Watched is like Find for a caller that keeps reading the result: it returns systemd-resolved's list even while that
-// is empty, as it is on a host that is offline.
+// Watched returns the path of the resolv.conf to watch for changes. If the file at path names only systemd-resolved's
+// stub, the result is systemd-resolved's file of upstream servers. Unlike Find, Watched returns that file even if it
+// lists no servers yet, as on an offline host.
 func Watched(path string) string {
 	if _, err := os.Stat(resolvedServers); err == nil && slices.Equal(servers(path), []string{resolvedAddress}) {
 		return resolvedServers

@@ -32,8 +32,8 @@ type Entry struct {
 	isDir  bool
 }
 
-// Handle returns an O_PATH descriptor of the entry; of a symbolic link, the link itself. The entry
-// may have been replaced since it was listed, so only the handle reveals its type.
+// Handle opens the entry with O_PATH, without following symbolic links. The entry may have been replaced since it was
+// listed, so callers must stat the returned file to learn its type.
 func (e Entry) Handle() (*os.File, error) {
 	fd, err := unix.Openat(e.parent, e.Name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {

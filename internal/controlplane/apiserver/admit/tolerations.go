@@ -36,8 +36,7 @@ func tolerates(list []corev1.Toleration, key string) bool {
 	return false
 }
 
-// TaintNewNodes taints new nodes as not ready, so that no pod is scheduled to them
-// before they report that they are.
+// TaintNewNodes taints new nodes as not ready, so that no pod is scheduled to them before they report Ready.
 func TaintNewNodes() admission.Interface {
 	return Plugin[*corev1.Node]{Name: "TaintNodesByCondition", Resource: nodes, Operations: onCreate,
 		Mutate: func(_ context.Context, r Request[*corev1.Node]) error {

@@ -78,9 +78,9 @@ func preparePod(ctx context.Context, pod *v1.Pod) {
 	pod.Status.QOSClass = pods.ComputeQOSClass(pod)
 }
 
-// appArmorFromAnnotations copies AppArmor profiles from the old annotations to the
-// fields. It adds the deprecation warning too, because it is not visible afterwards
-// which of the two the client sent.
+// appArmorFromAnnotations copies AppArmor profiles from the deprecated annotations to the containers' securityContext.
+// It also adds the deprecation warning, because later code cannot tell whether the client set the annotation or the
+// field.
 func appArmorFromAnnotations(ctx context.Context, pod *v1.Pod) {
 	if pod.Spec.OS != nil && pod.Spec.OS.Name == v1.Windows {
 		return

@@ -56,8 +56,8 @@ func ListMatching[T runtime.Object](ctx context.Context, from rest.Lister, names
 // described is a store that knows which resource it holds.
 type described interface{ Resource() resource.Resource }
 
-// inside returns a context for calling the store from, detached from the current request's RequestInfo so that the
-// store's errors name its own resource.
+// inside returns a context for an internal call to the given store. It replaces the current request's RequestInfo, so
+// that errors name the store's resource instead of the resource that the client requested.
 func inside(ctx context.Context, from any, namespace string) context.Context {
 	info := &request.RequestInfo{}
 	if store, ok := from.(described); ok {

@@ -14,8 +14,8 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 )
 
-// fieldRequirements returns the recognized requirements, and an error if there are others. Dropping those only broadens
-// the query, so it can still be evaluated.
+// fieldRequirements returns the recognized requirements, and an error if there are others. Dropping unrecognized
+// requirements only broadens the query, so it can still be evaluated.
 func fieldRequirements(s *authorizationv1.FieldSelectorAttributes) (fields.Requirements, error) {
 	if s == nil {
 		return nil, nil

@@ -39,8 +39,8 @@ var (
 // client gets an error and must try again.
 var evictionRetry = wait.Backoff{Steps: 20, Duration: 500 * time.Millisecond, Factor: 1, Jitter: 0.1}
 
-// maxDisrupted limits the entries of status.disruptedPods. The controller removes them
-// when it sees the deletions; a longer list means that it does not run.
+// maxDisrupted limits the entries of status.disruptedPods. The controller removes them when it sees the deletions; a
+// longer list means that the controller is not running.
 const maxDisrupted = 2000
 
 var evictionKind = schema.GroupVersionKind{Group: "policy", Version: "v1", Kind: "Eviction"}

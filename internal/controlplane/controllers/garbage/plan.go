@@ -57,8 +57,8 @@ func judge(finalizers []string, owners []owner, dependents []object) verdict {
 	case isThere:
 		return verdict{drop: lost}
 	case isDeparted && len(dependents) > 0:
-		// The owner waits for this object, which therefore has to wait for its own dependents. If one of these
-		// waits, too, they may form a cycle, and none of them may block.
+		// The owner waits for this object, which therefore has to wait for its own dependents. If a dependent is also
+		// in foreground deletion, the objects may form a cycle and deadlock, so this object must not block its owners.
 		circle := slices.ContainsFunc(dependents, func(d object) bool { return d.phase == emptying })
 		return verdict{unblock: circle, remove: policy(metav1.DeletePropagationForeground)}
 	case slices.Contains(finalizers, metav1.FinalizerOrphanDependents):

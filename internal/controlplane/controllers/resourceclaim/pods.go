@@ -140,8 +140,8 @@ func (c *podController) reconcile(ctx context.Context, p *v1.Pod) error {
 	return c.reserve(ctx, p)
 }
 
-// ensureClaim returns a claim of the pod that its status does not have yet: one that was created before, or a new
-// one. It returns nil if there is nothing to add.
+// ensureClaim finds or creates a ResourceClaim that is not yet recorded in the pod's status. It returns nil if there is
+// nothing to add.
 func (c *podController) ensureClaim(ctx context.Context, p *v1.Pod, reference *v1.PodResourceClaim) (*resourceapi.ResourceClaim, error) {
 	if reference.ResourceClaimTemplateName == nil {
 		return nil, nil

@@ -172,8 +172,8 @@ func (c *controller) quotasOf(o any) (keys []string) {
 	return keys
 }
 
-// createdOrDeleted returns the quotas of a deleted object, and those of a new one that admission may not have counted, because it did not
-// know their limits.
+// createdOrDeleted returns the keys of the quotas to recalculate. A deletion affects all of the object's quotas. A
+// creation affects only quotas whose limits are so recent that admission may not have counted the object.
 func (c *controller) createdOrDeleted(old, current any) []string {
 	switch {
 	case current == nil:

@@ -27,8 +27,8 @@ type Group struct {
 // StartFunc creates a component for one term of leadership and starts it in the group.
 type StartFunc func(term context.Context, shared informer.Factory, parts *errgroup.Group) error
 
-// periods returns the lease timing. Once there have been several servers it stays that of a highly
-// available cluster, even while the others are down.
+// periods returns the lease timing. Once there have been several servers the high availability timing applies, even
+// while the other servers are down.
 func (g *Group) periods() (Periods, <-chan struct{}) {
 	alive, changed := g.Servers()
 	if alive > 1 {

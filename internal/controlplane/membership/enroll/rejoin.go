@@ -37,8 +37,8 @@ func survey(ctx context.Context, l layout.Layout, addrs []string) []join.Sightin
 }
 
 // OpenState starts the embedded etcd of a server that may have peers. If its state is missing or outdated while the
-// others have a quorum, it copies theirs. With a server token it also replaces a state that is corrupt, superseded, or
-// that of a removed member.
+// others have a quorum, it copies the state from a peer. With a server token it also replaces a state that is corrupt,
+// superseded, or that of a removed member.
 func (a Applicant) OpenState(ctx context.Context) (*etcd.Store, error) {
 	l := a.Config.Layout
 	if err := checkSameCluster(ctx, a.Config); err != nil {
@@ -69,8 +69,8 @@ func (a Applicant) OpenState(ctx context.Context) (*etcd.Store, error) {
 	return a.copyState(ctx, others, err)
 }
 
-// otherServers returns the API addresses at which this server knows others. Until its first start is complete, that is
-// only the one that it has joined.
+// otherServers returns the known API addresses of the other servers. Until this server's first start is complete, it
+// knows only the server through which it joined.
 func (a Applicant) otherServers() []string {
 	others := join.OtherServers(a.Config.Layout.Node())
 	urls := []string{a.Config.Join.Server}
@@ -178,7 +178,7 @@ func sightServer(ctx context.Context, l layout.Layout, server string) (join.Sigh
 }
 
 // checkRecovery abandons an interrupted `proa recover` if the other servers have regained their quorum since, unless it
-// was forced. The recovery may have changed the local state already, so that is fenced.
+// was forced. The recovery may have changed the local state already, so the local state is fenced.
 func checkRecovery(l layout.Layout, seen []join.Sighting) error {
 	marker, err := os.ReadFile(l.ForceNewCluster())
 	if err != nil || string(marker) == etcd.ForcedRecovery {

@@ -171,8 +171,8 @@ func (r *reservation) write(ctx context.Context, b binding) (*resourceapi.Resour
 	return claim, nil
 }
 
-// update makes one attempt to write the allocation and reservation. On failure it returns a nil claim, so that write
-// reads it again.
+// update makes one attempt to write the allocation and reservation. On failure it returns a nil claim, so that the
+// caller fetches the claim again before retrying.
 func (r *reservation) update(ctx context.Context, claim *resourceapi.ResourceClaim, allocation *resourceapi.AllocationResult) (*resourceapi.ResourceClaim, error) {
 	client := r.client.ResourceV1().ResourceClaims(claim.Namespace)
 	if allocation != nil {

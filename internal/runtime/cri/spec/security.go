@@ -82,9 +82,8 @@ func SeccompProfile(c *runtimeapi.ContainerConfig) *runtimeapi.SecurityProfile {
 	return &runtimeapi.SecurityProfile{ProfileType: runtimeapi.SecurityProfile_Unconfined}
 }
 
-// AppArmorProfile returns the name of the AppArmor profile that the container runs under, "" for
-// unconfined. As with containerd, a container that names none gets the runtime's default, a
-// privileged one only what it names.
+// AppArmorProfile returns the name of the AppArmor profile that the container runs under, "" for unconfined. As with
+// containerd, a container that specifies no profile gets the runtime's default, or runs unconfined if it is privileged.
 func (in *Input) AppArmorProfile() string {
 	p := in.security().GetApparmor()
 	switch p.GetProfileType() { // a nil profile yields RuntimeDefault

@@ -30,8 +30,8 @@ const (
 // ErrMissing means that the cache does not have a layer.
 var ErrMissing = errors.New("the layer is not in the image cache")
 
-// Layer describes a layer. The chain ID alone does not identify it: the diff ID of a lowest layer is its chain ID, and an
-// image can claim any.
+// Layer describes a layer. The chain ID alone does not identify it: the diff ID of a lowest layer is its chain ID, and
+// an image can claim any diff ID.
 type Layer struct {
 	ChainID string `json:"chainID"`
 	Parent  string `json:"parent,omitempty"` // chain ID
@@ -55,7 +55,7 @@ type Cache struct {
 // New returns the cache in dir. The directory is created on first use.
 func New(dir string) *Cache { return &Cache{dir: dir, locked: make(chan struct{}, 1)} }
 
-// Split returns the directory of the cache and the name of the layer for which Files has returned path.
+// Split is the inverse of Files: it returns the cache directory and the layer name in path.
 func Split(path string) (dir, name string) {
 	return filepath.Join(path, "..", "..", ".."), filepath.Base(filepath.Dir(path))
 }

@@ -31,8 +31,9 @@ type unusedLayer struct {
 	lastUsed time.Time
 }
 
-// evictable returns the unused layers to delete, least recently used first. Unused layers give way before the disk is as
-// full as a node's image garbage collection allows by default: a fifth of at most 40 GiB stays free.
+// evictable returns the unused layers to delete, least recently used first. Besides enforcing the age and size limits,
+// it evicts until 20% of the disk or 8 GiB is free, whichever is less, so that unused layers do not trigger the node's
+// image garbage collection.
 func evictable(unused []unusedLayer, diskSize, diskFree int64, now time.Time) (evict []string) {
 	unused = slices.SortedFunc(slices.Values(unused), func(a, b unusedLayer) int { return a.lastUsed.Compare(b.lastUsed) })
 	var total int64
@@ -57,8 +58,9 @@ func (c *Cache) Prune(ctx context.Context) error {
 	return c.collect(ctx, true, func() ([]string, error) { return nil, nil })
 }
 
-// collect calls change with the lock held. It then deletes the remains of crashed processes, and of the unused layers
-// either all, or the evictable ones and those that change has returned.
+// collect runs the change callback with the lock held, then deletes the files left by crashed processes. If all is
+// true, it also deletes every unused layer. Otherwise it deletes only unused layers that are evictable or that the
+// callback returned.
 func (c *Cache) collect(ctx context.Context, all bool, change func() (dropped []string, err error)) error {
 	var t trash
 	err := c.locking(ctx, func() error {
@@ -90,7 +92,7 @@ func (c *Cache) chooseEvictions(unused, dropped []string) ([]string, error) {
 	if err := unix.Statfs(c.dir, &disk); err != nil {
 		return nil, &fs.PathError{Op: "statfs", Path: c.dir, Err: err}
 	}
-	if disk.Ffree < disk.Files/10 { // a node evicts pods at a twentieth
+	if disk.Ffree < disk.Files/10 { // act at 10% free inodes, because the node evicts pods at 5%
 		return unused, nil
 	}
 	layers := make([]unusedLayer, len(spare))

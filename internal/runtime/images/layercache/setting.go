@@ -41,9 +41,11 @@ func (s Setting) Host() (*Cache, error) {
 	return New(filepath.Join(dir, formatDir)), nil
 }
 
-// Choose returns the cache for the new layers of the store in the directory root, or nil. It creates nothing.
+// Choose returns the cache in which the image store at root should unpack new layers, or nil if the store should not
+// use a cache. It creates no files.
 //
-// The default is used only for a store on the same file system, which is the one that its node watches, or in memory.
+// The default cache is used only if the store is on tmpfs or on the cache's file system, because the node monitors disk
+// usage only on the store's file system.
 func (s Setting) Choose(root string) (*Cache, error) {
 	if s.Selected == Off {
 		return nil, nil

@@ -114,8 +114,8 @@ func (u *User) addReferences(layers []string) error {
 	return nil
 }
 
-// Sync makes the user hold exactly the layers whose names inUse returns, deletes those that it was the last to hold, and
-// collects the garbage of the cache. inUse must list a layer from before it is held or published.
+// Sync sets the user's references to exactly the layers that inUse returns. It deletes released layers that no other
+// store holds, and garbage collects the cache. inUse must already list a layer when Hold or Publish is called for it.
 //
 // A running store must call Sync regularly, in case other processes cannot see its directory.
 func (u *User) Sync(ctx context.Context, inUse func() ([]string, error)) error {
@@ -189,8 +189,9 @@ func parentIDs(path string) (ids []string) {
 	return ids
 }
 
-// wasDeleted reports whether the missing store of a user's directory is certainly gone: the nearest directory above it is
-// still the same one. That is not so for a store on an unmounted disk or in another mount namespace.
+// wasDeleted reports whether a missing store was certainly deleted, which is the case if its nearest existing parent
+// directory is one of the recorded parents. It returns false for a store on an unmounted disk or in another mount
+// namespace.
 func wasDeleted(dir, root string) bool {
 	recorded, _ := os.ReadFile(filepath.Join(dir, parentsFile))
 	ids := parentIDs(root)

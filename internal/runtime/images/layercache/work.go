@@ -126,7 +126,8 @@ func (w *Work) Publish(ctx context.Context, chainID, parent string) (Layer, erro
 		return Layer{}, err
 	}
 	if !c.NoSync {
-		// Only a descriptor that predates a write error reports it after another flush has.
+		// Use a descriptor that was opened before the writes. With a newer descriptor, syncfs would miss a write error
+		// that another flush has already reported.
 		if err := unix.Syncfs(int(w.lock.Fd())); err != nil {
 			return Layer{}, fmt.Errorf("flush %s: %w", c.dir, err)
 		}

@@ -60,8 +60,9 @@ func moveProcesses(from, to string) error {
 	if err != nil || len(members) == 0 {
 		return err
 	}
-	// While a cgroup has processes, the kernel enables only threaded controllers such as cpu, and then no child may
-	// have processes. Disable them here; they are enabled again afterwards.
+	// A cgroup that contains processes can still have threaded controllers, such as cpu, enabled for its children. In
+	// that state, the kernel rejects moving processes into a child. Disable the controllers for the move; they are
+	// enabled again afterwards.
 	enabled, err := os.ReadFile(filepath.Join(from, "cgroup.subtree_control"))
 	if err != nil {
 		return err

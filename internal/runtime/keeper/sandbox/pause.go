@@ -105,8 +105,8 @@ func (p *Pause) Close() error {
 	return p.FDs.Close()
 }
 
-// Start starts a pause process in new namespaces and returns when it has dropped its privileges. In a shared PID namespace
-// it runs as user, unless that is nil.
+// Start starts a pause process in new namespaces and returns when it has dropped its privileges. In a shared PID
+// namespace the process runs as the given user, if any.
 func (p *Program) Start(ns Namespaces, user *keeper.User) (_ *Pause, err error) {
 	executable, opts := p.file, options{}
 	if ns.PID {

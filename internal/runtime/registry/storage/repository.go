@@ -78,7 +78,7 @@ func (s *Storage) load(name string) (repository, error) {
 	return r, err
 }
 
-// save needs s.mu.
+// save writes a repository's file. The caller must hold s.mu.
 func (s *Storage) save(name string, r repository) error {
 	if len(r.Manifests) == 0 {
 		return fspath.RemoveIfExists(s.repositoryPath(name))

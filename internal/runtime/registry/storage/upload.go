@@ -53,7 +53,7 @@ func (s *Storage) lockUpload(id string) (*upload, error) {
 	return u, nil
 }
 
-// discard needs the upload's lock.
+// discard removes an upload. The caller must hold the upload's lock.
 func (s *Storage) discard(u *upload) {
 	s.uploads.Delete(filepath.Base(u.path))
 	_ = os.Remove(u.path) // it has become a blob, or the next Open removes it

@@ -213,8 +213,8 @@ func isHugePagesField(name string) bool {
 	return strings.HasPrefix(name, "limits."+v1.ResourceHugePagesPrefix) || strings.HasPrefix(name, "requests."+v1.ResourceHugePagesPrefix)
 }
 
-// checkResourceFieldRef validates a reference to resources. A file must name the
-// container; a variable refers to its own container by default.
+// checkResourceFieldRef validates a downward API resourceFieldRef. In a volume (file is true), containerName is
+// required; in an environment variable, it defaults to the variable's container.
 func checkResourceFieldRef(ref *v1.ResourceFieldSelector, at *field.Path, file bool) field.ErrorList {
 	var errs field.ErrorList
 	switch {

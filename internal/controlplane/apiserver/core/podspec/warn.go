@@ -232,7 +232,8 @@ func (w *warner) env(vars []v1.EnvVar, at *field.Path) {
 	}
 }
 
-// Checks that compare all pairs of a list stop at these limits. Their warnings are advice, and few of them reach the client anyway.
+// These limits bound the checks that compare every pair of items in a list. Stopping early is harmless: the checks only
+// produce warnings, and a response carries only a limited number of warnings.
 const (
 	maxComparisons  = 100_000
 	maxPairWarnings = 256
