@@ -47,11 +47,11 @@ func (s *Server) newCustomResourceServer(g *genericserver.Config) (*extensionser
 	if err != nil {
 		return nil, fmt.Errorf("custom resources: %w", err)
 	}
-	// The library's controllers publish the schemas of custom resources here.
+	// The library's controller publishes the v2 schemas of custom resources here.
 	crds.GenericAPIServer.StaticOpenAPISpec = openapi.EmptyV2()
 	crds.GenericAPIServer.OpenAPIVersionedService = s.openapi.V2
-	crds.GenericAPIServer.OpenAPIV3VersionedService = s.openapi.V3
-	return crds, nil
+	_, err = crds.Informers.Apiextensions().V1().CustomResourceDefinitions().Informer().AddEventHandler(s.openapi.CRDHandler())
+	return crds, err
 }
 
 // definitionStorage configures the storage of CustomResourceDefinition objects.

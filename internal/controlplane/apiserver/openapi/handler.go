@@ -32,7 +32,7 @@ var prebuilt embed.FS
 // Handler serves /openapi/v2 and /openapi/v3: the prebuilt files, merged with the
 // specifications of custom resources.
 type Handler struct {
-	// V2 and V3 hold the specifications of custom resources; the CRD server updates them.
+	// V2 and V3 hold the specifications of custom resources; the CRD server and CRDHandler update them.
 	V2 *handler.OpenAPIService
 	V3 *handler3.OpenAPIService
 
