@@ -187,9 +187,7 @@ func (x *extractor) create(name string, header *tar.Header, content io.Reader) e
 		if err != nil {
 			return err
 		}
-		if _, err = io.Copy(f, content); err == nil {
-			err = f.Sync()
-		}
+		_, err = io.Copy(f, content) // install flushes the whole file system
 		return errors.Join(err, f.Close())
 	case tar.TypeFifo, tar.TypeChar, tar.TypeBlock:
 		return x.node(name, header)
