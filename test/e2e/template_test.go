@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/proa-project/proa/internal/runtime/images/registrytest"
 	"github.com/proa-project/proa/test/cluster"
 )
 
@@ -160,6 +161,25 @@ func TestTemplates(t *testing.T) {
 		return p.Status.ContainerStatuses[0].ContainerID != id && p.Status.ContainerStatuses[0].Ready
 	})
 	survivor.wantStarts(3)
+}
+
+// TestCopyOutlivesTemplateRegistry uses the tag latest, which pods pull at every start.
+func TestCopyOutlivesTemplateRegistry(t *testing.T) {
+	ports, err := cluster.FreePorts(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	host := fmt.Sprint("localhost:", ports[0])
+	base := newTemplateSession(t, newCluster, fmt.Sprint("--registry=", ports[0])).start()
+	base.awaitAccount()
+	registrytest.At(host).Push(t, "app", base.versionImage("one"))
+	base.apply(sleeperOf("old", host+"/app", ""))
+	base.ready("old")
+	s := newTemplateSession(t, cluster.New, "--from", base.cluster.Data).start()
+	s.runsVersion("old", "one")
+	base.check(base.cluster.Down(t.Context(), true))
+	s.apply(sleeperOf("new", host+"/app", ""))
+	s.runsVersion("new", "one")
 }
 
 func testCopyOfRunning(t *testing.T, base templateSession) {

@@ -19,6 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/runtime/registry"
 	"github.com/proa-project/proa/internal/sys/fspath"
 	"github.com/proa-project/proa/internal/sys/printable"
 	"github.com/proa-project/proa/internal/sys/tree"
@@ -159,6 +160,9 @@ func copyImages(ctx context.Context, src *source, l layout.Layout) error {
 		return err
 	}
 	if err := images.Clone(ctx, src.Images(), l.Images()); err != nil {
+		return err
+	}
+	if err := registry.Inherit(src.Layout, l); err != nil {
 		return err
 	}
 	if err := src.copyFiles(ctx, l.Data, imageRecords); err != nil { // last: an image without a record is public

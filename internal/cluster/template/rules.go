@@ -16,6 +16,7 @@ import (
 
 	"github.com/proa-project/proa/internal/kube/nodemeta"
 	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/runtime/registry"
 )
 
 // adapt makes the objects describe a cluster with one node, on which nothing runs yet. storage is the directory of its
@@ -46,6 +47,8 @@ func isDropped(object runtime.Object, node string) bool {
 		return o.Name != node
 	case *coordinationv1.Lease:
 		return o.Namespace == v1.NamespaceNodeLease
+	case *v1.ConfigMap:
+		return registry.IsAnnouncement(o)
 	case *v1.Secret: // join tokens, and the sealed keys that belong to a server's token
 		return o.Type == v1.SecretTypeBootstrapToken || o.Namespace == metav1.NamespaceSystem && slices.ContainsFunc(o.OwnerReferences, isBootstrapToken)
 	case *v1.Pod:

@@ -118,7 +118,7 @@ func (c *CRIServer) PullImage(ctx context.Context, req *runtimeapi.PullImageRequ
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	img, err := c.store.Pull(ctx, req.GetImage().GetImage(), PullOptions{Auth: auth})
+	img, err := c.store.pullForPod(ctx, req.GetImage().GetImage(), PullOptions{Auth: auth})
 	if err != nil {
 		return nil, criError(err)
 	}

@@ -1,0 +1,59 @@
+package template
+
+import (
+	"errors"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/sys/fspath"
+)
+
+func TestRejectsSharedState(t *testing.T) {
+	external, cni := config.Etcd{Endpoints: []string{"http://127.0.0.1:1"}}, config.CNI{ConfDir: t.TempDir()}
+	socket := filepath.Join(t.TempDir(), "cri.sock")
+	for _, c := range []struct {
+		template config.Cluster
+		flags    config.Config
+		want     string
+	}{
+		{template: config.Cluster{Etcd: &external}, want: "external etcd"},
+		{template: config.Cluster{Runtime: socket}, want: "external container runtime"},
+		{template: config.Cluster{CNI: cni}, want: "CNI plugins"},
+		{template: config.Cluster{Server: "https://127.0.0.1:1"}, want: "an agent"},
+		{template: config.Cluster{EtcdPort: 2380}, want: "other servers"},
+		{flags: config.Config{Etcd: external}, want: "--etcd-servers"},
+		{flags: config.Config{CRISocket: socket}, want: "--container-runtime-endpoint"},
+		{flags: config.Config{CNI: cni}, want: "--cni-conf-dir"},
+		{flags: config.Config{Nodes: 2}, want: "--nodes"},
+	} {
+		from := layout.Layout{Data: t.TempDir()}
+		c.template.Mark, c.template.ID, c.template.Node, c.template.APIPort = layout.CurrentMark(), "A", "own", config.DefaultAPIPort
+		c.template.Ranges.Cluster, c.template.Ranges.Service = netip.MustParsePrefix("10.42.0.0/16"), netip.MustParsePrefix("10.43.0.0/16")
+		to, err := layout.For(filepath.Join(t.TempDir(), "copy"))
+		if err := errors.Join(err, os.Mkdir(from.Node(), 0o700), c.template.Save(from.Cluster())); err != nil {
+			t.Fatal(err)
+		}
+		c.flags.Layout, c.flags.Template.From = to, from.Data
+		if err := Create(t.Context(), io.Discard, c.flags); err == nil || !strings.Contains(err.Error(), c.want) || fspath.Exists(to.Data) {
+			t.Errorf("got %v, want %q and no data directory", err, c.want)
+		}
+	}
+}
+
+func TestWarnsOfMissingVolumes(t *testing.T) {
+	for node, want := range map[string]string{"own": "start empty", "other": "not copied"} {
+		all := parse(t, aNode+"metadata: {name: own, labels: {kubernetes.io/hostname: own}}",
+			aLocalVolume+"spec: {claimRef: {namespace: a, name: b}, local: {path: /base/storage/pvc-1}, nodeAffinity: {required: {nodeSelectorTerms: "+
+				"[{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: ["+node+"]}]}]}}}")
+		warnings, err := stageVolumes(all, "own", layout.Layout{Data: t.TempDir()}, false)
+		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], want) || !strings.HasSuffix(warnings[0], "claim a/b") {
+			t.Errorf("volume on %s: got %q, %v", node, warnings, err)
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package images
+
+import (
+	"context"
+	"encoding/json"
+	"path/filepath"
+	"slices"
+
+	"github.com/distribution/reference"
+
+	"github.com/proa-project/proa/internal/sys/atomicfile"
+)
+
+// inheritedFile maps the addresses of templates' registries to the digests that they had when the store was cloned.
+const inheritedFile = "inherited.json"
+
+func readInherited(root string) (map[string][]string, error) {
+	digests := map[string][]string{}
+	err := atomicfile.ReadJSON(filepath.Join(root, inheritedFile), &digests)
+	return digests, err
+}
+
+// Inherit makes the result of Clone independent of the source's registry, which has the given address and blobs: pods
+// get those images from the store, whatever their pull policy. The same applies to what the source has inherited.
+func Inherit(from, to, address string, blobs []string) error {
+	digests, err := readInherited(from)
+	if err != nil || len(digests)+len(blobs) == 0 {
+		return err
+	}
+	if len(blobs) > 0 {
+		digests[address] = append(digests[address], blobs...)
+	}
+	data, err := json.Marshal(digests)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(to, inheritedFile), data, 0o600)
+}
+
+// pullForPod is Pull, except for inherited images. Those are never private, because pods need no credentials for a
+// cluster's registry.
+func (s *Store) pullForPod(ctx context.Context, ref string, opts PullOptions) (Image, error) {
+	inherited, err := readInherited(s.Root())
+	if err != nil {
+		return Image{}, err
+	}
+	if named, err := parse(ref); err == nil && len(inherited) > 0 {
+		img, err := s.Get(ctx, ref)
+		if err == nil && slices.Contains(inherited[reference.Domain(named)], img.ID) && !s.lacksLayers(ctx, img.ID) {
+			return img, nil
+		}
+	}
+	return s.Pull(ctx, ref, opts)
+}
