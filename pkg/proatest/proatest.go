@@ -49,7 +49,8 @@ func Controllers(selection ...string) Option {
 
 // From starts the cluster as a copy of a template, with its objects, volumes and images. The template is the name or
 // data directory of a running or stopped cluster, or a backup file, which has no images. It is never changed. [Start]
-// waits for the pods that were Ready in the template. From cannot be combined with [APIOnly].
+// waits for the pods that were Ready in the template. Pods and volumes that the copy lacks are named in the test's log.
+// From cannot be combined with [APIOnly].
 func From(template string) Option {
 	return func(o *options) { o.args = append(o.args, "--from="+template) }
 }
@@ -94,6 +95,9 @@ func newCluster(t testing.TB, s *server, namespace string) *Cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		for _, warning := range s.warnings.all() {
+			t.Log(warning)
+		}
 		if t.Failed() {
 			c.explain()
 		}

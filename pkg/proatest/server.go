@@ -20,6 +20,7 @@ type server struct {
 	data       string // data directory
 	cmd        *exec.Cmd
 	log        *tail
+	warnings   warnings
 	kubeconfig []byte
 	config     *rest.Config // parsed from kubeconfig
 }
@@ -40,7 +41,7 @@ func startServer(with []Option) (*server, error) {
 		option(&o)
 	}
 	s := &server{binary: binary, data: data, cmd: exec.Command(binary, o.args...), log: &tail{}}
-	s.cmd.Stderr = s.log
+	s.cmd.Stderr = io.MultiWriter(s.log, &s.warnings)
 	out, err := s.cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
