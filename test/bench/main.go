@@ -32,7 +32,7 @@ type options struct {
 	nodes    int      // simulated nodes
 	pods     int      // pods on them
 	imageMiB int      // unpacked size of the image of the pull part
-	quick    bool     // of the pull part
+	quick    bool     // of the pull and template parts
 	against  string   // another release's binary to compare with
 }
 
@@ -47,7 +47,7 @@ func main() {
 	flag.IntVar(&o.nodes, "nodes", 1000, "simulated nodes of the scale part")
 	flag.IntVar(&o.pods, "pods", 30000, "pods on the simulated nodes")
 	flag.IntVar(&o.imageMiB, "image-mib", 960, "unpacked size of the image of the pull part")
-	flag.BoolVar(&o.quick, "quick", false, "leave podman and containerd out of the pull part")
+	flag.BoolVar(&o.quick, "quick", false, "leave podman and containerd out of the pull part, and the concurrent copies out of the template part")
 	flag.StringVar(&o.against, "against", "", "compare with this program of another release, in turns")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -124,7 +124,7 @@ var parts = []part{
 	{name: "network", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.besideKubeProxy(ctx) }},
 	{name: "pull", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.pulls(ctx, o) }, onRequest: true},
 	{name: "cache", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.cachedPods(ctx, o) }, onRequest: true},
-	{name: "template", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.templates(ctx) }, onRequest: true},
+	{name: "template", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.templates(ctx, o) }, onRequest: true},
 	{name: "churn", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.churn(ctx) }, onRequest: true},
 	{name: "density", measure: func(ctx context.Context, b *bench, _ options) ([]Figure, error) { return b.density(ctx) }, onRequest: true},
 	{name: "scale", measure: func(ctx context.Context, b *bench, o options) ([]Figure, error) { return b.scale(ctx, o) }, onRequest: true},
