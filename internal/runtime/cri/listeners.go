@@ -1,26 +1,32 @@
 package cri
 
 import (
+	"bufio"
+	"encoding/binary"
+	"encoding/hex"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/netip"
+	"os"
 	"slices"
+	"strconv"
+	"strings"
 
-	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
 // Listeners returns the addresses on which a pod's processes listen, by protocol ("TCP" or "UDP"). It returns nil if they
 // are unknown: the pod has no running sandbox, uses the host's network, or has a runtime handler, which may keep its
-// sockets out of the host's kernel.
+// sockets out of the host's kernel. A protocol is omitted if its tables are unreadable or too long.
 func (s *Service) Listeners(namespace, name string) (found map[string][]netip.AddrPort) {
 	netns := s.podNetNS(namespace, name)
 	if netns == "" {
 		return nil
 	}
-	_ = inNetNS(netns, func() (err error) { // found stays nil on error
-		found, err = threadListeners()
-		return err
+	_ = inNetNS(netns, func() error { // found stays nil on error
+		found = readListeners(os.DirFS("/proc/thread-self/net"))
+		return nil
 	})
 	return found
 }
@@ -36,34 +42,61 @@ func (s *Service) podNetNS(namespace, name string) string {
 	return ""
 }
 
-// threadListeners reads the socket tables of the calling thread's network namespace.
-func threadListeners() (map[string][]netip.AddrPort, error) {
-	proc, err := procfs.NewFS("/proc/thread-self")
-	if err != nil {
-		return nil, err
-	}
-	tcp, tcpErr := socketsInState(unix.BPF_TCP_LISTEN, proc.NetTCP, proc.NetTCP6)
-	udp, udpErr := socketsInState(unix.BPF_TCP_CLOSE, proc.NetUDP, proc.NetUDP6) // bound, but not connected
-	if err := errors.Join(tcpErr, udpErr); err != nil {
-		return nil, err
-	}
-	return map[string][]netip.AddrPort{"TCP": tcp, "UDP": udp}, nil
-}
+// maxSockets limits the rows that are read from one socket table, whose length the pod controls.
+const maxSockets = 4096
 
-func socketsInState[T procfs.NetTCP | procfs.NetUDP](state uint64, ipv4, ipv6 func() (T, error)) (found []netip.AddrPort, err error) {
-	v4, err := ipv4()
-	if err != nil {
-		return nil, err
-	}
-	v6, err := ipv6()
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the kernel may lack IPv6
-		return nil, err
-	}
-	for _, socket := range append(v4, v6...) {
-		if addr, ok := netip.AddrFromSlice(socket.LocalAddr); ok && socket.St == state {
-			found = append(found, netip.AddrPortFrom(addr.Unmap(), uint16(socket.LocalPort)))
+// readListeners reads the socket tables in a /proc/net directory.
+func readListeners(dir fs.FS) map[string][]netip.AddrPort {
+	found := map[string][]netip.AddrPort{}
+	// A UDP socket that is bound but not connected is in the state CLOSE.
+	for table, state := range map[string]int{"tcp": unix.BPF_TCP_LISTEN, "udp": unix.BPF_TCP_CLOSE} {
+		v4, err4 := readSocketTable(dir, table, state)
+		v6, err6 := readSocketTable(dir, table+"6", state)
+		if err4 == nil && (err6 == nil || errors.Is(err6, fs.ErrNotExist)) { // the kernel may lack IPv6
+			all := slices.Concat(v4, v6)
+			slices.SortFunc(all, netip.AddrPort.Compare)
+			found[strings.ToUpper(table)] = slices.Compact(all)
 		}
 	}
-	slices.SortFunc(found, netip.AddrPort.Compare)
-	return slices.Compact(found), nil
+	return found
+}
+
+// readSocketTable returns the local addresses of the sockets in a state.
+func readSocketTable(dir fs.FS, name string, state int) (found []netip.AddrPort, err error) {
+	table, err := dir.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer table.Close()
+	rows, want := bufio.NewScanner(table), fmt.Sprintf("%02X", state)
+	rows.Scan() // the header
+	for n := 0; rows.Scan(); n++ {
+		switch fields := strings.Fields(rows.Text()); {
+		case n == maxSockets || len(fields) < 4:
+			return nil, fmt.Errorf("socket table %s is too long or malformed", name)
+		case fields[3] == want:
+			if addr := parseSocketAddress(fields[1]); addr.IsValid() {
+				found = append(found, addr)
+			}
+		case state == unix.BPF_TCP_LISTEN && (fields[3] == "01" || fields[3] == "06"):
+			return found, nil // the kernel lists all listeners before connections that are ESTABLISHED or in TIME_WAIT
+		}
+	}
+	return found, rows.Err()
+}
+
+// parseSocketAddress parses hexadecimal ADDRESS:PORT, where the address consists of 32-bit words in host byte order. It
+// returns an invalid address on error.
+func parseSocketAddress(text string) netip.AddrPort {
+	hexIP, hexPort, _ := strings.Cut(text, ":")
+	ip, ipErr := hex.DecodeString(hexIP)
+	port, portErr := strconv.ParseUint(hexPort, 16, 16)
+	if ipErr != nil || portErr != nil || len(ip)%4 != 0 {
+		return netip.AddrPort{}
+	}
+	for word := range slices.Chunk(ip, 4) {
+		binary.NativeEndian.PutUint32(word, binary.BigEndian.Uint32(word))
+	}
+	addr, _ := netip.AddrFromSlice(ip)
+	return netip.AddrPortFrom(addr.Unmap(), uint16(port))
 }
