@@ -15,7 +15,7 @@ var knownReasons = []struct {
 	remedy string
 }{
 	{regexp.MustCompile(`(configmap|secret|persistentvolumeclaim|serviceaccount)s? "([^"]+)" not found`), `create the $1 $2 in the pod's namespace; the pod then starts automatically`},
-	{regexp.MustCompile(`couldn't find key (\S+) in (ConfigMap|Secret) (\S+)`), `add the key $1 to the $2 $3`},
+	{regexp.MustCompile(`couldn't find key (\S+) in (ConfigMap|Secret) (\S+)`), `add the key $1 to the $2 $3, or correct the key in the pod's spec`},
 	{regexp.MustCompile(`runAsNonRoot`), `set runAsUser to a non-root user, or use an image that runs as one`},
 	{regexp.MustCompile(`^0/\d+ nodes are available:.*untolerated taint`), `add a toleration for the taint to the pod, or add a node without the taint`},
 	{regexp.MustCompile(`^0/\d+ nodes are available:.*Insufficient (\S+?)[,.]( |$)`), `lower the pod's $1 request, or delete other pods; kubectl describe node lists their requests`},

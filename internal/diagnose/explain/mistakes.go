@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 )
 
 var (
@@ -15,7 +17,8 @@ var (
 	// The runtime logs this after it has found the command, so the missing file is another one.
 	noInterpreter = regexp.MustCompile(`^exec (\S+): no such file or directory$`)
 	wrongFormat   = regexp.MustCompile(`^exec \S+: exec format error$`)
-	readOnlyWrite = regexp.MustCompile(`(?i)(/[^\s:'"]+)['"]?: read-only file system`)
+	// The formats of C and Go programs, nginx, Python and Node.js.
+	readOnlyWrite = regexp.MustCompile(`(?i)(?:^|[\s'"])(/[^\s:'"]+)['"]?(?::| failed \(30:) read-only file system|read-only file system(?::|, \w+) '(/[^']+)'`)
 	portInUse     = regexp.MustCompile(`(?i)address (already )?in use`)
 	localRefused  = regexp.MustCompile(`(?i)(127\.0\.0\.1|localhost|\[::1\]).*connection refused|ECONNREFUSED (127\.0\.0\.1|::1)`)
 )
@@ -43,7 +46,7 @@ func startMistake(p *v1.Pod, c *v1.Container, message string) string {
 		return ""
 	}
 	command, denied := strings.Trim(m[1], `"`), m[2] == "permission denied"
-	switch volume := volumeAt(p, c, command); {
+	switch volume, _ := volumeAt(p, c, command); {
 	case !denied && strings.Contains(command, " "):
 		return "the whole string is taken as the program's name: make each argument a list item of its own, or run it with sh -c"
 	case volume == nil:
@@ -62,8 +65,8 @@ func loggedMistake(p *v1.Pod, c *v1.Container, log string) string {
 		return m[1] + " exists, but its interpreter does not: check a script's #! line and remove CRLF line endings, or build a binary for the image's C library"
 	}
 	if m := readOnlyWrite.FindStringSubmatch(log); m != nil {
-		if volume := volumeAt(p, c, m[1]); volume != nil && isProjected(volume) {
-			return fmt.Sprintf("volume %s is of a type that is always read-only: if the process must write there, copy the files to an emptyDir in an init container", volume.Name)
+		if remedy := readOnlyMistake(p, c, m[1]+m[2]); remedy != "" {
+			return remedy
 		}
 	}
 	switch {
@@ -78,20 +81,45 @@ func loggedMistake(p *v1.Pod, c *v1.Container, log string) string {
 	return ""
 }
 
-// volumeAt returns the volume that provides a file of a container, or nil.
-func volumeAt(p *v1.Pod, c *v1.Container, file string) *v1.Volume {
+// readOnlyMistake names the setting that makes a file read-only, or returns "".
+func readOnlyMistake(p *v1.Pod, c *v1.Container, file string) string {
+	switch volume, readOnly := volumeAt(p, c, file); {
+	case volume != nil && isProjected(volume):
+		return fmt.Sprintf("volume %s is of a type that is always read-only: if the process must write there, copy the files to an emptyDir in an init container", volume.Name)
+	case readOnly:
+		return fmt.Sprintf("volume %s is mounted with readOnly: remove that if the process must write there", volume.Name)
+	case volume != nil || strings.HasPrefix(file, "/proc/") || strings.HasPrefix(file, "/sys/"):
+	case c.SecurityContext != nil && ptr.Deref(c.SecurityContext.ReadOnlyRootFilesystem, false):
+		return "the container has readOnlyRootFilesystem: give the process an emptyDir to write to, or remove that setting"
+	}
+	return ""
+}
+
+// memoryUnitMistake returns the remedy for a memory limit so low that its unit must be wrong, or "".
+func memoryUnitMistake(p *v1.Pod) string {
+	all := slices.Concat(p.Spec.InitContainers, p.Spec.Containers)
+	for i := range all {
+		if limit := all[i].Resources.Limits.Memory(); !limit.IsZero() && limit.CmpInt64(64<<10) < 0 {
+			return fmt.Sprintf("container %s has the memory limit %s: use the suffix Mi or Gi; no suffix means bytes, and m thousandths of a byte", all[i].Name, limit)
+		}
+	}
+	return ""
+}
+
+// volumeAt returns the volume that provides a file of a container, or nil, and whether its mount is read-only.
+func volumeAt(p *v1.Pod, c *v1.Container, file string) (volume *v1.Volume, readOnly bool) {
 	var name, deepest string
 	for _, m := range c.VolumeMounts {
 		if dir := path.Clean(m.MountPath) + "/"; len(dir) > len(deepest) && strings.HasPrefix(path.Clean(file)+"/", dir) {
-			name, deepest = m.Name, dir
+			name, deepest, readOnly = m.Name, dir, m.ReadOnly
 		}
 	}
 	for i := range p.Spec.Volumes {
 		if p.Spec.Volumes[i].Name == name {
-			return &p.Spec.Volumes[i]
+			return &p.Spec.Volumes[i], readOnly
 		}
 	}
-	return nil
+	return nil, false
 }
 
 // isProjected reports whether the node writes a volume's files from API objects.

@@ -7,6 +7,17 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
+func TestMemoryLimitWithWrongUnit(t *testing.T) {
+	for limit, want := range map[string]bool{"128m": true, "512": true, "128M": false, "0": false} {
+		a := Report{Pod: pod(t, `{spec: {nodeName: vm, containers: [{name: app, resources: {limits: {memory: `+limit+`}}}]},
+			status: {containerStatuses: [{name: app, state: {waiting: {reason: CreateContainerError}}}]}}`)}
+		a.Find()
+		if got := a.Findings[0].Remedy; strings.Contains(got, "suffix Mi") != want {
+			t.Errorf("%s: got %q", limit, got)
+		}
+	}
+}
+
 func TestCommonMistakes(t *testing.T) {
 	for _, c := range []struct {
 		code       int32  // 128 for a start error
@@ -27,13 +38,21 @@ func TestCommonMistakes(t *testing.T) {
 		{1, "open /s/r: no such file or directory", ""},
 		{1, "touch: /s/b: Read-only file system", "emptyDir"},
 		{1, "touch: /s/data/b: Read-only file system", ""},
+		{1, "touch: /ro/b: Read-only file system", "mounted with readOnly"},
+		{1, "touch: /tmp/pid: Read-only file system", "readOnlyRootFilesystem"},
+		{1, `mkdir() "/var/cache/nginx" failed (30: Read-only file system)`, "readOnlyRootFilesystem"},
+		{1, "OSError: [Errno 30] Read-only file system: '/s/b'", "always read-only"},
+		{1, "Error: EROFS: read-only file system, open '/b'", "readOnlyRootFilesystem"},
+		{1, "touch: relative/s/b: Read-only file system", ""},
+		{1, "can't create /proc/sys/vm/swappiness: Read-only file system", ""},
 		{1, "httpd: bind: Address already in use", "share its ports"},
 		{1, "nc: can't connect to remote host (127.0.0.1): Connection refused", "the pod itself"},
 		{1, "listening on localhost\ndb: connection refused", ""},
 	} {
 		a := Report{Evidence: Evidence{StatusOnly: true, Logs: map[string][]string{"app": nil}}, Pod: pod(t, `{
 			spec: {nodeName: vm, volumes: [{name: scripts, configMap: {}}, {name: data, emptyDir: {}}],
-				containers: [{name: app, volumeMounts: [{name: data, mountPath: /s/data/}, {name: scripts, mountPath: /s}]}, {name: other}]},
+				containers: [{name: app, securityContext: {readOnlyRootFilesystem: true},
+					volumeMounts: [{name: data, mountPath: /ro, readOnly: true}, {name: data, mountPath: /s/data/}, {name: scripts, mountPath: /s}]}, {name: other}]},
 			status: {phase: Running, containerStatuses: [{name: app, state: {waiting: {reason: CrashLoopBackOff}}}]}}`)}
 		exit := &v1.ContainerStateTerminated{ExitCode: c.code}
 		if c.code == 128 {

@@ -81,6 +81,8 @@ func (a *Report) addEvidence(f *Finding) {
 	case Crash, ProbeKill:
 		a.explainExit(f)
 		a.addLog(f)
+	case StartFailure:
+		f.Remedy = cmp.Or(f.Remedy, memoryUnitMistake(a.Pod))
 	case InitRunning, NotReady:
 		a.addLog(f)
 	}

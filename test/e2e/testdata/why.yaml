@@ -66,6 +66,7 @@ cases:
   - {<<: *pod, spec: {containers: [{<<: *idle, command: [touch, /file], securityContext: {readOnlyRootFilesystem: true}}]}}
   ask: app
   cause: 'Read-only file system'
+  advice: 'readOnlyRootFilesystem'
 - name: runs-as-root
   objects:
   - {<<: *pod, spec: {containers: [{<<: *idle, securityContext: {runAsNonRoot: true}}]}}
