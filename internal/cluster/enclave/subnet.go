@@ -42,7 +42,7 @@ func chooseSubnet(id string, used []netip.Prefix) (netip.Prefix, error) {
 	return netip.Prefix{}, fmt.Errorf("%w: %v", errNoSubnet, blocks)
 }
 
-var errNoSubnet = errors.New("the host has routes to all address ranges that a network namespace can use")
+var errNoSubnet = errors.New("no free subnet for a network namespace: all candidate ranges overlap routes of the host")
 
 // routedRanges returns the destinations in all IPv4 routing tables, which include the addresses of links that are down.
 // It omits default routes, and routes wider than /8, with which VPNs override the default route.
