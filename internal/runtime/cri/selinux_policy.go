@@ -26,7 +26,8 @@ func SELinuxProblem() error {
 		return nil
 	}
 	from, to := labelType(own), labelType(container)
-	return fmt.Errorf("SELinux does not let it (%s) start containers (%s). Allow that with `echo '%s' >/run/proa.cil && semodule -i /run/proa.cil`, as root",
+	// semodule is confined, and cannot read a file in /run or /etc.
+	return fmt.Errorf("SELinux does not let it (%s) start containers (%s). Allow that with `echo '%s' >/var/lib/selinux/proa.cil && semodule -i /var/lib/selinux/proa.cil`, as root",
 		from, to, fmt.Sprintf(policyModule, from))
 }
 
