@@ -25,10 +25,21 @@ func SELinuxProblem() error {
 	if allowed, err := sepolicy.MayTransition(own, container); allowed || err != nil { // a policy may also deny the query
 		return nil
 	}
-	from, to := labelType(own), labelType(container)
-	// semodule is confined, and cannot read a file in /run or /etc.
-	return fmt.Errorf("SELinux does not let it (%s) start containers (%s). Allow that with `echo '%s' >/var/lib/selinux/proa.cil && semodule -i /var/lib/selinux/proa.cil`, as root",
-		from, to, fmt.Sprintf(policyModule, from))
+	from := labelType(own)
+	return fmt.Errorf("SELinux does not let it (%s) start containers (%s). Allow that with `%s`, as root", from, labelType(container), policyRemedy(from))
+}
+
+// policyRemedy returns a shell command that gives a type, and its containers, the permissions that they have on Fedora.
+func policyRemedy(engine string) string {
+	const (
+		file         = "/var/lib/selinux/proa.cil"   // semodule is confined, and cannot read a file in /run or /etc
+		capabilities = "container_use_host_all_caps" // without it, even the default ones such as CAP_CHOWN are denied
+	)
+	command := fmt.Sprintf("echo '"+policyModule+"' >%[2]s && semodule -i %[2]s", engine, file)
+	if sepolicy.HasBoolean(capabilities) {
+		command += " && setsebool -P " + capabilities + " on"
+	}
+	return command
 }
 
 // policyModule is a module in CIL that lets a type start containers, and lets them use the stdio that it passes to them.

@@ -26,6 +26,12 @@ func ContainerLabel() (string, error) {
 	return process, nil
 }
 
+// HasBoolean reports whether the policy defines a boolean.
+func HasBoolean(name string) bool {
+	_, err := os.Stat(seLinuxFS + "/booleans/" + name)
+	return err == nil
+}
+
 // MayTransition reports whether a process may change from one label to another, as security_compute_av(3) does.
 func MayTransition(from, to string) (bool, error) {
 	class, err := selinux.ClassIndex("process")
