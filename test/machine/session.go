@@ -96,7 +96,7 @@ func (s *session) install(proa string) error {
 	for i, path := range files {
 		names[i] = quote(filepath.Base(path))
 	}
-	if out, err := s.vm.run(s.ctx, "sudo install "+strings.Join(names, " ")+" /usr/local/bin && proa --version"); err != nil {
+	if out, err := s.vm.run(s.ctx, "sudo install -Dt /usr/local/bin "+strings.Join(names, " ")+" && proa --version"); err != nil {
 		return fmt.Errorf("install proa: %w: %s", err, out)
 	}
 	return nil
