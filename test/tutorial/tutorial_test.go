@@ -18,7 +18,7 @@ const (
 type step struct{ command, file, text string }
 
 // repeatable matches the commands that a reader repeats until the cluster has caught up.
-var repeatable = regexp.MustCompile(`^(curl|proa why)\b`)
+var repeatable = regexp.MustCompile(`^(curl|proa why|kubectl exec)\b`)
 
 func TestTutorial(t *testing.T) {
 	steps := readSteps(t)
