@@ -14,8 +14,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
+// binaryMode lets the root of a pod's user namespace, which is another user on the host, execute pause.
+const binaryMode = 0o755
+
 // extract writes the binaries of payload into a directory where they can be executed, and returns it. An identical
-// file is left alone, because it may be running.
+// file is not rewritten, because it may be running.
 func extract(payload fs.FS, l layout.Layout) (string, error) {
 	dir, err := executableDir(l)
 	if err != nil {
@@ -27,10 +30,12 @@ func extract(payload fs.FS, l layout.Layout) (string, error) {
 			return "", err
 		}
 		path := filepath.Join(dir, name)
-		if have, err := os.ReadFile(path); err == nil && bytes.Equal(have, want) {
-			continue
+		if have, _ := os.ReadFile(path); bytes.Equal(have, want) {
+			err = os.Chmod(path, binaryMode) // earlier releases wrote it for root only
+		} else {
+			err = atomicfile.Write(path, want, binaryMode)
 		}
-		if err := atomicfile.Write(path, want, 0o700); err != nil {
+		if err != nil {
 			return "", err
 		}
 	}

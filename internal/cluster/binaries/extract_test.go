@@ -1,6 +1,7 @@
 package binaries
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -45,4 +46,22 @@ func tmpfs(t *testing.T, flags uintptr) string {
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	return dir
+}
+
+func TestOtherUsersCanExecutePause(t *testing.T) {
+	payload := fstest.MapFS{"payload/proa-keeper": {Data: []byte("keeper")}, "payload/pause": {Data: []byte("pause")}}
+	l := layout.Layout{Data: t.TempDir(), Run: t.TempDir()}
+	for _, file := range []string{"a new file", "the file of an earlier release"} {
+		dir, err := extract(payload, l)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pause := filepath.Join(dir, "pause")
+		if info, err := os.Stat(pause); err != nil || info.Mode().Perm() != 0o755 {
+			t.Errorf("%s: got %v, %v", file, info, err)
+		}
+		if err := os.Chmod(pause, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
