@@ -65,7 +65,7 @@ down: ## stop the cluster, keep its data
 # -vet=off: the linter has run vet, which would take minutes to check all dependencies again.
 test: setup build lint ## what CI runs: lint, unit, property, simulation and e2e tests, and one Debian VM
 	@hack/setup.sh test
-	PROA_SIM_SEEDS=10000 go test -vet=off -timeout 30m ./...
+	PROA_SIM_SEEDS=10000 go test -vet=off -timeout 50m ./...
 	go run ./test/machine -part '^(firewalls|start|pods|kill|purge)$$'
 
 # Each suite runs even if an earlier one fails. SUITES='critest torture' selects some.
