@@ -195,6 +195,9 @@ func (c *Cluster) Down(ctx context.Context, purge bool) error {
 		args = append(args, "--purge", "--force")
 	}
 	_, err := c.Proa(ctx, args...)
+	if err != nil && strings.Contains(err.Error(), "unknown flag: --force") { // an older release
+		_, err = c.Proa(ctx, "down", "--purge")
+	}
 	return err
 }
 
