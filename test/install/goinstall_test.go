@@ -23,10 +23,11 @@ git -C "$home/proa" add --all --force
 git -C "$home/proa" -c user.name=test -c user.email=test@localhost commit --quiet --message test; git -C "$home/proa" tag v0.1.0
 git config --file "$home/.gitconfig" "url.file://$home/proa.insteadOf" https://github.com/proa-project/proa
 chown -R 4242 "$home/proa"; find "$home" -maxdepth 6 -type d ! -path '*@*' ! -name '*.upper' ! -path '*.upper/*' ! -path '*.work*' -exec chown 4242 {} +
+date +%s >"$home/.cache/go-build/trim.txt"; chown 4242 "$home/.cache/go-build/trim.txt" # the go command rewrites it daily
 gopher() { setpriv --reuid 4242 --regid 4242 --clear-groups env -i HOME="$home" PATH="$PATH" "$@"; }
 gopher go env -w GOPRIVATE=github.com/proa-project GOSUMDB=off GOFLAGS="$GOFLAGS" GOPROXY="file://$home/go/pkg/mod/cache/download"
 # As sudo leaves the environment.
-sudo() { env -i HOME=/root PATH="${SUDO_PATH:-/usr/sbin:/usr/bin:/sbin:/bin}" SUDO_UID=4242 SUDO_USER=gopher "$@"; }
+sudo() { env -i HOME=/root PATH="${SUDO_PATH:-/usr/sbin:/usr/bin:/sbin:/bin}" SUDO_UID=4242 SUDO_USER=gopher PROA_IMAGE_CACHE=off "$@"; }
 cd "$home"
 `
 
@@ -47,7 +48,7 @@ func TestGoInstallRunsPods(t *testing.T) {
 		trap 'sudo $proa down --purge --data-dir "$home/../data"' EXIT
 		! SUDO_PATH=/nonexistent sudo $proa up --data-dir "$home/../data"
 		sudo $proa up --data-dir "$home/../data"
-		`+firstPod("gopher $proa kubectl")+`
+		`+firstPod(`gopher env KUBECONFIG="$home/.kube/config" $proa kubectl`)+`
 		sudo $proa restart --data-dir "$home/../data"
 		echo "files of root: $(find go/pkg/mod.upper .cache/go-build.upper -type f -user root | wc -l)"`)
 	for want, count := range map[string]int{

@@ -35,8 +35,10 @@ func dockerImage(s *session) error {
 		run     = "sudo docker run -d --name proa --privileged --stop-timeout 300 -p 127.0.0.1:7443:6443 -p 127.0.0.1:8081:80 -v proa:/var/lib/proa proa:test"
 		wait    = "; sudo docker exec proa proa status --wait 10m && echo started || sudo docker logs --tail 30 proa"
 		kubectl = "./client kubectl --kubeconfig docker.kubeconfig "
+		// `docker rm -f` fails if the processes take more than some seconds to exit.
+		remove = "sudo docker kill proa 2>&1; sudo docker wait proa && sudo docker rm proa"
 		// The pod records its start before it serves.
-		events = "; curl -fs --max-time 10 --retry 60 --retry-delay 3 --retry-all-errors http://127.0.0.1:8081; " + kubectl + "exec farewell -- cat /log/events | xargs"
+		events = "; curl -fs --max-time 10 --retry 120 --retry-delay 3 --retry-all-errors http://127.0.0.1:8081; " + kubectl + "exec farewell -- cat /log/events | xargs"
 	)
 	if !s.expect("the image starts a cluster", "(?m)^started$", run+wait) {
 		return nil
@@ -48,8 +50,8 @@ func dockerImage(s *session) error {
 	s.expect("limits, and a service by name", "67108864\nfarewell", kubectl+"exec farewell -- sh -c 'cat /sys/fs/cgroup/memory.max; timeout 60 wget -qO- http://farewell.default'")
 	s.expect("docker stop succeeds", "\n0\n$", "sudo docker stop proa; sudo docker inspect --format '{{.State.ExitCode}}' proa")
 	s.expect("the pod had its grace period, and runs again", "\nstart stop start\n$", "sudo docker start proa"+wait+events)
-	s.expect("a new container takes over the volume", "\nstart stop start start\n$", "sudo docker rm -f proa; "+run+wait+events)
-	s.never("removal leaves nothing", "{ sudo docker rm -f proa && sudo docker volume rm proa; } >/dev/null; pgrep -f '^sleep 100005'; find /sys/fs/cgroup -name 'docker-*'")
+	s.expect("a new container takes over the volume", "\nstart stop start start\n$", remove+"; "+run+wait+events)
+	s.never("removal leaves nothing", "{ "+remove+" && sudo docker volume rm proa; } >/dev/null; pgrep -f '^sleep 100005'; sudo find /sys/fs/cgroup -name 'docker-*'")
 	return nil
 }
 

@@ -13,7 +13,7 @@ func isolation(s *session) error {
 	if err := s.apply(isolationManifest); err != nil {
 		return err
 	}
-	if !s.expect("pods with seccomp profiles get ready", "condition met", "proa kubectl wait --for=condition=Ready pod/seccomp --timeout=5m || sudo proa why seccomp") {
+	if !s.expect("pods with seccomp profiles get ready", "condition met", "proa kubectl wait --for=condition=Ready pod/seccomp --timeout=10m || sudo proa why seccomp") {
 		return nil
 	}
 	logs := func(container string) string {
@@ -27,7 +27,7 @@ func isolation(s *session) error {
 	s.expect("exec has a terminal", "/dev/pts/0", "script -qec "+quote(exec+"-it -- tty")+" /dev/null")
 	s.expect("pause reaps orphans", "reaped", exec+`-- sh -c 'pid=$(sh -c "sleep 1 & echo \$!"); for i in $(seq 60); do kill -0 $pid || exec echo reaped; sleep 1; done'`)
 	if s.vm.image.system.name != "bullseye" { // its kernel lacks idmapped mounts
-		s.expect("a user namespace", `0 +[1-9]\d+ +65536`, "proa kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/userns --timeout=2m || sudo proa why userns; proa kubectl logs userns")
+		s.expect("a user namespace", `0 +[1-9]\d+ +65536`, "proa kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/userns --timeout=4m || sudo proa why userns; proa kubectl logs userns")
 	}
 	s.run("proa kubectl delete pod seccomp userns")
 	return nil

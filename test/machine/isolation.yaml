@@ -8,7 +8,8 @@ spec:
   containers:
   - name: default
     image: busybox:1
-    command: &probe [sh, -c, 'id; grep -E "^(CapBnd|NoNewPrivs|Seccomp):" /proc/self/status; unshare -U echo unshared; mkdir /tmp/a && echo created; echo done; exec sleep 100002']
+    # Without flags, only seccomp can deny unshare(2). Debian's SELinux policy would deny a new user namespace.
+    command: &probe [sh, -c, 'id; grep -E "^(CapBnd|NoNewPrivs|Seccomp):" /proc/self/status; unshare echo unshared; mkdir /tmp/a && echo created; echo done; exec sleep 100002']
     securityContext: {seccompProfile: {type: RuntimeDefault}, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
   - name: local
     image: busybox:1

@@ -30,8 +30,8 @@ func start(s *session) error {
 	s.expect("run", "condition met", `sudo proa kubectl run hello --image=proa.dev/quickstart:latest --image-pull-policy=Never --port=8080
 		sudo proa kubectl wait --for=condition=Ready pod/hello --timeout=10m`)
 	s.expect("port-forward", "(?i)html|hello", `sudo proa kubectl port-forward hello 8080 >/dev/null 2>&1 &
-		for i in $(seq 60); do curl -sS http://127.0.0.1:8080 && break; sleep 1; done; sudo kill $!`)
-	s.expect("logs", ".", "sudo proa kubectl logs hello")
+		for i in $(seq 100); do curl -sS http://127.0.0.1:8080 && break; sleep 3; done; sudo kill $!`)
+	s.expect("logs", "listening on", "sudo proa kubectl logs hello")
 	s.expect("delete", "deleted", "sudo proa kubectl delete pod hello")
 	return nil
 }
@@ -44,6 +44,12 @@ func client(command string) string {
 const (
 	webByName = "wget -qO- http://web"
 	ready     = "sudo proa kubectl wait --for=condition=Ready pod/client pod/web --timeout=10m"
+	// webPage matches the response of the Service web. It is a whole line, because wget's errors name the Service too.
+	webPage = `(?m)^web2?$`
+	// awaitWeb requests that page until the server listens and the Service has its endpoint.
+	awaitWeb = `sudo proa kubectl exec client -- sh -c 'for i in $(seq 20); do timeout 20 ` + webByName + ` && break; sleep 5; done'`
+	// serverPID prints the PID of the server, or 0 while systemd restarts it.
+	serverPID = "systemctl show --property=MainPID --value proa"
 	// sleeper is a command that finds the client pod's process in the VM.
 	sleeper = "pgrep -f '^sleep 100001'"
 )
@@ -56,18 +62,26 @@ func runPods(s *session) error {
 	}
 	s.expect("pods get ready", "web condition met", ready)
 	s.expect("limits are in the cgroup", "20000 100000 67108864", `cd "$(dirname "$(sudo grep -rlx "$(`+sleeper+`)" /sys/fs/cgroup --include=cgroup.procs)")"; echo $(cat cpu.max memory.max)`)
-	s.expect("out of memory is told", "OOMKilled", "sudo proa kubectl wait --for=jsonpath={.status.phase}=Failed pod/oom --timeout=5m; sudo proa kubectl get pod oom")
+	s.expect("out of memory is told", "OOMKilled", "sudo proa kubectl wait --for=jsonpath={.status.phase}=Failed pod/oom --timeout=10m; sudo proa kubectl get pod oom")
 	s.run("sudo proa kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/profiles --timeout=5m")
 	s.expect("AppArmor confines by the named profile", "no-write .enforce", "sudo proa kubectl logs profiles -c named")
 	s.expect("AppArmor confines by default", "enforce", "sudo proa kubectl logs profiles -c default")
 	s.never("no container has needed libcontainer", "sudo grep 'with libcontainer' /var/lib/proa/log/keeper.log 2>&1")
-	s.expect("a service by name", "web", client(webByName))
-	s.expect("top", "client.*m ", "for i in $(seq 60); do sudo proa kubectl top pod 2>&1 | grep client && break; sleep 1; done")
+	s.expect("a service by name", webPage, awaitWeb)
+	s.expect("top", "client.*m ", "for i in $(seq 20); do sudo proa kubectl top pod 2>&1 | grep client && break; sleep 5; done")
 	return nil
 }
 
+// expectRestart checks that systemd replaces the server after a script, and that the client pod keeps its process.
+// The script has the old server's PID in $old.
+func expectRestart(s *session, name, script string) {
+	s.expect(name, `(?m)^same container, new server$`, `pod=$(`+sleeper+`) && old=$(`+serverPID+`) && [ "$old" -gt 0 ] && `+script+` || exit
+		timeout 6m tail --pid "$old" -f /dev/null && sudo proa status --wait 10m && [ "$pod" = "$(`+sleeper+`)" ] &&
+			echo "same container, new server" || sudo journalctl -u proa -n 25`)
+}
+
 func kill(s *session) error {
-	s.expect("containers outlive kill -9 of proa", "same", `a=$(`+sleeper+`); sudo kill -9 $(pgrep -f '^[^ ]*proa server'); sudo proa up; [ "$a" = "$(`+sleeper+`)" ] && echo same`)
+	expectRestart(s, "containers outlive kill -9 of proa", "sudo kill -9 $old")
 	return nil
 }
 
@@ -84,22 +98,19 @@ func upgrade(s *session) error {
 	if s.debian == "" {
 		return nil
 	}
-	const server = "systemctl show --property=MainPID --value proa"
-	s.expect("containers outlive an upgrade, and the server is the new one", "same, new", `a=$(`+sleeper+`); b=$(`+server+`)
-		sudo apt-get install -y --reinstall `+quote(s.debian)+`; sudo proa up
-		[ "$a" = "$(`+sleeper+`)" ] && echo -n same,; [ "$b" != "$(`+server+`)" ] && echo " new"`)
+	expectRestart(s, "containers outlive an upgrade, and the server is the new one", "sudo apt-get install -y --reinstall "+quote(s.debian))
 	return nil
 }
 
 func changedRules(s *session) error {
-	s.expect("after ufw reload: a service by name", "web", "sudo ufw reload; sleep 2; "+client(webByName))
-	s.expect("after nft flush ruleset: a service by name", "web", "sudo nft flush ruleset; sleep 2; "+client(webByName))
+	s.expect("after ufw reload: a service by name", webPage, "sudo ufw reload; sleep 2; "+client(webByName))
+	s.expect("after nft flush ruleset: a service by name", webPage, "sudo nft flush ruleset; sleep 2; "+client(webByName))
 	if err := s.vm.write(s.ctx, "nftables.conf", strings.NewReader(nftablesConf)); err != nil {
 		return err
 	}
-	s.expect("with an own ruleset that drops: a service by name", "web", "sudo nft -f nftables.conf; sleep 2; "+client(webByName))
+	s.expect("with an own ruleset that drops: a service by name", webPage, "sudo nft -f nftables.conf; sleep 2; "+client(webByName))
 	s.expect("beside firewalld: a service by name", "running\nweb", "sudo nft flush ruleset; sudo ufw disable >/dev/null; sudo systemctl start firewalld; sudo firewall-cmd --state 2>&1; sleep 2; "+client(webByName))
-	s.expect("after firewalld's reload: a service by name", "web", "sudo firewall-cmd --reload >/dev/null; sleep 2; "+client(webByName))
+	s.expect("after firewalld's reload: a service by name", webPage, "sudo firewall-cmd --reload >/dev/null; sleep 2; "+client(webByName))
 	s.run("sudo systemctl stop firewalld; sudo nft flush ruleset; sudo systemctl restart docker; sudo ufw --force enable")
 	return nil
 }
@@ -107,7 +118,7 @@ func changedRules(s *session) error {
 // fileSystems runs a second cluster with its data on file systems other than the machine's ext4.
 func fileSystems(s *session) error {
 	for _, name := range []string{"xfs", "btrfs"} {
-		s.expect("data on "+name+": the first pod", "is Ready", fmt.Sprintf(`truncate -s 4G %[1]s.img; sudo mkfs.%[1]s -q %[1]s.img; sudo mkdir -p /srv/%[1]s; sudo mount -o loop %[1]s.img /srv/%[1]s
+		s.expect("data on "+name+": the first pod", "(?s)is Ready.*is Ready", fmt.Sprintf(`truncate -s 4G %[1]s.img; sudo mkfs.%[1]s -q %[1]s.img; sudo mkdir -p /srv/%[1]s; sudo mount -o loop %[1]s.img /srv/%[1]s
 			sudo proa up --data-dir /srv/%[1]s/proa --api-port 7443 && sudo proa quickstart --data-dir /srv/%[1]s/proa || sudo tail -n 20 /srv/%[1]s/proa/log/proa.log`, name))
 		s.never("and its purge leaves nothing", fmt.Sprintf(`sudo proa down --purge --data-dir /srv/%[1]s/proa >/dev/null 2>&1; sudo ls -A /srv/%[1]s | grep -v lost+found; sudo umount /srv/%[1]s && rm %[1]s.img`, name))
 	}
@@ -133,7 +144,7 @@ func inContainer(s *session) error {
 	if err := s.uploadBusybox(); err != nil {
 		return err
 	}
-	s.expect("in a privileged container: the first pod", "is Ready", `sudo systemctl start docker; sudo docker load -q <busybox.tar
+	s.expect("in a privileged container: the first pod", "(?s)is Ready.*is Ready", `sudo systemctl start docker; sudo docker load -q <busybox.tar
 		sudo docker run --rm --privileged -v "$(dirname "$(command -v proa)")":/opt/proa:ro -v /lib:/lib:ro -v /lib64:/lib64:ro -v /var/lib/proa busybox:1 \
 			sh -c 'PATH=$PATH:/opt/proa; proa up && proa quickstart || cat /var/lib/proa/log/proa.log'`)
 	return nil
@@ -152,10 +163,12 @@ func reboot(s *session) error {
 	if err := s.vm.reboot(s.ctx); err != nil {
 		return err
 	}
-	s.expect("the cluster is back after a reboot, by itself", "ready", "for i in $(seq 300); do sudo proa status 2>&1 | grep -w ready && break; sleep 1; done")
+	s.expect("the cluster is back after a reboot, by itself", `\(ready\)`, "sudo proa status --wait 10m || sudo journalctl -b -u proa -n 25")
 	// Until the containers run again, the API still shows the status from before the reboot.
-	s.expect("and its pods", "web condition met", "for pod in client web; do until sudo proa kubectl exec $pod -- true 2>/dev/null; do sleep 1; done; done; "+ready)
-	s.expect("and its services", "web", client(webByName))
+	s.expect("and its pods", "web condition met", `until `+sleeper+` && pgrep -f '^(httpd|nginx)'; do
+			[ $SECONDS -lt 600 ] || { sudo proa why client; sudo proa why web; exit; }; sleep 3
+		done; `+ready)
+	s.expect("and its services", webPage, awaitWeb)
 	return nil
 }
 

@@ -50,15 +50,15 @@ END
 		`+kubectl+"wait --for=condition=Ready pod/client pod/web --timeout=10m")
 	const byName = kubectl + "exec client -- timeout 60 wget -qO- http://web"
 	s.expect("limits are in the cgroup", "20000 100000 67108864", `cd "$(dirname "$(grep -rlx "$(pgrep -f '^sleep 100003')" /sys/fs/cgroup/user.slice --include=cgroup.procs)")"; echo $(cat cpu.max memory.max)`)
-	s.expect("a service by name", "web", byName)
-	s.expect("a node port from the machine", "web", "curl -sS --max-time 60 http://127.0.0.1:32123")
-	s.expect("containers outlive kill -9 of proa", "same",
+	s.expect("a service by name", webPage, byName)
+	s.expect("a node port from the machine", webPage, "curl -sS --max-time 60 http://127.0.0.1:32123")
+	s.expect("containers outlive kill -9 of proa", "(?m)^same$",
 		`a=$(`+rootlessSleeper+`); pkill -9 -u "$USER" -f '^[^ ]*proa server'; proa up`+dir+`; [ "$a" = "$(`+rootlessSleeper+`)" ] && echo same`)
 	s.expect("containers outlive a restart of the user's service", "same, new", `a=$(`+rootlessSleeper+`); unit=$(cd ~/.config/systemd/user && ls proa-*.service); b=$(systemctl --user show --property=MainPID --value $unit)
 		systemctl --user restart $unit; [ "$a" = "$(`+rootlessSleeper+`)" ] && echo -n same,; [ "$b" != "$(systemctl --user show --property=MainPID --value $unit)" ] && echo " new"; systemctl --user status $unit`)
 	s.run("loginctl enable-linger")
 	s.vm.disconnect()
-	s.expect("with lingering it outlives a logout", "web", "sleep 15; "+byName)
+	s.expect("with lingering it outlives a logout", webPage, "sleep 15; "+byName)
 	began := time.Now()
 	if err := s.vm.reboot(s.ctx); err != nil {
 		return err
@@ -66,8 +66,8 @@ END
 	fmt.Printf("the reboot took %.0f s\n", time.Since(began).Seconds())
 	s.expect("with lingering it is back after a reboot, by itself", "ready", "for i in $(seq 300); do proa status"+dir+" 2>&1 | grep -w ready && break; sleep 1; done")
 	s.expect("and its pods", "web condition met", "for pod in client web; do until "+kubectl+"exec $pod -- true 2>/dev/null; do sleep 1; done; done; "+kubectl+"wait --for=condition=Ready pod/client pod/web --timeout=10m")
-	s.expect("and its services", "web", byName)
-	s.expect("and its node ports", "web", "curl -sS --max-time 60 http://127.0.0.1:32123")
+	s.expect("and its services", webPage, byName)
+	s.expect("and its node ports", webPage, "curl -sS --max-time 60 http://127.0.0.1:32123")
 	s.expect("down --purge", "is removed", "proa down --purge"+dir)
 	s.never("purge leaves nothing", `ls -d ~/cluster ~/.config/systemd/user/*proa* ~/.config/systemd/user/*/*proa* 2>/dev/null; ps -u "$USER" -o comm= | grep -E '^(pasta|sleep|proa|pause)'; loginctl disable-linger`)
 	return nil

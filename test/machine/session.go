@@ -28,7 +28,7 @@ type session struct {
 }
 
 // command is the timeout for one command, long enough for an emulated VM under load.
-const command = 15 * time.Minute
+const command = 25 * time.Minute
 
 // run runs a script as the VM's user and returns its output.
 func (s *session) run(script string) string {
