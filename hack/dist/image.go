@@ -23,7 +23,7 @@ func writeImage(args []string) error {
 	flags := flag.NewFlagSet("image", flag.ExitOnError)
 	version := flags.String("version", "", "the release")
 	output := flags.String("o", "", "where to write the archive")
-	_ = flags.Parse(args) // it exits on an error
+	_ = flags.Parse(args) // Parse exits on an error
 	base, err := baseLayer()
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func imageConfig(version string) ocispec.ImageConfig {
 		Cmd:          []string{"server"},
 		Env:          []string{"PATH=/usr/local/bin:/usr/bin", "HOME=/root", container.Env + "=1"},
 		ExposedPorts: map[string]struct{}{"6443/tcp": {}},
-		Volumes:      map[string]struct{}{layout.DefaultData: {}}, // overlayfs cannot be stacked on the container's own
+		Volumes:      map[string]struct{}{layout.DefaultData: {}}, // overlayfs cannot be stacked on the container's overlay root
 		Labels: map[string]string{
 			ocispec.AnnotationTitle: "proa", ocispec.AnnotationVersion: version,
 			ocispec.AnnotationSource: "https://github.com/proa-project/proa", ocispec.AnnotationLicenses: "Apache-2.0",
@@ -68,7 +68,7 @@ func imageConfig(version string) ocispec.ImageConfig {
 	}
 }
 
-// baseLayer has what proa needs of an operating system, which is no executable at all.
+// baseLayer returns the directories, account files and CA certificates that proa needs. It contains no executables.
 func baseLayer() (imagetest.Layer, error) {
 	roots, err := publicRoots()
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 type component struct {
 	name, version string
 	purl          string
-	license       string   // an SPDX expression, where it is known without reading the files
+	license       string   // an SPDX expression; empty for Go dependencies
 	files         []string // license and notice files
 }
 
@@ -30,7 +30,7 @@ func writeInventory(args []string) error {
 	libraries := flags.String("libraries", "", "the output of `libraries.sh list`")
 	noticesFile := flags.String("notices", "", "where to write the notices")
 	sbomFile := flags.String("sbom", "", "where to write the SBOM")
-	_ = flags.Parse(args) // it exits on an error
+	_ = flags.Parse(args) // Parse exits on an error
 	linked, err := cLibraries(*libraries)
 	if err != nil {
 		return err

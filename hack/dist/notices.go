@@ -21,7 +21,7 @@ var (
 )
 
 // licenseFiles returns a module's license and notice files, including those of code that it has copied from elsewhere.
-// It rejects a module without a license, and one whose license would bind the whole binary.
+// It rejects a module without a license, and a module under a GNU license, whose terms would apply to the whole binary.
 func licenseFiles(dir string) (files []string, err error) {
 	licensed := false
 	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {

@@ -22,7 +22,7 @@ spec:
     volumeMounts: [{name: log, mountPath: /log}]
 `
 
-// dockerImage follows the manual of the container image, with Docker on cgroup v2.
+// dockerImage runs the commands of docs/getting-started/container.md with Docker on cgroup v2.
 func dockerImage(s *session) error {
 	if s.imageArchive == "" {
 		fmt.Println("skipped: the container image, which needs -image")
@@ -37,7 +37,7 @@ func dockerImage(s *session) error {
 		kubectl = "./client kubectl --kubeconfig docker.kubeconfig "
 		// `docker rm -f` fails if the processes take more than some seconds to exit.
 		remove = "sudo docker kill proa 2>&1; sudo docker wait proa && sudo docker rm proa"
-		// The pod records its start before it serves.
+		// events waits for the pod's HTTP server, which starts after the pod has logged its start, and prints the log.
 		events = "; curl -fs --max-time 10 --retry 120 --retry-delay 3 --retry-all-errors http://127.0.0.1:8081; " + kubectl + "exec farewell -- cat /log/events | xargs"
 	)
 	if !s.expect("the image starts a cluster", "(?m)^started$", run+wait) {

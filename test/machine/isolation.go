@@ -26,7 +26,7 @@ func isolation(s *session) error {
 	s.expect("exec passes on stdin and the exit code", `(?s)HELLO.*status 7`, "echo hello | "+exec+"-i -- sh -c 'tr a-z A-Z; exit 7'; echo status $?")
 	s.expect("exec has a terminal", "/dev/pts/0", "script -qec "+quote(exec+"-it -- tty")+" /dev/null")
 	s.expect("pause reaps orphans", "reaped", exec+`-- sh -c 'pid=$(sh -c "sleep 1 & echo \$!"); for i in $(seq 60); do kill -0 $pid || exec echo reaped; sleep 1; done'`)
-	if s.vm.image.system.name != "bullseye" { // its kernel lacks idmapped mounts
+	if s.vm.image.system.name != "bullseye" { // Debian 11's kernel lacks idmapped mounts
 		s.expect("a user namespace", `0 +[1-9]\d+ +65536`, "proa kubectl wait --for=jsonpath={.status.phase}=Succeeded pod/userns --timeout=4m || sudo proa why userns; proa kubectl logs userns")
 	}
 	s.run("proa kubectl delete pod seccomp userns")

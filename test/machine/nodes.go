@@ -22,7 +22,8 @@ func reachesWeb(cluster, pod string) string {
 	return fmt.Sprintf(`until out=$(sudo proa kubectl --name %s exec %s -- timeout 20 %s 2>&1) || [ $SECONDS -gt 400 ]; do sleep 3; done; echo "$out"`, cluster, pod, webByName)
 }
 
-// nodes checks a copy and a local node under systemd and cgroup v2, and removes both. It needs the parts start and pods.
+// nodes checks a copy of the cluster and a second node on the same host, under systemd and cgroup v2, and removes both.
+// The parts "start" and "pods" must run first.
 func nodes(s *session) error {
 	const page, farSleeper = `(?m)^web$`, "pgrep -f '^sleep 100002'"
 	copied := s.expect("a copy", "is Ready", "sudo proa up --name copy --from default --kubeconfig copy.kubeconfig") &&

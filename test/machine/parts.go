@@ -15,7 +15,7 @@ type part struct {
 //go:embed pods.yaml
 var podsManifest string
 
-// start is the README's first session.
+// start starts the cluster and runs a first pod, as a new user would.
 func start(s *session) error {
 	if err := s.uploadBusybox(); err != nil {
 		return err
@@ -125,7 +125,7 @@ func fileSystems(s *session) error {
 	return nil
 }
 
-// nftablesConf is what the nftables wiki shows for a workstation, without forwarding.
+// nftablesConf is a workstation ruleset like the nftables wiki's. It drops all forwarded packets.
 const nftablesConf = `flush ruleset
 table inet filter {
 	chain input {
@@ -139,7 +139,7 @@ table inet filter {
 `
 
 // inContainer runs a cluster as a CI job does: in a privileged container, without systemd, where
-// cgroup v2 has all processes in the root.
+// cgroup v2 has all processes in the container's root cgroup.
 func inContainer(s *session) error {
 	if err := s.uploadBusybox(); err != nil {
 		return err

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// rootlessSleeper finds the process of the pod client on the machine.
+// rootlessSleeper is a command that finds the process of the rootless cluster's client pod.
 const rootlessSleeper = "pgrep -f '^sleep 100003'"
 
-// rootless is a first session of a user without sudo, alongside the VM's system-wide cluster.
+// rootless checks a cluster that a user starts without sudo, alongside the VM's system-wide cluster.
 func rootless(s *session) error {
 	if strings.Contains(s.run("cat /etc/os-release"), "bullseye") {
 		fmt.Println("skipped: a cluster without root, for which Debian 11 lacks pasta and Linux 5.11")

@@ -51,13 +51,13 @@ func seLinuxLabels(s *session) error {
 	return nil
 }
 
-// seLinuxRelabel resets the labels, as an update of the policy may. The pods must work again after the next reboot.
+// seLinuxRelabel resets proa's file labels, as a policy update can. The pods must work again after the next reboot.
 func seLinuxRelabel(s *session) error {
 	s.expect("the host resets the labels of the layers", "container_ro_file_t", "sudo restorecon -RFvx /var/lib/proa /var/lib/proa-images | grep container_ro_file_t | tail -n 1")
 	return nil
 }
 
-// seLinuxWithoutContainers imitates Debian 12, whose policy names types for containers that it does not define.
+// seLinuxWithoutContainers imitates Debian 12, whose policy refers to container types without defining them.
 func seLinuxWithoutContainers(s *session) error {
 	s.run("sudo sed -i s/container_/undefined_/ /etc/selinux/default/contexts/lxc_contexts; sudo proa restart")
 	s.expect("doctor reports a policy without containers", "warn +SELinux: the policy has no labels", "sudo proa doctor")

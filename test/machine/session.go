@@ -18,11 +18,11 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/imagetest"
 )
 
-// session is one user's work on one machine.
+// session runs checks on one VM and counts their results.
 type session struct {
 	ctx            context.Context
 	vm             *vm
-	debian         string // the package that was installed, if it was one
+	debian         string // the path of the installed .deb; empty if proa was installed as a binary
 	imageArchive   string // the container image of a release, if one is to be tested
 	passed, failed int
 }
@@ -114,7 +114,7 @@ func (s *session) upload(path string) error {
 	return s.vm.write(s.ctx, filepath.Base(path), f)
 }
 
-// uploadBusybox uploads the image busybox:1. A system of another architecture brings its own binary.
+// uploadBusybox uploads the image busybox:1. For a foreign architecture, it uses the VM image's busybox binary.
 func (s *session) uploadBusybox() error {
 	layer, err := imagetest.BusyboxLayer()
 	if err != nil {

@@ -11,7 +11,7 @@ type system struct {
 	recipe     string // the script in recipes/ that builds it
 	arch       string
 	kernelArgs string
-	parts      []part // in the order in which a user would meet them
+	parts      []part // the groups of checks, in execution order
 }
 
 func systemNamed(name string) (system, error) {
@@ -42,9 +42,9 @@ func (s system) emulator() (binary string, args []string) {
 	if s.arch == runtime.GOARCH {
 		accel = accelerator()
 	}
-	if s.arch == "arm64" { // later processors have pointer authentication, which is very slow to emulate
+	if s.arch == "arm64" { // CPU models newer than Cortex-A72 have pointer authentication, which is very slow to emulate
 		return "qemu-system-aarch64", []string{"-accel", accel, "-machine", "virt", "-cpu", "cortex-a72"}
 	}
-	// With later processors, memory is copied with instructions that QEMU emulates byte by byte.
+	// On CPU models newer than Nehalem, the guest copies memory with instructions that QEMU emulates byte by byte.
 	return "qemu-system-x86_64", []string{"-accel", accel, "-cpu", "Nehalem"}
 }

@@ -196,7 +196,7 @@ func (m *vm) ssh(ctx context.Context, command string) *exec.Cmd {
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // reboot reboots the VM gracefully and waits until it is back. It starts a new QEMU, because the old one would keep its
-// translated code, which slows every write to those pages and makes the boot several times slower.
+// translated code, which slows every write to the translated pages and makes the boot several times slower.
 func (m *vm) reboot(ctx context.Context) error {
 	shutdown, cancel := context.WithTimeout(ctx, powerTimeout)
 	defer cancel()

@@ -36,7 +36,8 @@ func cacheDir() (string, error) {
 	return filepath.Join(cache, "proa", "bin", id), err
 }
 
-// buildID identifies the content of the running executable. The version does not, because a checkout has none.
+// buildID identifies the content of the running executable. The version cannot serve as the ID, because all builds
+// from a checkout have the same version.
 func buildID() (string, error) {
 	f, err := elf.Open("/proc/self/exe")
 	if err != nil {
@@ -54,8 +55,8 @@ func buildID() (string, error) {
 // builder builds the binaries from the source that this executable was built from.
 type builder struct {
 	source string              // the module's root directory
-	env    []string            // of the build
-	user   *syscall.Credential // nil = this process's
+	env    []string            // the environment of the build commands
+	user   *syscall.Credential // the user who runs the build; nil means the current user
 }
 
 // buildScript runs in the module's root, with the output directory and the version as arguments.
@@ -73,7 +74,7 @@ func (b builder) install(ctx context.Context, progress io.Writer, dir string) er
 	}
 	defer unlock()
 	if hasKeeper(dir) {
-		return nil // a concurrent command has built it
+		return nil // a concurrent command has built the binaries
 	}
 	work, err := os.MkdirTemp("", "proa-build-")
 	if err != nil {

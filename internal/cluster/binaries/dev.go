@@ -45,8 +45,8 @@ func provide(ctx context.Context, progress io.Writer) (string, error) {
 	return dir, b.install(ctx, progress, dir)
 }
 
-// Location returns the directory that has or will have the binaries and the quickstart image: that of this executable
-// after `make build`, or a cache directory after `go install`.
+// Location returns the directory that has or will have the binaries and the quickstart image: this executable's
+// directory after `make build`, or a cache directory after `go install`.
 func Location() (string, error) {
 	self, err := os.Executable()
 	if err != nil {

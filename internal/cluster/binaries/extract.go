@@ -14,11 +14,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// binaryMode lets the root of a pod's user namespace, which is another user on the host, execute pause.
+// binaryMode lets all users execute pause, because root in a pod's user namespace is unprivileged on the host.
 const binaryMode = 0o755
 
-// extract writes the binaries of payload into a directory where they can be executed, and returns it. An identical
-// file is not rewritten, because it may be running.
+// extract writes the binaries of payload into a directory where they can be executed, and returns that directory.
+// An identical file is not rewritten, because it may be running.
 func extract(payload fs.FS, l layout.Layout) (string, error) {
 	dir, err := executableDir(l)
 	if err != nil {
@@ -31,7 +31,7 @@ func extract(payload fs.FS, l layout.Layout) (string, error) {
 		}
 		path := filepath.Join(dir, name)
 		if have, _ := os.ReadFile(path); bytes.Equal(have, want) {
-			err = os.Chmod(path, binaryMode) // earlier releases wrote it for root only
+			err = os.Chmod(path, binaryMode) // earlier releases made the file executable only by root
 		} else {
 			err = atomicfile.Write(path, want, binaryMode)
 		}
@@ -42,8 +42,8 @@ func extract(payload fs.FS, l layout.Layout) (string, error) {
 	return dir, nil
 }
 
-// executableDir returns a directory in the data directory, or else in the run directory. Hardened hosts mount both
-// noexec; the directory then becomes a tmpfs that only root can access, which `proa down` unmounts.
+// executableDir returns a directory that allows execution, preferring the data directory to the run directory. If both
+// are mounted noexec, it mounts a tmpfs that only root can access. `proa down` unmounts the tmpfs.
 func executableDir(l layout.Layout) (dir string, err error) {
 	for _, parent := range []string{l.Data, l.Run} {
 		dir = filepath.Join(parent, "bin")

@@ -25,7 +25,7 @@ const (
 )
 
 // findBuilder locates the source and the tools. Under sudo, the build runs as the user who owns the source: that reuses
-// their Go caches and settings, and leaves no files of root in them.
+// their Go caches and settings, and leaves no root-owned files in the caches.
 func findBuilder() (builder, error) {
 	_, file, _, _ := runtime.Caller(0)
 	source := moduleRoot(file, moduleCache())
@@ -64,7 +64,7 @@ func (b builder) as(uid int) (builder, error) {
 }
 
 // moduleRoot derives the module's directory from the path that the compiler recorded for a file of this package. With
-// -trimpath that path is relative to the module cache, or, for a checkout, of no use; the result is then "".
+// -trimpath that path is relative to the module cache. For a checkout built with -trimpath, the result is "".
 func moduleRoot(file, cache string) string {
 	root, ok := strings.CutSuffix(filepath.Dir(file), "/internal/cluster/binaries")
 	switch {
@@ -76,7 +76,7 @@ func moduleRoot(file, cache string) string {
 	return ""
 }
 
-// moduleCache returns the module cache of the calling user, unless they have moved it with `go env -w`.
+// moduleCache returns the module cache of the calling user. It ignores settings made with `go env -w`.
 func moduleCache() string {
 	home := os.Getenv("HOME")
 	if u, err := account.ByID(os.Getenv("SUDO_UID")); err == nil {

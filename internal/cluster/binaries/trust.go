@@ -21,8 +21,8 @@ type trusted []int
 // overflowUID is the apparent owner of files whose owner is not mapped into this user namespace.
 const overflowUID = 65534
 
-// trustedUsers returns those who could replace this executable anyway, and the one who runs it. Paths that were
-// recorded at compile time may belong to anyone by now.
+// trustedUsers returns root, the owner of this executable, and the calling user. Source paths must be checked against
+// these users, because a path that was recorded at compile time may have a different owner by now.
 func trustedUsers() trusted {
 	users := trusted{0, os.Geteuid()}
 	if owner, ok := ownerOf("/proc/self/exe"); ok {
@@ -40,9 +40,9 @@ func ownerOf(path string) (uid int, ok bool) {
 	return int(stat.Uid), err == nil
 }
 
-// check returns an error if another user can change or replace the file at an absolute path.
+// check returns an error if an untrusted user can change or replace the file at an absolute path.
 func (t trusted) check(path string) error {
-	if _, err := os.Stat(path); err != nil { // such as a loop of symbolic links
+	if _, err := os.Stat(path); err != nil { // rejects symbolic link loops, on which checkStep would recurse forever
 		return err
 	}
 	return t.checkStep(path, false)
@@ -61,7 +61,7 @@ func (t trusted) checkStep(path string, ancestor bool) error {
 		return err
 	}
 	stat, mode := info.Sys().(*syscall.Stat_t), info.Mode()
-	// In a rootless cluster's namespace, the host's root cannot be told from other users.
+	// In a rootless cluster's namespace, files of the host's root and of other users all appear as overflowUID.
 	if unknown := ancestor && stat.Uid == overflowUID && rootless.Inside(); !unknown && !slices.Contains(t, int(stat.Uid)) {
 		return fmt.Errorf("%s belongs to another user", path)
 	}
@@ -72,7 +72,7 @@ func (t trusted) checkStep(path string, ancestor bool) error {
 			return err
 		}
 		return t.checkStep(target, ancestor)
-	case ancestor && mode&fs.ModeSticky != 0: // only its owner can replace an entry
+	case ancestor && mode&fs.ModeSticky != 0: // in a sticky directory, users cannot replace each other's entries
 		return nil
 	case mode&0o002 != 0, mode&0o020 != 0 && !t.ownsGroup(stat.Gid):
 		return fmt.Errorf("%s is writable by other users", path)
@@ -90,7 +90,8 @@ func linkTarget(link string) (string, error) {
 	return filepath.Join(dir, target), err
 }
 
-// ownsGroup reports whether a group is the private one of a trusted user. Systems with such groups use the umask 002.
+// ownsGroup reports whether gid is the private group of a trusted user. Systems with user private groups use the umask
+// 002, so their files are usually group-writable.
 func (t trusted) ownsGroup(gid uint32) bool {
 	group, err := account.GroupByID(strconv.Itoa(int(gid)))
 	return err == nil && slices.ContainsFunc(t, func(uid int) bool {

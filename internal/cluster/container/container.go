@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// Env is set in the image. Without it, Prepare refuses to change the mounts, which may be those of a host.
+// Env names an environment variable that the image sets. If it is unset, Prepare fails, to avoid changing a host's mounts.
 const Env = "PROA_CONTAINER"
 
 // stoppingFile exists from the moment the container is asked to stop until its next start.
@@ -43,7 +43,7 @@ func Prepare() error {
 	if err != nil {
 		return fmt.Errorf("mount %s: %w", layout.RunDir, err)
 	}
-	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil { // for mountPropagation
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil { // volumes with mountPropagation need shared mounts
 		return fmt.Errorf("share the container's mounts: %w", err)
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 // restartDelay is the time between a server's crash and its next start, as in the systemd unit.
 const restartDelay = time.Second
 
-// Init supervises a server. It reaps all children of this process, so nothing else may wait for any.
+// Init supervises a server. It reaps all children of this process, so no other code may wait for a child.
 type Init struct {
 	Server []string // the command that runs the server in the foreground
 	Down   []string // the command that stops the cluster
@@ -26,7 +26,7 @@ type Init struct {
 	Crashed func() bool
 	Log     io.Writer
 
-	stoppingFile string // "" = the package's
+	stoppingFile string // overrides the constant stoppingFile in tests
 }
 
 // Run runs the server until ctx is canceled, and then stops the cluster. If the server fails with an error, such as an
@@ -50,21 +50,21 @@ func (i Init) Run(ctx context.Context) error {
 			cancel()
 		case status.ExitStatus() != 0:
 			return process.ExitCode(status.ExitStatus())
-		default: // a command in the container has stopped it, and may start another
+		default: // a command in the container has stopped the server, and may start a new one
 			reapUntil(ctx, exited, noProcess)
 		}
 	}
 	return i.shutDown(exited, noProcess)
 }
 
-// shutDown lets the server give its pods their grace periods, and removes what is left. The container engine's stop
-// timeout bounds it.
+// shutDown lets the server give its pods their grace periods, and then runs the Down command. The only time limit is
+// the container engine's stop timeout.
 func (i Init) shutDown(exited <-chan os.Signal, server int) error {
 	if err := os.WriteFile(cmp.Or(i.stoppingFile, stoppingFile), nil, 0o644); err != nil {
 		fmt.Fprintf(i.Log, "Pods do not get their grace periods: %v\n", err)
 	}
-	if server != noProcess { // it may not have a control socket yet
-		_ = unix.Kill(server, unix.SIGTERM) // it is a child that has not been reaped, so this cannot fail
+	if server != noProcess { // use a signal, because the server may not have a control socket yet
+		_ = unix.Kill(server, unix.SIGTERM) // the server is a child that has not been reaped, so this cannot fail
 		reapUntil(context.Background(), exited, server)
 	}
 	pid, err := spawn(i.Down)
@@ -84,7 +84,7 @@ func spawn(command []string) (pid int, err error) {
 	})
 }
 
-// noProcess makes reapUntil wait for its context alone.
+// noProcess is a PID that matches no child, so reapUntil returns only when its context is canceled.
 const noProcess = -1
 
 // reapUntil reaps children until the one with the given PID has exited. It returns false if ctx is canceled first.

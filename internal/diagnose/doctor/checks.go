@@ -96,7 +96,7 @@ func namespaces() error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	_ = cmd.Process.Kill() // it only had to start
+	_ = cmd.Process.Kill() // a successful start proves that the namespaces can be created
 	_ = cmd.Wait()
 	return nil
 }

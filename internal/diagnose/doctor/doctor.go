@@ -12,7 +12,7 @@ import (
 // Check tests one requirement of a node.
 type Check struct {
 	Name   string
-	Remedy string // what the user can do when it fails
+	Remedy string // what the user can do when the check fails
 	Try    func() error
 	// Gate means that later checks are skipped when this one fails, because they would fail
 	// for the same reason.
@@ -39,7 +39,7 @@ func (p Problem) String() string {
 	if r, ok := errors.AsType[remedied](p.Err); ok {
 		remedy = r.remedy
 	}
-	if remedy == "" { // the error includes it
+	if remedy == "" { // the error message includes the remedy
 		return fmt.Sprintf("%s: %v", p.Check.Name, p.Err)
 	}
 	return fmt.Sprintf("%s: %v. %s", p.Check.Name, p.Err, remedy)

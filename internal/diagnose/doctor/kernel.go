@@ -26,7 +26,7 @@ func inNewNamespace(do func() error) error {
 
 // feature is a capability of the kernel's network stack that proa uses.
 type feature struct {
-	name   string // as a user would search for it
+	name   string // shown to the user if the feature is missing
 	module string
 	try    func() error
 }
@@ -59,7 +59,7 @@ func link(wanted func() netlink.Link) func() error {
 	return func() error { return netlink.LinkAdd(wanted()) }
 }
 
-// ipv6 checks the route lookups that IPv6 and dual-stack clusters need, and some WSL2 kernels lack.
+// ipv6 checks the nftables route lookups that IPv6 and dual-stack clusters need. Some WSL2 kernels lack them.
 func ipv6() error {
 	err := inNewNamespace(ruleOf(nftables.TableFamilyIPv6, nftables.ChainTypeFilter, nftables.ChainHookPrerouting, addressType))
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EAFNOSUPPORT) {

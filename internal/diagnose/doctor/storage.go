@@ -41,13 +41,13 @@ func overlay(dataDir string) (err error) {
 		}
 	}
 	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", paths["lower"], paths["upper"], paths["work"])
-	// Without volatile (Linux 5.10), unmounting syncs the whole underlying file system.
+	// Without the volatile option (Linux 5.10), unmounting syncs the whole underlying file system.
 	if err = unix.Mount("overlay", paths["merged"], "overlay", 0, options+",volatile"); errors.Is(err, unix.EINVAL) {
 		err = unix.Mount("overlay", paths["merged"], "overlay", 0, options)
 	}
 	if err != nil {
 		var fs unix.Statfs_t
-		_ = unix.Statfs(dir, &fs) // without the type, the remedy is the general one
+		_ = unix.Statfs(dir, &fs) // if this fails, overlayRemedy returns its default advice
 		return remedied{fmt.Errorf("mount overlay in %s: %w", nearestDir(dataDir), err), overlayRemedy(err, fs.Type, userns.RunningInUserNS(), dataDir)}
 	}
 	return unix.Unmount(paths["merged"], unix.MNT_DETACH)
@@ -71,8 +71,8 @@ func overlayRemedy(err error, fileSystem int64, inUserNamespace bool, dataDir st
 	return anotherFileSystem
 }
 
-// diskSpace returns the free space check. It is only a warning for an existing cluster, whose pods and reads need no
-// space.
+// diskSpace returns the free space check. It is only a warning for an existing cluster, because running pods and
+// API reads keep working on a full disk.
 func diskSpace(c Config) Check {
 	if c.Exists {
 		return Check{Name: "disk space", Remedy: "Free some space", Without: "API writes and image pulls fail", Try: func() error { return space(c.DataDir, minFreeExisting) }}
