@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/proa-project/proa/internal/node/evict"
+	"github.com/proa-project/proa/internal/sys/tree"
 )
 
 // Minimum free disk space in bytes: what a new cluster with a few images needs, and the threshold below which an
@@ -23,7 +24,8 @@ const (
 // overlay test-mounts overlayfs in the data directory, or its nearest existing parent, because support depends on the
 // underlying file system.
 func overlay(dataDir string) (err error) {
-	dir, err := os.MkdirTemp(nearestDir(dataDir), ".proa-doctor-")
+	removeStaleProbes(dataDir)
+	dir, err := os.MkdirTemp(nearestDir(dataDir), fmt.Sprintf(probePrefix, os.Getpid()))
 	defer func() {
 		if errors.Is(err, syscall.ENOSPC) {
 			err = nil // reported by the disk space check
@@ -51,6 +53,24 @@ func overlay(dataDir string) (err error) {
 		return remedied{fmt.Errorf("mount overlay in %s: %w", nearestDir(dataDir), err), overlayRemedy(err, fs.Type, userns.RunningInUserNS(), dataDir)}
 	}
 	return unix.Unmount(paths["merged"], unix.MNT_DETACH)
+}
+
+// probePrefix begins the name of the directory for the test mount. It contains the creator's PID.
+const probePrefix = ".proa-doctor-%d-"
+
+// removeStaleProbes removes the test mounts of killed processes, because `proa up` refuses to create a cluster in a
+// directory with unknown files.
+func removeStaleProbes(dataDir string) {
+	entries, _ := os.ReadDir(dataDir) // the directory need not exist
+	for _, e := range entries {
+		var pid int
+		if _, err := fmt.Sscanf(e.Name(), probePrefix, &pid); err != nil || !e.IsDir() || !errors.Is(unix.Kill(pid, 0), unix.ESRCH) {
+			continue
+		}
+		dir := filepath.Join(dataDir, e.Name())
+		_ = unix.Unmount(filepath.Join(dir, "merged"), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // fails if nothing is mounted
+		_ = tree.Remove(dir)                                                                 // `proa up` reports a directory that remains
+	}
 }
 
 const anotherFileSystem = "Choose a data directory on a local file system such as ext4, xfs or btrfs with --data-dir"

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -57,5 +58,22 @@ func TestADiskTooFullForPodsIsReported(t *testing.T) {
 func TestSudoGetsThePathOfABinaryThatItMayNotFind(t *testing.T) {
 	if local, packaged := sudoRemedy("/usr/local/bin/proa"), sudoRemedy("/usr/bin/proa"); !strings.Contains(local, "sudo /usr/local/bin/proa") || strings.Contains(packaged, "/") {
 		t.Errorf("remedies: %q and %q", local, packaged)
+	}
+}
+
+func TestOverlayCheckRemovesOnlyTheProbesOfKilledProcesses(t *testing.T) {
+	const impossiblePID = 1 << 30
+	dir := t.TempDir()
+	kept := map[string]bool{fmt.Sprintf(probePrefix+"1", impossiblePID): false, fmt.Sprintf(probePrefix+"1", os.Getpid()): true, "other": true}
+	for name := range kept {
+		if err := os.MkdirAll(filepath.Join(dir, name, "merged"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_ = overlay(dir) // the mount fails without root
+	for name, want := range kept {
+		if _, err := os.Stat(filepath.Join(dir, name)); (err == nil) != want {
+			t.Errorf("%s: want kept = %v, got %v", name, want, err)
+		}
 	}
 }
