@@ -40,6 +40,7 @@ parse_arguments() {
 		--prefix) prefix=$value ;;
 		*) fail "unknown argument $name; see --help" ;;
 		esac
+		[ -n "$value" ] || fail "$name needs a value" # an empty --prefix would install for the whole system
 		shift
 	done
 	base=${base%/}

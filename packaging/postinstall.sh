@@ -1,6 +1,6 @@
 #!/bin/sh
-# After an installation or an upgrade. Running clusters restart with the new program;
-# their pods go on.
+# After an installation or an upgrade. Running clusters restart with the new binary;
+# their pods keep running.
 set -e
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload

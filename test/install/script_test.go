@@ -116,6 +116,7 @@ func TestScriptKeepsTheInstalledVersionWhenItFails(t *testing.T) {
 		"--version v9.9.9": "there is no release 'v9.9.9'",
 		"--version v0.1.0 --base-url " + url + "/flat": "another release than v0.1.0",
 		"--version":      "needs a value",
+		"--method=":      "needs a value",
 		"--version main": "must look like",
 		"--method deb":   "--prefix applies only",
 		"--force":        "unknown argument --force",
