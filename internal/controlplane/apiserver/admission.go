@@ -26,9 +26,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/quota"
 )
 
-// admission returns the chain of admission plugins that every write passes, in
-// upstream's order: plugins that change the object, then the CEL policies and webhooks
-// of users, and the quota last.
+// admission returns the admission chain for all writes, in upstream's order: the built-in plugins, then user-defined CEL
+// policies and webhooks, and ResourceQuota last.
 func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error) {
 	namespaces, err := s.namespaceLifecycle()
 	if err != nil {
@@ -101,8 +100,9 @@ func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error)
 	})...))
 }
 
-// withReinvocation has the library run the mutating plugins a second time after a webhook or policy has changed the object, so
-// that an injected container gets its token and limits too. The library offers that only for registered plugins.
+// withReinvocation wraps chain so that mutating plugins run again after a webhook or policy changes the object. An injected
+// container then also gets its token and limits. k8s.io/apiserver only reinvokes registered plugins, so the whole chain is
+// registered as one plugin.
 func withReinvocation(chain admission.Interface) (admission.Interface, error) {
 	const name = "chain"
 	plugins := admission.NewPlugins()
@@ -159,9 +159,8 @@ func (s *Server) namespaceLifecycle() (admission.Interface, error) {
 	return l, l.ValidateInitialization()
 }
 
-// list returns the objects of a resource from the server's own storage. It and the
-// functions below may be called only once New has returned: the stores are created
-// after the chain.
+// list returns the objects of a resource from the server's storage. Do not call list or the helpers below before New has
+// returned, because the stores are created after the admission chain.
 func list[T runtime.Object](ctx context.Context, s *Server, resource, namespace string) ([]T, error) {
 	return objects.List[T](ctx, s.stores[resource], namespace)
 }

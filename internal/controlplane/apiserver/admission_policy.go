@@ -70,7 +70,8 @@ func (s *Server) storedPolicy(ctx context.Context, resource schema.GroupResource
 	return objects.GetLatest[runtime.Object](ctx, s.stores[resource.String()], "", name)
 }
 
-// resourceOfKind asks discovery each time: the cache of s.mapper lacks custom resources that were defined after its first use.
+// resourceOfKind returns the resource name for a kind. It queries discovery on every call, because the s.mapper cache misses
+// custom resources that were defined after the cache was filled.
 func (s *Server) resourceOfKind(kind schema.GroupVersionKind) (string, error) {
 	served, err := s.client.Discovery().ServerResourcesForGroupVersion(kind.GroupVersion().String())
 	if err != nil {
@@ -84,8 +85,8 @@ func (s *Server) resourceOfKind(kind schema.GroupVersionKind) (string, error) {
 	return "", fmt.Errorf("%s is not served", kind)
 }
 
-// skipWithout returns a plugin that is called only while there are objects that configure it. Without any, the
-// library's plugins still copy each object that is written, and delay the first writes of a server by up to 200 ms.
+// skipWithout wraps plugin so that it is skipped while the configurations informer is synced and empty. Even with nothing
+// configured, the k8s.io/apiserver plugins copy every written object and delay the server's first writes by up to 200 ms.
 func skipWithout(configurations cache.SharedIndexInformer, plugin admission.Interface) admission.Interface {
 	return whenNeeded{plugin, func() bool {
 		return !configurations.HasSynced() || len(configurations.GetStore().ListKeys()) > 0

@@ -11,8 +11,8 @@ import (
 
 const validatingPolicies = "validatingadmissionpolicies.admissionregistration.k8s.io"
 
-// maintainPolicyStatus checks the types of the expressions of ValidatingAdmissionPolicies and writes the warnings to
-// their status, until ctx is canceled.
+// maintainPolicyStatus type-checks the CEL expressions of ValidatingAdmissionPolicies and writes the warnings to each
+// policy's status, until ctx is canceled.
 func (s *Server) maintainPolicyStatus(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	defer s.signalChanges(ctx, changed, validatingPolicies)()

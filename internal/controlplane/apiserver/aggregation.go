@@ -27,7 +27,7 @@ import (
 
 const apiServices = "apiservices.apiregistration.k8s.io"
 
-// newAggregator returns the proxy to the API servers that APIService objects name.
+// newAggregator returns the proxy for the extension API servers that APIService objects register.
 func (s *Server) newAggregator() *aggregation.Aggregator {
 	return aggregation.New(aggregation.Config{
 		APIServices: s.newInformer(apiServices), SetStatus: s.setAPIServiceStatus, Cluster: aggregatedServices{s},
@@ -36,8 +36,7 @@ func (s *Server) newAggregator() *aggregation.Aggregator {
 	})
 }
 
-// withAggregatedAPIs sends requests for aggregated APIs to their servers and all others
-// to local.
+// withAggregatedAPIs proxies requests for aggregated APIs and passes all other requests to the local handler.
 func (s *Server) withAggregatedAPIs(local http.Handler) http.Handler {
 	groups := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if name, ok := strings.CutPrefix(strings.TrimSuffix(r.URL.Path, "/"), "/apis/"); ok && !strings.Contains(name, "/") {
@@ -105,8 +104,7 @@ func (d *aggregatedDiscovery) Stale(gv schema.GroupVersion, groupPriority, versi
 	d.setVersion(gv, d.published[gv], apidiscoveryv2.DiscoveryFreshnessStale)
 }
 
-// Withdraw removes gv from discovery, or shows the built-in resources of that version
-// again.
+// Withdraw removes gv from discovery. If gv is also a built-in API, Withdraw restores the built-in entry instead.
 func (d *aggregatedDiscovery) Withdraw(gv schema.GroupVersion) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -133,12 +131,12 @@ func (d *aggregatedDiscovery) updateGroupList() {
 	d.s.groups.set(fromAPIServices, versions)
 }
 
-// localAPIServicesDelay defers creating the APIServices of local APIs until after the busy startup. Nothing waits for
-// them.
+// localAPIServicesDelay defers creating the APIServices of local APIs until after the busy startup. No component
+// depends on these objects.
 const localAPIServicesDelay = 2 * time.Second
 
-// maintainLocalAPIServices creates and deletes the APIService objects that stand for APIs of this server, until ctx is
-// canceled.
+// maintainLocalAPIServices creates and deletes the APIService objects that represent this server's own APIs, until ctx
+// is canceled.
 func (s *Server) maintainLocalAPIServices(ctx context.Context) {
 	defer s.signalChanges(ctx, s.definitionsChanged, apiServices)() // watch APIServices so that deleted ones are recreated
 	for wait := localAPIServicesDelay; ; wait = 0 {

@@ -24,9 +24,9 @@ type Audit struct {
 	PolicyFile string // an audit.k8s.io/v1 Policy; "" turns auditing off
 
 	LogFile    string // one JSON object per line; "-" is standard output, "" disables the log
-	LogDays    int    // rotated files are deleted after this many days; 0: never
-	LogBackups int    // how many rotated files are kept; 0: all
-	LogMiB     int    // size at which the file is rotated; 0: never
+	LogDays    int    // days to keep rotated files; 0 keeps them forever
+	LogBackups int    // number of rotated files to keep; 0 keeps all
+	LogMiB     int    // file size that triggers rotation; 0 disables rotation
 
 	WebhookFile string // a kubeconfig of the server that events are sent to; "" disables the webhook
 }
@@ -66,7 +66,7 @@ func (a Audit) applyTo(g *genericserver.Config) error {
 		backends = append(backends, buffered.NewBackend(hook, auditBatches))
 	}
 	if len(backends) == 0 {
-		return errors.New("audit: a policy, but neither a log nor a webhook")
+		return errors.New("audit: a policy is configured, but neither a log file nor a webhook is")
 	}
 	g.AuditPolicyRuleEvaluator = policy.NewPolicyRuleEvaluator(rules)
 	g.AuditBackend = audit.Union(backends...)
@@ -84,7 +84,7 @@ func (a Audit) openLog() (io.Writer, error) {
 	if err != nil || a.LogMiB == 0 {
 		return f, err
 	}
-	// The file exists and is writable; the rotating writer opens it itself.
+	// The open above only verified that the file is writable. The rotating writer reopens it.
 	if err := f.Close(); err != nil {
 		return nil, err
 	}

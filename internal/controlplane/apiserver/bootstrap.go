@@ -43,8 +43,8 @@ func (s *Server) bootstrap(ctx context.Context) error {
 	return g.Wait()
 }
 
-// authenticationConfigMap tells the servers of aggregated APIs which certificates and
-// headers to trust. Its name and keys are upstream's: k8s.io/apiserver reads them.
+// authenticationConfigMap names the ConfigMap that lists the CAs and headers that extension API servers should trust.
+// Its name and keys must match upstream's, because k8s.io/apiserver reads them.
 const authenticationConfigMap = "extension-apiserver-authentication"
 
 func (s *Server) publishAuthenticationConfig(ctx context.Context) error {
@@ -71,8 +71,8 @@ func (s *Server) publishAuthenticationConfig(ctx context.Context) error {
 		})
 }
 
-// bootstrapRoles creates the default roles and bindings, and restores those that were
-// changed, unless their auto-update annotation was removed.
+// bootstrapRoles creates the default roles and bindings. It also reverts changes to them, unless the auto-update
+// annotation was removed.
 func (s *Server) bootstrapRoles(ctx context.Context) error {
 	d := storeClient{s}
 	roles, bindings := authz.DefaultClusterRoles(), authz.DefaultClusterRoleBindings()
@@ -126,7 +126,8 @@ func (s *Server) awaitRoles(ctx context.Context, roles []rbacv1.ClusterRole, bin
 	})
 }
 
-// isAutoUpdated reports whether obj is kept equal to the default of its name.
+// isAutoUpdated reports whether a default role or binding has the annotation that lets the server restore its default
+// content.
 func isAutoUpdated(obj metav1.Object) bool {
 	return obj.GetAnnotations()[rbacv1.AutoUpdateAnnotationKey] == "true"
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// withoutLocalCompression disables response compression for clients on this host, where it costs both sides more than
-// it saves. Go's HTTP client requests it by default. OpenAPI specifications stay compressed, because they are stored
-// that way.
+// withoutLocalCompression disables response compression for clients on this host, where the CPU cost outweighs the
+// bandwidth saved. Go's HTTP client requests compression by default. OpenAPI specifications stay compressed, because
+// they are stored that way.
 func withoutLocalCompression(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/api") && r.Header.Get("Accept-Encoding") != "" && isLocal(r) {

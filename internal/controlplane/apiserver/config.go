@@ -27,18 +27,17 @@ type Config struct {
 	ClientCA                []byte // issuer of accepted client certificates
 	RootCA                  []byte // CA that clients use to verify this server; included in token Secrets
 
-	// LoopbackDialer connects to webhooks whose URLs have a loopback address; nil = the default.
+	// LoopbackDialer connects to webhooks whose URLs have a loopback address. If nil, the default dialer is used.
 	LoopbackDialer *net.Dialer
 
-	// ServiceAccountKeys sign tokens (the first) and verify them (all).
+	// ServiceAccountKeys verify service account tokens. The first key also signs new tokens.
 	ServiceAccountKeys   []crypto.Signer
 	ServiceAccountIssuer string   // default https://kubernetes.default.svc
 	APIAudiences         []string // default: the issuer
 
 	AdvertiseAddress netip.Addr // address of the "kubernetes" endpoints; default: the listener's
-	// ServerAddresses returns the addresses of all servers of the cluster, as in
-	// AdvertiseAddress, and a channel that is closed when they change. Nil: there is only
-	// this one.
+	// ServerAddresses returns the advertise addresses of all API servers in the cluster, and a channel that is closed when
+	// they change. If the field is nil, this is the only server.
 	ServerAddresses func() ([]netip.Addr, <-chan struct{})
 	ServiceCIDRs    []netip.Prefix // one, or one per IP family; default 10.43.0.0/16
 	NodePorts       PortRange      // default 30000-32767
@@ -46,11 +45,11 @@ type Config struct {
 	// PodCIDRs are the ranges from which the cluster allocates pod CIDRs to nodes; nil if nodes bring their own. No node may
 	// claim addresses in ReservedPodCIDRs, which belong to this server's node.
 	PodCIDRs, ReservedPodCIDRs []netip.Prefix
-	// AddedPodCIDRs returns the ranges that were added to PodCIDRs since. It may be nil.
+	// AddedPodCIDRs returns the ranges that were added to PodCIDRs after startup. It may be nil.
 	AddedPodCIDRs func() []netip.Prefix
 
-	// Proxy is the identity with which requests are forwarded to aggregated API servers.
-	// Its holder may send requests here on behalf of users too. Empty: no forwarding.
+	// Proxy holds the front proxy credentials for forwarding requests to extension API servers. This server also trusts
+	// user headers from clients with these credentials. If empty, requests are not forwarded.
 	Proxy Proxy
 
 	// Kubelet configures connections to node agents (log, exec, proxy …). Nil disables them.
@@ -60,7 +59,7 @@ type Config struct {
 	InProcessNode func(node string) http.Handler
 
 	Replica        Replica
-	Flags          flagz.Reader // shown at /flagz; nil is none
+	Flags          flagz.Reader // served at /flagz; may be nil
 	Audit          Audit
 	EncryptionFile string // an apiserver.config.k8s.io/v1 EncryptionConfiguration; "" stores plain text
 
@@ -77,11 +76,10 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Proxy is the front proxy's identity: a client that is trusted to name the user of a
-// request in headers.
+// Proxy holds the credentials of the front proxy, a client that is trusted to pass a request's user in headers.
 type Proxy struct {
-	CA        []byte // aggregated API servers read it from a ConfigMap
-	Cert, Key []byte // issued by CA for Name
+	CA        []byte // front proxy CA, published in a ConfigMap for extension API servers
+	Cert, Key []byte // client certificate signed by the CA above, and its key
 	Name      string // the certificate's common name
 }
 
@@ -138,7 +136,7 @@ func (c *Config) Validate() error {
 		errs = append(errs, errors.New("more than two service CIDRs"))
 	}
 	if c.NodePorts.First < 1 || c.NodePorts.Last > 65535 || c.NodePorts.First > c.NodePorts.Last {
-		errs = append(errs, fmt.Errorf("node port range %d-%d", c.NodePorts.First, c.NodePorts.Last))
+		errs = append(errs, fmt.Errorf("invalid node port range %d-%d", c.NodePorts.First, c.NodePorts.Last))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("apiserver config: %w", err)

@@ -9,19 +9,19 @@ import (
 )
 
 // patchConvertor is the convertor for strategic merge patches and the field manager. It strips managedFields from the
-// stored object they work on. Otherwise every patch would decode and encode them, although they are most of a running
-// pod's size and the field manager uses the stored ones anyway, unless the request sets its own.
+// converted object, so that a patch need not decode and re-encode them; they make up most of a running pod's size. This
+// is safe because the field manager falls back to the stored managedFields when a request sets none.
 type patchConvertor struct{ runtime.ObjectConvertor }
 
 func (c patchConvertor) ConvertToVersion(in runtime.Object, target runtime.GroupVersioner) (runtime.Object, error) {
 	out, err := c.ObjectConvertor.ConvertToVersion(in, target)
 	if gv, ok := target.(schema.GroupVersion); err != nil || !ok || gv.Version == runtime.APIVersionInternal {
-		return out, err // the result of a patch keeps what the patch has set
+		return out, err // keep any managedFields that the patch itself set
 	}
 	if typed, ok := out.(metav1.ObjectMetaAccessor); !ok || typed.GetObjectMeta().GetManagedFields() == nil {
 		return out, nil
 	}
-	shallow := reflect.New(reflect.TypeOf(out).Elem()) // copy, because out may alias in
+	shallow := reflect.New(reflect.TypeOf(out).Elem()) // copy first: the result may be the same object as the input
 	shallow.Elem().Set(reflect.ValueOf(out).Elem())
 	shallow.Interface().(metav1.Object).SetManagedFields(nil)
 	return shallow.Interface().(runtime.Object), nil

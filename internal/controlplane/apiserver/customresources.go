@@ -21,9 +21,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
 )
 
-// newCustomResourceServer returns the library's server of custom resources. The main
-// server hands it every path that it does not know. Both share the handler chain, the
-// store and the discovery document.
+// newCustomResourceServer returns the apiextensions server, which serves CRDs and custom resources. The main server
+// delegates unknown paths to it. The two servers share the handler chain, storage and discovery.
 func (s *Server) newCustomResourceServer(g *genericserver.Config) (*extensionserver.CustomResourceDefinitions, error) {
 	c := *g
 	c.PostStartHooks = map[string]genericserver.PostStartHookConfigEntry{}
@@ -47,7 +46,7 @@ func (s *Server) newCustomResourceServer(g *genericserver.Config) (*extensionser
 	if err != nil {
 		return nil, fmt.Errorf("custom resources: %w", err)
 	}
-	// The library's controller publishes the v2 schemas of custom resources here.
+	// The apiextensions controller publishes the OpenAPI v2 schemas of custom resources through these fields.
 	crds.GenericAPIServer.StaticOpenAPISpec = openapi.EmptyV2()
 	crds.GenericAPIServer.OpenAPIVersionedService = s.openapi.V2
 	_, err = crds.Informers.Apiextensions().V1().CustomResourceDefinitions().Informer().AddEventHandler(s.openapi.CRDHandler())
@@ -70,9 +69,8 @@ func (c customStorage) GetRESTOptions(gr schema.GroupResource, _ runtime.Object)
 	return c.b.CustomOptions(gr, gr.Group+"/"+gr.Resource), nil
 }
 
-// watchCustomGroups keeps the groups of custom resources in the plain list of groups
-// (/apis); the library itself maintains only the aggregated one. It calls changed after
-// every change of definitions.
+// watchCustomGroups keeps custom resource groups up to date in legacy discovery (/apis), because the apiextensions
+// server only maintains aggregated discovery. It calls changed() after every CRD change.
 func (s *Server) watchCustomGroups(changed func()) error {
 	own := apiextensionsv1.SchemeGroupVersion
 	s.generic.DiscoveryGroupManager.AddGroup(newAPIGroup(own.Group, []string{own.Version}))
@@ -91,8 +89,7 @@ func (s *Server) watchCustomGroups(changed func()) error {
 	return err
 }
 
-// customGroups returns the groups of established definitions with their served
-// versions, the preferred one first.
+// customGroups maps the group of each established CRD to its served versions, preferred version first.
 func customGroups(crds []*apiextensionsv1.CustomResourceDefinition) map[string][]string {
 	groups := map[string][]string{}
 	for _, crd := range crds {

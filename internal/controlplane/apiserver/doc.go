@@ -3,11 +3,10 @@
 // It takes requests over TLS and in process (LoopbackConfig) and serves the Kubernetes API
 // v1.37. All its state is in etcd.
 //
-// The package of an API group (core, apps, batch …) describes its resources as values of
-// package resource. Package registry creates their storage, package routing their
-// routes and discovery. Everything beyond object storage has its own package: subresource
-// (binding, eviction, exec, scale …), authn, authz, admit (admission), alloc (cluster IPs and
-// node ports), aggregation, openapi.
+// Each API group's package (core, apps, batch …) describes its resources as resource.Resource values. Package registry
+// creates their storage, and package routing creates their routes and discovery documents. Everything beyond object
+// storage has its own package: subresource (binding, eviction, exec, scale …), authn, authz, admit (admission), alloc
+// (cluster IPs and node ports), aggregation, openapi.
 //
 //	request ─▶ authn ─▶ authz ─▶ mutating admission ─▶ strategy ─▶ validating admission ─▶ etcd
 //	                                                      ▲ resource.Resource

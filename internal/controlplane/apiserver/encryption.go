@@ -47,7 +47,7 @@ func loadEncryption(ctx context.Context, file string, served []resource.Resource
 }
 
 // checkEncryptedResource rejects a name that cannot match any resource, because the intended resource would be stored
-// in plaintext. Dotted groups that are not built in are allowed: they may belong to future custom resources.
+// in plaintext. Unknown groups that contain a dot are allowed: they may belong to future custom resources.
 func checkEncryptedResource(served []resource.Resource, gr schema.GroupResource) error {
 	const wildcard = "*"
 	if gr.Group == wildcard || gr == apiextensionsv1.Resource("customresourcedefinitions") {
@@ -77,7 +77,7 @@ func checkEncryptedResource(served []resource.Resource, gr schema.GroupResource)
 	}
 }
 
-// explainUnreadable adds the remedy to errors about stored values that cannot be decrypted.
+// explainUnreadable adds recovery instructions to errors about stored values that cannot be decrypted.
 func (s *Server) explainUnreadable(err error) error {
 	var unreadable *registry.UnreadableError
 	if !errors.As(err, &unreadable) {
@@ -86,6 +86,6 @@ func (s *Server) explainUnreadable(err error) error {
 	if file := s.config.EncryptionFile; file != "" {
 		return fmt.Errorf("%w; add the key that it was encrypted with to %s, after the first one", err, file)
 	}
-	return fmt.Errorf("%w; it was encrypted with the keys of an EncryptionConfiguration, and this start has none: "+
+	return fmt.Errorf("%w; it was encrypted with the keys of an EncryptionConfiguration, but the server was started without one: "+
 		"put encryption.yaml back into the data directory, or pass the file with --encryption-provider-config", err)
 }

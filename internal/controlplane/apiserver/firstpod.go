@@ -5,8 +5,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// prepareFirstPod warms the unstructured converter's field cache by converting a pod as a patch does. The cache is
-// copied for every new field, which would delay the first pod by 25 ms.
+// prepareFirstPod warms the unstructured converter's field cache by converting a typical pod, as patching does. The
+// cache is copy-on-write, so filling it on demand would delay the first pod by 25 ms.
 func prepareFirstPod() {
 	if fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(usualPod()); err == nil {
 		_ = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &v1.Pod{})

@@ -20,12 +20,11 @@ const (
 	priorityLevels = "prioritylevelconfigurations.flowcontrol.apiserver.k8s.io"
 )
 
-// newFlowControl returns the dispatcher of API priority and fairness, which runs at most
-// concurrency requests at the same time.
+// newFlowControl returns the API Priority and Fairness dispatcher, with the given limit on concurrent requests.
 func (s *Server) newFlowControl(concurrency int) (flowcontrol.Interface, error) {
 	config := s.LoopbackConfig()
-	// The dispatcher writes the status of its objects without a context, and would keep retrying after the server
-	// stops.
+	// Fail requests after shutdown. The dispatcher's status updates have no cancelable context and would otherwise keep
+	// retrying.
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(r *http.Request) (*http.Response, error) {
 			if err := s.lifetime.Err(); err != nil {
@@ -45,8 +44,8 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// bootstrapFlowControl creates the mandatory and suggested objects of API priority and
-// fairness, and updates those that administrators have not taken over.
+// bootstrapFlowControl creates the mandatory and suggested objects of API priority and fairness, and updates existing
+// objects unless an administrator has customized them.
 func (s *Server) bootstrapFlowControl(ctx context.Context) error {
 	c := storeClient{s}
 	g, ctx := errgroup.WithContext(ctx)
@@ -84,8 +83,9 @@ func (s *Server) bootstrapFlowControl(ctx context.Context) error {
 	return g.Wait()
 }
 
-// updateSpec replaces the existing spec with the desired spec if the object is auto-updated: it is mandatory, its
-// annotation enables that, or it has no annotation and was never modified. It reports whether anything changed.
+// updateSpec overwrites *have with *want if obj is auto-updated, and reports whether obj changed. An object is
+// auto-updated if it is mandatory, if its auto-update annotation is true, or if it has no annotation and was never
+// modified.
 func updateSpec[T any](obj metav1.Object, mandatory bool, have, want *T) bool {
 	annotations := obj.GetAnnotations()
 	auto, err := strconv.ParseBool(annotations[flowcontrolv1.AutoUpdateAnnotationKey])

@@ -15,12 +15,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/memory"
 )
 
-// shutdownTimeout limits the wait for requests in flight. Open watches always use it
-// up, because HTTP/2 clients are not asked to close them.
+// shutdownTimeout limits how long shutdown waits for in-flight requests. If watches are open, shutdown takes the full
+// timeout, because HTTP/2 clients are not asked to close them.
 const shutdownTimeout = 500 * time.Millisecond
 
-// genericConfig returns the configuration of the library's server. OpenAPI is left out,
-// because the specifications are prebuilt.
+// genericConfig returns the configuration of the generic API server. OpenAPI is left out, because the specifications
+// are prebuilt.
 func (s *Server) genericConfig() (_ *genericserver.Config, err error) {
 	g := genericserver.NewConfig(s.scheme.Codecs)
 	g.EffectiveVersion = newEffectiveVersion()

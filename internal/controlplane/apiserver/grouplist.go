@@ -17,14 +17,13 @@ const (
 	fromAPIServices     groupSource = "other servers"
 )
 
-// groupList maintains the groups that are added and removed at run time in the plain
-// list of groups (/apis).
+// groupList maintains the dynamic API groups, from CRDs and APIServices, in legacy discovery (/apis).
 type groupList struct {
 	manager discovery.GroupManager
 	fixed   map[string]bool // built-in groups, which never change
 
 	mu       sync.Mutex
-	versions map[groupSource]map[string][]string // by group
+	versions map[groupSource]map[string][]string // served versions, keyed by source and group name
 	listed   map[string]metav1.APIGroup
 }
 
@@ -36,7 +35,7 @@ func newGroupList(m discovery.GroupManager) *groupList {
 	return l
 }
 
-// set replaces the groups of one source. versions are by group.
+// set replaces the groups of one source. The map holds the served versions of each group.
 func (l *groupList) set(source groupSource, versions map[string][]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -57,7 +57,7 @@ func doneCheck(name string, done <-chan struct{}) healthz.HealthChecker {
 
 // addHealthChecks registers what /healthz, /livez and /readyz report.
 func (s *Server) addHealthChecks(g *genericserver.Config) {
-	// The library's own "log" check leaks a goroutine.
+	// Replace the k8s.io/apiserver "log" check, which leaks a goroutine.
 	always := []healthz.HealthChecker{healthz.PingHealthz, healthz.NamedCheck("log", checkLog)}
 	g.HealthzChecks, g.LivezChecks, g.ReadyzChecks = nil, nil, nil
 	g.AddHealthChecks(always...)

@@ -12,12 +12,14 @@ import (
 // ImageRegistryPath is the prefix below which nodes pull from the cluster's image registry.
 const ImageRegistryPath = authz.ImageRegistryPath
 
-// HandleImageRegistry serves the paths below ImageRegistryPath, without that prefix.
+// HandleImageRegistry registers the handler for paths under ImageRegistryPath. The handler sees them with that prefix
+// stripped.
 func (s *Server) HandleImageRegistry(handler http.Handler) {
 	s.generic.Handler.NonGoRestfulMux.UnlistedHandlePrefix(ImageRegistryPath, http.StripPrefix(ImageRegistryPath, handler))
 }
 
-// orImagePull exempts the downloads of layers from the request timeout, and from occupying a seat.
+// orImagePull also treats image registry requests as long-running, which exempts layer downloads from the request
+// timeout and from priority and fairness limits.
 func orImagePull(longRunning request.LongRunningRequestCheck) request.LongRunningRequestCheck {
 	return func(r *http.Request, info *request.RequestInfo) bool {
 		return longRunning(r, info) || strings.HasPrefix(info.Path, ImageRegistryPath)

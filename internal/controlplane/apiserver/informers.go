@@ -18,9 +18,9 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Informers returns the informer factory that all components of the process share. Its
-// objects are read-only and have no managed fields. Run starts the informers that were
-// requested before; whoever requests one later must call Start on the factory.
+// Informers returns the informer factory that all components of the process share. Its objects are read-only and have
+// no managed fields. Run starts all informers requested up to that point. A caller that requests an informer later must
+// call Start on the factory.
 func (s *Server) Informers() informer.Factory { return storeInformers{informer.Of(s.informers), s} }
 
 // storeInformers is a factory whose informers read the server's stores (docs/adr/0007).
@@ -33,14 +33,14 @@ func (f storeInformers) Informer(r schema.GroupVersionResource) cache.SharedInde
 	return f.s.informer(r)
 }
 
-// The groups and resources whose informers admission, authorization and flow control use. They are registered in
+// Admission, authorization and flow control watch these groups and resources. Their informers are registered in
 // advance, because client-go's factory would otherwise create informers that send API requests.
 var (
 	chainGroups    = []string{"admissionregistration.k8s.io", "flowcontrol.apiserver.k8s.io", "rbac.authorization.k8s.io"}
 	chainResources = []string{"namespaces", "resourcequotas"}
 )
 
-// buildInformers creates the factory, with the informers of the handler chain.
+// buildInformers creates the informer factory and registers the informers that the handler chain needs.
 func (s *Server) buildInformers() {
 	s.informers = informers.NewSharedInformerFactoryWithOptions(s.client, 0, informers.WithTransform(contain.Transform("informer", forCache)))
 	for _, r := range s.config.Resources {
@@ -50,8 +50,8 @@ func (s *Server) buildInformers() {
 	}
 }
 
-// informer returns the shared informer of a resource, or nil if it cannot have one. The informer reads storage
-// directly, except for versions that require conversion by the handlers.
+// informer returns the shared informer of a resource, or nil if the resource is not supported. The informer reads
+// storage directly, except for versions that require conversion by the handlers.
 func (s *Server) informer(gvr schema.GroupVersionResource) cache.SharedIndexInformer {
 	_, converted := hubs[gvr]
 	for _, r := range s.config.Resources {
@@ -64,9 +64,10 @@ func (s *Server) informer(gvr schema.GroupVersionResource) cache.SharedIndexInfo
 	return informer.Of(s.informers).Informer(gvr)
 }
 
-// newInformer returns an informer of one of the server's stores.
+// newInformer returns an informer that reads a resource directly from storage.
 func (s *Server) newInformer(resource string) cache.SharedIndexInformer {
-	// It has no example object, because objects have their own type only after forCache.
+	// Pass no example object, which disables the type check: watch events carry wrapped objects until forCache unwraps
+	// them.
 	i := cache.NewSharedIndexInformerWithOptions(s.watchStore(resource), nil, cache.SharedIndexInformerOptions{
 		ObjectDescription: resource, Indexers: cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc},
 	})
@@ -103,7 +104,7 @@ func (s *Server) watchStore(resource string) *cache.ListWatch {
 				return nil, err
 			}
 			w, err := s.stores[resource].Watch(requestContext(ctx, ""), asked)
-			if err == nil && o.TimeoutSeconds != nil { // a watch that never ends would keep a replaced cache in memory
+			if err == nil && o.TimeoutSeconds != nil { // enforce the timeout: an endless watch would keep a replaced watch cache in memory
 				limited, cancel := context.WithTimeout(ctx, time.Duration(*o.TimeoutSeconds)*time.Second)
 				context.AfterFunc(limited, func() {
 					cancel()

@@ -25,8 +25,8 @@ import (
 // storageByPath holds the storage of one group version by path ("pods", "pods/log").
 type storageByPath map[string]rest.Storage
 
-// installGroups registers the routes and discovery of every group. The library's
-// InstallAPIGroups is not used, because it insists on building OpenAPI at start.
+// installGroups registers the routes and discovery of every group. It replaces GenericAPIServer.InstallAPIGroups, which
+// always builds the OpenAPI models at startup.
 func (s *Server) installGroups(c *genericserver.Config) error {
 	all, err := s.newStorages()
 	if err != nil {
@@ -73,8 +73,8 @@ func (s *Server) installGroup(c *genericserver.Config, g registry.Group, all map
 	return nil
 }
 
-// groupPriorityBase ranks the built-in groups before those of CRDs and aggregated APIs. A kind that is asked for
-// without its group is taken from the group with the highest priority.
+// groupPriorityBase ranks the built-in groups above CRD and aggregated groups. Clients resolve a kind without a group
+// to the highest-priority group that has the kind.
 const groupPriorityBase = 17000
 
 func (s *Server) installDiscovery(group metav1.APIGroup) {
@@ -87,7 +87,7 @@ func (s *Server) installDiscovery(group metav1.APIGroup) {
 			GenerateWebService(genericserver.DefaultLegacyAPIPrefix, metav1.APIVersions{}))
 		return
 	}
-	s.generic.DiscoveryGroupManager.AddGroup(group) // lists them in this order
+	s.generic.DiscoveryGroupManager.AddGroup(group) // groups are listed in the order they are added
 	container.Add(discovery.NewAPIGroupHandler(s.scheme.Codecs, group).WebService())
 }
 

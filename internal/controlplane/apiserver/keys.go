@@ -33,8 +33,8 @@ func (c *Config) SetKeys(k Keys) {
 	c.ServiceAccountKeys, c.Proxy, c.Kubelet = k.ServiceAccountKeys, k.Proxy, k.Kubelet
 }
 
-// SetKeys replaces the server's keys. Connections stay open, but their next requests are authenticated with the new
-// keys. Calls must not overlap.
+// SetKeys replaces the server's keys. Connections stay open, but their next requests are authenticated with the new keys.
+// SetKeys must not be called concurrently.
 func (s *Server) SetKeys(ctx context.Context, k Keys) error {
 	if err := s.issuer.SetKeys(k.ServiceAccountKeys); err != nil {
 		return err
@@ -54,7 +54,7 @@ func (s *Server) SetKeys(ctx context.Context, k Keys) error {
 type trusted struct {
 	Keys
 	authenticator authenticator.Request
-	handshakeCAs  dynamiccertificates.CAContentProvider // nil if there are none
+	handshakeCAs  dynamiccertificates.CAContentProvider // nil if no client CA is configured
 }
 
 // buildAuthentication creates the token issuer and the authenticators.
@@ -74,7 +74,7 @@ func (s *Server) buildAuthentication() (err error) {
 	return s.trust(Keys{ClientCA: c.ClientCA, RootCA: c.RootCA, Proxy: c.Proxy})
 }
 
-// trust replaces the authenticator, and with it the caches of verified certificates and tokens.
+// trust installs a new authenticator for the CAs in k, which also discards the caches of verified certificates and tokens.
 func (s *Server) trust(k Keys) (err error) {
 	var anonymous *apiserver.AnonymousAuthConfig
 	if s.authentication != nil {
@@ -103,14 +103,16 @@ func (s *Server) authenticate(req *http.Request) (*authenticator.Response, bool,
 
 func (s *Server) rootCA() []byte { return s.trusted.Load().RootCA }
 
-// handshakeCAs are the issuers whose client certificates TLS requests. The authenticators verify them.
+// handshakeCAs provides the CAs that the server advertises when it requests a client certificate in the TLS handshake. The
+// authenticators verify the certificate later.
 type handshakeCAs struct{ s *Server }
 
 var _ dynamiccertificates.CAContentProvider = handshakeCAs{}
 
 func (handshakeCAs) Name() string { return "client-ca" }
 
-// AddListener does nothing, because the CAs change only together with the serving certificate, which has the same listener.
+// AddListener does nothing, because the CAs change only together with the serving certificate, which notifies the same
+// listener.
 func (handshakeCAs) AddListener(dynamiccertificates.Listener) {}
 
 func (h handshakeCAs) CurrentCABundleContent() []byte {

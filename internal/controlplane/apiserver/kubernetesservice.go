@@ -20,15 +20,14 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
 
-// Pods reach the API server through the Service "kubernetes". The server maintains it
-// and its endpoints itself.
+// Pods reach the API server through the Service "kubernetes". The API server maintains this Service and its endpoints.
 const (
 	kubernetesName = "kubernetes"
 	kubernetesPort = 443
 	httpsName      = "https"
 
-	// kubernetesSyncInterval is how often external changes are reverted. A check that finds none costs a few map
-	// lookups.
+	// kubernetesSyncInterval is how often the Service and its endpoints are reconciled. If nothing changed, a sync
+	// costs only a few map lookups.
 	kubernetesSyncInterval = 10 * time.Second
 )
 
@@ -48,7 +47,7 @@ func (s *Server) ensureServiceCIDR(ctx context.Context) error {
 	})
 }
 
-// maintainKubernetesService restores the Service and its endpoints until ctx is canceled.
+// maintainKubernetesService reconciles the "kubernetes" Service and its endpoints until ctx is canceled.
 func (s *Server) maintainKubernetesService(ctx context.Context) {
 	tick := time.NewTicker(kubernetesSyncInterval)
 	defer tick.Stop()
@@ -77,7 +76,7 @@ func (s *Server) syncKubernetesService(ctx context.Context) error {
 	}
 	slice := s.kubernetesEndpointSlice(port)
 	if have, err := objects.Get[*discoveryv1.EndpointSlice](ctx, s.stores[slicesResource], slice.Namespace, slice.Name); err == nil && have.AddressType != slice.AddressType {
-		if err := d.delete(ctx, slicesResource, slice.Namespace, slice.Name); err != nil { // the type can't be changed
+		if err := d.delete(ctx, slicesResource, slice.Namespace, slice.Name); err != nil { // addressType is immutable, so recreate the slice
 			return err
 		}
 	}

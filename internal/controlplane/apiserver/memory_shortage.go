@@ -15,8 +15,9 @@ import (
 // shortageRetrySeconds is the Retry-After for requests rejected under memory pressure.
 const shortageRetrySeconds = 10
 
-// rejectInShortage rejects new long-running requests (watches and sessions) while short returns true. Each holds memory
-// until it ends, and the OOM killer would kill the whole server. Cluster components are exempt.
+// rejectInShortage rejects new long-running requests, such as watches and exec sessions, while short() reports memory
+// pressure. Each such request holds memory until it finishes, which could get the whole server OOM-killed. Cluster
+// components are exempt.
 func rejectInShortage(next http.Handler, short func() bool, longRunning request.LongRunningRequestCheck, codecs runtime.NegotiatedSerializer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		info, ok := request.RequestInfoFrom(r.Context())

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
 
-// nodeRelations returns what the node authorizer looks up in the server's own storage.
+// nodeRelations returns the node authorizer's lookup functions, backed by the server's storage.
 func (s *Server) nodeRelations() authz.NodeRelations {
 	return authz.NodeRelations{
 		Node:         getter[*corev1.Node](s, "nodes"),

@@ -11,9 +11,9 @@ import (
 	genericfilters "k8s.io/apiserver/pkg/server/filters"
 )
 
-// ownWrites is a fast path for writes to built-in resources by in-process components. It skips the filters that are
-// no-ops for them, such as authentication, flow control and the timeout, and their two goroutines (docs/adr/0007).
-// Auditing, authorization and everything that the handlers implement still apply.
+// ownWrites is a fast path for writes to built-in resources by in-process components. It skips the filters that such
+// requests don't need, such as authentication, flow control and the timeout, which saves two goroutines
+// (docs/adr/0007). Auditing, authorization and all handler logic still apply.
 type ownWrites struct {
 	resolver    request.RequestInfoResolver
 	longRunning request.LongRunningRequestCheck

@@ -12,7 +12,7 @@ import (
 // policyClient is the client of the admission plugins. The mutating policy plugin fetches the OpenAPI index every five
 // seconds, which rebuilds every changed document and can take a fifth of the CPU time while many CRDs are being
 // created. The plugin therefore gets a cached index until the CRDs have settled, unless a policy exists that may need a
-// fresh one.
+// fresh index.
 type policyClient struct {
 	kubernetes.Interface
 	unsettled func() bool
@@ -51,7 +51,7 @@ func (s *settledOpenAPI) Paths() (map[string]openapi.GroupVersion, error) {
 // settlingTime is how long CRDs must be unchanged to count as settled.
 const settlingTime = 5 * time.Second
 
-// schemasUnsettled reports whether definitions of custom resources are being changed, and no mutating policy exists.
+// schemasUnsettled reports whether a CRD changed within settlingTime and no MutatingAdmissionPolicy exists.
 func (s *Server) schemasUnsettled() bool {
 	changed := s.definitionChangeAt.Load()
 	policies := s.informers.Admissionregistration().V1().MutatingAdmissionPolicies().Informer()

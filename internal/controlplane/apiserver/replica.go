@@ -31,8 +31,9 @@ func (r Replica) withHeader(next http.Handler) http.Handler {
 	})
 }
 
-// endStaleWatches ends and rejects watches while there is no quorum. They would stay silent, and their clients would not move to a server
-// that has the changes. Components in this process have no other server, so theirs stay.
+// endStaleWatches closes open watches and rejects new ones while etcd has no quorum. Otherwise the watches would silently receive no
+// events, and their clients would not fail over to a healthy server. In-process components are exempt, because they cannot use another
+// server.
 func (r Replica) endStaleWatches(next http.Handler, codecs runtime.NegotiatedSerializer) http.Handler {
 	if r.Connected == nil {
 		return next
@@ -46,7 +47,7 @@ func (r Replica) endStaleWatches(next http.Handler, codecs runtime.NegotiatedSer
 		}
 		connected := r.Connected()
 		if connected.Err() != nil {
-			err := apierrors.NewServiceUnavailable("this server can't reach most of the cluster's servers and receives no changes: watch through another one")
+			err := apierrors.NewServiceUnavailable("this server has lost etcd quorum and receives no changes: watch through another server")
 			responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Version: "v1"}, w, req)
 			return
 		}

@@ -19,8 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// Routes creates a server that never runs and returns its REST routes and a scheme of
-// the external types, for the generator of the OpenAPI specifications.
+// Routes returns the REST routes and a scheme of the external types, for use by the OpenAPI generator. It builds a
+// server to obtain them, but never runs it.
 func Routes(ctx context.Context, etcd *clientv3.Client) (*restful.Container, *runtime.Scheme, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 // including those of custom resources.
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
-// Bootstrapped is closed when the default roles exist too; /readyz succeeds from then on.
+// Bootstrapped returns a channel that is closed once the server is ready and the default roles exist. From then on,
+// /readyz succeeds.
 func (s *Server) Bootstrapped() <-chan struct{} { return s.bootstrapped }
 
 // Run serves until ctx is done and returns when everything it started has stopped.
@@ -54,7 +55,7 @@ func (s *Server) Run(parent context.Context) error {
 		}
 	})
 	err := prepared.RunWithContext(ctx)
-	if err == nil && parent.Err() == nil { // it stopped although the caller did not cancel it
+	if err == nil && parent.Err() == nil { // the server stopped on its own, so report the cause
 		err = context.Cause(ctx)
 	}
 	if err != nil {
@@ -84,8 +85,8 @@ func (s *Server) writeUntilStarted(ctx context.Context) {
 	}
 }
 
-// fillCaches fills the watch caches, starts the informers and waits for the CRD informer to sync. The library's
-// post-start hooks poll for that every 100 ms; because they run afterwards, their first poll succeeds.
+// fillCaches fills the watch caches, starts the informers and waits for the CRD informer to sync. The apiextensions
+// post-start hooks poll that informer every 100 ms, so syncing it first lets their first poll succeed.
 func (s *Server) fillCaches(ctx context.Context) error {
 	if err := s.backend.WaitReady(ctx); err != nil {
 		return s.explainUnreadable(err)
@@ -105,7 +106,7 @@ func (s *Server) bootstrapAndMaintain(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer func() {
-		cancel() // after an error, the other goroutines would run forever
+		cancel() // stop the goroutines when returning early with an error
 		wg.Wait()
 	}()
 	wg.Go(func() { s.aggregator.Run(ctx) })
@@ -134,11 +135,11 @@ func (s *Server) bootstrapAndMaintain(ctx context.Context) error {
 	return nil
 }
 
-// pollInterval is the interval for polling conditions that have no signal, such as the library's post-start hooks,
-// which expose only a health check.
+// pollInterval is the interval for polling conditions that have no signal, such as the generic server's post-start
+// hooks, which expose only a health check.
 const pollInterval = 2 * time.Millisecond
 
-// poll returns when done reports true.
+// poll blocks until done() returns true or ctx is canceled.
 func poll(ctx context.Context, done func() bool) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
@@ -152,7 +153,7 @@ func poll(ctx context.Context, done func() bool) error {
 	return nil
 }
 
-// customResourceHooks are the checks of the hooks that publish custom resources.
+// customResourceHooks names the health checks of the post-start hooks that publish custom resources.
 var customResourceHooks = []string{"poststarthook/start-apiextensions-controllers", "poststarthook/crd-informer-synced"}
 
 // waitForPaths blocks until all API paths are registered: the post-start hooks that publish custom resources have

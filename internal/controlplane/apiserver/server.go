@@ -44,7 +44,7 @@ type Server struct {
 	generic   *genericserver.GenericAPIServer
 	crds      *extensionserver.CustomResourceDefinitions
 	stores    map[string]*registry.Store // by "resource.group"; read-only once New has returned
-	client    kubernetes.Interface       // in process, as system:apiserver
+	client    kubernetes.Interface       // in-process client, authenticated as system:apiserver
 	informers informers.SharedInformerFactory
 	mapper    apimeta.RESTMapper // discovery-based, initialized lazily
 	rbac      *authz.RBAC
@@ -65,18 +65,18 @@ type Server struct {
 	groups             *groupList                               // groups that are added and removed at run time
 	builtinVersions    map[schema.GroupVersion]publishedVersion // built-in group versions; read-only once New has returned
 	aggregator         *aggregation.Aggregator
-	definitionsChanged chan struct{}             // buffered: one pending signal
+	definitionsChanged chan struct{}             // signals a CRD change; capacity 1
 	definitionChangeAt atomic.Pointer[time.Time] // time of the last CRD change; nil if there was none
 	ready              chan struct{}
-	bootstrapped       chan struct{} // closed when the default roles exist too
+	bootstrapped       chan struct{} // closed once the default roles exist
 	pathsKnown         chan struct{} // closed when all API paths are registered
 	stopped            chan struct{} // closed when all requests have completed
 	lifetime           context.Context
 	endLifetime        context.CancelFunc // cancels lifetime
 }
 
-// New creates a server. When it returns, clients of LoopbackConfig may be created;
-// their requests are served once Run has been called. ctx limits the creation only.
+// New creates a server. When it returns, clients of LoopbackConfig may be created; their requests are served once Run
+// has been called. ctx applies only to New, not to the running server.
 func New(ctx context.Context, c Config) (*Server, error) {
 	enableNativeHistograms()
 	c.setDefaults()
@@ -102,7 +102,7 @@ func (s *Server) build(context.Context) (err error) {
 		return err
 	}
 	s.converter = openapi.NewConverter(s.scheme.Scheme)
-	go func() { // uses a CPU that is idle until the server runs
+	go func() { // warm up in the background, on a CPU that is otherwise idle during startup
 		_ = s.converter.Warm() // Run reports the error
 		prepareFirstPod()
 	}()
@@ -148,7 +148,7 @@ func (s *Server) build(context.Context) (err error) {
 	return nil
 }
 
-// buildClients creates the clients and informers that the server's own parts use.
+// buildClients creates the clients and informers that the server uses internally.
 func (s *Server) buildClients() (err error) {
 	if s.client, err = kubernetes.NewForConfig(s.LoopbackConfig()); err != nil {
 		return err
@@ -181,13 +181,12 @@ func (s *Server) signalDefinitionsChanged() {
 	}
 }
 
-// LoopbackConfig returns the configuration of an in-process client with the identity
-// system:apiserver, which is allowed everything. A component that writes objects should set
-// its own UserAgent: managedFields shows it as the writer.
+// LoopbackConfig returns the configuration of an in-process client with the identity system:apiserver, which has full
+// permissions. A component that writes objects should set its own UserAgent: managedFields shows it as the writer.
 func (s *Server) LoopbackConfig() *rest.Config {
 	c := s.ConfigFor(user.APIServerUser, user.SystemPrivilegedGroup)
-	// The library keeps serving this user agent during shutdown. In-flight requests depend on that, for example to look
-	// up a namespace.
+	// The generic API server keeps serving this user agent during shutdown. In-flight requests depend on that, for
+	// example to look up a namespace.
 	c.UserAgent = "kube-apiserver/" + version.Kubernetes
 	return c
 }
@@ -202,7 +201,7 @@ func (s *Server) ConfigFor(name string, groups ...string) *rest.Config {
 			ContentType:        "application/vnd.kubernetes.protobuf",
 		},
 		UserAgent:          name,
-		QPS:                -1, // the server limits requests itself
+		QPS:                -1, // no client-side rate limit; the server applies its own limits
 		DisableCompression: true,
 		Transport: &inprocess.Transport{
 			Handler:  &s.handler,

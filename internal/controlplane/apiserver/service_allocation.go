@@ -68,7 +68,7 @@ func (s *Server) serviceRanges(ctx context.Context) ([]netip.Prefix, error) {
 }
 
 // repairNodePorts reconciles the node port allocations with the Services. It does nothing with multiple servers,
-// because another one may be creating a Service.
+// because another server may be creating a Service.
 func (s *Server) repairNodePorts(ctx context.Context) error {
 	if all, _ := s.serverAddresses(); len(all) > 1 {
 		return nil

@@ -43,8 +43,8 @@ func (s *Server) maintainServiceCIDRs(ctx context.Context) {
 	}
 }
 
-// signalChanges sends to changed, which has a buffer of one, after every change of an object of the resources, until
-// ctx is canceled. wait returns when all watches have ended.
+// signalChanges signals the given channel whenever an object of the given resources changes, until ctx is canceled. The
+// channel must have capacity 1. The returned function blocks until all watches have stopped.
 func (s *Server) signalChanges(ctx context.Context, changed chan<- struct{}, resources ...string) (wait func()) {
 	var watches sync.WaitGroup
 	for _, r := range resources {
@@ -105,7 +105,7 @@ func (s *Server) syncServiceCIDRs(ctx context.Context) (again time.Duration, err
 func (s *Server) allocatedAddresses(ctx context.Context) (allocated []netip.Addr, err error) {
 	addresses, err := list[*networkingv1.IPAddress](ctx, s, addressesResource, "")
 	for _, a := range addresses {
-		if ip, err := netip.ParseAddr(a.Name); err == nil { // validation allows no other names
+		if ip, err := netip.ParseAddr(a.Name); err == nil { // validation guarantees that the name is an IP address
 			allocated = append(allocated, ip)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
 
-// serviceResolver finds the servers of webhooks and aggregated APIs: a ready endpoint
-// of their Service, so that no service proxy is needed.
+// serviceResolver resolves the Service of a webhook or aggregated API directly to a ready endpoint, so that no service
+// proxy is needed.
 type serviceResolver struct{ s *Server }
 
 func (s *Server) services() serviceResolver { return serviceResolver{s} }
@@ -26,7 +26,7 @@ func (r serviceResolver) ResolveEndpoint(namespace, name string, port int32) (*u
 	ctx := context.Background()
 	service, err := objects.Get[*corev1.Service](ctx, r.s.stores["services"], namespace, name)
 	if apierrors.IsNotFound(err) {
-		return nil, apierrors.NewNotFound(corev1.Resource("service"), name) // in the singular, as upstream words it
+		return nil, apierrors.NewNotFound(corev1.Resource("service"), name) // singular "service" matches upstream's message
 	}
 	if err != nil {
 		return nil, err

@@ -17,8 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/usage"
 )
 
-// hubs maps a resource with two Go types to the version whose storage and rules serve
-// both.
+// hubs maps the secondary version of a resource to its hub: the version that stores and validates the objects of both.
 var hubs = map[schema.GroupVersionResource]schema.GroupVersionResource{
 	{Group: "autoscaling", Version: "v1", Resource: "horizontalpodautoscalers"}: {Group: "autoscaling", Version: "v2", Resource: "horizontalpodautoscalers"},
 	{Group: "events.k8s.io", Version: "v1", Resource: "events"}:                 {Version: "v1", Resource: "events"},
@@ -60,7 +59,7 @@ func (s *Server) newStorages() (storageByVersion, error) {
 	for gvr, store := range made {
 		all.add(gvr.GroupVersion(), gvr.Resource, store)
 	}
-	// A subresource copies its store, so hooks that both share must be set before.
+	// Subresources copy their parent store, so set shared hooks before creating the subresources.
 	s.addNamespaces(all)
 	services := s.serviceAllocation()
 	services.store.AfterDelete = services.AfterDelete
@@ -91,7 +90,7 @@ func (s *Server) addNamespaces(all storageByVersion) {
 func (s *Server) addPodEndpoints(all storageByVersion) error {
 	pods, nodes, services, slices := s.stores["pods"], s.stores["nodes"], s.stores["services"], s.stores["endpointslices.discovery.k8s.io"]
 	if pods == nil || nodes == nil || services == nil || slices == nil {
-		return fmt.Errorf("pods, nodes, services and endpointslices are served together")
+		return fmt.Errorf("the served resources must include pods, nodes, services and endpointslices")
 	}
 	kubelet := subresource.NewKubelet(nodes, s.config.Kubelet, s.config.InProcessNode)
 	s.kubelet = kubelet

@@ -16,13 +16,12 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/objects"
 )
 
-// storeClient writes the server's own objects directly to its storage. Defaults and
-// validation apply; authorization, admission and managed fields do not. It creates what
-// must exist before the handler chain is ready.
+// storeClient writes the server's own objects directly to its storage. Defaults and validation apply; authorization,
+// admission and managed fields do not. The server uses it to create objects that must exist before the handler chain is
+// ready.
 type storeClient struct{ s *Server }
 
-// requestContext returns a context for a storage call in a namespace that belongs to no
-// API request.
+// requestContext returns a namespaced context for storage calls made outside an API request.
 func requestContext(ctx context.Context, namespace string) context.Context {
 	return request.WithNamespace(request.WithRequestInfo(ctx, &request.RequestInfo{}), namespace)
 }
@@ -47,8 +46,7 @@ func ensure[T runtime.Object](ctx context.Context, d storeClient, resource strin
 	return ensureThrough(ctx, d, resource, d.s.stores[resource], obj, change)
 }
 
-// ensureThrough is ensure with the update made through another endpoint of the
-// resource, such as status.
+// ensureThrough is like ensure, but updates through the given endpoint, such as the status subresource.
 func ensureThrough[T runtime.Object](ctx context.Context, d storeClient, resource string, via rest.Updater, obj T, change func(have T) bool) error {
 	m, err := meta.Accessor(obj)
 	if err != nil {
@@ -89,8 +87,8 @@ func isSlow(err error) bool {
 	return apierrors.IsServerTimeout(err) || apierrors.IsTimeout(err) || apierrors.IsTooManyRequests(err) || strings.Contains(err.Error(), "etcdserver: request timed out")
 }
 
-// updateExisting applies change to an existing object and stores it if change reports
-// an edit. A conflict is no error: another server has written the object.
+// updateExisting runs the change callback on an existing object, and stores the result if the callback returns true.
+// Conflicts are ignored, because they mean that another server has written the object.
 func updateExisting[T runtime.Object](ctx context.Context, d storeClient, resource string, via rest.Updater, namespace, name string, change func(have T) bool) error {
 	have, err := objects.Get[T](ctx, d.s.stores[resource], namespace, name)
 	if err != nil || change == nil || !change(have.DeepCopyObject().(T)) {

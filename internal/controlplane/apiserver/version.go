@@ -16,7 +16,7 @@ const KubernetesVersion = "1.37.2"
 // names proa.
 const gitVersion = "v" + KubernetesVersion + "+proa"
 
-// effectiveVersion makes /version report proa's version instead of the library's.
+// effectiveVersion makes /version report proa's version instead of the k8s.io/apiserver default.
 type effectiveVersion struct {
 	compatibility.MutableEffectiveVersion
 }

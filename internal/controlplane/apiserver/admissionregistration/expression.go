@@ -19,17 +19,17 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// expressions validates the CEL expressions of one object. Stored expressions are compiled with the features of any
-// release; new ones only with those of the oldest supported server.
+// expressions validates the CEL expressions of one object. Expressions that are already stored may use any known CEL
+// feature. New expressions may only use features that the oldest supported server has.
 type expressions struct {
 	compiler plugincel.Compiler
-	compose  *plugincel.CompositedCompiler // used instead if the object has variables
+	compose  *plugincel.CompositedCompiler // set only if the object has variables
 	params   bool
 	stored   sets.Set[string]
 }
 
-// plainCompiler is created on first use, because that takes some milliseconds and most
-// servers never see an expression.
+// plainCompiler is created lazily, because creation takes several milliseconds and most servers never compile an
+// expression.
 var plainCompiler = sync.OnceValue(func() plugincel.Compiler {
 	return plugincel.NewCompiler(environment.MustBaseEnvSet(environment.DefaultCompatibilityVersion()))
 })
@@ -56,7 +56,7 @@ func (e *expressions) mode(expression string) environment.Type {
 	return environment.NewExpressions
 }
 
-// with returns the variables that expressions of all kinds can use.
+// with returns the optional CEL variables and types to declare when compiling an expression.
 func (e *expressions) with(authorizer, patches bool) plugincel.OptionalVariableDeclarations {
 	return plugincel.OptionalVariableDeclarations{HasParams: e.params, HasAuthorizer: authorizer, HasPatchTypes: patches}
 }
@@ -83,8 +83,8 @@ func blank(text string) bool { return strings.TrimSpace(text) == "" }
 
 const mostConditions = 64
 
-// checkConditions validates the match conditions of a webhook or policy. They can't use
-// the policy's variables.
+// checkConditions validates the match conditions of a webhook or policy. Match conditions can't use the policy's
+// variables.
 func checkConditions(path *field.Path, conditions []admissionv1.MatchCondition, params bool, stored sets.Set[string]) field.ErrorList {
 	var errs field.ErrorList
 	if len(conditions) > mostConditions {

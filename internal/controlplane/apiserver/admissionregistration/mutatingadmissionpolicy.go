@@ -42,7 +42,7 @@ func mutatingAdmissionPolicies() resource.Resource {
 	}
 }
 
-// checkMutatingPolicy validates a policy; old is nil at creation.
+// checkMutatingPolicy validates a policy. On create, old is nil.
 func checkMutatingPolicy(p, old *admissionv1.MutatingAdmissionPolicy) field.ErrorList {
 	path, spec := field.NewPath("spec"), &p.Spec
 	stored := sets.New[string]()

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// mutatingWebhookConfigurations describes the MutatingWebhookConfiguration, which names
-// servers that may change requested objects.
+// mutatingWebhookConfigurations describes the MutatingWebhookConfiguration, which registers webhooks that may mutate
+// objects.
 func mutatingWebhookConfigurations() resource.Resource {
 	return resource.Resource{
 		GroupVersion: admissionv1.SchemeGroupVersion,

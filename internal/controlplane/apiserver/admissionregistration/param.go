@@ -29,7 +29,7 @@ func checkGroupVersion(path *field.Path, text, group, version string) field.Erro
 	return errs
 }
 
-// checkParam validates the reference of a binding to its policy's parameters.
+// checkParam validates a binding's paramRef.
 func checkParam(path *field.Path, p *admissionv1.ParamRef) field.ErrorList {
 	if p == nil {
 		return nil
@@ -68,8 +68,8 @@ func checkPolicyName(path *field.Path, name string) field.ErrorList {
 	return meta.DNSSubdomain(path, name)
 }
 
-// paramCell shows a reference to parameters: by name, with "*" for all namespaces, or
-// by selector.
+// paramCell formats a paramRef for table output: as namespace/name, as */name if it has no namespace, or as its
+// selector.
 func paramCell(p *admissionv1.ParamRef) string {
 	switch {
 	case p == nil:

@@ -55,8 +55,8 @@ func checkAllOrSome(path *field.Path, list []string, what string) field.ErrorLis
 	return nil
 }
 
-// checkResources rejects entries that another entry covers. The forms are "pods", "pods/status", "pods/*", "*/status",
-// "*" and "*/*".
+// checkResources validates a rule's resources and rejects entries that a wildcard entry already covers. The valid forms
+// are "pods", "pods/status", "pods/*", "*/status", "*" and "*/*".
 func checkResources(path *field.Path, resources []string) field.ErrorList {
 	var errs field.ErrorList
 	if len(resources) == 0 {
@@ -147,7 +147,7 @@ func checkNamedRules(path *field.Path, rules []admissionv1.NamedRuleWithOperatio
 	return errs
 }
 
-// checkNoDelete rejects the operation DELETE: a deleted object can't be changed.
+// checkNoDelete rejects rules that match DELETE, because a delete request has no object to mutate.
 func checkNoDelete(path *field.Path, m *admissionv1.MatchResources) field.ErrorList {
 	if m == nil {
 		return nil

@@ -51,10 +51,10 @@ func validatingAdmissionPolicies() resource.Resource {
 
 const (
 	mostAnnotations = 20
-	longestValue    = 5 << 10 // length of the expression; its value may be twice as long
+	longestValue    = 5 << 10 // maximum length of a valueExpression; its result may be twice as long
 )
 
-// checkValidatingPolicy validates a policy; old is nil at creation.
+// checkValidatingPolicy validates a policy. On create, old is nil.
 func checkValidatingPolicy(p, old *admissionv1.ValidatingAdmissionPolicy) field.ErrorList {
 	path, spec := field.NewPath("spec"), &p.Spec
 	stored := sets.New[string]()
@@ -102,8 +102,8 @@ func storedExpressions(spec *admissionv1.ValidatingAdmissionPolicySpec) sets.Set
 	return stored
 }
 
-// checkConstraints requires resource rules, from which the types of the expressions'
-// variables follow.
+// checkConstraints validates matchConstraints. At least one resource rule is required, because the rules determine the
+// types of the CEL variables.
 func checkConstraints(path *field.Path, m *admissionv1.MatchResources) field.ErrorList {
 	if m == nil {
 		return field.ErrorList{field.Required(path, "")}

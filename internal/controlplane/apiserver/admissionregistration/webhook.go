@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// asMutating converts validating webhooks, so that both kinds have the same validation.
-// Mutating webhooks have one field more, reinvocationPolicy.
+// asMutating converts validating webhooks to the mutating type, so that both can share validation code. The mutating
+// type only adds reinvocationPolicy.
 func asMutating(hooks []admissionv1.ValidatingWebhook) []admissionv1.MutatingWebhook {
 	all := make([]admissionv1.MutatingWebhook, len(hooks))
 	for i, h := range hooks {
@@ -35,7 +35,7 @@ const (
 	longestTimeout = 30
 )
 
-// defaultHook sets the defaults that both kinds of webhooks have.
+// defaultHook sets the defaults that validating and mutating webhooks share.
 func defaultHook(failure **admissionv1.FailurePolicyType, match **admissionv1.MatchPolicyType, namespaces, objects **metav1.LabelSelector,
 	timeout **int32, client *admissionv1.WebhookClientConfig, rules []admissionv1.RuleWithOperations) {
 	meta.SetDefault(failure, admissionv1.Fail)
@@ -49,7 +49,7 @@ func defaultHook(failure **admissionv1.FailurePolicyType, match **admissionv1.Ma
 	defaultRules(rules)
 }
 
-// All classes of side effects, and those that allow dry runs.
+// sideEffects lists all side effect classes. noSideEffects lists the classes that allow dry runs.
 var sideEffects, noSideEffects = []admissionv1.SideEffectClass{
 	admissionv1.SideEffectClassUnknown, admissionv1.SideEffectClassNone, admissionv1.SideEffectClassSome, admissionv1.SideEffectClassNoneOnDryRun,
 }, []admissionv1.SideEffectClass{admissionv1.SideEffectClassNone, admissionv1.SideEffectClassNoneOnDryRun}
@@ -92,7 +92,7 @@ func knowsReview(versions []string) bool {
 	return slices.ContainsFunc(versions, func(v string) bool { return slices.Contains(reviewVersions, v) })
 }
 
-// checkHooks validates webhooks; old is nil at creation.
+// checkHooks validates webhooks. On create, old is nil.
 func checkHooks(hooks, old []admissionv1.MutatingWebhook) field.ErrorList {
 	l := lenient(hooks, old)
 	names := sets.New[string]()

@@ -16,12 +16,11 @@ import (
 type TokenSecrets struct {
 	Account func(ctx context.Context, namespace, name string) (*corev1.ServiceAccount, error)
 	Sign    func(*corev1.ServiceAccount, *corev1.Secret) (string, error)
-	CA      func() []byte // CA that the token's user verifies the API server with
+	CA      func() []byte // returns the CA bundle for verifying the API server
 }
 
-// ServiceAccountToken puts the token of a service account into each Secret of type kubernetes.io/service-account-token
-// that has none, when the accounttoken controller writes it. Other clients' requests are left alone: the response would reveal the
-// token to a user who may only create Secrets.
+// ServiceAccountToken adds a token to a kubernetes.io/service-account-token Secret that lacks one. It only acts on updates by the
+// accounttoken controller. For other clients, the response could reveal the token to a user who is only allowed to create Secrets.
 func ServiceAccountToken(t TokenSecrets) admission.Interface {
 	return Plugin[*corev1.Secret]{Name: "ServiceAccountToken", Resource: schema.GroupResource{Resource: "secrets"}, Operations: onUpdate, Mutate: t.fill}
 }
@@ -40,7 +39,7 @@ func (t TokenSecrets) fill(ctx context.Context, r Request[*corev1.Secret]) error
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("service account %s/%s of a token: %w", r.GetNamespace(), name, err)
+		return fmt.Errorf("look up service account %s/%s for a token Secret: %w", r.GetNamespace(), name, err)
 	}
 	if uid := s.Annotations[corev1.ServiceAccountUIDKey]; uid != "" && uid != string(account.UID) {
 		return nil // the Secret belongs to a deleted account with the same name

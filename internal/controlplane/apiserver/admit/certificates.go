@@ -28,8 +28,8 @@ var (
 	onUpdate        = []admission.Operation{admission.Update}
 )
 
-// CertificateApproval requires the permission "approve" on the signer from whoever
-// approves or denies a CertificateSigningRequest.
+// CertificateApproval requires that a user who approves or denies a CertificateSigningRequest has the "approve" permission on
+// its signer.
 func CertificateApproval(a authorizer.UnconditionalAuthorizer) admission.Interface {
 	return subresource("CertificateApproval", "approval", func(ctx context.Context, r Request[*certificatesv1.CertificateSigningRequest]) error {
 		if isAuthorizedForSigner(ctx, a, r.GetUserInfo(), "approve", r.Old.Spec.SignerName) {
@@ -39,8 +39,7 @@ func CertificateApproval(a authorizer.UnconditionalAuthorizer) admission.Interfa
 	})
 }
 
-// CertificateSigning requires the permission "sign" on the signer from whoever issues a
-// certificate.
+// CertificateSigning requires that a user who issues a certificate has the "sign" permission on its signer.
 func CertificateSigning(a authorizer.UnconditionalAuthorizer) admission.Interface {
 	return subresource("CertificateSigning", "status", func(ctx context.Context, r Request[*certificatesv1.CertificateSigningRequest]) error {
 		same := slices.Equal(r.Old.Status.Certificate, r.Object.Status.Certificate) && equality.Semantic.DeepEqual(r.Old.Status.Conditions, r.Object.Status.Conditions)
@@ -51,7 +50,8 @@ func CertificateSigning(a authorizer.UnconditionalAuthorizer) admission.Interfac
 	})
 }
 
-// PodCertificateSigning requires the permission "sign" on the signer from whoever changes the status of a PodCertificateRequest.
+// PodCertificateSigning requires that a user who changes a PodCertificateRequest's status has the "sign" permission on its
+// signer.
 func PodCertificateSigning(a authorizer.UnconditionalAuthorizer) admission.Interface {
 	return Plugin[*certificatesv1.PodCertificateRequest]{Name: "PodCertificateSigning", Resource: certificatesv1.Resource("podcertificaterequests"),
 		Subresources: []string{"status"}, Operations: onUpdate,
@@ -87,7 +87,7 @@ func CertificateSubjectRestriction() admission.Interface {
 			if err != nil {
 				return forbid(r, fmt.Errorf("failed to parse CSR: %w", err))
 			}
-			for _, group := range []string{user.SystemPrivilegedGroup, pki.AdminGroup} { // such a certificate could not be revoked
+			for _, group := range []string{user.SystemPrivilegedGroup, pki.AdminGroup} { // an admin certificate issued this way could not be revoked
 				if slices.Contains(request.Subject.Organization, group) {
 					return forbid(r, fmt.Errorf("use of %s signer with %s group is not allowed", certificatesv1.KubeAPIServerClientSignerName, group))
 				}
@@ -96,8 +96,7 @@ func CertificateSubjectRestriction() admission.Interface {
 		}}
 }
 
-// ClusterTrustBundleAttest requires the permission "attest" on the signer from whoever
-// publishes its trust anchors.
+// ClusterTrustBundleAttest requires that a user who writes a ClusterTrustBundle has the "attest" permission on its signer.
 func ClusterTrustBundleAttest(a authorizer.UnconditionalAuthorizer) admission.Interface {
 	return Plugin[*certificatesv1.ClusterTrustBundle]{Name: "ClusterTrustBundleAttest", Resource: trustBundles, Operations: onWrite,
 		Check: func(ctx context.Context, r Request[*certificatesv1.ClusterTrustBundle]) error {
@@ -112,8 +111,8 @@ func ClusterTrustBundleAttest(a authorizer.UnconditionalAuthorizer) admission.In
 		}}
 }
 
-// isMetadataOnly reports updates that the garbage collector or a storage migration
-// makes: nothing but metadata differs.
+// isMetadataOnly reports whether an update changes only bookkeeping metadata, such as owner references and finalizers. The
+// garbage collector and storage migration make such updates.
 func isMetadataOnly[T interface {
 	runtime.Object
 	metav1.Object
@@ -129,8 +128,7 @@ func isMetadataOnly[T interface {
 	return equality.Semantic.DeepEqual(a, b)
 }
 
-// isAuthorizedForSigner checks whether the user is allowed the verb on the signer, or else on all signers of its
-// domain.
+// isAuthorizedForSigner reports whether u may perform verb on the named signer or on the wildcard "<signer's domain>/*".
 func isAuthorizedForSigner(ctx context.Context, a authorizer.UnconditionalAuthorizer, u user.Info, verb, signer string) bool {
 	domain, _, _ := strings.Cut(signer, "/")
 	for _, name := range []string{signer, domain + "/*"} {

@@ -90,7 +90,7 @@ func changedDrivers(now, old []resourceapi.AllocatedDeviceStatus) (drivers []str
 	return slices.Compact(drivers)
 }
 
-// nodeOf returns the node whose devices are allocated, or "" if several nodes could use them.
+// nodeOf returns the name of the node that an allocation is restricted to, or "" if it is not restricted to one node.
 func nodeOf(a *resourceapi.AllocationResult) string {
 	if a.NodeSelector == nil || len(a.NodeSelector.NodeSelectorTerms) != 1 {
 		return ""
@@ -105,13 +105,13 @@ func nodeOf(a *resourceapi.AllocationResult) string {
 	return ""
 }
 
-// runsOn reports whether the user is the service account of a pod on a node.
+// runsOn reports whether u is the service account of a pod on the given node.
 func runsOn(u user.Info, node string) bool {
 	_, _, err := serviceaccount.SplitUsername(u.GetName())
 	return err == nil && slices.Equal(u.GetExtra()[serviceaccount.NodeNameKey], []string{node})
 }
 
-// authorizeAny returns the first verb's error if none is allowed.
+// authorizeAny returns nil if any of the verbs is allowed, and otherwise the error for the first verb.
 func authorizeAny(ctx context.Context, a authorizer.UnconditionalAuthorizer, verbs []string, p part) (first error) {
 	for _, p.verb = range verbs {
 		err := authorize(ctx, a, p)
@@ -136,7 +136,7 @@ func authorize(ctx context.Context, a authorizer.UnconditionalAuthorizer, p part
 	return responsewriters.ForbiddenStatusError(p, reason)
 }
 
-// part holds the authorization attributes for one part of a request.
+// part overrides some of a request's authorization attributes for an additional permission check.
 type part struct {
 	authorizer.Attributes
 	verb, subresource, namespace, name string

@@ -11,8 +11,8 @@ import (
 	"k8s.io/component-helpers/nodedeclaredfeatures"
 )
 
-// DeclaredFeatures rejects changes to a running pod that need a feature which its node does not declare. server is the
-// Kubernetes version of this server.
+// DeclaredFeatures rejects changes to a running pod that need a feature which its node does not declare. The server
+// argument is the Kubernetes version of this server.
 func DeclaredFeatures(getNode func(context.Context, string) (*corev1.Node, error), server *version.Version) admission.Interface {
 	features := nodedeclaredfeatures.DefaultFramework
 	info := func(p *corev1.Pod) *nodedeclaredfeatures.PodInfo {

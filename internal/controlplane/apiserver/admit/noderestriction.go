@@ -23,7 +23,7 @@ import (
 	podkit "github.com/proa-project/proa/internal/kube/pods"
 )
 
-// NodeObjects looks up the objects that decide what a node may write.
+// NodeObjects provides the lookups that NodeRestriction needs to check a node's writes.
 type NodeObjects struct {
 	NodeOf  func(user.Info) (name string, is bool)
 	Pod     func(ctx context.Context, namespace, name string) (*corev1.Pod, error)
@@ -35,19 +35,20 @@ type NodeObjects struct {
 	Nodes   func(ctx context.Context) ([]*corev1.Node, error)
 	// OwnsVolume reports whether a volume belongs to the built-in provisioner on the node.
 	OwnsVolume func(ctx context.Context, node string, volume *corev1.PersistentVolume) bool
-	// Authorizer decides on token audiences and certificate signers that a pod does not name.
+	// Authorizer is consulted when a node requests a token audience or certificate signer that the pod spec does not
+	// list.
 	Authorizer authorizer.UnconditionalAuthorizer
 	Ranges     AddressRanges
 }
 
-// NodeRestriction limits node agents to their own Node and pods. It checks what the
-// node authorizer can't see: the content of the request.
+// NodeRestriction limits node agents to their own Node and pods. It checks the request body, which the node authorizer
+// cannot see.
 type NodeRestriction struct{ objects NodeObjects }
 
 var _ admission.MutationInterface = NodeRestriction{}
 
-// NewNodeRestriction returns the plugin. It is a mutating plugin, though it changes
-// nothing, so that it runs before the others.
+// NewNodeRestriction returns the NodeRestriction plugin. The plugin changes nothing, but is implemented as a mutating
+// plugin so that it runs before the validating plugins.
 func NewNodeRestriction(o NodeObjects) admission.Interface { return NodeRestriction{o} }
 
 func (NodeRestriction) Handles(o admission.Operation) bool { return o != admission.Connect }
@@ -203,8 +204,8 @@ func restrictNodes(ctx context.Context, o NodeObjects, node string, a admission.
 	return restrictNodeIdentity(ctx, o, now, old)
 }
 
-// Labels in Kubernetes' domains that a node may set on itself. All others are rejected,
-// because they could attract pods that are not meant for the node.
+// Labels in Kubernetes' domains that a node may set on itself. Other labels in these domains are rejected, because they
+// could attract pods that are not meant for the node.
 var (
 	nodeLabels = sets.New(
 		corev1.LabelHostname, corev1.LabelTopologyZone, corev1.LabelTopologyRegion, corev1.LabelFailureDomainBetaZone, corev1.LabelFailureDomainBetaRegion,
@@ -247,8 +248,8 @@ func restrictLeases(ctx context.Context, o NodeObjects, node string, a admission
 	return restrictName("node lease", func(l *coordinationv1.Lease) string { return l.Name })(ctx, o, node, a)
 }
 
-// restrictName requires that an object that belongs to the node has the node's name.
-// The authorizer denies updates of other nodes' objects.
+// restrictName returns a check that a per-node object, such as a Lease, has the same name as the requesting node. The
+// node authorizer already denies updates to other nodes' objects.
 func restrictName[T any](what string, name func(T) string) func(context.Context, NodeObjects, string, admission.Attributes) error {
 	return func(_ context.Context, _ NodeObjects, node string, a admission.Attributes) error {
 		if a.GetName() != "" && a.GetName() != node {

@@ -28,8 +28,8 @@ func (r AddressRanges) added() []netip.Prefix {
 	return r.Added()
 }
 
-// restrictNodeIdentity keeps a node from claiming the hostname, addresses, pod CIDR or WireGuard key of another.
-// Certificates, routes, load balancers and local volumes rely on them. Only changes are checked, so a heartbeat never fails.
+// restrictNodeIdentity prevents a node from claiming another node's hostname, addresses, pod CIDR or WireGuard key. Certificates,
+// routes, load balancers and local volumes rely on these values. Only changed values are checked, so a heartbeat is never rejected.
 func restrictNodeIdentity(ctx context.Context, o NodeObjects, now, old *corev1.Node) error {
 	hostnames := hostnamesOf(now).Difference(hostnamesOf(old)).Delete(now.Name)
 	addresses := addressesOf(now).Difference(addressesOf(old))
@@ -63,8 +63,8 @@ func restrictNodeIdentity(ctx context.Context, o NodeObjects, now, old *corev1.N
 	return o.Ranges.checkAddresses(now, addresses, others)
 }
 
-// checkPodCIDRs accepts only ranges that the cluster could allocate now. A new node names none. One whose Node object was deleted, or
-// is missing from a restored snapshot, registers with the ranges that its pods still use.
+// checkPodCIDRs accepts only pod CIDRs that the cluster could allocate to the node now. A new node specifies no CIDRs. If its Node
+// object was deleted or is missing from a restored snapshot, a node registers again with the CIDRs that its pods still use.
 func (r AddressRanges) checkPodCIDRs(node *corev1.Node, others []*corev1.Node) error {
 	for _, text := range node.Spec.PodCIDRs {
 		cidr, err := netip.ParsePrefix(text)
@@ -83,7 +83,7 @@ func (r AddressRanges) checkPodCIDRs(node *corev1.Node, others []*corev1.Node) e
 	return nil
 }
 
-// usualBits returns the default prefix length of a node's pod CIDR. An added range may hold just one.
+// usualBits returns the default prefix length of a node's pod CIDR. A range added to a running cluster may be this small.
 func usualBits(cidr netip.Prefix) int {
 	if cidr.Addr().Is4() {
 		return 24
@@ -91,7 +91,8 @@ func usualBits(cidr netip.Prefix) int {
 	return 64
 }
 
-// checkAddresses accepts addresses in the node's own pod CIDRs, and others that belong neither to the cluster nor to another node.
+// checkAddresses accepts an address if it is in the node's own pod CIDRs, or if it is outside the cluster's ranges and not used by
+// another node.
 func (r AddressRanges) checkAddresses(node *corev1.Node, addresses sets.Set[netip.Addr], others []*corev1.Node) error {
 	owners := map[netip.Addr]string{}
 	for _, other := range others {
@@ -113,8 +114,8 @@ func (r AddressRanges) checkAddresses(node *corev1.Node, addresses sets.Set[neti
 	return nil
 }
 
-// wireGuardKeyOf returns the zero key if the node has no valid one. Keys are compared decoded, because base64 has
-// several spellings of one value.
+// wireGuardKeyOf returns the node's decoded WireGuard key, or the zero key if it is missing or invalid. Keys must be compared after
+// decoding, because different base64 strings can decode to the same key.
 func wireGuardKeyOf(node *corev1.Node) wgtypes.Key {
 	key, _ := wgtypes.ParseKey(node.Annotations[nodemeta.WireGuardKey])
 	return key
@@ -133,7 +134,7 @@ func hostnamesOf(node *corev1.Node) sets.Set[string] {
 func addressesOf(node *corev1.Node) sets.Set[netip.Addr] {
 	addresses := sets.New[netip.Addr]()
 	for _, a := range node.Status.Addresses {
-		// A node may be named after its host's address, which is then only a name.
+		// Skip Hostname entries: a hostname may look like an IP address, but is only used as a name.
 		if address, err := netip.ParseAddr(a.Address); err == nil && a.Type != corev1.NodeHostName {
 			addresses.Insert(address.WithZone("").Unmap())
 		}

@@ -43,8 +43,8 @@ func restrictTokens(ctx context.Context, o NodeObjects, node string, a admission
 	return restrictAudience(ctx, o, pod, asked.Spec.Audiences, a)
 }
 
-// restrictAudience requires that the pod, or the CSI driver of one of its volumes, asks
-// for the token's audience.
+// restrictAudience requires that the requested token audience is specified by the pod or by one of its CSI drivers, unless the node
+// is explicitly authorized for that audience.
 func restrictAudience(ctx context.Context, o NodeObjects, pod *corev1.Pod, audiences []string, a admission.Attributes) error {
 	if len(audiences) > 1 {
 		return errors.New("node may only request 0 or 1 audiences")
@@ -163,7 +163,8 @@ func restrictPodCertificates(ctx context.Context, o NodeObjects, node string, a 
 	return restrictSigner(ctx, o, pod, s.SignerName, a)
 }
 
-// restrictSigner requires that the pod mounts a certificate of the signer, or that the node is authorized to request one regardless.
+// restrictSigner requires that the pod mounts a certificate from the signer, unless the node is explicitly authorized for that
+// signer.
 func restrictSigner(ctx context.Context, o NodeObjects, pod *corev1.Pod, signer string, a admission.Attributes) error {
 	isOfSigner := func(s corev1.VolumeProjection) bool {
 		return s.PodCertificate != nil && s.PodCertificate.SignerName == signer

@@ -20,7 +20,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/localpath"
 )
 
-// restrictClaims lets a node report the progress of an expansion, and return a claim that it cannot provision to the scheduler.
+// restrictClaims allows a node two kinds of PVC updates: reporting expansion progress in the status, and removing the selected-node
+// annotation so that a claim it cannot provision is rescheduled.
 func restrictClaims(_ context.Context, _ NodeObjects, node string, a admission.Attributes) error {
 	old, isUpdate := a.GetOldObject().(*corev1.PersistentVolumeClaim)
 	switch {
@@ -41,7 +42,8 @@ func restrictClaims(_ context.Context, _ NodeObjects, node string, a admission.A
 	return errors.New("may only update PVC status")
 }
 
-// restrictVolumes limits a node to what the built-in provisioner does: it creates, resizes and deletes directories on that node.
+// restrictVolumes limits a node's PersistentVolume writes to the operations of the built-in provisioner: creating, resizing and
+// deleting the node's own local volumes.
 func restrictVolumes(ctx context.Context, o NodeObjects, node string, a admission.Attributes) error {
 	object := a.GetOldObject()
 	if a.GetOperation() == admission.Create {
@@ -66,7 +68,8 @@ func restrictVolumes(ctx context.Context, o NodeObjects, node string, a admissio
 	return nil
 }
 
-// restrictNewVolume requires that the volume is reserved for a claim that waits for this node, so that it cannot bind to another claim.
+// restrictNewVolume requires that a new volume is pre-bound to a claim that is waiting for this node to provision it, so that the
+// volume cannot bind to any other claim.
 func restrictNewVolume(ctx context.Context, o NodeObjects, node string, volume *corev1.PersistentVolume) error {
 	denial := fmt.Errorf("node %q can only create the volume of a claim for which it was selected", node)
 	ref := volume.Spec.ClaimRef
@@ -81,7 +84,8 @@ func restrictNewVolume(ctx context.Context, o NodeObjects, node string, volume *
 		volume.Spec.StorageClassName != storagehelpers.GetPersistentVolumeClaimClass(claim) {
 		return denial
 	}
-	// Other annotations and labels are instructions to controllers, and the Recycle policy would make a controller run a pod.
+	// Reject extra annotations and labels, because controllers act on them. Reject the Recycle policy, because it makes a controller
+	// run a pod.
 	if path.Base(volume.Spec.Local.Path) != volume.Name || len(volume.Spec.MountOptions) > 0 ||
 		len(volume.Annotations) > 1 || len(volume.Labels) > 0 || len(volume.OwnerReferences) > 0 ||
 		volume.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRecycle {
@@ -90,8 +94,8 @@ func restrictNewVolume(ctx context.Context, o NodeObjects, node string, volume *
 	return nil
 }
 
-// changesOnly returns denial if an update changes anything but the fields that erase clears. An update of an outdated object is a
-// conflict instead, since it differs in fields that the client did not change.
+// changesOnly returns the denial error if an update changes any field that the erase function does not clear. An update with a stale
+// resourceVersion gets a Conflict instead, because it also differs in fields that the client did not change.
 func changesOnly[T interface {
 	runtime.Object
 	metav1.Object

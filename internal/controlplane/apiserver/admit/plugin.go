@@ -12,11 +12,11 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 )
 
-// Plugin is an admission plugin for one kind. Mutate and Validate may be nil.
+// Plugin is an admission plugin for one kind. Mutate and Check may be nil.
 type Plugin[T runtime.Object] struct {
 	Name         string
 	Resource     schema.GroupResource
-	Subresources []string // handled besides the resource itself
+	Subresources []string // subresources to handle in addition to the main resource
 	Operations   []admission.Operation
 	Mutate       func(ctx context.Context, r Request[T]) error
 	Check        func(ctx context.Context, r Request[T]) error
@@ -26,7 +26,7 @@ type Plugin[T runtime.Object] struct {
 type Request[T runtime.Object] struct {
 	admission.Attributes
 	Object T
-	Old    T // zero unless it is an update
+	Old    T // set only for updates
 }
 
 var (
@@ -65,7 +65,8 @@ func isAllowed(ctx context.Context, a authorizer.UnconditionalAuthorizer, reques
 	return decision == authorizer.DecisionAllow
 }
 
-// forbidField denies a request with a validation error, as upstream does for checks that are part of a resource's strategy.
+// forbidField denies a request with a validation error, for checks that upstream performs during validation rather than
+// admission.
 func forbidField(a admission.Attributes, path *field.Path, detail string) error {
 	return apierrors.NewInvalid(a.GetKind().GroupKind(), a.GetName(), field.ErrorList{field.Forbidden(path, detail)})
 }

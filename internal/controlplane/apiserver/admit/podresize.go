@@ -13,14 +13,14 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 )
 
-// Causes for which a resize is rejected.
+// Status causes reported when a resize is rejected.
 const (
 	causeCapacity metav1.CauseType = "NodeCapacity"
 	causePlatform metav1.CauseType = "UnsupportedPlatform"
 )
 
-// PodResize rejects resizes that exceed the capacity of the pod's node. The node itself defers those that only have to
-// wait for other pods.
+// PodResize rejects resizes that exceed the capacity of the pod's node. A resize that would fit after other pods
+// terminate is accepted, and the node defers it.
 func PodResize(node func(context.Context, string) (*corev1.Node, error)) admission.Interface {
 	return Plugin[*corev1.Pod]{Name: "PodResizeValidator", Resource: pods, Subresources: []string{"resize"},
 		Operations: []admission.Operation{admission.Update},
@@ -43,7 +43,8 @@ func PodResize(node func(context.Context, string) (*corev1.Node, error)) admissi
 	}
 }
 
-// fitsNode compares the pod with the node's total capacity, since other pods may terminate.
+// fitsNode checks the pod's requests against the node's total allocatable resources. It ignores other pods, because
+// they may terminate.
 func fitsNode(pod *corev1.Pod, node corev1.ResourceList) error {
 	wants := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
 	var lacks []string
@@ -59,7 +60,7 @@ func fitsNode(pod *corev1.Pod, node corev1.ResourceList) error {
 	return fmt.Errorf("node didn't have enough allocatable resources: %s", strings.Join(lacks, "; "))
 }
 
-// rejectResize returns err as an API error with the given cause; nil for a nil err.
+// rejectResize returns err as an API error with the given cause, or nil if err is nil.
 func rejectResize(r admission.Attributes, cause metav1.CauseType, err error) error {
 	if err == nil {
 		return nil

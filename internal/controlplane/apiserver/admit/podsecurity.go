@@ -24,7 +24,7 @@ type PodSecurity struct{ delegate *podsecurity.Admission }
 
 var _ admission.ValidationInterface = PodSecurity{}
 
-// The functions by which PodSecurity looks up namespaces and their pods.
+// Lookup functions that PodSecurity uses to get a namespace and list its pods.
 type (
 	NamespaceGetter func(ctx context.Context, name string) (*corev1.Namespace, error)
 	PodLister       func(ctx context.Context, namespace string) ([]*corev1.Pod, error)
@@ -105,8 +105,8 @@ func rejection(a admission.Attributes, r *admissionv1.AdmissionResponse) error {
 	return status
 }
 
-// securityAttributes adapts admission attributes to the interface of the library.
-// Objects are of the v1 types already.
+// securityAttributes adapts admission attributes to the pod-security-admission interface. Objects need no conversion,
+// because they are already v1 types.
 type securityAttributes struct{ admission.Attributes }
 
 func (s securityAttributes) GetObject() (runtime.Object, error) { return s.Attributes.GetObject(), nil }

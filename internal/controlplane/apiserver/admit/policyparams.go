@@ -13,13 +13,13 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 )
 
-// PolicyParams requires that the author of an admission policy or binding can read the parameters that it names. The server reads
-// them with its own permissions, and a policy can copy them into a message or an object.
+// PolicyParams requires that the author of an admission policy or binding can read the parameter objects that it references.
+// Otherwise a policy could leak them into a message or an object, because the server reads parameters with its own permissions.
 type PolicyParams struct {
 	Authorizer authorizer.UnconditionalAuthorizer
 	// Policy returns a stored policy; resource is validatingadmissionpolicies or mutatingadmissionpolicies.
 	Policy func(ctx context.Context, resource schema.GroupResource, name string) (runtime.Object, error)
-	// Resource returns the resource of a kind.
+	// Resource maps a kind to its resource name.
 	Resource func(schema.GroupVersionKind) (string, error)
 }
 
@@ -95,7 +95,8 @@ func paramKindOf(object runtime.Object) *registrationv1.ParamKind {
 	return nil
 }
 
-// policyBinding is what both kinds of bindings have in common. Its fields are exported for semantic comparison.
+// policyBinding holds the fields that validating and mutating policy bindings share. Its fields are exported for semantic
+// comparison.
 type policyBinding struct {
 	Resource, Policy string
 	Ref              *registrationv1.ParamRef

@@ -23,8 +23,8 @@ import (
 // quotaWorkers is the number of requests that are checked against quotas concurrently.
 const quotaWorkers = 5
 
-// ResourceQuota returns the library's quota plugin and the configuration with each kind's usage evaluator. The caller
-// sets the plugin's dependencies.
+// ResourceQuota returns the k8s.io/apiserver quota plugin and the configuration with each kind's usage evaluator. The
+// caller sets the plugin's dependencies.
 func ResourceQuota(now func() time.Time, devices quota.ResourceClaims) (*resourcequota.QuotaAdmission, library.Configuration, error) {
 	plugin, err := resourcequota.NewResourceQuota(nil, quotaWorkers)
 	if err != nil {
@@ -33,8 +33,8 @@ func ResourceQuota(now func() time.Time, devices quota.ResourceClaims) (*resourc
 	return plugin, generic.NewConfiguration(evaluators(now, devices), ignoredResources), nil
 }
 
-// ignoredResources are limited by no quota: kinds that are not stored, and events, which
-// are needed to report that a quota is exhausted.
+// ignoredResources are exempt from quota: resources that are never stored, and events, which are needed to report an
+// exhausted quota.
 var ignoredResources = map[schema.GroupResource]struct{}{
 	{Resource: "events"}:                                                   {},
 	{Group: "events.k8s.io", Resource: "events"}:                           {},
@@ -70,7 +70,7 @@ func evaluators(now func() time.Time, devices quota.ResourceClaims) []library.Ev
 	return all
 }
 
-// alwaysKnown adapts a usage that depends on the object alone.
+// alwaysKnown adapts a usage function that cannot fail to the signature that evaluator expects.
 func alwaysKnown[T any](usage func(T) corev1.ResourceList) func(T) (corev1.ResourceList, error) {
 	return func(object T) (corev1.ResourceList, error) { return usage(object), nil }
 }
@@ -96,7 +96,7 @@ func claimUsageChanges(a admission.Attributes) bool {
 	return a.GetSubresource() == "" || a.GetSubresource() == "status"
 }
 
-// checkPodComplete rejects containers without requests or limits for what a quota limits.
+// checkPodComplete rejects a pod if a container omits a request or limit for a resource that a quota limits.
 func checkPodComplete(pod *corev1.Pod, limited []corev1.ResourceName) error {
 	missing := quota.MissingFromPod(pod, limited)
 	if len(missing) == 0 {
@@ -109,7 +109,7 @@ func checkPodComplete(pod *corev1.Pod, limited []corev1.ResourceName) error {
 	return fmt.Errorf("must specify %s", strings.Join(lines, "; "))
 }
 
-// evaluator computes for the library how much the objects of one kind use.
+// evaluator implements the k8s.io/apiserver quota Evaluator for one kind.
 type evaluator[T runtime.Object] struct {
 	resource schema.GroupResource
 	usage    func(T) (corev1.ResourceList, error)
@@ -187,13 +187,13 @@ func (c evaluator[T]) Usage(item runtime.Object) (corev1.ResourceList, error) {
 
 // UsageStats is not supported. The ResourceQuota controller computes usage itself.
 func (c evaluator[T]) UsageStats(library.UsageStatsOptions) (library.UsageStats, error) {
-	return library.UsageStats{}, fmt.Errorf("%s are not summed up here", c.resource)
+	return library.UsageStats{}, fmt.Errorf("%s usage is computed by the ResourceQuota controller, not by admission", c.resource)
 }
 
 func (c evaluator[T]) object(item runtime.Object) (T, error) {
 	object, ok := item.(T)
 	if !ok {
-		return object, fmt.Errorf("%T is none of %s", item, c.resource)
+		return object, fmt.Errorf("%T is not the object type of %s", item, c.resource)
 	}
 	return object, nil
 }

@@ -33,7 +33,7 @@ const (
 	defaultAccount = "default"
 	tokenPath      = "/var/run/secrets/kubernetes.io/serviceaccount"
 	tokenVolume    = "kube-api-access-"
-	tokenLifetime  = 3607 // deliberately unusual; see package token
+	tokenLifetime  = 3607 // seconds; package token recognizes this exact value
 	rootCA         = "kube-root-ca.crt"
 
 	mountableAnnotation = "kubernetes.io/enforce-mountable-secrets"
@@ -94,8 +94,8 @@ func forbid(a admission.Attributes, err error) error {
 	return admission.NewForbidden(a, err)
 }
 
-// account returns the pod's service account. It waits a little for the default account
-// of a new namespace.
+// account returns the pod's service account. It waits up to defaultAccountWait for a new namespace's default account to
+// be created.
 func (s serviceAccounts) account(ctx context.Context, r Request[*corev1.Pod]) (*corev1.ServiceAccount, error) {
 	name := r.Object.Spec.ServiceAccountName
 	ctx, cancel := context.WithTimeout(ctx, defaultAccountWait)
@@ -126,7 +126,7 @@ func mountsToken(account *corev1.ServiceAccount, pod *corev1.Pod) bool {
 	return account.AutomountServiceAccountToken == nil || *account.AutomountServiceAccountToken
 }
 
-// mountToken mounts the token volume in every container that has nothing at its path.
+// mountToken mounts the token volume in every container that has no mount at tokenPath yet.
 func mountToken(pod *corev1.Pod, name func(prefix string) string) {
 	volume := ""
 	for _, v := range pod.Spec.Volumes {
@@ -200,7 +200,8 @@ func projectsToken(v corev1.Volume) bool {
 	return v.Projected != nil && slices.ContainsFunc(v.Projected.Sources, func(s corev1.VolumeProjection) bool { return s.ServiceAccountToken != nil })
 }
 
-// checkMountable rejects secrets that the service account does not list, if the account is limited to those.
+// checkMountable rejects a pod that references secrets not listed in its service account. It applies to accounts with
+// the enforce-mountable-secrets annotation.
 func checkMountable(account *corev1.ServiceAccount, pod *corev1.Pod, ephemeral bool) error {
 	allowed := map[string]bool{}
 	for _, s := range account.Secrets {

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apiserver/pkg/admission"
 )
 
-// DefaultStorageClass sets the default StorageClass on claims that name none.
+// DefaultStorageClass sets the default StorageClass on claims that don't specify a class.
 func DefaultStorageClass(list func(context.Context) ([]*storagev1.StorageClass, error)) admission.Interface {
 	return Plugin[*corev1.PersistentVolumeClaim]{Name: "DefaultStorageClass", Resource: claims, Operations: onCreate,
 		Mutate: func(ctx context.Context, r Request[*corev1.PersistentVolumeClaim]) error {
@@ -48,7 +48,8 @@ func ProtectVolumeAttributesClassesInUse() admission.Interface {
 	return protectInUse[*storagev1.VolumeAttributesClass](storagev1.Resource("volumeattributesclasses"), "kubernetes.io/vac-protection")
 }
 
-// protectInUse adds a finalizer to new objects, which a controller removes.
+// protectInUse returns a plugin that adds a protection finalizer to new objects. A controller removes the finalizer
+// later.
 func protectInUse[T interface {
 	runtime.Object
 	metav1.Object
@@ -88,7 +89,7 @@ func ClaimResize(get func(ctx context.Context, name string) (*storagev1.StorageC
 		}}
 }
 
-// DefaultIngressClass sets the default IngressClass on ingresses that name none.
+// DefaultIngressClass sets the default IngressClass on ingresses that don't specify a class.
 func DefaultIngressClass(list func(context.Context) ([]*networkingv1.IngressClass, error)) admission.Interface {
 	return Plugin[*networkingv1.Ingress]{Name: "DefaultIngressClass", Operations: onCreate,
 		Resource: schema.GroupResource{Group: "networking.k8s.io", Resource: "ingresses"},

@@ -20,19 +20,19 @@ import (
 type Config struct {
 	// APIServices is an informer that Run starts.
 	APIServices cache.SharedIndexInformer
-	// SetStatus applies change to the status of an APIService, if it exists.
+	// SetStatus calls the change function to update the named APIService's status. A missing APIService is ignored.
 	SetStatus func(ctx context.Context, name string, change func(*registrationv1.APIServiceStatus) bool) error
 	Cluster   Cluster
 	// Resolve returns the URL of a ready endpoint of a Service.
 	Resolve func(namespace, name string, port int32) (*url.URL, error)
-	// ClientCert and ClientKey (PEM) identify the front proxy: the other servers trust it
-	// to name the user of a request.
+	// ClientCert and ClientKey (PEM) are the front proxy credentials. Extension API servers trust the user headers of
+	// requests that present them.
 	ClientCert, ClientKey []byte
 	Discovery             Discovery
 	Log                   *slog.Logger
 }
 
-// Cluster reads the Services behind APIServices. Service returns nil if there is none.
+// Cluster reads the Services behind APIServices. Service returns nil if the Service does not exist.
 type Cluster interface {
 	Service(ctx context.Context, namespace, name string) (*corev1.Service, error)
 	EndpointSlices(ctx context.Context, namespace, service string) ([]*discoveryv1.EndpointSlice, error)
@@ -41,8 +41,8 @@ type Cluster interface {
 // Discovery publishes the resources of aggregated APIs.
 type Discovery interface {
 	Publish(gv schema.GroupVersion, groupPriority, versionPriority int, resources []apidiscoveryv2.APIResourceDiscovery)
-	// Stale marks gv as stale because its server does not respond. Its last published resources stay listed. Clients
-	// need to know this: otherwise namespace deletion would leave the group's objects behind.
+	// Stale marks gv as stale because its server does not respond. Its last published resources stay listed. Without
+	// the stale marker, namespace deletion would leave the group's objects behind.
 	Stale(gv schema.GroupVersion, groupPriority, versionPriority int)
 	Withdraw(gv schema.GroupVersion)
 }
@@ -54,17 +54,17 @@ type Aggregator struct {
 	synced chan struct{}
 
 	mu        sync.Mutex
-	monitors  map[string]*monitor // by the APIService's name
+	monitors  map[string]*monitor // keyed by APIService name
 	cert, key []byte
 	wg        sync.WaitGroup
 }
 
-// New returns an Aggregator that has no routes before Run.
+// New returns an Aggregator. It proxies no requests until Run is called.
 func New(c Config) *Aggregator {
 	return &Aggregator{config: c, cert: c.ClientCert, key: c.ClientKey, monitors: map[string]*monitor{}, synced: make(chan struct{})}
 }
 
-// SetClientCert replaces the front proxy's certificate and key (PEM), and reconnects to the other servers.
+// SetClientCert replaces the front proxy's certificate and key (PEM), and reconnects to the extension API servers.
 func (a *Aggregator) SetClientCert(cert, key []byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -98,7 +98,7 @@ func (a *Aggregator) updateRoutes(f func(routes) routes) {
 	a.routes.Store(&r)
 }
 
-// Run follows the APIServices until ctx is canceled. It returns when all monitors have stopped.
+// Run watches the APIServices until ctx is canceled. It returns when all monitors have stopped.
 func (a *Aggregator) Run(ctx context.Context) {
 	defer a.wg.Wait()
 	informer := a.config.APIServices
@@ -150,7 +150,7 @@ func (a *Aggregator) serviceChanged(ctx context.Context, s *registrationv1.APISe
 	}
 	k.update(s)
 	a.monitors[s.Name] = k
-	// Until the monitor has probed the other server, requests for it get a 503, not a 404.
+	// Until the first probe of the extension API server, respond with 503 rather than 404.
 	r := a.current().with(k.gv, target{service: *s.Spec.Service})
 	a.routes.Store(&r)
 	a.config.Discovery.Stale(k.gv, int(s.Spec.GroupPriorityMinimum), int(s.Spec.VersionPriority))
@@ -166,5 +166,5 @@ func (a *Aggregator) serviceDeleted(name string) {
 	}
 }
 
-// now returns the time with the precision of a stored status.
+// now returns the current time truncated to seconds, the precision of stored timestamps.
 func now() metav1.Time { return metav1.Now().Rfc3339Copy() }

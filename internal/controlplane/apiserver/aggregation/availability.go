@@ -17,7 +17,7 @@ func condition(status registrationv1.ConditionStatus, reason, message string) re
 var availableCondition = condition(registrationv1.ConditionTrue, "Passed", "all checks passed")
 
 // unreachableCondition returns a condition that explains, in upstream's wording, why the Service has no usable
-// endpoint, or nil if it has one. service is nil if it does not exist.
+// endpoint. It returns nil if there is a usable endpoint. Pass a nil service if the Service does not exist.
 func unreachableCondition(ref *registrationv1.ServiceReference, service *corev1.Service, endpoints []*discoveryv1.EndpointSlice) *registrationv1.APIServiceCondition {
 	no := func(reason, format string, args ...any) *registrationv1.APIServiceCondition {
 		c := condition(registrationv1.ConditionFalse, reason, fmt.Sprintf(format, args...))
@@ -27,7 +27,7 @@ func unreachableCondition(ref *registrationv1.ServiceReference, service *corev1.
 		return no("ServiceNotFound", "service/%s in %q is not present", ref.Name, ref.Namespace)
 	}
 	if service.Spec.Type != corev1.ServiceTypeClusterIP {
-		return nil // its endpoints are not known to the cluster
+		return nil // endpoints are only checked for ClusterIP Services
 	}
 	port := slices.IndexFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return ref.Port != nil && p.Port == *ref.Port })
 	switch {

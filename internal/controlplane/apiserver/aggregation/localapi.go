@@ -9,8 +9,8 @@ import (
 	registrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 )
 
-// managedLabel marks the APIServices that the server maintains for its own APIs, either created at startup or
-// continuously reconciled. Objects without it belong to users.
+// managedLabel marks the APIServices that the server maintains for its own APIs. The value specifies whether the object
+// is only created at startup or continuously reconciled. APIServices without the label belong to users.
 const (
 	managedLabel = "kube-aggregator.kubernetes.io/automanaged"
 	onStart      = "onstart"
@@ -21,18 +21,18 @@ const (
 type LocalAPI struct {
 	schema.GroupVersion
 	GroupPriority, VersionPriority int32
-	Custom                         bool // from a CustomResourceDefinition; removed with it
-	Replaceable                    bool // a user may install another server for it
+	Custom                         bool // defined by a CRD, and removed when the CRD is deleted
+	Replaceable                    bool // an extension API server may take over this group version
 }
 
-// Priorities of the groups of custom resources: lower than all others.
+// Discovery priorities of custom resources, which rank below all other APIs.
 const (
 	CustomGroupPriority   = 1000
 	CustomVersionPriority = 100
 )
 
-// DiffAPIServices returns the APIService objects to create and the names of those to
-// delete, so that there is one for each local API.
+// DiffAPIServices returns the APIServices to create and the names to delete, so that each local API has exactly one
+// APIService.
 func DiffAPIServices(served []LocalAPI, have []*registrationv1.APIService) (create []*registrationv1.APIService, remove []string) {
 	known := map[string]*registrationv1.APIService{}
 	for _, s := range have {

@@ -7,7 +7,8 @@ import (
 	"k8s.io/kube-aggregator/pkg/controllers/status/metrics"
 )
 
-// availability returns upstream's APIService availability metrics. Like the libraries' metrics, they are process-wide.
+// availability returns upstream's APIService availability metrics. Like all Kubernetes library metrics, they are
+// process-wide.
 var availability = sync.OnceValue(func() *metrics.Metrics {
 	m := metrics.New()
 	if err := m.Register(legacyregistry.Register, legacyregistry.CustomRegister); err != nil {

@@ -32,13 +32,13 @@ type monitor struct {
 	name       string
 	gv         schema.GroupVersion
 	cancel     context.CancelFunc
-	updates    chan *registrationv1.APIService // buffered: the latest object that was not processed yet
-	latest     *registrationv1.APIService      // the last argument of update
+	updates    chan *registrationv1.APIService // holds the newest unprocessed APIService
+	latest     *registrationv1.APIService      // the APIService most recently passed to update
 
 	service   *registrationv1.APIService
 	transport http.RoundTripper
-	discovery []byte // the resource list that discovery shows as current
-	stale     bool   // discovery marks the group version as stale
+	discovery []byte // the resource list currently published in discovery
+	stale     bool   // whether the group version is marked stale in discovery
 }
 
 // update hands the monitor a changed APIService. The caller holds the aggregator's lock.
@@ -68,8 +68,7 @@ func (k *monitor) run(ctx context.Context) {
 	}
 }
 
-// withdraw removes the route and the discovery entry, unless another APIService of the
-// same name exists by now.
+// withdraw removes the route and the discovery entry, unless the APIService has been recreated in the meantime.
 func (k *monitor) withdraw() {
 	a := k.aggregator
 	a.mu.Lock()
@@ -97,8 +96,8 @@ func (k *monitor) configure(s *registrationv1.APIService) {
 	k.transport = carrier
 }
 
-// probe checks the other server and updates route, discovery and status. It reports
-// whether the server is available.
+// probe checks the extension API server and updates its route, discovery entry and status. It reports whether the
+// server is available.
 func (k *monitor) probe(ctx context.Context) bool {
 	resp, found := k.checkAvailability(ctx)
 	if ctx.Err() != nil {
@@ -119,7 +118,8 @@ func (k *monitor) probe(ctx context.Context) bool {
 	return serves
 }
 
-// checkAvailability requests the server's resource list. A server that responds is available.
+// checkAvailability fetches the extension API server's resource list and returns it with the resulting Available
+// condition.
 func (k *monitor) checkAvailability(ctx context.Context) ([]byte, registrationv1.APIServiceCondition) {
 	ref, c := k.service.Spec.Service, k.aggregator.config
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -144,7 +144,7 @@ func (k *monitor) checkAvailability(ctx context.Context) ([]byte, registrationv1
 
 func (k *monitor) fetchResources(ctx context.Context) ([]byte, error) {
 	if k.transport == nil {
-		return nil, fmt.Errorf("its caBundle or our certificate is unusable")
+		return nil, fmt.Errorf("the APIService's caBundle or the front proxy client certificate is invalid")
 	}
 	u, err := k.aggregator.endpointURL(*k.service.Spec.Service)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	registrationv1 "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
 )
 
-// Handler forwards requests for aggregated APIs and passes all others to local.
+// Handler forwards requests for aggregated APIs and passes all other requests to the local handler.
 func (a *Aggregator) Handler(local http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if t, ok := a.current().find(r.URL.Path); ok {
@@ -42,7 +42,7 @@ func (a *Aggregator) Remote() (paths []string) {
 	return paths
 }
 
-// proxy forwards a request with the name of its user in headers.
+// proxy forwards a request to t, passing the authenticated user in the front proxy headers.
 func (a *Aggregator) proxy(w http.ResponseWriter, r *http.Request, t target, path string) {
 	if !t.available {
 		http.Error(w, "service unavailable", http.StatusServiceUnavailable)
@@ -64,7 +64,7 @@ func (a *Aggregator) proxy(w http.ResponseWriter, r *http.Request, t target, pat
 	defer cancel()
 	upgrade := httpstream.IsUpgradeRequest(r)
 	carrier := transport.NewAuthProxyRoundTripper(u.GetName(), u.GetUID(), u.GetGroups(), u.GetExtra(), t.transport)
-	if upgrade { // the connection does not pass through the round tripper
+	if upgrade { // upgraded connections bypass the round tripper that sets these headers
 		transport.SetAuthProxyHeaders(out, u.GetName(), u.GetUID(), u.GetGroups(), u.GetExtra())
 	}
 	h := proxy.NewUpgradeAwareHandler(location, carrier, true, upgrade, responder{})
@@ -84,7 +84,7 @@ func (a *Aggregator) endpointURL(s registrationv1.ServiceReference) (*url.URL, e
 	return &url.URL{Scheme: "https", Host: u.Host}, nil
 }
 
-// responder responds with 503 when the other server is unreachable.
+// responder responds with 503 when the extension API server is unreachable.
 type responder struct{}
 
 var _ proxy.ErrorResponder = responder{}

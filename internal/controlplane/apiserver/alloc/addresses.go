@@ -40,8 +40,8 @@ func (e errNotInRange) Error() string {
 	return fmt.Sprintf("the provided IP (%v) is not in the valid range. The range of valid IPs is %s", e.ip, e.ranges)
 }
 
-// managedBy is the label value with which upstream's allocator marks its addresses;
-// other tools look for it.
+// managedBy is the managed-by label value that upstream's allocator sets on IPAddress objects. Other tools depend on
+// this value.
 const managedBy = "ipallocator.k8s.io"
 
 // Allocate reserves ip for the service.

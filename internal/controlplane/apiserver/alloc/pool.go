@@ -6,9 +6,8 @@ import (
 	"net/netip"
 )
 
-// candidates yields the addresses of a range in the order in which they are tried: from
-// a random start through the upper part, then through the lower part, which is left to
-// addresses that users choose themselves (KEP-3070).
+// candidates yields the addresses of p in allocation order: first the upper (dynamic) band, then the lower (static)
+// band, each from a random offset. The static band comes last to keep it free for user-specified addresses (KEP-3070).
 func candidates(p netip.Prefix, random func(n uint64) uint64) iter.Seq[netip.Addr] {
 	size := usableCount(p)
 	static := staticBand(size)
@@ -28,8 +27,8 @@ func candidates(p netip.Prefix, random func(n uint64) uint64) iter.Seq[netip.Add
 	}
 }
 
-// usableCount returns how many addresses can be allocated: all but the network address
-// and IPv4's broadcast address. Of very large ranges only the first 2^16 are used.
+// usableCount returns how many addresses can be allocated: all but the network address and IPv4's broadcast address. At
+// most the first 2^16 addresses of a range are used.
 func usableCount(p netip.Prefix) uint64 {
 	bits := p.Addr().BitLen() - p.Bits()
 	if bits > 16 {
@@ -42,8 +41,7 @@ func usableCount(p netip.Prefix) uint64 {
 	return n
 }
 
-// staticBand returns the size of the lower part: a sixteenth of the range, at least 16
-// and at most 256.
+// staticBand returns the size of the static band: a sixteenth of the range, at least 16 and at most 256.
 func staticBand(size uint64) uint64 {
 	if size <= 16 {
 		return 0

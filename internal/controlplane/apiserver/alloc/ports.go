@@ -29,11 +29,11 @@ func (e errPortRange) Error() string {
 	return fmt.Sprintf("provided port is not in the valid range. The range of valid ports is %d-%d", e.first, e.last)
 }
 
-// allocator reserves a port, or any free port for 0.
+// allocator reserves the given port, or any free port if port is 0.
 type allocator func(port int) (int, error)
 
-// Allocate reserves the ports that choose requests in a single write, and returns them. It reserves none if choose
-// fails, and calls choose again after a conflict.
+// Allocate calls the choose function to pick ports, reserves them in a single write, and returns them. If choose fails,
+// nothing is reserved. After a write conflict, choose is called again.
 func (p *Ports) Allocate(ctx context.Context, owner string, dry bool, choose func(allocator) error) (taken []int, err error) {
 	err = p.update(ctx, dry, func(used map[int]string) (bool, error) {
 		taken = nil

@@ -32,10 +32,11 @@ type Services struct {
 	Log       *slog.Logger
 }
 
-// releaseTimeout limits a release. It does not depend on the context of the request, which may have been canceled.
+// releaseTimeout bounds the release of addresses and ports. The release does not use the request's context, which may
+// already be canceled.
 const releaseTimeout = 10 * time.Second
 
-// BeginCreate allocates what a new service needs.
+// BeginCreate allocates the cluster IPs and node ports of a new Service.
 func (a *Services) BeginCreate(ctx context.Context, obj runtime.Object, o *metav1.CreateOptions) (genericregistry.FinishFunc, error) {
 	s := obj.(*corev1.Service)
 	if s.Name == "" || len(path.IsValidPathSegmentName(s.Name)) > 0 { // validation runs next and reports the invalid name
@@ -45,8 +46,8 @@ func (a *Services) BeginCreate(ctx context.Context, obj runtime.Object, o *metav
 	return a.begin(ctx, s, nil, dryrun.IsDryRun(o.DryRun))
 }
 
-// BeginUpdate allocates whatever an updated Service newly needs. Anything it no longer uses is released once the object
-// is stored.
+// BeginUpdate allocates the addresses and ports that an update adds to a Service. Addresses and ports that the update
+// removes are released once the object is stored.
 func (a *Services) BeginUpdate(ctx context.Context, obj, old runtime.Object, o *metav1.UpdateOptions) (genericregistry.FinishFunc, error) {
 	s, was := obj.(*corev1.Service), old.(*corev1.Service)
 	core.KeepAllocated(s, was)
@@ -65,7 +66,7 @@ func (a *Services) AfterDelete(obj runtime.Object, o *metav1.DeleteOptions) {
 	t.finish(context.Background(), true)
 }
 
-// transaction records what a write allocated and what it frees.
+// transaction records the addresses and ports that one Service write allocates and frees.
 type transaction struct {
 	a            *Services
 	taken, freed holding
@@ -96,7 +97,7 @@ func (a *Services) begin(ctx context.Context, s, old *corev1.Service, dry bool) 
 	return t.finish, nil
 }
 
-// finish releases what a successful write freed, or what a failed write allocated.
+// finish releases t.freed if the write succeeded, or rolls back t.taken if the write failed.
 func (t *transaction) finish(_ context.Context, success bool) {
 	h := t.taken
 	if success {
@@ -108,7 +109,7 @@ func (t *transaction) finish(_ context.Context, success bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	if err := errors.Join(t.a.Addresses.Release(ctx, h.ips...), t.a.Ports.Release(ctx, h.ports...)); err != nil {
-		t.a.Log.Error("service addresses or ports stay taken until the next start", "ips", h.ips, "ports", h.ports, "err", err)
+		t.a.Log.Error("Failed to release a Service's cluster IPs or node ports", "ips", h.ips, "ports", h.ports, "err", err)
 	}
 }
 
@@ -167,7 +168,7 @@ func (t *transaction) allocateAddress(ctx context.Context, s *corev1.Service, te
 	}
 	ip, err := netip.ParseAddr(text)
 	if err != nil {
-		return nil // validation reports it with the right field
+		return nil // validation reports the malformed address later, with the right field path
 	}
 	if err := t.a.Addresses.Allocate(ctx, ip, s, dry); err != nil {
 		return invalid(s, field.ErrorList{field.Invalid(field.NewPath("spec", "clusterIPs"), s.Spec.ClusterIPs, fmt.Sprintf("failed to allocate IP %v: %v", text, err))})
@@ -201,14 +202,14 @@ func (t *transaction) allocatePorts(ctx context.Context, s, old *corev1.Service,
 	return err
 }
 
-// chooseNodePorts sets the node ports. Two ports of a service with different protocols may share one.
+// chooseNodePorts assigns the Service's node ports. Two Service ports with different protocols may share a node port.
 func chooseNodePorts(s, old *corev1.Service, allocate allocator) error {
 	have := sets.Set[int]{}
 	if old != nil {
 		have.Insert(portsOf(old)...)
 	}
 	byPort := map[int32]int32{}            // service port → node port, to share it across protocols
-	used := sets.Set[corev1.ServicePort]{} // protocol and node port only
+	used := sets.Set[corev1.ServicePort]{} // keys have only Protocol and NodePort set
 	for i := range s.Spec.Ports {
 		p := &s.Spec.Ports[i]
 		switch shared := byPort[p.Port]; {

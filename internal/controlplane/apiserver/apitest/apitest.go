@@ -49,8 +49,7 @@ const ProxyName = "front-proxy-client"
 
 const startTimeout = 30 * time.Second
 
-// Start returns when the server is ready. change, if any, edits the
-// configuration before the start.
+// Start starts a server and waits until it is ready. The optional change functions edit the configuration first.
 func Start(t testing.TB, change ...func(*apiserver.Config)) *Server {
 	t.Helper()
 	quiet()
@@ -69,7 +68,7 @@ func (s *Server) Restart(t testing.TB) {
 	s.start(t)
 }
 
-// RestartFails is Restart for a server that can't start. It returns the server's error.
+// RestartFails is like Restart, but expects startup to fail and returns the error.
 func (s *Server) RestartFails(t testing.TB) error {
 	t.Helper()
 	s.stop(t)
@@ -81,7 +80,7 @@ func (s *Server) RestartFails(t testing.TB) error {
 func (s *Server) start(t testing.TB) {
 	t.Helper()
 	if err := s.run(t, s.prepare(t)); err != nil {
-		t.Fatalf("the API server ended while starting: %v", err)
+		t.Fatalf("the API server exited while starting: %v", err)
 	}
 	s.Kubeconfig = s.WriteKubeconfig(t, "admin", "system:masters")
 	var err error
@@ -91,7 +90,7 @@ func (s *Server) start(t testing.TB) {
 	s.waitBootstrapped(t)
 }
 
-// prepare starts etcd and returns the configuration of a server on it.
+// prepare starts etcd and returns an API server configuration that uses it.
 func (s *Server) prepare(t testing.TB) apiserver.Config {
 	t.Helper()
 	var err error
@@ -125,10 +124,10 @@ func (s *Server) stop(t testing.TB) {
 		select {
 		case err := <-s.done:
 			if err != nil {
-				t.Errorf("the API server ended with: %v", err)
+				t.Errorf("the API server exited with: %v", err)
 			}
 		case <-time.After(startTimeout):
-			t.Fatal("the API server does not end")
+			t.Fatal("timed out waiting for the API server to stop")
 		}
 	}
 	if s.store == nil {
@@ -190,7 +189,7 @@ func (s *Server) TLSConfig(t testing.TB, name string, groups ...string) *rest.Co
 	}
 }
 
-// ServingCertificate returns a certificate signed by CA, for a server that the test runs.
+// ServingCertificate returns a certificate signed by s.CA, for a server that the test runs.
 func (s *Server) ServingCertificate(t testing.TB, hosts ...string) tls.Certificate {
 	t.Helper()
 	return must(tls.X509KeyPair(s.ca.issue(t, hosts[0], nil, hosts...)))(t)
@@ -222,8 +221,8 @@ func (s *Server) WriteKubeconfig(t testing.TB, name string, groups ...string) st
 	return path
 }
 
-// Informers returns a factory for the in-process client. The caller requests informers and then calls start; they stop
-// when the test ends.
+// Informers returns an informer factory for the in-process client. Request informers from the factory, then call
+// start(). The informers stop when the test ends.
 func (s *Server) Informers(t testing.TB) (f informer.Factory, start func()) {
 	f = informer.New(s.Client)
 	stop := make(chan struct{})
@@ -236,13 +235,13 @@ func (s *Server) Informers(t testing.TB) (f informer.Factory, start func()) {
 		f.Start(stop)
 		for kind, ok := range f.WaitForCacheSync(stop) {
 			if !ok {
-				t.Fatalf("no informer of %v", kind)
+				t.Fatalf("the informer for %v did not sync", kind)
 			}
 		}
 	}
 }
 
-// quiet silences the libraries' own log unless PROA_TEST_LOG is set.
+// quiet silences klog unless PROA_TEST_LOG is set.
 var quiet = sync.OnceFunc(func() {
 	if os.Getenv("PROA_TEST_LOG") == "" {
 		klog.LogToStderr(false)

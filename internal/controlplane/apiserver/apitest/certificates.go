@@ -29,7 +29,7 @@ func newAuthority(t testing.TB) *authority {
 	return &authority{cert: must(x509.ParseCertificate(der))(t), key: key, certPEM: encode("CERTIFICATE", der)}
 }
 
-// issue issues a certificate for name. With hosts, it is a serving certificate.
+// issue issues a certificate for name. If hosts are given, the result is a serving certificate.
 func (a *authority) issue(t testing.TB, name string, groups []string, hosts ...string) (cert, key []byte) {
 	t.Helper()
 	private := newKey(t)

@@ -9,7 +9,7 @@ import (
 
 const moreThanReplicas = "cannot be greater than status.replicas"
 
-// notSupported reports a strategy whose type is unknown.
+// notSupported returns the error for an unknown update strategy type.
 func notSupported(path *field.Path, value any, types ...string) field.ErrorList {
 	quoted := make([]string, len(types))
 	for i, t := range types {

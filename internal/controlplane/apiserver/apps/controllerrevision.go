@@ -15,8 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// controllerRevisions describes the ControllerRevision, a state to which a controller
-// can roll back.
+// controllerRevisions describes the ControllerRevision, a snapshot of a workload that is used for rollbacks.
 func controllerRevisions() resource.Resource {
 	return resource.Resource{
 		GroupVersion: appsv1.SchemeGroupVersion,

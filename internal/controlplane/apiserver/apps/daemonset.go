@@ -85,8 +85,8 @@ func defaultDaemonSet(d *appsv1.DaemonSet) {
 	setTemplateGeneration(d, templateGeneration(d))
 }
 
-// templateGeneration returns the generation of the template. apps/v1 has it in an
-// annotation, for clients of the older versions that had a field.
+// templateGeneration returns the DaemonSet's template generation. Older API versions had a field for this value, and
+// apps/v1 keeps it in an annotation for their clients.
 func templateGeneration(d *appsv1.DaemonSet) int64 {
 	n, err := strconv.ParseInt(d.Annotations[appsv1.DeprecatedTemplateGeneration], 10, 64)
 	if err != nil {

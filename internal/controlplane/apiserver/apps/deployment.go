@@ -16,8 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// deployments describes the Deployment, which keeps pods of one template running and
-// rolls out changes of it.
+// deployments describes the Deployment, which runs replicas of a pod template and rolls out template changes.
 func deployments() resource.Resource {
 	spec, status := appsv1.DeploymentSpec{}.SwaggerDoc(), appsv1.DeploymentStatus{}.SwaggerDoc()
 	return resource.Resource{
@@ -65,8 +64,8 @@ func deployments() resource.Resource {
 	}
 }
 
-// deploymentIntent returns the spec and the annotations, because the controller copies
-// both to ReplicaSets.
+// deploymentIntent returns the fields whose changes increment metadata.generation: the spec and the annotations. The
+// controller copies both to ReplicaSets.
 func deploymentIntent(d *appsv1.Deployment) any {
 	return struct {
 		Spec        appsv1.DeploymentSpec

@@ -77,7 +77,7 @@ func checkReplicaSet(r, old *appsv1.ReplicaSet) field.ErrorList {
 	if old != nil {
 		stored = &old.Spec.Template
 	}
-	// Upstream's message says "deployment" here too.
+	// Upstream's error message also says "deployment" for a ReplicaSet.
 	selector, wrong := workload.CheckSelector(path.Child("selector"), r.Spec.Selector, nil, "deployment")
 	return meta.Join(
 		meta.NonNegative(path.Child("replicas"), meta.Deref(r.Spec.Replicas, 0)),

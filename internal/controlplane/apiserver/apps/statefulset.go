@@ -34,7 +34,7 @@ func statefulSets() resource.Resource {
 		Default:      meta.Default(defaultStatefulSet),
 		Prepare:      meta.Prepare(func(s *appsv1.StatefulSet) { podspec.DropDisabledTemplateFields(&s.Spec.Template) }),
 		Check:        meta.Check(func(s *appsv1.StatefulSet) field.ErrorList { return checkStatefulSpec(s, nil) }),
-		CheckName:    apivalidation.NameIsDNSLabel, // it is part of the DNS names of its pods
+		CheckName:    apivalidation.NameIsDNSLabel, // the name becomes part of the pods' DNS names
 		Warn: meta.Warn(func(s *appsv1.StatefulSet) []string {
 			return append(workload.WarnPods(&s.Spec.Template), warnStatefulSet(s)...)
 		}),
@@ -93,8 +93,8 @@ func defaultStatefulSet(s *appsv1.StatefulSet) {
 	podspec.DefaultTemplate(&spec.Template)
 }
 
-// defaultClaimTemplate sets the defaults of a claim in a StatefulSet, kind and phase
-// included, because clients compare it with the object that they sent.
+// defaultClaimTemplate sets the defaults of a StatefulSet's volume claim template. It also sets kind and phase, because
+// clients compare the result with the object that they sent.
 func defaultClaimTemplate(c *corev1.PersistentVolumeClaim) {
 	c.TypeMeta = metav1.TypeMeta{Kind: "PersistentVolumeClaim", APIVersion: "v1"}
 	if c.Status.Phase == "" {

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// checkStatefulSpec validates a spec; old is nil at creation. Immutable fields are validated only at creation.
+// checkStatefulSpec validates a spec. On create, old is nil. Immutable fields are validated only at creation.
 func checkStatefulSpec(s, old *appsv1.StatefulSet) field.ErrorList {
 	path, spec := field.NewPath("spec"), &s.Spec
 	errs := append(checkPodManagement(path.Child("podManagementPolicy"), spec.PodManagementPolicy), checkStatefulStrategy(path.Child("updateStrategy"), &spec.UpdateStrategy)...)
@@ -45,8 +45,8 @@ func checkStatefulSpec(s, old *appsv1.StatefulSet) field.ErrorList {
 	return append(errs, workload.CheckLongRunning(path.Child("template"), podsOf(spec), stored, selector, "StatefulSet")...)
 }
 
-// podsOf returns the template as the controller uses it: with volumes for the claim
-// templates, and without the fields that it sets for each pod.
+// podsOf returns the effective pod template for validation. It adds a volume for each claim template and clears
+// hostname and subdomain, which the controller sets per pod.
 func podsOf(spec *appsv1.StatefulSetSpec) *corev1.PodTemplateSpec {
 	template := spec.Template.DeepCopy()
 	template.Spec.Subdomain, template.Spec.Hostname = "", ""
@@ -109,8 +109,8 @@ func checkStatefulStrategy(path *field.Path, strategy *appsv1.StatefulSetUpdateS
 	return field.ErrorList{field.Invalid(path, strategy, fmt.Sprintf("must be '%s' or '%s'", appsv1.RollingUpdateStatefulSetStrategyType, appsv1.OnDeleteStatefulSetStrategyType))}
 }
 
-// checkStatefulSetUpdate rejects changes to everything that identifies the pods and their claims. An invalid template
-// that is stored already is accepted.
+// checkStatefulSetUpdate rejects changes to the fields that identify the pods and their claims. It tolerates errors
+// that the stored template already has.
 func checkStatefulSetUpdate(s, old *appsv1.StatefulSet) field.ErrorList {
 	errs := checkStatefulSpec(s, old)
 	if len(errs) > 0 && len(checkStatefulSpec(old, old)) > 0 {

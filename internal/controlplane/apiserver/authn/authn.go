@@ -26,17 +26,18 @@ type Config struct {
 	ClientCA []byte              // PEM; issuer of client certificates
 	Tokens   authenticator.Token // authenticates bearer tokens
 
-	// ProxyCA (PEM) issues the certificates of front proxies, which may name the user of a
-	// request in headers; ProxyNames are their common names. Empty: there are none.
+	// ProxyCA (PEM) signs the certificates of front proxies, which may pass a request's user in headers. ProxyNames
+	// lists the allowed common names. If ProxyCA is empty, no proxy is trusted.
 	ProxyCA    []byte
 	ProxyNames []string
 
-	// Anonymous specifies which requests need no credentials; nil means those for anonymousPaths.
+	// Anonymous specifies which requests need no credentials. If nil, only anonymousPaths are served without
+	// credentials.
 	Anonymous *apiserver.AnonymousAuthConfig
 	Hooks     Hooks
 }
 
-// Headers in which a front proxy names the user of a request.
+// Headers in which a front proxy passes the authenticated user.
 var (
 	UserHeaders         = []string{"X-Remote-User"}
 	UIDHeaders          = []string{"X-Remote-Uid"}
@@ -44,8 +45,7 @@ var (
 	ExtraHeaderPrefixes = []string{"X-Remote-Extra-"}
 )
 
-// tokenCacheTime is how long a verified token is accepted without another check, and so
-// how long the token of a deleted pod may still work.
+// tokenCacheTime is how long a verified token is cached. The token of a deleted pod may keep working for this long.
 const tokenCacheTime = 10 * time.Second
 
 // anonymousPaths are served without credentials.
@@ -101,7 +101,7 @@ func certificateAuthenticator(pem []byte) (authenticator.Request, error) {
 func requestHeaderAuthenticator(c Config) (authenticator.Request, error) {
 	options, err := verifyOptions(c.ProxyCA)
 	if err != nil {
-		return nil, fmt.Errorf("proxies' CA: %w", err)
+		return nil, fmt.Errorf("front proxy CA: %w", err)
 	}
 	return withUserHeader{headerrequest.NewDynamicVerifyOptionsSecure(
 		func() (x509.VerifyOptions, bool) { return options, len(c.ProxyCA) > 0 },
@@ -113,7 +113,7 @@ func verifyOptions(ca []byte) (x509.VerifyOptions, error) {
 	options := x509request.DefaultVerifyOptions()
 	options.Roots = x509.NewCertPool()
 	if len(ca) > 0 && !options.Roots.AppendCertsFromPEM(ca) {
-		return options, errors.New("no certificate in it")
+		return options, errors.New("no PEM certificate found")
 	}
 	return options, nil
 }

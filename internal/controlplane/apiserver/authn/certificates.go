@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// certificateCacheTime is how long a verified client certificate is accepted without another check. Each check also
-	// updates the certificate expiration metric, whose alerts cover the last five minutes.
+	// certificateCacheTime is how long a verified client certificate is cached. It must be short, because only
+	// verification updates the certificate expiration metric, and alerts on that metric use a five-minute window.
 	certificateCacheTime = time.Minute
 	// certificateCacheSize is the maximum number of cached certificates.
 	certificateCacheSize = 4096
@@ -53,7 +53,7 @@ func fingerprint(certificates []*x509.Certificate) [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// validity is the time until the first of the certificates expires.
+// validity returns the time until the earliest expiry among the certificates.
 func validity(certificates []*x509.Certificate) time.Duration {
 	left := time.Until(certificates[0].NotAfter)
 	for _, c := range certificates[1:] {
@@ -62,8 +62,8 @@ func validity(certificates []*x509.Certificate) time.Duration {
 	return left
 }
 
-// withUserHeader runs the wrapped authenticator only for requests with a front proxy user header, and has no opinion on
-// others. Without it, every client certificate would first be verified against the front proxy CA.
+// withUserHeader runs the wrapped authenticator only for requests that have a front proxy user header. This avoids
+// verifying every client certificate against the front proxy CA.
 type withUserHeader struct{ authenticator.Request }
 
 func (n withUserHeader) AuthenticateRequest(req *http.Request) (*authenticator.Response, bool, error) {

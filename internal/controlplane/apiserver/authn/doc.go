@@ -1,4 +1,4 @@
-// Package authn authenticates requests from in-process components, and those with a client certificate or a bearer token.
-// An AuthenticationConfiguration adds JWT issuers, and decides which requests may be anonymous. Without one, only those
-// for the health and version endpoints may.
+// Package authn authenticates in-process requests, client certificates and bearer tokens. An AuthenticationConfiguration
+// can add JWT issuers and specify which requests may be anonymous. By default, only the health and version endpoints
+// allow anonymous requests.
 package authn

@@ -29,9 +29,9 @@ import (
 )
 
 const (
-	// reloadInterval is how often the file is read.
+	// reloadInterval is how often the configuration file is checked for changes.
 	reloadInterval = 2 * time.Second
-	// discoveryTimeout is how long the issuers of a changed file get to respond before it is read again.
+	// discoveryTimeout is how long a reload waits for OIDC discovery. After a timeout, the reload is retried.
 	discoveryTimeout = 15 * time.Second
 	discoveryPoll    = 100 * time.Millisecond
 )
@@ -39,7 +39,7 @@ const (
 // SettingsConfig locates an AuthenticationConfiguration.
 type SettingsConfig struct {
 	Path      string
-	OwnIssuer string   // issuer of service account tokens, which the file must not use
+	OwnIssuer string   // issuer of service account tokens; not allowed as a JWT issuer in the file
 	Audiences []string // the API server's audiences
 	Log       *slog.Logger
 }
@@ -47,10 +47,10 @@ type SettingsConfig struct {
 // Settings is an AuthenticationConfiguration file. It authenticates the tokens of the file's JWT issuers.
 type Settings struct {
 	config SettingsConfig
-	// Anonymous is the file's section of that name, or nil. As upstream, changing it requires a restart.
+	// Anonymous is the file's "anonymous" section, or nil. As in kube-apiserver, changing it requires a restart.
 	Anonymous *apiserver.AnonymousAuthConfig
 
-	seen    []byte // the last content that was applied or is invalid
+	seen    []byte // file content that was last applied or rejected as invalid
 	issuers atomic.Pointer[issuers]
 }
 
@@ -63,8 +63,8 @@ type issuers struct {
 	stop   context.CancelFunc
 }
 
-// LoadSettings reads and validates the file. Issuers are discovered in the background until ctx is cancelled, so one
-// that is down, or runs in the cluster, does not prevent the start.
+// LoadSettings reads and validates the file. Issuers are discovered in the background until ctx is cancelled, so an
+// issuer that is down or runs inside the cluster does not block startup.
 func LoadSettings(ctx context.Context, c SettingsConfig) (_ *Settings, err error) {
 	defer func() {
 		if err != nil {
@@ -88,13 +88,14 @@ func LoadSettings(ctx context.Context, c SettingsConfig) (_ *Settings, err error
 	return s, nil
 }
 
-// AuthenticateToken has no opinion on tokens of other issuers.
+// AuthenticateToken verifies a JWT from one of the configured issuers. For any other token it returns false and no
+// error.
 func (s *Settings) AuthenticateToken(ctx context.Context, token string) (*authenticator.Response, bool, error) {
 	return s.issuers.Load().AuthenticateToken(ctx, token)
 }
 
-// Run applies changes of the file until ctx is cancelled. The previous configuration stays in effect until the file is
-// valid and all its issuers have responded.
+// Run reloads the file whenever it changes, until ctx is cancelled. The previous configuration stays in effect until
+// the file is valid and all its issuers have responded.
 func (s *Settings) Run(ctx context.Context) {
 	var logged string
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
@@ -115,7 +116,7 @@ func (s *Settings) reload(ctx context.Context) error {
 	}
 	parsed, err := s.parse(data)
 	if err == nil && !reflect.DeepEqual(parsed.Anonymous, s.Anonymous) {
-		err = errors.New("anonymous: changing it requires a restart")
+		err = errors.New("changing the anonymous section requires a restart")
 	}
 	if err != nil {
 		s.seen = data
@@ -191,7 +192,7 @@ func (s *Settings) newIssuer(ctx context.Context, c apiserver.JWTAuthenticator) 
 
 // await waits until all issuers have been discovered.
 func (i *issuers) await(ctx context.Context) (problem error) {
-	_ = wait.PollUntilContextTimeout(ctx, discoveryPoll, discoveryTimeout, true, func(context.Context) (bool, error) { // the cause of a timeout is saved in problem
+	_ = wait.PollUntilContextTimeout(ctx, discoveryPoll, discoveryTimeout, true, func(context.Context) (bool, error) { // on timeout, the last health check error is returned instead
 		problem = nil
 		for _, check := range i.checks {
 			problem = errors.Join(problem, check())

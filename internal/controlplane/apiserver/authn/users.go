@@ -13,9 +13,10 @@ import (
 // Hooks connect authentication to the management of credentials. Each may be nil.
 type Hooks struct {
 	// Resolve is called for every request with a verified client certificate. It returns the user that replaces the
-	// certificate's subject, nil to keep that, or an error to reject the certificate.
+	// certificate's subject, nil to keep the subject, or an error to reject the certificate.
 	Resolve func(context.Context, *x509.Certificate) (user.Info, error)
-	// Authenticated is called with the user of each request from the network, and its certificate and bearer token, if any.
+	// Authenticated is called for each authenticated network request, with the user and, if present, the client
+	// certificate and bearer token.
 	Authenticated func(user.Info, *x509.Certificate, string)
 }
 
@@ -44,7 +45,7 @@ func (h Hooks) reporting(next authenticator.Request) authenticator.Request {
 		return next
 	}
 	return authenticator.RequestFunc(func(req *http.Request) (*authenticator.Response, bool, error) {
-		_, token, _ := strings.Cut(req.Header.Get("Authorization"), " ") // read it now: the next authenticator removes the header
+		_, token, _ := strings.Cut(req.Header.Get("Authorization"), " ") // read the token first, because next removes the header
 		response, ok, err := next.AuthenticateRequest(req)
 		if ok && err == nil {
 			var cert *x509.Certificate

@@ -18,7 +18,7 @@ import (
 //	verbs | API groups | resources | names      ("" is the core group)
 //	verbs | URLs
 //
-// Several values are separated by blanks. The roles have them in alphabetical order.
+// Multiple values are separated by spaces, and are sorted alphabetically in the resulting role.
 const (
 	read  = "get list watch"
 	write = "create update patch delete deletecollection"
@@ -173,8 +173,8 @@ var defaultRoles = []defaultRole{
 		eventRule,
 		`list watch | networking.k8s.io | servicecidrs`,
 		`list watch | discovery.k8s.io | endpointslices`}},
-	// The identity of a joined node's service proxy, DNS server, network and volume provisioner
-	// (docs/adr/0006-second-nodes.md). All nodes share it, so it must stay read-only.
+	// The service proxy, DNS server, network and volume provisioner on joined nodes use this role
+	// (docs/adr/0006-second-nodes.md). All nodes share the role, so it must stay read-only.
 	{nodeServices, "", []string{
 		read + ` | "" | services nodes namespaces pods`,
 		read + ` | discovery.k8s.io | endpointslices`,
@@ -191,12 +191,12 @@ const nodeServices = "proa:node-services"
 // ImageRegistryPath is the prefix of the paths at which nodes may read the cluster's image registry.
 const ImageRegistryPath = "/proa/registry/"
 
-// aggregatedRoles include the rules of the roles labeled for them. Each is itself aggregated into the next more
-// privileged one.
+// aggregatedRoles lists the ClusterRoles that have an aggregation rule. "view" is itself aggregated into "edit", and
+// "edit" into "admin".
 var aggregatedRoles = []struct{ name, partOf string }{{"view", "edit"}, {"edit", "admin"}, {"admin", ""}}
 
-// defaultBindings lists who has a default role from the start: "g:" marks a group, "u:"
-// a user, "s:" a service account.
+// defaultBindings lists the subjects bound to each default role: "g:" marks a group, "u:" a user, "s:" a service
+// account.
 var defaultBindings = []struct{ role, subjects string }{
 	{"cluster-admin", "g:system:masters"},
 	{"system:monitoring", "g:system:monitoring"},
@@ -215,7 +215,7 @@ var defaultBindings = []struct{ role, subjects string }{
 	{"system:kube-dns", "s:kube-system/kube-dns"},
 	{"system:kube-scheduler", "u:system:kube-scheduler"},
 	{"system:volume-scheduler", "u:system:kube-scheduler"},
-	{"system:node", ""}, // bound to nobody: the node authorizer decides for nodes
+	{"system:node", ""}, // no subjects, because the node authorizer handles nodes
 	{"system:service-account-issuer-discovery", "g:system:serviceaccounts"},
 	{"system:cluster-trust-bundle-discovery", "g:system:serviceaccounts"},
 }
@@ -254,7 +254,7 @@ func DefaultClusterRoleBindings() (out []rbacv1.ClusterRoleBinding) {
 	return out
 }
 
-// DefaultRoles returns the default Roles of single namespaces.
+// DefaultRoles returns the default namespaced Roles.
 func DefaultRoles() []rbacv1.Role {
 	reader := rbacv1.Role{ObjectMeta: defaultMeta(authReader), Rules: parseRules([]string{
 		read + ` | "" | configmaps | extension-apiserver-authentication`})}

@@ -1,3 +1,3 @@
-// Package authz authorizes requests: by RBAC from the Role, ClusterRole and binding objects
-// of the API, and requests of node agents by the pods on their node.
+// Package authz implements the RBAC authorizer and the node authorizer, which grants a node agent access based on the
+// pods bound to its node.
 package authz

@@ -20,8 +20,8 @@ import (
 	"k8s.io/component-helpers/auth/rbac/validation"
 )
 
-// EscalationGuard prevents privilege escalation: whoever writes a role or a binding
-// must have all permissions that it grants, or the permission "escalate" or "bind".
+// EscalationGuard prevents privilege escalation. A user who writes a role or binding must already hold every permission
+// that it grants, or hold the "escalate" or "bind" permission.
 type EscalationGuard struct {
 	RBAC       *RBAC
 	Authorizer authorizer.UnconditionalAuthorizer
@@ -64,8 +64,8 @@ func (g EscalationGuard) check(ctx context.Context, obj, old runtime.Object) err
 	return nil
 }
 
-// isGarbageCollection reports updates that change only owner references and finalizers.
-// The garbage collector makes them without having the permissions of the role.
+// isGarbageCollection reports whether an update changes only owner references and finalizers. The garbage collector
+// makes such updates without holding the role's permissions.
 func isGarbageCollection(obj, old runtime.Object) bool {
 	a, b := obj.DeepCopyObject(), old.DeepCopyObject()
 	for _, o := range []runtime.Object{a, b} {
@@ -120,7 +120,8 @@ func (g EscalationGuard) isAllowed(ctx context.Context, u user.Info, verb, resou
 
 var everything = parseRules([]string{`* | * | *`, `* | *`})
 
-// maxPermissions bounds the escalation check, which expands each rule to the product of its lists.
+// maxPermissions bounds the escalation check, which expands each rule into every combination of verb, API group,
+// resource and name.
 const maxPermissions = 100_000
 
 func countPermissions(rules []rbacv1.PolicyRule) (n float64) { // a float, so that the count cannot overflow
@@ -152,8 +153,7 @@ func (g EscalationGuard) checkCovered(u user.Info, namespace string, rules []rba
 	return errors.New(text)
 }
 
-// compactRules formats broken-down rules, with rules that differ only in their verb on
-// one line.
+// compactRules formats single-permission rules for an error message. Rules that differ only in their verb share a line.
 func compactRules(rules []rbacv1.PolicyRule) []string {
 	verbs, order := map[string][]string{}, []string{}
 	for _, r := range rules {

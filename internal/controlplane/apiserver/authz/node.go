@@ -15,7 +15,7 @@ import (
 
 const nodeUserPrefix = "system:node:"
 
-// NodeIdentity returns the name of the node whose agent u is, if u is one.
+// NodeIdentity reports whether u is a node agent and, if so, returns the node's name.
 func NodeIdentity(u user.Info) (name string, is bool) {
 	if u == nil || !strings.HasPrefix(u.GetName(), nodeUserPrefix) || !slices.Contains(u.GetGroups(), user.NodesGroup) {
 		return "", false
@@ -23,10 +23,8 @@ func NodeIdentity(u user.Info) (name string, is bool) {
 	return strings.TrimPrefix(u.GetName(), nodeUserPrefix), true
 }
 
-// Node authorizes node agents. An agent may read what the pods on its node refer to,
-// such as their secrets, and nothing else of that kind. What can't be seen from the
-// request's attributes, like the name of a new object, is checked by the admission
-// plugin NodeRestriction.
+// Node authorizes node agents. An agent may read secrets and similar objects only if a pod on its node references them.
+// Checks that need the request body, such as the name of a new object, are left to the NodeRestriction admission plugin.
 type Node struct {
 	Related NodeRelations
 	rules   []rbacv1.PolicyRule
@@ -84,7 +82,7 @@ func (n *Node) denialReason(ctx context.Context, node string, a authorizer.Attri
 
 type nodeRule func(ctx context.Context, n *Node, node string, a authorizer.Attributes) string
 
-// nodeRules decide on the resources for which a node's access depends on the object.
+// nodeRules holds the rule for each resource where a node's access depends on the specific object. Keys are "group/resource".
 var nodeRules = map[string]nodeRule{
 	"/secrets":                                   readRelatedRule,
 	"/configmaps":                                readRelatedRule,
@@ -117,7 +115,7 @@ func relatedRule(ctx context.Context, n *Node, node string, a authorizer.Attribu
 	return ""
 }
 
-// getRelatedRule allows related objects to be read one by one.
+// getRelatedRule allows only the get verb, on objects that the node or its pods reference.
 func getRelatedRule(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {
 	switch {
 	case a.GetVerb() != "get":
@@ -128,7 +126,7 @@ func getRelatedRule(ctx context.Context, n *Node, node string, a authorizer.Attr
 	return relatedRule(ctx, n, node, a)
 }
 
-// readRelatedRule allows related objects to be read and watched.
+// readRelatedRule allows get, list and watch on objects that the node's pods reference.
 func readRelatedRule(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {
 	switch {
 	case !verbIs("get", "list", "watch")(a.GetVerb()):
@@ -141,7 +139,8 @@ func readRelatedRule(ctx context.Context, n *Node, node string, a authorizer.Att
 	return relatedRule(ctx, n, node, a)
 }
 
-// volumesRule allows a node to read the volumes of its pods, and to provision local volumes. Admission checks what it writes.
+// volumesRule allows a node to read the volumes of its pods, and to provision local volumes. NodeRestriction checks the
+// content of the writes.
 func volumesRule(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {
 	if a.GetSubresource() == "" {
 		if verb := a.GetVerb(); verb == "create" || verbIs("update", "delete")(verb) && n.Related.hasLocalVolume(ctx, node, a.GetName()) {
@@ -151,7 +150,7 @@ func volumesRule(ctx context.Context, n *Node, node string, a authorizer.Attribu
 	return getRelatedRule(ctx, n, node, a)
 }
 
-// claimsRule allows access to the claims of the node's pods, and to those whose local volume it provisions or resizes.
+// claimsRule allows access to the claims of the node's pods, and to claims whose local volume the node provisions or resizes.
 func claimsRule(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {
 	if a.GetSubresource() == "" && a.GetVerb() == "update" && n.Related.provisions(ctx, node, a.GetNamespace(), a.GetName()) {
 		return ""
@@ -177,8 +176,8 @@ func serviceAccountsRule(ctx context.Context, n *Node, node string, a authorizer
 
 var ownVerbs = verbIs("get", "create", "update", "patch", "delete")
 
-// ownObjectRule allows the object that has the node's name. When an object is created
-// its name is not known here; admission checks it.
+// ownObjectRule allows access only to the object named after the node. A create request has no name at authorization time, so
+// NodeRestriction checks the name instead.
 func ownObjectRule(what, node string, a authorizer.Attributes) string {
 	if !ownVerbs(a.GetVerb()) {
 		return "can only get, create, update, patch, or delete a " + what
@@ -203,8 +202,9 @@ func csiNodesRule(_ context.Context, _ *Node, node string, a authorizer.Attribut
 	return ownObjectRule("CSINode", node, a)
 }
 
-// selectedByNode allows the collection verbs in many, such as list/watch, if a field selector names the node, and the
-// given verbs on single objects related to the node.
+// selectedByNode returns a rule that allows the given verbs on single objects related to the node. The rule also allows
+// collection verbs if a field selector matches the node's name. The first argument lists the collection verbs, for example
+// "list/watch".
 func selectedByNode(many, field, also string, verbs ...string) nodeRule {
 	single := verbIs(verbs...)
 	return func(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {

@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// NodeRelations finds the pods of a node and what they refer to. It keeps no index,
-// because the objects are few and in memory.
+// NodeRelations finds the pods of a node and the objects that those pods reference. It keeps no index, because the objects are
+// few and in memory.
 type NodeRelations struct {
 	Node         func(ctx context.Context, name string) (*corev1.Node, error)
 	Pods         func(ctx context.Context, node string) ([]*corev1.Pod, error)
@@ -48,7 +48,7 @@ func (r NodeRelations) BelongsToNode(ctx context.Context, node, group, resource,
 		if resource == "pods" && p.Namespace == namespace && p.Name == name {
 			return true, nil
 		}
-		// A node creates its mirror pods itself, so they must not grant it access.
+		// Skip mirror pods. A node creates them itself and could use them to grant itself access.
 		if _, mirror := p.Annotations[corev1.MirrorPodAnnotationKey]; mirror {
 			continue
 		}
@@ -88,8 +88,8 @@ func (r NodeRelations) refersTo(ctx context.Context, p *corev1.Pod, resource, na
 	return false
 }
 
-// boundVolume returns the volume of a claim, or nil. The volume must refer back to the claim, because whoever creates a claim can
-// name any volume in it.
+// boundVolume returns the volume of a claim, or nil. The volume must refer back to the claim, because the claim's author can set
+// spec.volumeName to any volume.
 func (r NodeRelations) boundVolume(ctx context.Context, namespace, name string) *corev1.PersistentVolume {
 	claim, err := r.Claim(ctx, namespace, name)
 	if err != nil || claim.Spec.VolumeName == "" {
@@ -108,7 +108,8 @@ func (r NodeRelations) OwnsVolume(ctx context.Context, node string, volume *core
 	if err != nil || !localpath.IsOnNode(volume, object) {
 		return false
 	}
-	// A node sets its hostname label itself, and may have set it before the node of that name joined.
+	// A node controls its own hostname label, and could have set the label to the name of a node that joined later. Deny
+	// ownership if such a node exists.
 	if hostname := localpath.Hostname(object); hostname != node {
 		_, err := r.Node(ctx, hostname)
 		return apierrors.IsNotFound(err)

@@ -56,8 +56,8 @@ func (*RBAC) EvaluateConditions(context.Context, authorizer.ConditionsAwareDecis
 	return authorizer.DecisionDeny, "", authorizer.ErrorConditionEvaluationNotSupported
 }
 
-// Rules returns all rules that apply to u in a namespace; "" returns those that apply
-// cluster-wide.
+// Rules returns all rules that apply to u in a namespace. If namespace is empty, it returns only the cluster-wide
+// rules.
 func (r *RBAC) Rules(u user.Info, namespace string) (rules []rbacv1.PolicyRule, err error) {
 	err = r.visit(u, namespace, func(_ func() string, rule *rbacv1.PolicyRule) bool {
 		rules = append(rules, *rule)
@@ -84,8 +84,8 @@ func (r *RBAC) RulesFor(_ context.Context, u user.Info, namespace string) (resou
 	return resources, urls, false, err
 }
 
-// visit calls f with every rule that applies to u until f returns false. A missing role
-// is reported as an error after the others have been visited.
+// visit calls f with every rule that applies to u until f returns false. A missing role is reported as an error after
+// the remaining roles have been visited.
 func (r *RBAC) visit(u user.Info, namespace string, f func(source func() string, rule *rbacv1.PolicyRule) bool) error {
 	var errs []error
 	bindings, err := r.ClusterRoleBindings.List(labels.Everything())

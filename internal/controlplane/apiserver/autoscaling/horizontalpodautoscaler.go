@@ -55,8 +55,8 @@ func horizontalPodAutoscalersV2() resource.Resource {
 	}
 }
 
-// horizontalPodAutoscalersV1 describes the older version of the same kind. It has a
-// field for the CPU target only; everything else is in annotations.
+// horizontalPodAutoscalersV1 describes the autoscaling/v1 HorizontalPodAutoscaler. This version has a field only for
+// the CPU target, and keeps the other v2 fields in annotations.
 func horizontalPodAutoscalersV1() resource.Resource {
 	r := horizontalPodAutoscalersV2()
 	r.GroupVersion = autoscalingv1.SchemeGroupVersion
@@ -116,8 +116,7 @@ func hpaRow(h *autoscalingv2.HorizontalPodAutoscaler, now metav1.Time) []any {
 	}
 }
 
-// targetsCell shows "current/target" of the first two metrics. Statuses have the order
-// of the specs.
+// targetsCell formats the first two metrics as "current/target". statuses[i] corresponds to specs[i].
 func targetsCell(specs []autoscalingv2.MetricSpec, statuses []autoscalingv2.MetricStatus) string {
 	const shown = 2
 	if len(specs) == 0 {
@@ -169,7 +168,7 @@ func targetCell(spec *autoscalingv2.MetricSpec, status *autoscalingv2.MetricStat
 	return "<unknown type>"
 }
 
-// valueCell shows a metric as a total or as an average for each pod.
+// valueCell formats a metric's current and target values, as totals or as per-pod averages.
 func valueCell(target autoscalingv2.MetricTarget, current *autoscalingv2.MetricValueStatus) string {
 	if target.AverageValue != nil {
 		return averageCell(target, current) + " (avg)"
@@ -189,7 +188,7 @@ func averageCell(target autoscalingv2.MetricTarget, current *autoscalingv2.Metri
 	return now + "/" + target.AverageValue.String()
 }
 
-// usageCell shows a resource as an average for each pod, or in percent of the request.
+// usageCell formats current and target resource usage, as per-pod averages or as percentages of the request.
 func usageCell(target autoscalingv2.MetricTarget, current *autoscalingv2.MetricValueStatus) string {
 	if target.AverageValue != nil {
 		return averageCell(target, current)

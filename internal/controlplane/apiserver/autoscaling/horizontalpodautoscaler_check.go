@@ -17,7 +17,7 @@ const (
 	longestWindow = 3600 // seconds
 )
 
-// checkHPA validates an autoscaler; old is nil at creation.
+// checkHPA validates an autoscaler. On create, old is nil.
 func checkHPA(h, old *autoscalingv2.HorizontalPodAutoscaler) field.ErrorList {
 	path, spec := field.NewPath("spec"), &h.Spec
 	errs := checkReplicas(path, spec)
@@ -50,8 +50,7 @@ func checkReplicas(path *field.Path, spec *autoscalingv2.HorizontalPodAutoscaler
 	return errs
 }
 
-// checkReference validates a reference to an object. coreToo accepts an apiVersion
-// without a group.
+// checkReference validates a reference to an object. If coreToo is true, the apiVersion may omit the group.
 func checkReference(path *field.Path, ref autoscalingv2.CrossVersionObjectReference, coreToo, anyVersion bool) field.ErrorList {
 	errs := append(meta.PathSegment(path.Child("kind"), ref.Kind, ""), meta.PathSegment(path.Child("name"), ref.Name, "")...)
 	if err := checkAPIVersion(ref.APIVersion, coreToo); err != nil && !anyVersion {
@@ -73,7 +72,7 @@ func checkMetrics(path *field.Path, spec *autoscalingv2.HorizontalPodAutoscalerS
 		return m.Object != nil && checkAPIVersion(m.Object.DescribedObject.APIVersion, true) != nil
 	})
 	var errs field.ErrorList
-	outside := false // has a metric that exists without pods, which scaling to zero requires
+	outside := false // whether there is an Object or External metric, which scaling to zero requires
 	for i := range spec.Metrics {
 		errs = append(errs, checkMetric(path.Index(i), &spec.Metrics[i], anyVersion)...)
 		t := spec.Metrics[i].Type
@@ -85,7 +84,7 @@ func checkMetrics(path *field.Path, spec *autoscalingv2.HorizontalPodAutoscalerS
 	return errs
 }
 
-// metricSource is one of the sources of a metric.
+// metricSource describes one member of the MetricSpec union.
 type metricSource struct {
 	kind  autoscalingv2.MetricSourceType
 	field string

@@ -82,7 +82,7 @@ func warnCronJobUpdate(c, old *batchv1.CronJob) []string {
 	if c.Generation != old.Generation {
 		warnings = warnJobSpec(jobPath(), &c.Spec.JobTemplate.Spec)
 	}
-	if strings.Contains(c.Spec.Schedule, "TZ") { // upstream's message has "spec.spec" too
+	if strings.Contains(c.Spec.Schedule, "TZ") { // the doubled "spec.spec" below matches upstream's message
 		warnings = append(warnings, "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details")
 	}
 	return warnings
@@ -96,7 +96,7 @@ func checkCronJob(c *batchv1.CronJob) field.ErrorList {
 	return errs
 }
 
-// checkCronJobSpec validates the spec; old is nil at creation.
+// checkCronJobSpec validates the spec. On create, old is nil.
 func checkCronJobSpec(c, old *batchv1.CronJob) field.ErrorList {
 	path, spec := field.NewPath("spec"), &c.Spec
 	var stored *batchv1.JobSpec
@@ -127,11 +127,11 @@ func checkCronJobSpec(c, old *batchv1.CronJob) field.ErrorList {
 	)
 }
 
-// checkSchedule validates the schedule. A time zone in it was never documented but
-// worked once, so stored objects may keep it.
+// checkSchedule validates the schedule. A TZ or CRON_TZ prefix was never documented but used to work, so stored objects
+// may keep it.
 func checkSchedule(path *field.Path, spec *batchv1.CronJobSpec, zoneAllowed bool) field.ErrorList {
 	if spec.Schedule == "" {
-		return nil // reported last
+		return nil // the caller reports a missing schedule after all other errors
 	}
 	var errs field.ErrorList
 	if err := parseSchedule(spec.Schedule); err != nil {
@@ -146,7 +146,7 @@ func checkSchedule(path *field.Path, spec *batchv1.CronJobSpec, zoneAllowed bool
 	return errs
 }
 
-// parseSchedule parses a schedule and recovers from the library's panic on "TZ=0".
+// parseSchedule parses a schedule and recovers from the cron library's panic on "TZ=0".
 func parseSchedule(schedule string) (err error) {
 	defer func() {
 		if r := recover(); r != nil {

@@ -6,13 +6,12 @@ import (
 	"strings"
 )
 
-// intervals are indexes of an Indexed job in the form of its status: "1,3-5,7".
+// intervals is a parsed list of completion indexes of an Indexed Job, such as "1,3-5,7".
 type intervals []interval
 
 type interval struct{ first, last int32 }
 
-// parseIndexes parses ascending indexes below completions. In case of an error it also
-// returns what was parsed before.
+// parseIndexes parses a list such as "1,3-5,7". The indexes must be ascending and less than completions.
 func parseIndexes(text string, completions int32) (intervals, error) {
 	var parsed intervals
 	if text == "" {
@@ -64,7 +63,7 @@ func (all intervals) count() int32 {
 	return n
 }
 
-// overlap returns an index that both have, if there is one.
+// overlap returns the first index that is in both lists, and whether such an index exists.
 func (all intervals) overlap(others intervals) (int32, bool) {
 	for len(all) > 0 && len(others) > 0 {
 		a, b := all[0], others[0]

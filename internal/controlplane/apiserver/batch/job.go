@@ -30,7 +30,7 @@ func jobs() resource.Resource {
 		Namespaced:      true,
 		New:             func() runtime.Object { return &batchv1.Job{} },
 		NewList:         func() runtime.Object { return &batchv1.JobList{} },
-		OrphanByDefault: true, // the behavior from before propagation policies existed
+		OrphanByDefault: true, // legacy default that predates propagation policies
 		OrphanWarning: "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them " +
 			"or set propagationPolicy=Orphan to suppress this warning",
 		Generation: true,
@@ -87,13 +87,13 @@ func defaultJob(j *batchv1.Job) {
 	meta.SetDefault(&spec.PodReplacementPolicy, batchv1.TerminatingOrFailed)
 	meta.SetDefault(&spec.ManualSelector, false)
 	if len(j.Labels) == 0 && len(spec.Template.Labels) > 0 {
-		j.Labels = spec.Template.Labels // the same map, so that the job gets the labels that prepareJob adds, too
+		j.Labels = spec.Template.Labels // share the map, so that the Job also gets the labels that prepareJob adds
 	}
 	defaultJobSpec(spec)
 }
 
-// defaultJobSpec sets the defaults that the template of a CronJob has too. The others
-// are set when the Job is created from it.
+// defaultJobSpec sets the defaults that apply to both a Job and a CronJob's job template. defaultJob sets the remaining
+// defaults when a Job is created.
 func defaultJobSpec(spec *batchv1.JobSpec) {
 	if policy := spec.PodFailurePolicy; policy != nil {
 		for i := range policy.Rules {
@@ -114,7 +114,7 @@ func dropDisabledFields(spec *batchv1.JobSpec) {
 	podspec.DropDisabledTemplateFields(&spec.Template)
 }
 
-// The old names of the labels on a job's pods, without a domain. Pods get both.
+// Legacy, unprefixed keys of the labels on a Job's pods. Pods get both the legacy and the prefixed labels.
 const (
 	oldJobNameLabel       = "job-name"
 	oldControllerUIDLabel = "controller-uid"

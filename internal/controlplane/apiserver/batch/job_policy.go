@@ -61,7 +61,7 @@ func checkFailureRule(path *field.Path, spec *batchv1.JobSpec, rule *batchv1.Pod
 	return errs
 }
 
-// oneOf is meta.OneOf, but reports an empty value as unsupported too.
+// oneOf is like meta.OneOf, but the error for an empty value also lists the valid values.
 func oneOf[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
 	if value == "" {
 		return field.ErrorList{field.Required(path, fmt.Sprintf("valid values: %q", slices.Sorted(slices.Values(allowed))))}

@@ -13,9 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// checkJobStatus validates a status, which may come from another controller
-// (spec.managedBy). Rules that the stored status violates already, for example after a
-// change of the spec, are not enforced.
+// checkJobStatus validates a status, which may come from another controller (spec.managedBy). It skips rules that the
+// stored status already violates, which can happen after a spec change.
 func checkJobStatus(j, old *batchv1.Job) field.ErrorList {
 	before := old.DeepCopy()
 	before.Spec = j.Spec
@@ -55,7 +54,7 @@ func checkJobCounts(j *batchv1.Job) field.ErrorList {
 	return errs
 }
 
-// brokenRules returns the contradictions within a status.
+// brokenRules returns an error for each inconsistency in a Job's status.
 func brokenRules(j *batchv1.Job) field.ErrorList {
 	return meta.Join(brokenConditions(j), brokenTimes(j), brokenCounts(j), brokenIndexes(j))
 }
@@ -179,8 +178,7 @@ func checkTransitions(j, old *batchv1.Job) field.ErrorList {
 	return errs
 }
 
-// scales reports whether the job is Indexed and may be scaled down, which reduces its
-// count of successes.
+// scales reports whether j is an elastic Indexed Job. Scaling down such a Job can decrease status.succeeded.
 func scales(j *batchv1.Job) bool {
 	indexed := meta.Deref(j.Spec.CompletionMode, "") == batchv1.IndexedCompletion
 	return indexed && meta.Deref(j.Spec.Completions, -1) == meta.Deref(j.Spec.Parallelism, -1)

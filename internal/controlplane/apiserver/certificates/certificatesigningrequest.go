@@ -66,7 +66,7 @@ func certificateSigningRequests() resource.Resource {
 	}
 }
 
-// prepareCSR sets the user who made the request, whatever the client sent.
+// prepareCSR records the requesting user in the spec, overwriting any values that the client sent.
 func prepareCSR(ctx context.Context, obj runtime.Object) {
 	r := obj.(*certificatesv1.CertificateSigningRequest)
 	r.Spec.Username, r.Spec.UID, r.Spec.Groups, r.Spec.Extra = "", "", nil, nil
@@ -83,8 +83,7 @@ func prepareCSR(ctx context.Context, obj runtime.Object) {
 	}
 }
 
-// prepareCSRStatus restores the conditions of approvers, which status updates must not
-// change.
+// prepareCSRStatus restores the stored Approved and Denied conditions, which status updates must not change.
 func prepareCSRStatus(ctx context.Context, obj, before runtime.Object) {
 	r, old := obj.(*certificatesv1.CertificateSigningRequest), before.(*certificatesv1.CertificateSigningRequest)
 	for _, t := range decisions {
@@ -105,7 +104,7 @@ func prepareCSRApproval(ctx context.Context, obj, before runtime.Object) {
 	r.Status.Certificate = old.Status.Certificate
 }
 
-// decisions are the conditions by which a request is approved or denied.
+// decisions lists the condition types that approve or deny a request.
 var decisions = []certificatesv1.RequestConditionType{certificatesv1.CertificateApproved, certificatesv1.CertificateDenied}
 
 func indexes(r *certificatesv1.CertificateSigningRequest, t certificatesv1.RequestConditionType) []int {
@@ -118,7 +117,7 @@ func indexes(r *certificatesv1.CertificateSigningRequest, t certificatesv1.Reque
 	return found
 }
 
-// setConditionTimes sets the times of conditions that have none.
+// setConditionTimes fills in missing condition timestamps.
 func setConditionTimes(ctx context.Context, r, old *certificatesv1.CertificateSigningRequest) {
 	now, ok := meta.RequestTime(ctx)
 	if !ok {

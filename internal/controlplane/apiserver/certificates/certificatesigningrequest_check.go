@@ -36,8 +36,7 @@ func checkCSRCreation(r *certificatesv1.CertificateSigningRequest) field.ErrorLi
 	return checkCSR(r, nil)
 }
 
-// checkCSR validates a request. Rules that old, the stored one, violates already are
-// not enforced.
+// checkCSR validates a CertificateSigningRequest. On update, it skips rules that the stored object already violates.
 func checkCSR(r, old *certificatesv1.CertificateSigningRequest) field.ErrorList {
 	path := field.NewPath("spec")
 	var errs field.ErrorList
@@ -156,8 +155,8 @@ func checkChain(data []byte) error {
 	return nil
 }
 
-// checkCSRUpdate validates updates of the request itself. Only the subresource approval
-// can approve or deny, only status can set the certificate, once; decisions are final.
+// checkCSRUpdate validates an update of the main resource. Approving or denying requires the approval subresource and
+// is final. The certificate can be set only once, through the status subresource.
 func checkCSRUpdate(r, old *certificatesv1.CertificateSigningRequest) field.ErrorList {
 	return meta.Join(checkCSR(r, old), checkKept(r, old), checkVerdicts(r, old), checkNotIssued(r, old))
 }

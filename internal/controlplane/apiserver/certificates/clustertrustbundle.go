@@ -29,7 +29,7 @@ func clusterTrustBundles() resource.Resource {
 		New:          func() runtime.Object { return &certificatesv1.ClusterTrustBundle{} },
 		NewList:      func() runtime.Object { return &certificatesv1.ClusterTrustBundleList{} },
 		Check:        meta.Check(func(b *certificatesv1.ClusterTrustBundle) field.ErrorList { return checkBundle(b, true) }),
-		CheckName:    func(string, bool) []string { return nil }, // the rule depends on the signer: see checkBundleName
+		CheckName:    func(string, bool) []string { return nil }, // valid names depend on the signer; see checkBundleName
 		Update: resource.Update{
 			CheckUpdate: meta.CheckUpdate(checkBundleUpdate),
 		},
@@ -61,7 +61,7 @@ func checkBundle(b *certificatesv1.ClusterTrustBundle, parse bool) field.ErrorLi
 	return errs
 }
 
-// checkBundleName validates that a signer's bundles have its name as prefix:
+// checkBundleName requires that the name of a bundle with a signer starts with the signer name, as in
 // "example.com:signer:name".
 func checkBundleName(name string, prefix bool, signer string) []string {
 	if signer == "" {

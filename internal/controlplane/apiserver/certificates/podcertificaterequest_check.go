@@ -35,7 +35,7 @@ const (
 	largestChain        = 100 << 10
 	shortestPodLifetime = 60 * 60
 	longestPodLifetime  = 91 * 24 * 60 * 60
-	longestOwnLifetime  = 24 * 60 * 60 // for Kubernetes' own signers
+	longestOwnLifetime  = 24 * 60 * 60 // maximum for kubernetes.io signers
 )
 
 func checkPodCertificateRequest(r *certificatesv1.PodCertificateRequest) field.ErrorList {
@@ -84,8 +84,8 @@ func checkUID(path *field.Path, uid types.UID) field.ErrorList {
 	return nil
 }
 
-// checkStub validates a PKCS#10 request of which only the key and the signature are
-// used, as a proof that the requester has the key.
+// checkStub validates a stub PKCS#10 request. Only the public key and the signature are used, as proof of possession of
+// the private key.
 func checkStub(path *field.Path, stub []byte) field.ErrorList {
 	if len(stub) > largestKey {
 		return field.ErrorList{field.TooLong(path, stub, largestKey)}
@@ -121,8 +121,7 @@ func checkPublicKey(path *field.Path, key crypto.PublicKey) field.ErrorList {
 	return field.ErrorList{field.Invalid(path, field.OmitValueType{}, "unknown public key type; supported types are Ed25519, ECDSA, and RSA")}
 }
 
-// checkPodCertificateRequestStatus validates that a request is issued, denied or failed
-// once, and that the status does not change otherwise.
+// checkPodCertificateRequestStatus allows exactly one status change: the transition to Issued, Denied or Failed.
 func checkPodCertificateRequestStatus(ctx context.Context, obj, before runtime.Object) field.ErrorList {
 	r, old := obj.(*certificatesv1.PodCertificateRequest), before.(*certificatesv1.PodCertificateRequest)
 	status := field.NewPath("status")

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/quantities"
 )
 
-// Annotations in which autoscaling/v1 carries what it has no fields for. The names are upstream's.
+// Annotations that hold the v2 fields that autoscaling/v1 lacks. The keys match upstream's.
 const (
 	metricsAnnotation    = "autoscaling.alpha.kubernetes.io/metrics"
 	currentAnnotation    = "autoscaling.alpha.kubernetes.io/current-metrics"
@@ -22,12 +22,11 @@ const (
 	behaviorAnnotation   = "autoscaling.alpha.kubernetes.io/behavior"
 )
 
-// defaultCPUPercent is the target of an autoscaler in v1 that has no metrics.
+// defaultCPUPercent is the CPU utilization target for a v1 autoscaler that specifies no metrics.
 const defaultCPUPercent = 80
 
-// Autoscaling registers the conversions of HorizontalPodAutoscaler between
-// autoscaling/v2, the hub, and v1. v1 has a field for the CPU target only; everything
-// else is carried in annotations, in the form of v1's metrics.
+// Autoscaling registers the HorizontalPodAutoscaler conversions between autoscaling/v1 and the stored version, v2. The
+// v1 type only has a field for the CPU target, so the other v2 fields are kept in annotations.
 func Autoscaling(s *runtime.Scheme) error {
 	return addAll(s,
 		addConversion[autoscalingv1.HorizontalPodAutoscaler, autoscalingv2.HorizontalPodAutoscaler](hpaToHub),
@@ -80,7 +79,7 @@ func hpaToHub(in *autoscalingv1.HorizontalPodAutoscaler, out *autoscalingv2.Hori
 	if conditions, ok := fromAnnotation[[]autoscalingv2.HorizontalPodAutoscalerCondition](out.Annotations, conditionsAnnotation); ok {
 		out.Status.Conditions = conditions
 	}
-	if len(out.Spec.Metrics) == 0 { // v1's default
+	if len(out.Spec.Metrics) == 0 { // apply the autoscaling/v1 default
 		out.Spec.Metrics = []autoscalingv2.MetricSpec{cpuTarget(defaultCPUPercent)}
 	}
 	return nil
@@ -140,8 +139,8 @@ func hpaFromHub(in *autoscalingv2.HorizontalPodAutoscaler, out *autoscalingv1.Ho
 	return nil
 }
 
-// fromAnnotation removes an annotation and returns its value. One that does not parse was
-// written by hand and is dropped, as upstream does.
+// fromAnnotation removes an annotation and returns its decoded JSON value. A value that fails to parse is dropped,
+// matching upstream.
 func fromAnnotation[T any](annotations map[string]string, key string) (value T, ok bool) {
 	text, found := annotations[key]
 	delete(annotations, key)
@@ -149,7 +148,7 @@ func fromAnnotation[T any](annotations map[string]string, key string) (value T, 
 	return value, ok
 }
 
-// toAnnotation writes v to an annotation, if present.
+// toAnnotation stores v as JSON in an annotation. It does nothing if the present argument is false.
 func toAnnotation(annotations map[string]string, key string, v any, present bool) {
 	if !present {
 		return
@@ -159,8 +158,8 @@ func toAnnotation(annotations map[string]string, key string, v any, present bool
 	}
 }
 
-// The annotation of the behavior has the names of Go fields, because upstream writes an
-// internal type. Readers ignore case.
+// These types encode the behavior annotation. The JSON keys are Go field names, because upstream marshals an internal
+// type. Decoding is case-insensitive.
 type (
 	behavior     struct{ ScaleUp, ScaleDown *scalingRules }
 	scalingRules struct {

@@ -1,3 +1,3 @@
-// Package convert has the conversions of kinds with two Go types. One type is the hub, which
-// is stored and validated; the other is converted when it is read from or written to clients.
+// Package convert converts kinds that are served in two API versions. One version is the hub, which is stored and
+// validated. The other version is converted to and from the hub for requests and responses.
 package convert

@@ -8,8 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Events registers the conversions of events.k8s.io/v1 Event from and to core/v1 Event,
-// the hub.
+// Events registers the conversions between the events.k8s.io/v1 Event and the stored core/v1 Event.
 func Events(s *runtime.Scheme) error {
 	hub := schema.GroupVersion{Group: eventsv1.GroupName, Version: runtime.APIVersionInternal}
 	s.AddKnownTypeWithName(hub.WithKind("Event"), &corev1.Event{})

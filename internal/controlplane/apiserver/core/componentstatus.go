@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// ComponentStatuses describes the ComponentStatus. It is not among Resources, because
-// nothing is stored: package review computes the objects for each get and list.
+// ComponentStatuses describes the ComponentStatus. Resources omits this kind, because it is not stored: package review
+// computes the objects for each get and list.
 func ComponentStatuses() resource.Resource {
 	return resource.Resource{
 		GroupVersion: corev1.SchemeGroupVersion,

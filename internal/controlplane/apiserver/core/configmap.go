@@ -50,7 +50,7 @@ func checkConfigMap(c *corev1.ConfigMap) field.ErrorList {
 		size += len(c.BinaryData[key])
 	}
 	if size > corev1.MaxSecretSize {
-		errs = append(errs, field.TooLong(field.NewPath(""), "", corev1.MaxSecretSize)) // the size of the whole object
+		errs = append(errs, field.TooLong(field.NewPath(""), "", corev1.MaxSecretSize)) // the path is empty because the limit applies to the whole object
 	}
 	return errs
 }

@@ -57,8 +57,8 @@ func checkEndpoints(e *corev1.Endpoints) field.ErrorList {
 	return append(checkLastChange(e), checkSubsets(field.NewPath("subsets"), e.Subsets)...)
 }
 
-// checkEndpointsUpdate validates the subsets only if they changed, because older ones
-// were stored under other rules.
+// checkEndpointsUpdate validates the subsets only if they changed, because stored subsets may predate the current
+// rules.
 func checkEndpointsUpdate(e, old *corev1.Endpoints) field.ErrorList {
 	errs := checkSubsets(field.NewPath("subsets"), e.Subsets)
 	if len(errs) > 0 && equality.Semantic.DeepEqual(e.Subsets, old.Subsets) {
@@ -67,8 +67,7 @@ func checkEndpointsUpdate(e, old *corev1.Endpoints) field.ErrorList {
 	return append(checkLastChange(e), errs...)
 }
 
-// checkLastChange validates the annotation with the time of the last change, which
-// controllers read.
+// checkLastChange validates the timestamp in the last-change-trigger-time annotation, which controllers parse.
 func checkLastChange(e *corev1.Endpoints) field.ErrorList {
 	value, set := e.Annotations[corev1.EndpointsLastChangeTriggerTime]
 	if !set {
@@ -128,8 +127,8 @@ func checkEndpointPort(path *field.Path, port corev1.EndpointPort, named bool) f
 	return errs
 }
 
-// warnEndpoints warns of addresses that are not in canonical form. The controller,
-// which writes many canonical ones, gets no warnings.
+// warnEndpoints warns of addresses that are not in canonical form. It skips objects managed by the endpoints
+// controller, whose many addresses are always canonical.
 func warnEndpoints(e *corev1.Endpoints) []string {
 	if e.Labels["endpoints.kubernetes.io/managed-by"] == "endpoint-controller" {
 		return nil

@@ -21,8 +21,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// events describes the core group's Event. events.k8s.io serves the same objects with
-// another type and stricter rules.
+// events describes the core group's Event. events.k8s.io serves the same objects with a different schema and stricter
+// rules.
 func events() resource.Resource {
 	return resource.Resource{
 		GroupVersion: corev1.SchemeGroupVersion,
@@ -103,8 +103,8 @@ func checkEventCreation(ctx context.Context, obj runtime.Object) field.ErrorList
 	return errs
 }
 
-// checkEventUpdate lets only the series of an event change that was written through
-// events.k8s.io. Clients may send its time with a higher precision than is stored.
+// checkEventUpdate validates an event update. Updates through events.k8s.io may change only the series. eventTime is
+// compared at storage precision, because clients may send a more precise value.
 func checkEventUpdate(ctx context.Context, obj, before runtime.Object) field.ErrorList {
 	e, old := obj.(*corev1.Event), before.(*corev1.Event)
 	if !isEventsGroup(ctx) {
@@ -133,7 +133,7 @@ func checkEventUpdate(ctx context.Context, obj, before runtime.Object) field.Err
 	return errs
 }
 
-// storedTime returns a time with the precision in which it is stored.
+// storedTime truncates t to microseconds, the precision used in storage.
 func storedTime(t metav1.MicroTime) metav1.MicroTime {
 	return metav1.NewMicroTime(t.Truncate(time.Microsecond).UTC())
 }
@@ -152,15 +152,15 @@ func checkSeries(s *corev1.EventSeries) field.ErrorList {
 	return errs
 }
 
-// checkEvent has the validation that both groups share. An event with eventTime comes
-// from a newer client and has stricter rules. controllerField is the group's name for
-// the field of the reporting controller.
+// checkEvent applies the validation shared by core/v1 and events.k8s.io. An event with eventTime comes from a newer
+// client and gets stricter rules. controllerField is the name of the reporting controller field in the request's API
+// group.
 func checkEvent(e *corev1.Event, controllerField string) field.ErrorList {
 	about := field.NewPath("involvedObject", "namespace")
 	mismatch := field.Invalid(about, e.InvolvedObject.Namespace, "does not match event.namespace")
 	inDefault := e.Namespace == metav1.NamespaceDefault
 	if e.EventTime.IsZero() {
-		aboutCluster := e.InvolvedObject.Namespace == "" && inDefault // older clients write events of cluster-scoped objects there
+		aboutCluster := e.InvolvedObject.Namespace == "" && inDefault // older clients put events about cluster-scoped objects in the default namespace
 		if !aboutCluster && e.Namespace != e.InvolvedObject.Namespace {
 			return field.ErrorList{mismatch}
 		}
@@ -220,7 +220,7 @@ func eventRow(e *corev1.Event, now metav1.Time) []any {
 	if e.Series != nil {
 		last, count = meta.MicroAge(e.Series.LastObservedTime, now), e.Series.Count
 	} else if count == 0 {
-		count = 1 // single events of events.k8s.io have no count
+		count = 1 // an events.k8s.io event without a series has no count
 	}
 	object := strings.ToLower(e.InvolvedObject.Kind)
 	if e.InvolvedObject.Name != "" {

@@ -10,8 +10,8 @@ import (
 
 const frozen = "field is immutable when `immutable` is set"
 
-// checkStaysImmutable rejects unsetting immutable: true. Nodes stop watching an immutable ConfigMap or Secret, so it
-// must not change until it is deleted.
+// checkStaysImmutable rejects an update that clears the immutable flag. Nodes stop watching an immutable ConfigMap or
+// Secret, so it must not change until it is deleted.
 func checkStaysImmutable(immutable *bool) field.ErrorList {
 	if meta.Deref(immutable, false) {
 		return nil

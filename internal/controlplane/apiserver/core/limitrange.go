@@ -42,7 +42,8 @@ func limitRanges() served.Resource {
 	}
 }
 
-// nameLimitRange names a LimitRange that has neither a name nor a generateName. Other kinds reject such an object.
+// nameLimitRange uses the UID as the name of a LimitRange that has neither name nor generateName. For other kinds, a
+// missing name is an error.
 func nameLimitRange(l *corev1.LimitRange) {
 	if l.Name == "" {
 		l.Name = string(l.UID)
@@ -61,8 +62,8 @@ func defaultLimitRange(l *corev1.LimitRange) {
 	}
 }
 
-// defaultContainerLimits sets missing defaults: the default limit to the maximum, the
-// default request to the default limit, and else to the minimum.
+// defaultContainerLimits fills in missing values. The default limit falls back to the maximum. The default request
+// falls back to the default limit, then to the minimum.
 func defaultContainerLimits(item *corev1.LimitRangeItem) {
 	if item.Default == nil {
 		item.Default = corev1.ResourceList{}

@@ -82,8 +82,7 @@ func defaultPodCIDR(spec *v1.NodeSpec) {
 	}
 }
 
-// prepareNodeUpdate drops fields that are no longer in use, unless the stored node has
-// them.
+// prepareNodeUpdate drops fields that are obsolete or disabled, unless the stored node already has them.
 func prepareNodeUpdate(node, old *v1.Node) {
 	node.Status = old.Status
 	if old.Spec.ConfigSource == nil {

@@ -32,7 +32,7 @@ func checkNode(node *v1.Node) field.ErrorList {
 	metadata := field.NewPath("metadata")
 	return meta.Join(
 		checkNodeAnnotations(node.Annotations, metadata.Child("annotations")),
-		checkTaints(node.Spec.Taints, metadata.Child("taints")), // upstream reports this path
+		checkTaints(node.Spec.Taints, metadata.Child("taints")), // upstream reports taint errors under metadata, not spec
 		checkNodeResources(node),
 		checkSwap(node.Status.NodeInfo.Swap, metadata.Child("nodeSwapStatus")),
 		checkDeclaredFeatures(node.Status.DeclaredFeatures, field.NewPath("status", "declaredFeatures")),
@@ -40,8 +40,8 @@ func checkNode(node *v1.Node) field.ErrorList {
 	)
 }
 
-// checkPodCIDRsUpdate rejects changes to the pod CIDRs once they are set. Only the cluster itself may replace them by
-// larger ones, which begin with the same addresses.
+// checkPodCIDRsUpdate rejects changes to the pod CIDRs once they are set. The exception is the API server's own user,
+// which may widen a CIDR while keeping its base address.
 func checkPodCIDRsUpdate(ctx context.Context, node, old *v1.Node) field.ErrorList {
 	before, now := old.Spec.PodCIDRs, node.Spec.PodCIDRs
 	u, ok := request.UserFrom(ctx)
@@ -127,7 +127,7 @@ func checkAvoidPods(value string, at *field.Path) field.ErrorList {
 	return errs
 }
 
-// checkTaints validates taints; each key and effect may occur once.
+// checkTaints validates taints. Each (key, effect) pair must be unique.
 func checkTaints(taints []v1.Taint, path *field.Path) field.ErrorList {
 	type identity struct {
 		key    string
@@ -177,7 +177,7 @@ func checkSwap(swap *v1.NodeSwapStatus, at *field.Path) field.ErrorList {
 	return field.ErrorList{field.Invalid(at.Child("capacity"), *swap.Capacity, "must be greater than zero")}
 }
 
-// featureName matches names in UpperCamelCase, followed by parts in either camel case.
+// featureName matches declared feature names such as "MyFeature" or "MyFeature/mySubFeature".
 var featureName = regexp.MustCompile(`^[A-Z][a-zA-Z0-9]*(\/[a-zA-Z][a-zA-Z0-9]*)*$`)
 
 func checkDeclaredFeatures(features []string, path *field.Path) field.ErrorList {
@@ -240,8 +240,8 @@ func checkNodeAddresses(addresses []v1.NodeAddress, path *field.Path) field.Erro
 	return errs
 }
 
-// checkConfigSource validates a field that is no longer in use but may be stored. In a
-// status it must name one version of the object, in a spec it must not.
+// checkConfigSource validates the obsolete NodeConfigSource, which stored nodes may still have. The uid and
+// resourceVersion fields are required in the status and forbidden in the spec.
 func checkConfigSource(source *v1.NodeConfigSource, inStatus bool, at *field.Path) field.ErrorList {
 	c := source.ConfigMap
 	if c == nil {

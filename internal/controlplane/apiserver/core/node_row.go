@@ -62,8 +62,7 @@ func nodeStatusCell(node *v1.Node) string {
 	return status
 }
 
-// nodeRoles returns the roles that the node's labels name, in the current or the old
-// form.
+// nodeRoles returns the roles from the node-role.kubernetes.io/<role> labels and the legacy kubernetes.io/role label.
 func nodeRoles(node *v1.Node) []string {
 	roles := sets.Set[string]{}
 	for key, value := range node.Labels {

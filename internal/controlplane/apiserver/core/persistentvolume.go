@@ -41,7 +41,7 @@ func persistentVolumes() resource.Resource {
 			Reset:         [][]string{{"spec"}},
 			Unconditional: true,
 		}},
-		Fields: meta.Fields(func(v *corev1.PersistentVolume) fields.Set { return fields.Set{"name": v.Name} }), // the old form of metadata.name
+		Fields: meta.Fields(func(v *corev1.PersistentVolume) fields.Set { return fields.Set{"name": v.Name} }), // legacy alias for metadata.name
 		Columns: meta.Table(
 			meta.Name(),
 			meta.String("Capacity", spec["capacity"]),
@@ -71,7 +71,7 @@ func defaultPersistentVolume(v *corev1.PersistentVolume) {
 	DefaultVolumeSource(&v.Spec.PersistentVolumeSource)
 }
 
-// DefaultVolumeSource sets the defaults of the volume types that have some.
+// DefaultVolumeSource sets the type-specific defaults of a PersistentVolume's source.
 func DefaultVolumeSource(s *corev1.PersistentVolumeSource) {
 	text := func(p *string, value string) {
 		if *p == "" {
@@ -109,8 +109,8 @@ func preparePersistentVolume(ctx context.Context, obj runtime.Object) {
 	}
 }
 
-// preparePersistentVolumeStatus sets the time of a change of phase if the client did
-// not.
+// preparePersistentVolumeStatus sets lastPhaseTransitionTime when the phase changes, unless the client provided a new
+// value.
 func preparePersistentVolumeStatus(ctx context.Context, obj, before runtime.Object) {
 	v, old := obj.(*corev1.PersistentVolume), before.(*corev1.PersistentVolume)
 	moved := v.Status.Phase != old.Status.Phase

@@ -44,9 +44,8 @@ func checkVolumeSpec(v *corev1.PersistentVolume, lenient bool) field.ErrorList {
 	return append(errs, checkAttributesClass(at, spec)...)
 }
 
-// CheckInlineVolume validates a volume that a VolumeAttachment contains instead of
-// naming a PersistentVolume. Only CSI volumes are allowed; they replace in-tree volumes
-// of old pods.
+// CheckInlineVolume validates the inlineVolumeSpec of a VolumeAttachment. Only CSI sources are allowed, because the
+// field exists for in-tree pod volumes that were migrated to CSI.
 func CheckInlineVolume(at *field.Path, spec *corev1.PersistentVolumeSpec) field.ErrorList {
 	const inline = "in the context of inline volumes"
 	var errs field.ErrorList
@@ -122,8 +121,8 @@ func checkMountOptions(v *corev1.PersistentVolume) field.ErrorList {
 	return field.ErrorList{field.Forbidden(field.NewPath("metadata", "annotations", corev1.MountOptionAnnotation), "may not specify mount options for this volume type")}
 }
 
-// checkPersistentVolumeUpdate rejects changes to the source of a volume. Only the secret for expansion may be added,
-// and the node affinity if there is none.
+// checkPersistentVolumeUpdate rejects changes to the source of a volume. The CSI controllerExpandSecretRef and the node
+// affinity may be added if they were unset.
 func checkPersistentVolumeUpdate(v, old *corev1.PersistentVolume) field.ErrorList {
 	lenient := old.Spec.NodeAffinity != nil && meta.LenientNodeSelector(old.Spec.NodeAffinity.Required)
 	errs := append(checkVolumeSpec(v, lenient), checkMountOptions(v)...)
@@ -156,7 +155,8 @@ var stableLabels = map[string]string{
 	corev1.LabelInstanceType:            corev1.LabelInstanceTypeStable,
 }
 
-// sameAffinity compares two affinities; beta labels equal their stable names.
+// sameAffinity reports whether the node affinity is unchanged, apart from replacing beta labels with their stable
+// names.
 func sameAffinity(affinity, old *corev1.VolumeNodeAffinity) bool {
 	if affinity == nil || affinity.Required == nil || old.Required == nil {
 		return equality.Semantic.DeepEqual(affinity, old)

@@ -11,19 +11,20 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// faultyAt maps a volume source to the field name under which upstream reports its errors, where the two differ.
+// faultyAt holds the field names that upstream uses in error paths, for the volume sources where that name differs from
+// the source's name.
 var faultyAt = map[string]string{"cephFS": "cephfs", "gcePersistentDisk": "persistentDisk"}
 
-// source is one volume type. Only hostPath, local, nfs, iscsi, fc and csi are still supported; the others are validated
-// so that old manifests get the expected responses.
+// source describes one PersistentVolume source type. Only hostPath, local, nfs, iscsi, fc and csi are still supported.
+// The other types are validated so that old manifests get the expected responses.
 type source struct {
 	name  string
 	set   bool
 	check func(at *field.Path) field.ErrorList
 }
 
-// checkVolumeSource validates that a volume has exactly one source, and the source itself. For compatibility, a
-// flexVolume is accepted alongside another source.
+// checkVolumeSource requires exactly one volume source and validates that source. For compatibility, a flexVolume is
+// accepted alongside another source.
 func checkVolumeSource(at *field.Path, v *corev1.PersistentVolume) field.ErrorList {
 	var errs field.ErrorList
 	found := ""
@@ -94,7 +95,7 @@ func volumeSources(v *corev1.PersistentVolume) []source {
 	}
 }
 
-// requireAll rejects empty values. pairs alternate between field name and value.
+// requireAll returns a Required error for each empty value. The arguments alternate between field name and value.
 func requireAll(at *field.Path, pairs ...string) field.ErrorList {
 	var errs field.ErrorList
 	for i := 0; i < len(pairs); i += 2 {

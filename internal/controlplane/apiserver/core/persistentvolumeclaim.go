@@ -45,7 +45,7 @@ func persistentVolumeClaims() resource.Resource {
 			Reset:         [][]string{{"spec"}},
 			Unconditional: true,
 		}},
-		Fields: meta.Fields(func(c *corev1.PersistentVolumeClaim) fields.Set { return fields.Set{"name": c.Name} }), // the old form of metadata.name
+		Fields: meta.Fields(func(c *corev1.PersistentVolumeClaim) fields.Set { return fields.Set{"name": c.Name} }), // legacy alias for metadata.name
 		Columns: meta.Table(
 			meta.Name(),
 			meta.String("Status", status["phase"]),
@@ -70,7 +70,7 @@ func defaultPersistentVolumeClaim(c *corev1.PersistentVolumeClaim) {
 	meta.RoundUp(c.Status.AllocatedResources)
 }
 
-// DefaultClaimSpec sets the defaults of a claim, also in templates.
+// DefaultClaimSpec sets the defaults of a PersistentVolumeClaim or claim template.
 func DefaultClaimSpec(spec *corev1.PersistentVolumeClaimSpec) {
 	meta.SetDefault(&spec.VolumeMode, corev1.PersistentVolumeFilesystem)
 	meta.RoundUp(spec.Resources.Limits)
@@ -91,8 +91,8 @@ func preparePersistentVolumeClaimStatus(c, old *corev1.PersistentVolumeClaim) {
 	}
 }
 
-// prepareDataSource keeps dataSource and dataSourceRef equal. dataSource supports
-// claims and snapshots only, and other references in it are dropped.
+// prepareDataSource keeps dataSource and dataSourceRef in sync. A dataSource that references neither a claim nor a
+// snapshot is dropped.
 func prepareDataSource(spec, old *corev1.PersistentVolumeClaimSpec) {
 	if ref := spec.DataSourceRef; ref != nil && meta.Deref(ref.Namespace, "") != "" && (old == nil || old.DataSourceRef == nil) {
 		spec.DataSourceRef = nil // data sources in other namespaces are an alpha feature

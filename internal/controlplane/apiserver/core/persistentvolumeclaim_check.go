@@ -12,8 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// CheckClaimSpec validates the spec of a claim, also in a template; old is the stored
-// one, nil at creation.
+// CheckClaimSpec validates the spec of a PersistentVolumeClaim or claim template. On create, old is nil.
 func CheckClaimSpec(path *field.Path, spec, old *corev1.PersistentVolumeClaimSpec) field.ErrorList {
 	var errs field.ErrorList
 	if len(spec.AccessModes) == 0 {
@@ -99,22 +98,23 @@ func checkPersistentVolumeClaimUpdate(c, old *corev1.PersistentVolumeClaim) fiel
 			"spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims\n%v", diff.Diff(prepared, allowed))))
 	}
 	size, was, has := c.Spec.Resources.Requests[corev1.ResourceStorage], old.Spec.Resources.Requests[corev1.ResourceStorage], old.Status.Capacity[corev1.ResourceStorage]
-	if size.Cmp(was) < 0 && size.Cmp(has) <= 0 { // a failed expansion may be reduced, but not below the current capacity
+	if size.Cmp(was) < 0 && size.Cmp(has) <= 0 { // the request may shrink after a failed expansion, but must stay above the current capacity
 		errs = append(errs, field.Forbidden(path.Child("resources", "requests", "storage"), "field can not be less than status.capacity"))
 	}
 	errs = append(errs, meta.Unchanged(field.NewPath("volumeMode"), c.Spec.VolumeMode, old.Spec.VolumeMode)...)
 	return append(errs, checkAttributesClassChange(c, old)...)
 }
 
-// withDataSources returns the spec of a stored claim with dataSource and dataSourceRef
-// completed, as a new one has it.
+// withDataSources returns a copy of the stored spec with dataSource and dataSourceRef normalized, so that it can be
+// compared with the updated spec.
 func withDataSources(old *corev1.PersistentVolumeClaim) corev1.PersistentVolumeClaimSpec {
 	spec := *old.Spec.DeepCopy()
 	prepareDataSource(&spec, &old.Spec)
 	return spec
 }
 
-// allowedClaim returns the new spec with every permitted change undone.
+// allowedClaim returns a copy of the new spec with every permitted change reverted. Any remaining difference from the
+// stored spec is forbidden.
 func allowedClaim(c, old *corev1.PersistentVolumeClaim) corev1.PersistentVolumeClaimSpec {
 	spec := *c.Spec.DeepCopy()
 	if old.Spec.VolumeName == "" {
@@ -196,7 +196,7 @@ func notBelowZero(path *field.Path, list corev1.ResourceList, name corev1.Resour
 	return nil
 }
 
-// checkClaimResource rejects Kubernetes' own resources except storage.
+// checkClaimResource accepts only "storage" and resource names outside the kubernetes.io domain.
 func checkClaimResource(path *field.Path, name corev1.ResourceName) field.ErrorList {
 	if wrong := meta.QualifiedName(path, string(name)); len(wrong) > 0 {
 		return wrong

@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// Pods describes the pod. Package podspec has the rules of its spec; this package has
-// creation, the four ways to update a pod, deletion, and its table row.
+// Pods describes the Pod resource. Package podspec defaults and validates the spec. This package handles creation,
+// updates of the pod and its subresources, deletion, and table output.
 func Pods() resource.Resource {
 	return resource.Resource{
 		GroupVersion: v1.SchemeGroupVersion,
@@ -58,8 +58,7 @@ func Pods() resource.Resource {
 	}
 }
 
-// preparePod prepares a pod for creation: it resets the status and computes what
-// depends on the whole pod.
+// preparePod prepares a pod for creation: it resets the status and computes derived fields such as the QoS class.
 func preparePod(ctx context.Context, pod *v1.Pod) {
 	pod.Status = v1.PodStatus{Phase: v1.PodPending}
 	podspec.DropDisabledFields(&pod.Spec, pod.Annotations)
@@ -100,7 +99,7 @@ func appArmorFromAnnotations(ctx context.Context, pod *v1.Pod) {
 			profile = nil
 		}
 		if profile != nil && equality.Semantic.DeepEqual(profile, ofPod) {
-			continue // the pod has the same profile
+			continue // the pod-level securityContext already has this profile
 		}
 		if profile != nil {
 			if c.SecurityContext == nil {
@@ -125,7 +124,7 @@ func checkPod(pod *v1.Pod) field.ErrorList {
 	return append(errs, podspec.ValidateProfiles(pod.Annotations, &pod.Spec, spec)...)
 }
 
-// checkPodObject validates what must hold at creation and after every update.
+// checkPodObject applies the validation shared by pod creation and update.
 func checkPodObject(pod *v1.Pod, opts podspec.Options) field.ErrorList {
 	opts.IsPod = true
 	spec := field.NewPath("spec")
@@ -205,7 +204,7 @@ func podFields(pod *v1.Pod) fields.Set {
 		"spec.hostNetwork":         strconv.FormatBool(pod.Spec.HostNetwork),
 		"status.phase":             string(pod.Status.Phase),
 		"status.podIP":             ip,
-		"status.podIPs":            "", // accepted, but never filled by upstream
+		"status.podIPs":            "", // upstream accepts this selector field but always leaves it empty
 		"status.nominatedNodeName": pod.Status.NominatedNodeName,
 	}
 }

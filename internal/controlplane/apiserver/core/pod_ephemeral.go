@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// podEphemeralContainers describes the subresource by which kubectl debug adds
-// containers to a pod. They can't be changed or removed.
+// podEphemeralContainers describes the subresource by which kubectl debug adds containers to a pod. Once added, they
+// can't be changed or removed.
 func podEphemeralContainers() resource.Update {
 	return resource.Update{
 		PrepareUpdate: meta.PrepareUpdate(prepareEphemeral),

@@ -22,8 +22,8 @@ func podResize() resource.Update {
 	}
 }
 
-// prepareResize takes resources and resize policies from the request and everything else from the stored pod.
-// Containers that were added, removed, renamed or reordered are kept so that checkResize rejects them.
+// prepareResize takes resources and resize policies from the request and everything else from the stored pod. If the
+// request adds, removes, renames or reorders containers, that change is preserved so that checkResize rejects it.
 func prepareResize(pod, old *v1.Pod) {
 	if len(pod.Spec.Containers) == len(old.Spec.Containers) && len(pod.Spec.InitContainers) == len(old.Spec.InitContainers) {
 		requested := pod.Spec
@@ -34,7 +34,7 @@ func prepareResize(pod, old *v1.Pod) {
 		pod.Status = old.Status
 		metav1.ResetObjectMetaForStatus(&pod.ObjectMeta, &old.ObjectMeta)
 	}
-	if pod.Spec.Resources == nil { // dropped by a client that doesn't know the field
+	if pod.Spec.Resources == nil { // older clients drop this field, so restore it
 		pod.Spec.Resources = old.Spec.Resources.DeepCopy()
 	}
 	podspec.CompleteResources(&pod.Spec)
@@ -86,15 +86,15 @@ func checkResize(pod, old *v1.Pod) field.ErrorList {
 	return errs
 }
 
-// nodeCanResize reports whether the pod's node supports resizing: it reports the actual
-// resources of running containers.
+// nodeCanResize reports whether the pod's node supports resizing. A node that supports it sets the resources field in
+// the status of running containers.
 func nodeCanResize(pod *v1.Pod) bool {
 	for i := range pod.Status.ContainerStatuses {
 		if s := &pod.Status.ContainerStatuses[i]; s.State.Running != nil {
 			return s.Resources != nil
 		}
 	}
-	return true // no container is running, so assume that the node supports it
+	return true // no container is running, so assume that resizing is supported
 }
 
 func checkPodLevelResize(r, old *v1.ResourceRequirements, at *field.Path) field.ErrorList {
@@ -184,8 +184,8 @@ func checkOnlyResized(pod, old *v1.Pod, at *field.Path) field.ErrorList {
 	return errs
 }
 
-// resizeUndone returns the spec with the stored CPU and memory, to find changes that
-// are not allowed.
+// resizeUndone returns a copy of spec with CPU and memory reset to their stored values. Any remaining difference from
+// the stored spec is a forbidden change.
 func resizeUndone(spec, old *v1.PodSpec) *v1.PodSpec {
 	rest := spec.DeepCopy()
 	rest.Resources = podResizeUndone(rest.Resources, old.Resources)
@@ -222,7 +222,7 @@ func podResizeUndone(r, old *v1.ResourceRequirements) *v1.ResourceRequirements {
 	return rest
 }
 
-// withComputeOf returns list with the CPU and memory of old.
+// withComputeOf returns a copy of the list whose CPU and memory entries come from the old list.
 func withComputeOf(list, old v1.ResourceList) v1.ResourceList {
 	rest := list.DeepCopy()
 	for _, name := range []v1.ResourceName{v1.ResourceCPU, v1.ResourceMemory} {

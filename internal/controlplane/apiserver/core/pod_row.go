@@ -78,14 +78,14 @@ func readinessGatesCell(pod *v1.Pod) string {
 	return fmt.Sprintf("%d/%d", open, len(gates))
 }
 
-// podSummary is what kubectl get prints of a pod.
+// podSummary holds the STATUS, READY and RESTARTS columns of kubectl get pods.
 type podSummary struct {
 	status            string
 	ready, containers int
 	restarts          restarts
 }
 
-// restarts counts restarts and records the last termination that led to one.
+// restarts holds a restart count and the time of the most recent container termination.
 type restarts struct {
 	count int
 	last  metav1.Time
@@ -105,9 +105,8 @@ func (r *restarts) cell(now metav1.Time) string {
 	return fmt.Sprintf("%d (%s ago)", r.count, duration.HumanDuration(now.Sub(r.last.Time)))
 }
 
-// summarize computes status, ready containers and restarts of a pod. The status is that
-// of the first init container that has not finished, else that of the first main
-// container with a problem.
+// summarize computes status, ready containers and restarts of a pod. The status comes from the first unfinished init
+// container or, if there is none, from the first waiting or terminated main container.
 func summarize(pod *v1.Pod) podSummary {
 	s := podSummary{status: phaseOf(pod), containers: len(pod.Spec.Containers)}
 	for i := range pod.Spec.InitContainers {
@@ -131,7 +130,7 @@ func summarize(pod *v1.Pod) podSummary {
 	return s
 }
 
-// nodeLost is the reason of a pod whose node does not respond.
+// nodeLost is the status.reason of a pod whose node is unreachable.
 const nodeLost = "NodeLost"
 
 func phaseOf(pod *v1.Pod) string {
@@ -146,8 +145,8 @@ func phaseOf(pod *v1.Pod) string {
 	return string(pod.Status.Phase)
 }
 
-// addInit evaluates the init containers up to the first that has not finished. It
-// returns whether there is one, and the restarts of sidecars.
+// addInit adds the init containers to the summary, stopping at the first unfinished one. It returns whether the pod is
+// still initializing, and the sidecars' restarts.
 func (s *podSummary) addInit(pod *v1.Pod) (initializing bool, sidecars restarts) {
 	isSidecar := map[string]bool{}
 	for i := range pod.Spec.InitContainers {
@@ -203,7 +202,7 @@ func (s *podSummary) addMain(pod *v1.Pod) {
 	if s.status != "Completed" {
 		return
 	}
-	switch { // one container has completed, but not the whole pod
+	switch { // one container completed, but others may be running or have failed
 	case running && hasCondition(pod, v1.PodReady):
 		s.status = "Running"
 	case failure != "":

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// podStatus describes the status subresource, by which node agents report.
+// podStatus describes the status subresource, which node agents write.
 func podStatus() resource.Update {
 	return resource.Update{
 		PrepareUpdate: meta.PrepareUpdate(preparePodStatus),
@@ -26,8 +26,7 @@ func podStatus() resource.Update {
 	}
 }
 
-// preparePodStatus restores what status updates must not change, and fields that older
-// clients drop.
+// preparePodStatus restores fields that status updates must not change, and fields that older clients drop.
 func preparePodStatus(pod, old *v1.Pod) {
 	pod.Spec = old.Spec
 	pod.DeletionTimestamp = nil // k8s.io/apiserver restores the stored value
@@ -46,8 +45,8 @@ func preparePodStatus(pod, old *v1.Pod) {
 	dropDisabledStatusFields(status)
 }
 
-// keepObservedGeneration keeps observed generations that an update lacks. Conditions
-// are matched by type and order, because types may repeat.
+// keepObservedGeneration restores the observedGeneration values that an update omits. Conditions are matched by type
+// and order, because types may repeat.
 func keepObservedGeneration(status, was *v1.PodStatus) {
 	if status.ObservedGeneration == 0 {
 		status.ObservedGeneration = was.ObservedGeneration
@@ -83,7 +82,7 @@ func dropDisabledStatusFields(status *v1.PodStatus) {
 	}
 }
 
-// statusList has the statuses of one type of containers and the name of their field.
+// statusList pairs a list of container statuses with the name of its field in the pod status.
 type statusList struct {
 	name     string
 	statuses []v1.ContainerStatus
@@ -227,8 +226,7 @@ func checkHostIPs(status, was *v1.PodStatus, at *field.Path) field.ErrorList {
 	return append(errs, checkIPs(ips, stored, status.HostIPs, at)...)
 }
 
-// checkIPs validates that there is one address, or one of each family. value is the
-// list that errors show.
+// checkIPs requires at most one valid address per IP family. The value argument is shown in error messages.
 func checkIPs(ips, stored []string, value any, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for i, ip := range ips {
@@ -258,7 +256,7 @@ func checkUsers(statuses []v1.ContainerStatus, os *v1.PodOS, path *field.Path) f
 			errs = append(errs, field.Forbidden(at, "cannot be set for a windows pod"))
 			continue
 		}
-		// The kernel's whole range of user IDs is valid here; specs are more limited.
+		// A status may report any 32-bit UID, whereas a spec allows a smaller range.
 		if user.UID < 0 || user.UID > math.MaxUint32 {
 			errs = append(errs, field.Invalid(at.Child("uid"), user.UID, fmt.Sprintf("must be between 0 and %d, inclusive", int64(math.MaxUint32))))
 		}

@@ -79,8 +79,8 @@ func findContainer(spec *v1.PodSpec, name string) *v1.Container {
 	return nil
 }
 
-// checkDevicesStatus validates the health of the devices that containers use.
-// Containers that the spec lacks are ignored, because statuses may be older.
+// checkDevicesStatus validates allocatedResourcesStatus, which reports device health. The name check is skipped for
+// containers missing from the spec, because a status may be stale.
 func checkDevicesStatus(pod *v1.Pod, statuses []v1.ContainerStatus, containers []v1.Container, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	byName := map[string]*v1.Container{}

@@ -18,7 +18,7 @@ import (
 
 func preparePodUpdate(pod, old *v1.Pod) {
 	pod.Status = old.Status
-	if pod.Spec.Resources == nil { // dropped by a client that doesn't know the field
+	if pod.Spec.Resources == nil { // older clients drop this field, so restore it
 		pod.Spec.Resources = old.Spec.Resources.DeepCopy()
 	}
 	podspec.DropDisabledFields(&pod.Spec, pod.Annotations)
@@ -96,7 +96,7 @@ func checkPodAnnotations(pod, old *v1.Pod, opts podspec.Options) field.ErrorList
 	return append(errs, podspec.ValidateAnnotations(pod.Annotations, &pod.Spec, at, opts)...)
 }
 
-// checkDeadlineUpdate allows a deadline to be set or shortened.
+// checkDeadlineUpdate allows activeDeadlineSeconds to be set or shortened.
 func checkDeadlineUpdate(deadline, old *int64, at *field.Path) (errs field.ErrorList, stop bool) {
 	switch {
 	case deadline == nil && old == nil:
@@ -110,7 +110,7 @@ func checkDeadlineUpdate(deadline, old *int64, at *field.Path) (errs field.Error
 	return nil, false
 }
 
-// checkTolerationsUpdate allows tolerations to be added and their time to change.
+// checkTolerationsUpdate allows tolerations to be added and their tolerationSeconds to change.
 func checkTolerationsUpdate(tolerations, old []v1.Toleration, at *field.Path) field.ErrorList {
 	kept := sets.Set[v1.Toleration]{}
 	for _, t := range tolerations {
@@ -137,8 +137,8 @@ func checkGatesUpdate(gates, old []v1.PodSchedulingGate, at *field.Path) field.E
 	return errs
 }
 
-// withAllowedChangesUndone returns a copy of spec in which all fields that may change
-// have their old values. What still differs must not change.
+// withAllowedChangesUndone returns a copy of spec in which all fields that may change have their old values. Any
+// remaining difference is a forbidden change.
 func withAllowedChangesUndone(spec, old *v1.PodSpec) *v1.PodSpec {
 	rest := spec.DeepCopy()
 	for i := range rest.Containers {
@@ -156,9 +156,9 @@ func withAllowedChangesUndone(spec, old *v1.PodSpec) *v1.PodSpec {
 	return rest
 }
 
-// checkGatedUpdate allows the node placement of a gated pod to become stricter, and
-// restores it in rest. Pod affinity may not change, because matchLabelKeys were merged
-// into it at creation.
+// checkGatedUpdate allows the node selector and node affinity of a pod with scheduling gates to become stricter. It
+// then resets both to their old values in the first argument, so that the caller's immutability check ignores them. Pod
+// affinity may not change, because matchLabelKeys were merged into it at creation.
 func checkGatedUpdate(rest, old *v1.PodSpec, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if !equality.Semantic.DeepEqual(rest.NodeSelector, old.NodeSelector) {
@@ -199,8 +199,8 @@ func nodeTerms(a *v1.NodeAffinity) []v1.NodeSelectorTerm {
 	return a.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
 }
 
-// checkNodeAffinityUpdate allows requirements to be added to existing terms. Terms are
-// alternatives, so adding or removing one could widen the selection.
+// checkNodeAffinityUpdate allows requirements to be added to existing terms. Terms are ORed, so adding or removing one
+// could widen the selection.
 func checkNodeAffinityUpdate(affinity, old *v1.NodeAffinity, at *field.Path) field.ErrorList {
 	was, is := nodeTerms(old), nodeTerms(affinity)
 	if len(was) == 0 {
@@ -229,5 +229,5 @@ func startsWith(list, old []v1.NodeSelectorRequirement) bool {
 	return len(list) >= len(old) && (len(old) == 0 || equality.Semantic.DeepEqual(list[:len(old)], old))
 }
 
-// bracketed formats messages as upstream prints a list inside a sentence.
+// bracketed formats msgs as "[a b c]", matching upstream's messages.
 func bracketed(msgs []string) string { return fmt.Sprint(msgs) }

@@ -31,7 +31,7 @@ func replicationControllers() resource.Resource {
 		Namespaced:      true,
 		New:             func() runtime.Object { return &corev1.ReplicationController{} },
 		NewList:         func() runtime.Object { return &corev1.ReplicationControllerList{} },
-		OrphanByDefault: true, // the behavior from before propagation policies existed
+		OrphanByDefault: true, // legacy default that predates propagation policies
 		Generation:      true,
 		Default:         meta.Default(defaultReplicationController),
 		CheckName:       checkReplicationControllerName,
@@ -67,8 +67,7 @@ func replicationControllers() resource.Resource {
 	}
 }
 
-// defaultReplicationController sets selector and labels to the labels of the pod
-// template.
+// defaultReplicationController defaults an empty selector and empty labels to the pod template's labels.
 func defaultReplicationController(c *corev1.ReplicationController) {
 	meta.SetDefault(&c.Spec.Replicas, 1)
 	if c.Spec.Template == nil {

@@ -75,7 +75,7 @@ func checkAmounts(path *field.Path, list corev1.ResourceList) field.ErrorList {
 	return errs
 }
 
-// The resources that a quota with a scope can limit: a scope selects pods or claims only.
+// The resources that a quota may limit under each scope. Scopes apply only to pods and PersistentVolumeClaims.
 var (
 	podCount     = []corev1.ResourceName{corev1.ResourcePods}
 	podResources = append([]corev1.ResourceName{
@@ -153,7 +153,7 @@ func checkScopeSelector(path *field.Path, spec *corev1.ResourceQuotaSpec) field.
 
 func checkScopeOperator(path *field.Path, r corev1.ScopedResourceSelectorRequirement) field.ErrorList {
 	var errs field.ErrorList
-	switch r.ScopeName { // only the scopes that select a class by name take values; the others can only exist
+	switch r.ScopeName { // these scopes take no values, so Exists is the only valid operator
 	case corev1.ResourceQuotaScopeBestEffort, corev1.ResourceQuotaScopeNotBestEffort, corev1.ResourceQuotaScopeTerminating,
 		corev1.ResourceQuotaScopeNotTerminating, corev1.ResourceQuotaScopeCrossNamespacePodAffinity:
 		if r.Operator != corev1.ScopeSelectorOpExists {
@@ -193,8 +193,7 @@ func checkResourceQuotaStatus(q, _ *corev1.ResourceQuota) field.ErrorList {
 	)
 }
 
-// checkVersioned requires a resourceVersion, so that a status is not computed from an
-// unknown state.
+// checkVersioned requires a resourceVersion, so that a status computed from stale data cannot overwrite a newer status.
 func checkVersioned(version string) field.ErrorList {
 	return meta.Required(field.NewPath("resourceVersion"), version)
 }

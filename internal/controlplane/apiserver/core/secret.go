@@ -96,8 +96,7 @@ func checkSecret(s *corev1.Secret) field.ErrorList {
 	return append(errs, checkSecretType(path, s)...)
 }
 
-// checkSecretType validates the keys that the well-known types require. Other types are
-// the users' own.
+// checkSecretType validates the keys that the well-known types require. User-defined types are not checked.
 func checkSecretType(path *field.Path, s *corev1.Secret) field.ErrorList {
 	require := func(keys ...string) (errs field.ErrorList) {
 		for _, key := range keys {
@@ -116,7 +115,7 @@ func checkSecretType(path *field.Path, s *corev1.Secret) field.ErrorList {
 		return checkSecretJSON(path.Key(corev1.DockerConfigKey), s.Data, corev1.DockerConfigKey)
 	case corev1.SecretTypeDockerConfigJson:
 		return checkSecretJSON(path.Key(corev1.DockerConfigJsonKey), s.Data, corev1.DockerConfigJsonKey)
-	case corev1.SecretTypeBasicAuth: // one of them must exist and may be empty
+	case corev1.SecretTypeBasicAuth: // the username or password key must be present, but may be empty
 		if missing := require(corev1.BasicAuthUsernameKey, corev1.BasicAuthPasswordKey); len(missing) == 2 {
 			return missing
 		}

@@ -80,7 +80,7 @@ func defaultService(s *corev1.Service) {
 	if inCluster(spec.Type) {
 		meta.SetDefault(&spec.InternalTrafficPolicy, corev1.ServiceInternalTrafficPolicyCluster)
 	} else if p := meta.Deref(spec.InternalTrafficPolicy, ""); p == corev1.ServiceInternalTrafficPolicyCluster || p == corev1.ServiceInternalTrafficPolicyLocal {
-		spec.InternalTrafficPolicy = nil // it has no meaning for an ExternalName
+		spec.InternalTrafficPolicy = nil // the field does not apply to ExternalName Services
 	}
 	if spec.Type != corev1.ServiceTypeLoadBalancer {
 		return

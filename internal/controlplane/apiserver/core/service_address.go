@@ -13,22 +13,21 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// This file is the pure part of allocation: it completes the address fields of a Service.
-// The server calls, before validation:
+// This file holds the pure functions that fill in a Service's address fields. Package alloc calls them before
+// validation, in this order:
 //
 //	create: SyncClusterIPs(s, nil);  ResolveFamilies(s, nil, families);  allocate
 //	update: KeepAllocated(s, old); SyncClusterIPs(s, old); ResolveFamilies(s, old, families); allocate
 
-// NeedsClusterIP reports whether the type has a cluster IP ("None" included).
+// NeedsClusterIP reports whether the Service's type has a cluster IP ("None" included).
 func NeedsClusterIP(s *corev1.Service) bool { return s.Spec.Type != corev1.ServiceTypeExternalName }
 
-// NeedsNodePorts reports whether the type supports node ports.
+// NeedsNodePorts reports whether the Service's type supports node ports.
 func NeedsNodePorts(s *corev1.Service) bool {
 	return s.Spec.Type == corev1.ServiceTypeNodePort || s.Spec.Type == corev1.ServiceTypeLoadBalancer
 }
 
-// WantsNodePorts reports whether node ports are allocated: load balancers can be
-// configured without them.
+// WantsNodePorts reports whether node ports should be allocated automatically. A LoadBalancer Service can opt out.
 func WantsNodePorts(s *corev1.Service) bool {
 	if s.Spec.Type == corev1.ServiceTypeLoadBalancer {
 		return meta.Deref(s.Spec.AllocateLoadBalancerNodePorts, true)
@@ -36,8 +35,8 @@ func WantsNodePorts(s *corev1.Service) bool {
 	return s.Spec.Type == corev1.ServiceTypeNodePort
 }
 
-// NeedsHealthPort reports whether the service needs a health check node port: the load
-// balancer asks every node for local endpoints.
+// NeedsHealthPort reports whether the service needs a health check node port, which the load balancer probes to find
+// nodes with local endpoints.
 func NeedsHealthPort(s *corev1.Service) bool {
 	return s.Spec.Type == corev1.ServiceTypeLoadBalancer && s.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal
 }
@@ -72,7 +71,7 @@ func SyncClusterIPs(s, old *corev1.Service) {
 	if sameSingular || !slices.Equal(s.Spec.ClusterIPs, old.Spec.ClusterIPs) {
 		return
 	}
-	// Only the singular field was changed.
+	// The client changed clusterIP but not clusterIPs.
 	s.Spec.ClusterIPs = nil
 	if s.Spec.ClusterIP != "" {
 		s.Spec.ClusterIPs = []string{s.Spec.ClusterIP}
@@ -98,8 +97,8 @@ func KeepAllocated(s, old *corev1.Service) {
 	}
 }
 
-// keepNodePorts copies node ports by port name, except those that the update assigns to
-// another port.
+// keepNodePorts fills in omitted node ports from the stored ports of the same name. It skips a node port that the
+// update assigns to a different port.
 func keepNodePorts(s, old *corev1.Service) {
 	taken := nodePorts(s).Intersection(nodePorts(old))
 	byName := map[string]int32{}
@@ -124,8 +123,8 @@ func nodePorts(s *corev1.Service) sets.Set[int32] {
 	return ports
 }
 
-// ResolveFamilies completes ipFamilyPolicy and ipFamilies. families are those of the
-// cluster's service ranges, the primary one first; old is nil at creation.
+// ResolveFamilies fills in ipFamilyPolicy and ipFamilies. The families argument lists the cluster's Service IP
+// families, primary first. On create, old is nil.
 func ResolveFamilies(s, old *corev1.Service, families []corev1.IPFamily) field.ErrorList {
 	if !NeedsClusterIP(s) || preferDualUntouched(s, old) {
 		return nil
@@ -140,7 +139,7 @@ func ResolveFamilies(s, old *corev1.Service, families []corev1.IPFamily) field.E
 		return errs
 	}
 	if s.Spec.ClusterIP == corev1.ClusterIPNone && len(s.Spec.Selector) == 0 {
-		// The families of manually managed endpoints are not known.
+		// A headless Service without a selector has manually managed endpoints, which may be of any IP family.
 		if len(s.Spec.IPFamilies) == 0 {
 			s.Spec.IPFamilies = families[:1:1]
 		}
@@ -161,8 +160,8 @@ func ResolveFamilies(s, old *corev1.Service, families []corev1.IPFamily) field.E
 	return nil
 }
 
-// preferDualUntouched reports a PreferDualStack service whose families the client did
-// not change. It keeps them, also if the cluster's ranges have changed.
+// preferDualUntouched reports whether s is a PreferDualStack Service whose IPs and families the update leaves
+// unchanged. Such a Service keeps its families even if the cluster's ranges have changed.
 func preferDualUntouched(s, old *corev1.Service) bool {
 	prefers := func(s *corev1.Service) bool {
 		return s.Spec.IPFamilyPolicy != nil && *s.Spec.IPFamilyPolicy == corev1.IPFamilyPolicyPreferDualStack
@@ -183,8 +182,8 @@ func inferPolicy(s, old *corev1.Service) *corev1.IPFamilyPolicy {
 	return &policy
 }
 
-// resolveReduction removes the second address and family if the policy changes to SingleStack, and rejects their
-// removal without that change.
+// resolveReduction handles a downgrade from dual-stack. If the policy is SingleStack, it drops the secondary address
+// and family. Under any other policy, removing them is an error.
 func resolveReduction(s, old *corev1.Service) field.ErrorList {
 	if old == nil {
 		return nil
@@ -273,8 +272,8 @@ func familyOf(ip string) corev1.IPFamily {
 	return corev1.IPv4Protocol
 }
 
-// prepareServiceUpdate clears fields that a change of type makes meaningless and that
-// the client left unchanged.
+// prepareServiceUpdate clears fields that no longer apply after a change of Service type, unless the client also
+// modified them.
 func prepareServiceUpdate(s, old *corev1.Service) {
 	if NeedsClusterIP(old) && !NeedsClusterIP(s) {
 		if s.Spec.ClusterIP == old.Spec.ClusterIP && slices.Equal(s.Spec.ClusterIPs, old.Spec.ClusterIPs) {

@@ -16,7 +16,7 @@ import (
 // together.
 func checkAddresses(s, old *corev1.Service) field.ErrorList {
 	if s.Spec.Type == corev1.ServiceTypeExternalName {
-		return nil // checkExternalName requires that all of them are unset
+		return nil // checkExternalName verifies that the address fields are unset
 	}
 	ips, path := s.Spec.ClusterIPs, field.NewPath("spec", "clusterIPs")
 	errs := meta.Join(checkSingularIP(path, s), checkFamilies(&s.Spec))

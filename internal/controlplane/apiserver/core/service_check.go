@@ -35,8 +35,8 @@ func checkServiceStatus(s, old *corev1.Service) field.ErrorList {
 	return checkBalancerStatus(field.NewPath("status", "loadBalancer", "ingress"), s, old)
 }
 
-// checkServiceAgainst validates all rules of one object. Addresses of old (nil at
-// creation) are accepted in the form in which they are stored.
+// checkServiceAgainst validates a Service. Addresses that the stored Service already has are accepted even in legacy
+// formats. On create, old is nil.
 func checkServiceAgainst(s, old *corev1.Service) field.ErrorList {
 	spec := field.NewPath("spec")
 	return meta.Join(

@@ -9,11 +9,11 @@ import (
 
 const fixed = "may not change once set"
 
-// A service keeps its addresses for life. A second family may be added, and
-// released again with policy SingleStack; a change from or to ExternalName is like a creation.
+// A Service's cluster IPs are immutable, except when it switches between single-stack and dual-stack, or to or from
+// ExternalName.
 
-// checkAddressChange rejects changes to cluster IPs. The second one may be added, and released with the policy
-// SingleStack; a change from or to ExternalName allows everything.
+// checkAddressChange rejects changes to cluster IPs. A secondary IP may be added, or released by setting the
+// SingleStack policy. A type change to or from ExternalName is not restricted.
 func checkAddressChange(s, old *corev1.Service) field.ErrorList {
 	if !NeedsClusterIP(s) || !NeedsClusterIP(old) || Headless(s) && Headless(old) {
 		return nil
@@ -22,7 +22,7 @@ func checkAddressChange(s, old *corev1.Service) field.ErrorList {
 	path := field.NewPath("spec", "clusterIPs")
 	var errs field.ErrorList
 	for i, ip := range before {
-		second := i > 0 && len(ips) != len(before) // checkFamilyChange validates adding and releasing
+		second := i > 0 && len(ips) != len(before) // checkFamilyChange validates adding or releasing the secondary IP
 		if i < len(ips) && ip != ips[i] && !second {
 			errs = append(errs, field.Invalid(path.Index(i), ips, fixed))
 		}

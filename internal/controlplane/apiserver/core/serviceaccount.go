@@ -36,8 +36,8 @@ func serviceAccounts() resource.Resource {
 	}
 }
 
-// dropMountedSecrets keeps only the names in references to secrets, which are always in
-// the account's namespace.
+// dropMountedSecrets strips everything but the name from the account's secret references. The secrets are always in the
+// account's namespace.
 func dropMountedSecrets(a *corev1.ServiceAccount) {
 	for i, secret := range a.Secrets {
 		a.Secrets[i] = corev1.ObjectReference{Name: secret.Name}

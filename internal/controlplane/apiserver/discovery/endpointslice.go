@@ -51,8 +51,8 @@ func endpointSlices() resource.Resource {
 	}
 }
 
-// sliceContents returns everything that increments the generation: the endpoints and
-// the labels, one of which names the service.
+// sliceContents returns the fields whose changes increment metadata.generation. Labels are included, because a label
+// links the slice to its Service.
 func sliceContents(s *discoveryv1.EndpointSlice) any {
 	return discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Labels: s.Labels}, AddressType: s.AddressType, Endpoints: s.Endpoints, Ports: s.Ports}
 }
@@ -64,8 +64,8 @@ func defaultEndpointSlice(s *discoveryv1.EndpointSlice) {
 	}
 }
 
-// dropTopology drops deprecatedTopology, which nodeName and zone replace. A node name
-// that is stored in it is moved to nodeName.
+// dropTopology clears deprecatedTopology, which was replaced by nodeName and zone. A hostname entry that the stored
+// slice already had is moved to nodeName.
 func dropTopology(s, old *discoveryv1.EndpointSlice) {
 	stored := sets.New[string]()
 	if old != nil {
@@ -86,8 +86,8 @@ func dropTopology(s, old *discoveryv1.EndpointSlice) {
 	}
 }
 
-// ownManagers are the built-in controllers. They write many slices with canonical
-// addresses, so these are not checked for warnings.
+// ownManagers lists the built-in EndpointSlice controllers. Their many slices always have canonical addresses, so the
+// address warnings are skipped.
 var ownManagers = sets.New("endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io")
 
 func warnEndpointSlice(s *discoveryv1.EndpointSlice) []string {

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// Limits of one slice.
+// Size limits for one EndpointSlice.
 const (
 	mostEndpoints = 1000
 	mostAddresses = 100

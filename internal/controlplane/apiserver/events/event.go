@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// events describes the Event of events.k8s.io. It is the core group's Event with
-// another type; package core stores, validates and prints it.
+// events describes the events.k8s.io Event, which is an alternative view of the core/v1 Event. Package core stores,
+// validates and prints both.
 func events() resource.Resource {
 	return resource.Resource{
 		GroupVersion: eventsv1.SchemeGroupVersion,
@@ -29,7 +29,7 @@ func events() resource.Resource {
 	}
 }
 
-// storedField returns the core group's name of a field.
+// storedField maps an events.k8s.io field selector name to its core/v1 equivalent.
 func storedField(name string) string {
 	if name == "reportingController" {
 		return "reportingComponent"

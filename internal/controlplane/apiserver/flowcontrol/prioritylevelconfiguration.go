@@ -62,7 +62,7 @@ const (
 
 	mostQueues = 10_000_000
 
-	// keptZero is an annotation of v1beta3, for which zero shares and no value look the same.
+	// keptZero is the annotation that v1beta3 used to distinguish zero concurrency shares from an unset value.
 	keptZero = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares"
 )
 
@@ -122,8 +122,8 @@ func checkPriorityLevel(l *flowcontrolv1.PriorityLevelConfiguration) field.Error
 	return append(errs, checkLevelConditions(l)...)
 }
 
-// checkMandatoryLevel validates the two levels that always exist. They are fixed except
-// for the shares of the exempt level.
+// checkMandatoryLevel validates the mandatory "exempt" and "catch-all" levels. They are immutable except for the shares
+// of the exempt level.
 func checkMandatoryLevel(path *field.Path, l *flowcontrolv1.PriorityLevelConfiguration) field.ErrorList {
 	for _, mandatory := range bootstrap.MandatoryPriorityLevelConfigurations {
 		if mandatory.Name != l.Name {

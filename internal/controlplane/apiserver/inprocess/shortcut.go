@@ -20,7 +20,7 @@ func serveAtOnce(h http.Handler, req *http.Request) (resp *http.Response, err er
 	w := &recorder{header: http.Header{}, status: http.StatusOK}
 	h.ServeHTTP(w, in)
 	if err := req.Context().Err(); err != nil && w.status >= http.StatusInternalServerError {
-		return nil, err // a client on the network would not have waited for the handler's timeout
+		return nil, err // report the cancellation, as a network client would, instead of the handler's 5xx response
 	}
 	return newResponse(req, w.status, w.header, io.NopCloser(&w.body)), nil
 }

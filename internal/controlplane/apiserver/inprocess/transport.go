@@ -15,20 +15,19 @@ import (
 	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
 
-// Transport passes every request to Handler with the identity User.
+// Transport passes every request to Handler, authenticated as User.
 type Transport struct {
 	Handler http.Handler
 	User    user.Info
-	// Shortcut may return a fast path handler for a request with a short response, which saves two goroutines. It may
-	// be nil.
+	// Shortcut, if non-nil, may return a fast path handler for a request with a small response. That handler runs in
+	// the caller's goroutine, which saves starting two goroutines.
 	Shortcut func(*http.Request, user.Info) http.Handler
 }
 
 var _ http.RoundTripper = (*Transport)(nil)
 
-// RoundTrip returns once the handler has written its header or returned. The handler
-// runs until it returns or until the request's context or the response's body is
-// closed.
+// RoundTrip returns once the handler has written its header or returned. The handler runs until it returns or until the
+// request is canceled or the response body is closed.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if t.Shortcut != nil {
 		if h := t.Shortcut(req, t.User); h != nil {
@@ -48,7 +47,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	select {
 	case <-w.wrote:
 	case <-ctx.Done():
-		// The handler cancels ctx when it returns. That is not an error if it has already responded.
+		// ctx is also canceled when the handler returns. The cancellation is not an error if the handler has already
+		// responded.
 		select {
 		case <-w.wrote:
 		default:
@@ -105,13 +105,12 @@ func Authenticator() authenticator.Request {
 	})
 }
 
-// writer connects the handler, which writes a response, with the client, which reads
-// it. About maxBuffered bytes wait in buf at most.
+// writer pipes a response from the handler to the client. It buffers at most about maxBuffered bytes.
 type writer struct {
 	ctx    context.Context
 	header http.Header
 
-	wrote  chan struct{} // closed when status and sent are set
+	wrote  chan struct{} // closed once the status code and response headers are final
 	once   sync.Once
 	status int
 	sent   http.Header
@@ -119,7 +118,7 @@ type writer struct {
 	mu   sync.Mutex
 	cond *sync.Cond
 	buf  []byte
-	done bool  // no more will be written
+	done bool  // the handler has returned
 	err  error // set when the response is aborted or the reader closes the body
 }
 
@@ -141,7 +140,7 @@ func (w *writer) Header() http.Header { return w.header }
 
 func (w *writer) WriteHeader(status int) {
 	if status < 200 && status != http.StatusSwitchingProtocols {
-		return // informational
+		return // ignore informational (1xx) responses
 	}
 	w.once.Do(func() {
 		w.status, w.sent = status, w.header.Clone()
@@ -164,8 +163,7 @@ func (w *writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// ReadFrom implements io.ReaderFrom, so that io.Copy does not call the method of a
-// wrapped writer.
+// ReadFrom implements io.ReaderFrom, so that io.Copy does not call the ReadFrom method of a wrapped writer.
 func (w *writer) ReadFrom(r io.Reader) (int64, error) {
 	return bufio.NewReader(r).WriteTo(struct{ io.Writer }{w})
 }
@@ -179,8 +177,7 @@ func (w *writer) CloseNotify() <-chan bool {
 	return c
 }
 
-// finish ends the response when the handler returns. After a panic without a header the
-// status stays 0.
+// finish ends the response when the handler returns. If the handler panicked before writing a header, w.status stays 0.
 func (w *writer) finish() {
 	panicked := recover() != nil
 	if panicked {
@@ -214,7 +211,7 @@ type body struct {
 
 func (b *body) Read(p []byte) (int, error) {
 	w := b.w
-	// A canceled request must wake a reader that waits for more.
+	// Wake a blocked reader when the request is canceled.
 	b.watch.Do(func() { context.AfterFunc(w.ctx, func() { w.mu.Lock(); w.cond.Broadcast(); w.mu.Unlock() }) })
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -23,7 +23,7 @@ const (
 	NotInteger = "must be an integer"
 )
 
-// Invalid returns an error for each message of a string check.
+// Invalid converts each validation message into a field.Invalid error.
 func Invalid[T any](path *field.Path, value T, messages []string) field.ErrorList {
 	var errs field.ErrorList
 	for _, message := range messages {
@@ -32,8 +32,8 @@ func Invalid[T any](path *field.Path, value T, messages []string) field.ErrorLis
 	return errs
 }
 
-// Names validates generateName and name of a new object by a rule that depends on its other fields. A missing name is reported
-// elsewhere.
+// Names validates a new object's name and generateName with the given rule. Use it for kinds whose naming rule depends on
+// other fields. A missing name is reported elsewhere.
 func Names(obj metav1.Object, rule func(name string, prefix bool) []string) field.ErrorList {
 	var errs field.ErrorList
 	path := field.NewPath("metadata")
@@ -69,8 +69,7 @@ func Required(path *field.Path, value string) field.ErrorList {
 	return nil
 }
 
-// PathSegment validates a name that becomes part of a URL; required is the message for
-// an empty one.
+// PathSegment validates a name that becomes part of a URL. The last argument is the error detail for an empty name.
 func PathSegment(path *field.Path, value, required string) field.ErrorList {
 	if value == "" {
 		return field.ErrorList{field.Required(path, required)}
@@ -156,15 +155,14 @@ func AtMostAll(path *field.Path, value intstr.IntOrString) field.ErrorList {
 	return nil
 }
 
-// Percent returns the number before the percent sign; ok is false if value is no
-// percentage.
+// Percent returns the numeric value of a percentage such as "25%", and false if value is not a percentage.
 func Percent(value intstr.IntOrString) (int, bool) {
 	if value.Type != intstr.String || len(validation.IsValidPercent(value.StrVal)) != 0 {
 		return 0, false
 	}
 	n := 0
 	for _, digit := range strings.TrimSuffix(value.StrVal, "%") {
-		n = min(n*10+int(digit-'0'), 1<<20) // the cap only keeps absurd input from overflowing
+		n = min(n*10+int(digit-'0'), 1<<20) // cap n to prevent overflow
 	}
 	return n, true
 }
@@ -187,8 +185,8 @@ func SelectorEmpty(selector *metav1.LabelSelector) bool {
 	return len(selector.MatchLabels)+len(selector.MatchExpressions) == 0
 }
 
-// SelectorUpdate validates a label selector in an update. An invalid label value is
-// accepted if the stored selector has one.
+// SelectorUpdate validates a label selector in an update. An invalid label value is accepted if the stored selector already
+// has an invalid value.
 func SelectorUpdate(path *field.Path, selector, old *metav1.LabelSelector) field.ErrorList {
 	tolerant := metavalidation.LabelSelectorValidationOptions{
 		AllowInvalidLabelValueInSelector: old != nil && metavalidation.LabelSelectorHasInvalidLabelValue(old),
@@ -210,7 +208,7 @@ func Join(lists ...field.ErrorList) field.ErrorList {
 // Seen is a set for finding duplicates in linear time.
 type Seen[T comparable] map[T]bool
 
-// Again adds value, and reports whether it was added before.
+// Again adds value to the set and reports whether it was already present.
 func (s Seen[T]) Again(value T) bool {
 	again := s[value]
 	s[value] = true

@@ -1,12 +1,11 @@
-// Package meta has what the packages of the API groups share: adapters from functions of a
-// concrete type to the functions of resource.Resource, columns and cells of tables, and
-// common validation.
+// Package meta provides helpers shared by the API group packages: adapters from typed functions to the hooks of
+// resource.Resource, table columns and cells, and common validation.
 //
-// The file of a kind has, in this order: its Resource value, defaults, preparation and
-// validation at creation, validation of updates, and the row of its table. All of it is pure.
-// What needs state, such as the allocation of cluster IPs, belongs to the server.
+// By convention, each kind's source file contains, in order: its Resource value, defaulting, preparation and validation
+// for create, validation for update, and the table row. All of these functions are pure. Stateful work, such as cluster
+// IP allocation, is done by the server.
 //
-// Package registry does what is the same for all kinds: it clears the status at creation,
-// restores the fields that Reset names, maintains metadata.generation, and validates
-// metadata. The functions of a kind validate only its own fields.
+// Package registry implements the behavior common to all kinds: it clears the status on create, restores the fields
+// listed in Reset, maintains metadata.generation, and validates metadata. A kind's functions validate only
+// kind-specific fields.
 package meta

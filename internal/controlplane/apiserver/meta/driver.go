@@ -6,8 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// DriverName validates the name of a CSI driver. It becomes part of labels, so it has
-// at most 63 characters.
+// DriverName validates the name of a CSI driver. The name is used in labels, so it is limited to 63 characters.
 func DriverName(path *field.Path, name string) field.ErrorList {
 	if name == "" {
 		return field.ErrorList{field.Required(path, "")}

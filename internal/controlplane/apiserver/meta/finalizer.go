@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// Finalizers validates the names of finalizers beyond what the library checks.
+// Finalizers applies Finalizer to each name. This check is stricter than apimachinery's metadata validation.
 func Finalizers(path *field.Path, names []string) field.ErrorList {
 	var errs field.ErrorList
 	for i, name := range names {

@@ -17,12 +17,12 @@ func Default[T runtime.Object](f func(T)) func(runtime.Object) {
 	return func(obj runtime.Object) { f(obj.(T)) }
 }
 
-// Prepare adapts a preparation for creation.
+// Prepare adapts a typed function for use as Resource.Prepare.
 func Prepare[T runtime.Object](f func(T)) func(context.Context, runtime.Object) {
 	return func(_ context.Context, obj runtime.Object) { f(obj.(T)) }
 }
 
-// Check adapts a validation at creation.
+// Check adapts a typed function for use as Resource.Check.
 func Check[T runtime.Object](f func(T) field.ErrorList) func(context.Context, runtime.Object) field.ErrorList {
 	return func(_ context.Context, obj runtime.Object) field.ErrorList { return f(obj.(T)) }
 }
@@ -32,12 +32,12 @@ func Warn[T runtime.Object](f func(T) []string) func(context.Context, runtime.Ob
 	return func(_ context.Context, obj runtime.Object) []string { return f(obj.(T)) }
 }
 
-// PrepareUpdate adapts a preparation of updates.
+// PrepareUpdate adapts a typed function for use as Update.PrepareUpdate.
 func PrepareUpdate[T runtime.Object](f func(obj, old T)) func(_ context.Context, obj, old runtime.Object) {
 	return func(_ context.Context, obj, old runtime.Object) { f(obj.(T), old.(T)) }
 }
 
-// CheckUpdate adapts a validation of updates.
+// CheckUpdate adapts a typed function for use as Update.CheckUpdate.
 func CheckUpdate[T runtime.Object](f func(obj, old T) field.ErrorList) func(_ context.Context, obj, old runtime.Object) field.ErrorList {
 	return func(_ context.Context, obj, old runtime.Object) field.ErrorList { return f(obj.(T), old.(T)) }
 }

@@ -11,13 +11,13 @@ import (
 
 var errUnknownPortType = errors.New("unknown type of IntOrString")
 
-// IP validates a field that has always held IP addresses. New values must be in
-// canonical form; values in stored are accepted as they are.
+// IP validates an IP address in a field that predates strict IP validation. New values are validated strictly, but
+// values from the stored object are always accepted.
 func IP(path *field.Path, value string, stored ...string) field.ErrorList {
 	return validation.IsValidIPForLegacyField(path, value, true, stored)
 }
 
-// CIDR validates a field that has always held address ranges, as IP does for addresses.
+// CIDR is like IP, but validates a CIDR.
 func CIDR(path *field.Path, value string, stored ...string) field.ErrorList {
 	return validation.IsValidCIDRForLegacyField(path, value, true, stored)
 }

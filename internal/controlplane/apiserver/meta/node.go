@@ -21,8 +21,8 @@ var DeprecatedNodeLabels = map[string]string{
 	"node-role.kubernetes.io/master":                `use "node-role.kubernetes.io/control-plane" instead`,
 }
 
-// NodeSelector validates a node selector. lenient accepts invalid label values, for
-// objects that were stored with them.
+// NodeSelector validates a node selector. If lenient is true, invalid label values are accepted, so that objects stored
+// with such values can still be updated.
 func NodeSelector(path *field.Path, selector *corev1.NodeSelector, lenient bool) field.ErrorList {
 	path = path.Child("nodeSelectorTerms")
 	if len(selector.NodeSelectorTerms) == 0 {

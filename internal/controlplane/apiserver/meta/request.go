@@ -7,9 +7,8 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
-// RequestTime returns the time at which the current request was received; ok is false
-// outside of a request. Functions that set a time use it instead of the clock, so that
-// they stay pure.
+// RequestTime returns the time at which the current request was received, and false outside a request. Functions that
+// set timestamps use RequestTime instead of the clock, so that they stay pure.
 func RequestTime(ctx context.Context) (metav1.Time, bool) {
 	received, ok := request.ReceivedTimestampFrom(ctx)
 	if !ok {

@@ -10,10 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// Names of compute resources and of objects that quotas count. A name without a slash is
-// Kubernetes' own; a name with a slash ("example.com/gpu") belongs to the owner of the domain.
+// This file validates the names of compute resources and quota object counts. Names without a slash are defined by
+// Kubernetes. A name with a slash, such as "example.com/gpu", is defined by the owner of the domain.
 
-const quotaRequests = "requests." // prefix of requests in quotas
+const quotaRequests = "requests." // prefix of quota resource names such as "requests.cpu"
 
 var countedObjects = sets.New(
 	corev1.ResourcePods, corev1.ResourceQuotas, corev1.ResourceServices, corev1.ResourceReplicationControllers, corev1.ResourceSecrets,
@@ -50,8 +50,7 @@ func Extended(name corev1.ResourceName) bool {
 // Overcommits reports whether limits of the resource may exceed its requests.
 func Overcommits(name corev1.ResourceName) bool { return Native(name) && !hugePages(name) }
 
-// StandardQuotaResource reports whether name is a resource that quotas know without a
-// domain.
+// StandardQuotaResource reports whether name is a built-in quota resource, which needs no domain prefix.
 func StandardQuotaResource(name corev1.ResourceName) bool {
 	return quotaResources.Has(name) || quotaHugePages(name)
 }

@@ -6,13 +6,15 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// The errors of one response are limited, because the library joins them in quadratic time.
+// Limits on the validation errors in one response. They are needed because apimachinery takes quadratic time to join
+// errors.
 const (
 	MaxErrors     = 1000
 	maxErrorBytes = 256 << 10
 )
 
-// Summarize removes repeated errors, and replaces those beyond the limits with their number.
+// Summarize deduplicates errs. Errors beyond the limits are replaced by a single error that reports how many were
+// omitted.
 func Summarize(errs field.ErrorList) (unique field.ErrorList) {
 	seen, size := Seen[string]{}, 0
 	for i, err := range errs {

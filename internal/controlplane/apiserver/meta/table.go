@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 )
 
-// Cells for values that are missing.
+// Placeholders for missing values in table cells.
 const (
 	None    = "<none>"
 	Unset   = "<unset>"
@@ -47,7 +47,7 @@ func Boolean(name, description string) metav1.TableColumnDefinition {
 	return metav1.TableColumnDefinition{Name: name, Type: "boolean", Description: description}
 }
 
-// Wide returns the column for -o wide only.
+// Wide marks a column to be shown only by kubectl get -o wide.
 func Wide(column metav1.TableColumnDefinition) metav1.TableColumnDefinition {
 	column.Priority = 1
 	return column
@@ -63,8 +63,7 @@ func Images() metav1.TableColumnDefinition {
 	return String("Images", "Images referenced by each container in the template.")
 }
 
-// PlainColumns returns the columns of kinds for which upstream has no table of their
-// own.
+// PlainColumns returns the default columns, for kinds that have no custom table upstream.
 func PlainColumns() []metav1.TableColumnDefinition {
 	return Table(Name(), metav1.TableColumnDefinition{Name: "Created At", Type: "date", Description: objectMeta["creationTimestamp"]})
 }
@@ -82,7 +81,7 @@ func Age(created, now metav1.Time) string {
 	return duration.HumanDuration(now.Sub(created.Time))
 }
 
-// MicroAge is Age for times with microseconds.
+// MicroAge is like Age, but takes a MicroTime.
 func MicroAge(t metav1.MicroTime, now metav1.Time) string {
 	return Age(metav1.Time(t), now)
 }
@@ -106,7 +105,7 @@ func FirstOf(entries []string, n int) string {
 	return fmt.Sprintf("%s + %d more...", strings.Join(entries[:n], ","), len(entries)-n)
 }
 
-// Deref returns *p, or otherwise if p is nil.
+// Deref returns *p, or the given fallback value if p is nil.
 func Deref[T any](p *T, otherwise T) T {
 	if p == nil {
 		return otherwise
@@ -114,7 +113,7 @@ func Deref[T any](p *T, otherwise T) T {
 	return *p
 }
 
-// SetDefault sets *p to a pointer to value if it is nil.
+// SetDefault sets *p to point to value if *p is nil.
 func SetDefault[T any](p **T, value T) {
 	if *p == nil {
 		*p = &value

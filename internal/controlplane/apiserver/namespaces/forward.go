@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// The methods below forward to the store. It is not embedded, because that would expose DeleteCollection, which
+// The methods below forward to the store. The store is not embedded, because that would expose DeleteCollection, which
 // namespaces do not support.
 
 func (r *REST) New() runtime.Object                    { return r.store.New() }

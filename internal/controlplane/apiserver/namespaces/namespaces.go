@@ -36,8 +36,7 @@ var (
 	_ rest.MayReturnFullObjectDeleter = (*REST)(nil)
 )
 
-// New wraps the store of namespaces. It changes store and must be called before the
-// subresources are created from it.
+// New wraps the namespace store. It modifies the store, so call it before creating subresources from that store.
 func New(store *registry.Store) *REST {
 	store.ReturnDeletedObject = true
 	store.ShouldDeleteDuringUpdate = func(ctx context.Context, key string, obj, old runtime.Object) bool {
@@ -95,7 +94,8 @@ func (r *REST) markTerminating(ctx context.Context, name string, check rest.Vali
 	return nil, err
 }
 
-// terminate changes the namespace as the first DELETE does.
+// terminate applies the first DELETE to ns: it sets the deletion timestamp, the Terminating phase and the garbage
+// collection finalizers.
 func terminate(ns *corev1.Namespace, o *metav1.DeleteOptions, now metav1.Time) {
 	if ns.DeletionTimestamp.IsZero() {
 		ns.DeletionTimestamp = &now
@@ -136,8 +136,8 @@ func setFinalizer(ns *corev1.Namespace, name string, want *bool) {
 	ns.Finalizers = kept
 }
 
-// pinPreconditions checks the options' preconditions and adds the namespace's UID and
-// resource version to them.
+// pinPreconditions checks the delete preconditions against ns. If there is no UID precondition, it adds the namespace's
+// UID.
 func pinPreconditions(o *metav1.DeleteOptions, ns *corev1.Namespace) error {
 	if o.Preconditions == nil {
 		o.Preconditions = &metav1.Preconditions{}

@@ -74,7 +74,7 @@ func checkIngressCreation(g *networkingv1.Ingress) field.ErrorList {
 	return errs
 }
 
-// checkIngress validates an Ingress; old is nil at creation.
+// checkIngress validates an Ingress. On create, old is nil.
 func checkIngress(g, old *networkingv1.Ingress) field.ErrorList {
 	path, spec := field.NewPath("spec"), &g.Spec
 	var errs field.ErrorList
@@ -159,7 +159,7 @@ func checkHTTPPath(path *field.Path, p *networkingv1.HTTPIngressPath) field.Erro
 	switch *p.PathType {
 	case networkingv1.PathTypeExact, networkingv1.PathTypePrefix:
 		absolute()
-		// Controllers normalize these sequences in different ways.
+		// Reject these sequences, because ingress controllers normalize them inconsistently.
 		for _, part := range []string{"//", "/./", "/../", "%2f", "%2F"} {
 			if strings.Contains(p.Path, part) {
 				errs = append(errs, field.Invalid(at, p.Path, fmt.Sprintf("must not contain '%s'", part)))
@@ -259,7 +259,7 @@ func ingressRow(g *networkingv1.Ingress, now metav1.Time) []any {
 	}
 }
 
-// hostsCell shows the hosts of the first three rules and the number of the others.
+// hostsCell formats the first three hosts for table output, followed by the number of remaining rules.
 func hostsCell(rules []networkingv1.IngressRule) string {
 	const shown = 3
 	var hosts []string

@@ -50,7 +50,7 @@ func checkIPAddress(a *networkingv1.IPAddress) field.ErrorList {
 		return field.ErrorList{field.Required(path, "")}
 	}
 	var errs field.ErrorList
-	if parent.Group != "" { // the name of the core group is empty
+	if parent.Group != "" { // an empty group means the core group
 		errs = append(errs, meta.DNSSubdomain(path.Child("group"), parent.Group)...)
 	}
 	errs = append(errs, meta.PathSegment(path.Child("resource"), parent.Resource, "")...)

@@ -76,7 +76,7 @@ func defaultNetworkPolicy(p *networkingv1.NetworkPolicy) {
 	}
 }
 
-// checkNetworkPolicy validates a policy; old is nil at creation.
+// checkNetworkPolicy validates a policy. On create, old is nil.
 func checkNetworkPolicy(p, old *networkingv1.NetworkPolicy) field.ErrorList {
 	path := field.NewPath("spec")
 	var stored []string // stored address ranges, which are accepted as they are

@@ -77,7 +77,7 @@ func checkRuntimeClass(c *nodev1.RuntimeClass) field.ErrorList {
 	return append(errs, checkTolerations(path.Child("tolerations"), c.Scheduling.Tolerations)...)
 }
 
-// checkOverhead validates the overhead, which has the rules of a container's limits.
+// checkOverhead validates the pod overhead with the same rules as container limits.
 func checkOverhead(path *field.Path, list corev1.ResourceList) field.ErrorList {
 	var errs field.ErrorList
 	for _, name := range meta.Sorted(list) {

@@ -34,7 +34,7 @@ func GetLatest[T runtime.Object](ctx context.Context, from rest.Getter, namespac
 	return obj.(T), nil
 }
 
-// List returns the objects of a namespace (all for "") from the cache.
+// List returns the cached objects in a namespace, or in all namespaces if namespace is empty.
 func List[T runtime.Object](ctx context.Context, from rest.Lister, namespace string) (out []T, err error) {
 	return ListMatching[T](ctx, from, namespace, &metainternalversion.ListOptions{})
 }
@@ -53,7 +53,7 @@ func ListMatching[T runtime.Object](ctx context.Context, from rest.Lister, names
 	return out, err
 }
 
-// described is a store that knows which resource it holds.
+// described is implemented by stores that expose their resource.Resource.
 type described interface{ Resource() resource.Resource }
 
 // inside returns a context for an internal call to the given store. It replaces the current request's RequestInfo, so

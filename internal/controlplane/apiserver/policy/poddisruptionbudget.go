@@ -56,7 +56,7 @@ func bound(value *intstr.IntOrString) string {
 	return value.String()
 }
 
-// checkPodDisruptionBudget validates a budget; old is nil at creation.
+// checkPodDisruptionBudget validates a budget. On create, old is nil.
 func checkPodDisruptionBudget(b, old *policyv1.PodDisruptionBudget) field.ErrorList {
 	path, spec := field.NewPath("spec"), &b.Spec
 	var errs field.ErrorList

@@ -18,8 +18,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Codecs are codecs whose decoders check quantities first. They cover creates, updates, and the results of JSON patches and merge
-// patches.
+// Codecs wraps a serializer so that its decoders reject out-of-range quantities before decoding. This covers creates, updates,
+// and the results of JSON patches and merge patches.
 type Codecs struct {
 	runtime.NegotiatedSerializer
 	scheme *runtime.Scheme
@@ -30,7 +30,7 @@ func NewCodecs(codecs runtime.NegotiatedSerializer, scheme *runtime.Scheme) Code
 	return Codecs{codecs, scheme}
 }
 
-// DecoderToVersion expects one of the serializers of SupportedMediaTypes.
+// DecoderToVersion returns a decoder that checks quantities. The serializer must come from SupportedMediaTypes.
 func (c Codecs) DecoderToVersion(serializer runtime.Decoder, version runtime.GroupVersioner) runtime.Decoder {
 	d := decoder{Decoder: c.NegotiatedSerializer.DecoderToVersion(serializer, version), scheme: c.scheme}
 	for _, info := range c.SupportedMediaTypes() {
@@ -57,8 +57,8 @@ func (d decoder) Decode(data []byte, defaults *schema.GroupVersionKind, into run
 	return d.Decoder.Decode(data, defaults, into)
 }
 
-// typeOf returns the type that the serializer will decode, or nil if it will fail. The kind in the body decides, whatever the URL
-// names. What the body omits comes from defaults, and then from into.
+// typeOf returns the Go type that the serializer will decode, or nil if decoding will fail. The kind in the body takes precedence
+// over the URL. A missing kind or version is taken from the defaults, then from the destination object.
 func (d decoder) typeOf(kind schema.GroupVersionKind, defaults *schema.GroupVersionKind, into runtime.Object) reflect.Type {
 	var fallbacks []schema.GroupVersionKind
 	if defaults != nil {
@@ -67,7 +67,7 @@ func (d decoder) typeOf(kind schema.GroupVersionKind, defaults *schema.GroupVers
 	if into != nil {
 		kinds, _, err := d.scheme.ObjectKinds(into)
 		if err != nil {
-			return reflect.TypeOf(into).Elem() // unregistered, so it is decoded as it is
+			return reflect.TypeOf(into).Elem() // the serializer decodes directly into an unregistered type
 		}
 		fallbacks = append(fallbacks, kinds...)
 	}
@@ -80,11 +80,11 @@ func (d decoder) typeOf(kind schema.GroupVersionKind, defaults *schema.GroupVers
 	return d.scheme.AllKnownTypes()[kind]
 }
 
-// protobufPrefix precedes the envelope of an object.
+// protobufPrefix is the magic number at the start of a Kubernetes protobuf object.
 const protobufPrefix = "k8s\x00"
 
-// open returns the kind that data declares, and a function that checks data as a given type. Data that is unreadable
-// here also fails in the serializer.
+// open returns the kind that data declares, and a function that checks data as a given type. Parse errors are ignored here,
+// because the serializer rejects the same data later.
 func (d decoder) open(data []byte) (kind schema.GroupVersionKind, check func(reflect.Type) error) {
 	switch d.mediaType {
 	case runtime.ContentTypeProtobuf:
@@ -100,7 +100,8 @@ func (d decoder) open(data []byte) (kind schema.GroupVersionKind, check func(ref
 	return kind, func(t reflect.Type) error { return CheckJSON(data, t) }
 }
 
-// Patches checks strategic merge patches and server-side applies, which the library converts to objects without a codec.
+// Patches checks the quantities in strategic merge patches and server-side apply patches, which k8s.io/apiserver converts to
+// objects without using a codec.
 type Patches struct {
 	// TypeOf returns the type that a request patches, or nil if it is not built in.
 	TypeOf   func(*request.RequestInfo) reflect.Type
@@ -121,7 +122,7 @@ func (p Patches) Wrap(next http.Handler) http.Handler {
 	})
 }
 
-// check replaces the request's body with one that can be read again.
+// check validates the quantities in a patch request. It replaces r.Body so that the next handler can still read it.
 func (p Patches) check(r *http.Request, t reflect.Type) error {
 	contentType := r.Header.Get("Content-Type")
 	isApply := strings.HasPrefix(contentType, string(types.ApplyYAMLPatchType))
@@ -134,7 +135,7 @@ func (p Patches) check(r *http.Request, t reflect.Type) error {
 	}
 	r.Body = io.NopCloser(bytes.NewReader(patch))
 	if isApply {
-		patch, _ = yaml.YAMLToJSON(patch) // the handler reports the error
+		patch, _ = yaml.YAMLToJSON(patch) // the patch handler reports invalid YAML
 	}
 	return CheckJSON(patch, t)
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/proa-project/proa/internal/kube/quantity"
 )
 
-// CheckJSON checks the quantities in data, which is a value of type t or a merge patch for one. Invalid JSON passes, since its
-// decoder rejects it before it parses any value.
+// CheckJSON checks the quantities in data, which is a value of type t or a merge patch for one. It returns nil for invalid JSON,
+// because the real decoder rejects invalid JSON before parsing any quantity.
 func CheckJSON(data []byte, t reflect.Type) error {
 	s := shapeOf(t)
-	if s == nil || !json.Valid(data) { // also limits the depth
+	if s == nil || !json.Valid(data) { // json.Valid also limits the nesting depth
 		return nil
 	}
 	decoder := json.NewDecoder(bytes.NewReader(data))
@@ -30,7 +30,8 @@ type skipped struct{}
 
 func (skipped) UnmarshalJSON([]byte) error { return nil }
 
-// scanJSON reads one value. It reads tokens because a typed decoder parses every occurrence of a duplicate key.
+// scanJSON checks the next JSON value. It works on tokens so that it sees every occurrence of a duplicate key, as the real decoder
+// does.
 func (s *shape) scanJSON(d *json.Decoder) error {
 	if s == nil {
 		return d.Decode(&skipped{})
@@ -78,7 +79,8 @@ func (s *shape) scanMember(d *json.Decoder) error {
 
 var errMalformed = errors.New("malformed protobuf message")
 
-// scanProtobuf checks a message. It rejects malformed ones, because the generated decoders tolerate some of them.
+// scanProtobuf checks the quantities in a protobuf message. It rejects malformed messages, because the generated decoders would
+// accept some of them unchecked.
 func (s *shape) scanProtobuf(message []byte) error {
 	for s != nil && len(message) > 0 {
 		number, kind, tagLength := protowire.ConsumeTag(message)
@@ -102,7 +104,8 @@ func (s *shape) scanProtobuf(message []byte) error {
 	return nil
 }
 
-// scannerOf returns the check of a protobuf field, or nil. A map entry is a message with the key in field 1 and the value in field 2.
+// scannerOf returns the function that checks a protobuf field, or nil if the field holds no quantities. A map entry is a message with
+// the key in field 1 and the value in field 2.
 func (s *shape) scannerOf(number int) func([]byte) error {
 	switch {
 	case s.isQuantity && number == 1:

@@ -1,5 +1,6 @@
-// Package quantities rejects request bodies with quantities that are out of range (see kube/quantity). Decoding a quantity parses
-// it, so this package reads the encoded body first. It follows the Go type, because the same text is harmless in a label.
+// Package quantities rejects request bodies with quantities that are out of range (see kube/quantity). Decoding would already
+// parse the quantities, so this package scans the raw body first. The scan uses the Go type to find quantity fields, because the
+// same text is harmless elsewhere, such as in a label.
 //
 // JSON, YAML and protobuf are covered. The server does not accept CBOR.
 package quantities
@@ -17,15 +18,16 @@ import (
 	"github.com/proa-project/proa/internal/kube/quantity"
 )
 
-// shape locates the quantities in a type. It is nil for a type without any. A list has the shape of its elements.
+// shape records where a Go type contains quantities. A type without quantities has a nil shape. A slice has the shape of its
+// element type.
 type shape struct {
 	isQuantity bool
 	values     *shape            // shape of a map's values
-	byName     map[string]*shape // fields of a struct in JSON
-	byNumber   map[int]*shape    // fields of a struct in protobuf
+	byName     map[string]*shape // struct fields by JSON name
+	byNumber   map[int]*shape    // struct fields by protobuf field number
 }
 
-var shapes sync.Map // reflect.Type to *shape
+var shapes sync.Map // cache from reflect.Type to *shape
 
 func shapeOf(t reflect.Type) *shape {
 	if s, ok := shapes.Load(t); ok {
@@ -36,7 +38,8 @@ func shapeOf(t reflect.Type) *shape {
 	return s
 }
 
-// newShape builds a shape; known has those of the structs visited so far. No recursive type of the API contains a quantity.
+// newShape builds the shape of t. The known map caches the structs visited so far. Cycles are cut off, which is safe because no
+// recursive API type contains a quantity.
 func newShape(t reflect.Type, known map[reflect.Type]*shape) *shape {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[resource.Quantity]():
@@ -80,7 +83,7 @@ func newStructShape(t reflect.Type, known map[reflect.Type]*shape) *shape {
 	return s
 }
 
-// checkKey checks a key of a map with quantities: the name of a huge page resource contains the page size.
+// checkKey checks the quantity embedded in a map key such as "hugepages-2Mi".
 func checkKey(key string) error {
 	if _, size, ok := strings.Cut(key, corev1.ResourceHugePagesPrefix); ok {
 		return quantity.Check(size)

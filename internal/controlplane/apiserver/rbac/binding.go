@@ -13,8 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// checkName validates the name of a role or binding, which may have every character of
-// a URL's path segment ("system:node").
+// checkName validates the name of a role or binding. Any valid URL path segment is allowed, such as "system:node".
 func checkName(name string, _ bool) []string { return content.IsPathSegmentName(name) }
 
 func checkRules(rules []rbacv1.PolicyRule, namespaced bool) field.ErrorList {
@@ -44,8 +43,7 @@ func checkRules(rules []rbacv1.PolicyRule, namespaced bool) field.ErrorList {
 	return errs
 }
 
-// defaultBinding sets the API groups of role and subjects where the kind determines
-// them.
+// defaultBinding defaults the API group of the roleRef and of User and Group subjects.
 func defaultBinding(ref *rbacv1.RoleRef, subjects []rbacv1.Subject) {
 	if ref.APIGroup == "" {
 		ref.APIGroup = rbacv1.GroupName
@@ -67,7 +65,7 @@ func checkRoleRef(ref rbacv1.RoleRef, kinds ...string) field.ErrorList {
 	return append(errs, meta.Invalid(path.Child("name"), ref.Name, content.IsPathSegmentName(ref.Name))...)
 }
 
-// checkSameRole rejects changes to the role of a binding: its subjects were given that role and no other.
+// checkSameRole rejects changes to roleRef, because the binding's subjects were granted that specific role.
 func checkSameRole(ref, old rbacv1.RoleRef) field.ErrorList {
 	if ref == old {
 		return nil
@@ -98,7 +96,7 @@ func checkSubjects(subjects []rbacv1.Subject, namespaced bool) field.ErrorList {
 	return errs
 }
 
-// supported reports an unsupported value with the allowed ones in the given order.
+// supported is like meta.Supported, but its error lists the allowed values in the given order.
 func supported(path *field.Path, value string, allowed ...string) field.ErrorList {
 	if slices.Contains(allowed, value) {
 		return nil

@@ -32,7 +32,7 @@ func clusterRoles() resource.Resource {
 	}
 }
 
-// checkClusterRole validates a role; old is nil at creation.
+// checkClusterRole validates a role. On create, old is nil.
 func checkClusterRole(r, old *rbacv1.ClusterRole) field.ErrorList {
 	errs := checkRules(r.Rules, false)
 	if r.AggregationRule == nil {
@@ -53,7 +53,7 @@ func checkClusterRole(r, old *rbacv1.ClusterRole) field.ErrorList {
 	return errs
 }
 
-// lenientSelector returns a stored selector that is invalid under the current rules.
+// lenientSelector returns the first stored aggregation selector that is invalid under the current rules, or nil.
 func lenientSelector(old *rbacv1.ClusterRole) *metav1.LabelSelector {
 	if old == nil || old.AggregationRule == nil {
 		return nil

@@ -33,7 +33,7 @@ func apiServices() resource.Resource {
 		Default:      meta.Default(defaultAPIService),
 		Prepare:      meta.Prepare(prepareAPIService),
 		Check:        meta.Check(checkAPIService),
-		CheckName:    func(name string, _ bool) []string { return content.IsPathSegmentName(name) }, // checkNames validates the rest, which depends on the spec
+		CheckName:    func(name string, _ bool) []string { return content.IsPathSegmentName(name) }, // checkNames verifies that the name matches the spec
 		Update: resource.Update{
 			CheckUpdate: meta.CheckUpdate(func(s, _ *registrationv1.APIService) field.ErrorList { return checkAPIService(s) }),
 			Reset:       [][]string{{"status"}},
@@ -95,7 +95,7 @@ func checkAPIService(s *registrationv1.APIService) (errs field.ErrorList) {
 	return append(errs, checkRemote(&s.Spec, spec)...)
 }
 
-// checkNames rejects names other than version.group, also as the beginning of a generated name.
+// checkNames requires that name and generateName, if set, equal "<spec.version>.<spec.group>".
 func checkNames(s *registrationv1.APIService) field.ErrorList {
 	want := s.Spec.Version + "." + s.Spec.Group
 	return meta.Names(s, func(name string, _ bool) []string {

@@ -13,8 +13,8 @@ import (
 // Resources returns the resources of the group.
 func Resources() []resource.Resource { return []resource.Resource{apiServices()} }
 
-// AddToScheme registers the external types only. The module's own function would
-// register its internal types too.
+// AddToScheme registers the external types only. kube-aggregator's install function would register its internal types
+// too.
 func AddToScheme(s *runtime.Scheme) error {
 	s.AddKnownTypes(registrationv1.SchemeGroupVersion, &registrationv1.APIService{}, &registrationv1.APIServiceList{})
 	metav1.AddToGroupVersion(s, registrationv1.SchemeGroupVersion)

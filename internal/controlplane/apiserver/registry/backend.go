@@ -28,11 +28,11 @@ const (
 	Prefix = "/registry"
 
 	compactInterval = 5 * time.Minute
-	// eventsHistoryWindow is the age up to which a watch may resume from a resource version.
+	// eventsHistoryWindow is how much event history the watch cache keeps for resuming watches.
 	eventsHistoryWindow = 75 * time.Second
 )
 
-// Backend creates the storage of resources over one etcd client.
+// Backend creates the storage for all resources, which share one etcd client.
 type Backend struct {
 	client    *clientv3.Client
 	compactor stoppableCompactor
@@ -52,7 +52,7 @@ type stoppableCompactor interface {
 	Stop()
 }
 
-// NewBackend returns a backend over client, which the caller closes after Stop.
+// NewBackend returns a Backend that uses the given etcd client. The caller must close the client after Stop.
 func NewBackend(client *clientv3.Client) *Backend {
 	announceFeatures(client)
 	return &Backend{
@@ -80,7 +80,7 @@ func (b *Backend) WaitReady(ctx context.Context) error {
 	}()
 	b.mu.Lock()
 	all := b.cachers
-	b.cachers = nil // they may be replaced later
+	b.cachers = nil // drop the references, because these caches may be replaced later
 	b.mu.Unlock()
 	for _, c := range all {
 		if err := c.Wait(ctx); err != nil {
@@ -90,7 +90,7 @@ func (b *Backend) WaitReady(ctx context.Context) error {
 	return nil
 }
 
-// noteUnreadable keeps the first value that can't be decrypted for WaitReady.
+// noteUnreadable records the first decryption failure, which WaitReady returns.
 func (b *Backend) noteUnreadable(err *UnreadableError) {
 	select {
 	case b.unreadable <- err:
@@ -104,8 +104,8 @@ func (b *Backend) Healthy(ctx context.Context) error {
 	return err
 }
 
-// Options returns the storage options of resource gr under key (below Prefix). With
-// cached, reads and watches are served by a watch cache.
+// Options returns the storage options for resource gr, which is stored under Prefix/key. If cached is true, a watch
+// cache serves reads and watches.
 func (b *Backend) Options(gr schema.GroupResource, key string, codec runtime.Codec, encode runtime.GroupVersioner, cached bool) generic.RESTOptions {
 	c := storagebackend.ConfigForResource{
 		GroupResource: gr,
@@ -148,7 +148,7 @@ func (b *Backend) uncached(c *storagebackend.ConfigForResource, prefix string, _
 	return withBookmarks{s}, destroy, err
 }
 
-// store reads and writes etcd; watchStream names the stream of its watches.
+// store returns an uncached etcd storage whose watches use the gRPC stream named watchStream.
 func (b *Backend) store(c *storagebackend.ConfigForResource, prefix string, newFunc, newList func() runtime.Object, watchStream string) (storage.Interface, factory.DestroyFunc, error) {
 	transformer := c.Transformer
 	if transformer == nil {
@@ -163,8 +163,8 @@ func (b *Backend) store(c *storagebackend.ConfigForResource, prefix string, newF
 	return s, sync.OnceFunc(s.Close), nil
 }
 
-// cached returns a decorator that serves reads and watches from a watch cache, which it passes to created. watchStream
-// names the stream of the cache's own watch.
+// cached returns a decorator that serves reads and watches from a watch cache. It calls created() with the new cache.
+// The cache watches etcd on the gRPC stream named watchStream.
 func (b *Backend) cached(watchStream string, created func(*cacher.Cacher)) generic.StorageDecorator {
 	return func(c *storagebackend.ConfigForResource, prefix string, key func(runtime.Object) (string, error),
 		newFunc, newList func() runtime.Object, attrs storage.AttrFunc, triggers storage.IndexerFuncs, indexers *cache.Indexers) (storage.Interface, factory.DestroyFunc, error) {
@@ -193,7 +193,7 @@ func (b *Backend) cached(watchStream string, created func(*cacher.Cacher)) gener
 	}
 }
 
-// newWatchCache starts a watch cache with a dedicated storage, which it adds to config.
+// newWatchCache starts a watch cache on top of a dedicated etcd storage.
 func (b *Backend) newWatchCache(c *storagebackend.ConfigForResource, config cacher.Config, watchStream string) (*watchCache, error) {
 	raw, destroy, err := b.store(c, config.ResourcePrefix, config.NewFunc, config.NewListFunc, watchStream)
 	if err != nil {
@@ -224,19 +224,19 @@ func (b *Backend) addCacher(c *cacher.Cacher) {
 	b.cachers = append(b.cachers, c)
 }
 
-// fillTimeout bounds how long the first user of a custom resource waits for its watch cache.
+// fillTimeout bounds how long the first request for a custom resource waits for its watch cache.
 const fillTimeout = 2 * time.Second
 
-// fill waits until a watch cache is initialized. Otherwise the first list fails, which makes the library abandon the
-// deletion of a CustomResourceDefinition. After fillTimeout, callers get the library's retriable error.
+// fill waits until a watch cache is initialized. Without the wait, the first list would fail and the apiextensions
+// server would abandon a CRD deletion. If fillTimeout expires, requests get the cache's usual retriable error.
 func fill(c *cacher.Cacher) {
 	ctx, cancel := context.WithTimeout(context.Background(), fillTimeout)
 	defer cancel()
 	_ = c.Wait(ctx)
 }
 
-// announceFeatures triggers the library's etcd feature detection. The library queries every endpoint, and an embedded
-// etcd has none.
+// announceFeatures triggers the etcd feature detection in k8s.io/apiserver. Detection queries each client endpoint, so
+// an embedded etcd, which has no endpoints, gets a placeholder.
 func announceFeatures(c *clientv3.Client) {
 	if len(c.Endpoints()) == 0 {
 		etcdfeature.DefaultFeatureSupportChecker.CheckClient(c.Ctx(), embeddedEndpoint{c}, storage.RequestWatchProgress)

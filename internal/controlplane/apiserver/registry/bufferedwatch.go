@@ -10,22 +10,23 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// The library's watch cache buffers as few as 20 events per watcher. When they are full it waits 100 ms at most, out of a budget
-// that all watchers of the resource share and that refills by 50 ms per second, and then closes the watch. A burst of writes
-// exceeds that while the client is reading promptly, and none of these numbers is configurable.
+// The k8s.io/apiserver watch cache buffers as few as 20 events per watcher. When the buffer is full, the cache waits at most 100
+// ms and then closes the watch. All watchers of a resource share this time budget, which refills by 50 ms per second. A burst of
+// writes can exhaust the budget even if the client reads promptly, and none of these limits is configurable.
 const (
 	// maxBacklog is the number of events that are queued for a client. The objects are shared with the cache's history.
 	maxBacklog = 1000
 	// stallTimeout closes the watch of a client that reads nothing while events are queued.
 	stallTimeout = 30 * time.Second
-	// maxFruitlessResumes limits how often in a row a watch is resumed without receiving an event.
+	// maxFruitlessResumes limits the number of consecutive resumes that yield no event.
 	maxFruitlessResumes = 3
-	// resultBuffer lets the handler see that more events follow, and flush less often.
+	// resultBuffer is the capacity of the result channel. Buffering lets the watch handler see pending events and flush less
+	// often.
 	resultBuffer = 8
 )
 
-// bufferedWatch drains a watch of the cache into a queue. If the cache closes the watch anyway, because the queue was full or this
-// process was starved of CPU, it resumes after the last event from the cache's history.
+// bufferedWatch drains a watch on the watch cache into a queue. The cache may still close the watch if the queue is full or the
+// process is starved of CPU. In that case bufferedWatch resumes from the last event, using the cache's history.
 type bufferedWatch struct {
 	result chan watch.Event
 	cancel context.CancelFunc
@@ -101,13 +102,13 @@ func (w bufferedWatch) forward(ctx context.Context, source *watchSource) {
 	}
 }
 
-// watchSource is a sequence of watches that continue one another.
+// watchSource holds the underlying watch and the state needed to resume it.
 type watchSource struct {
 	open    openWatch
 	options storage.ListOptions
 	current watch.Interface // nil after the last watch has ended
-	// position is the resource version to resume from. It is empty after an error, and until the first bookmark if the watch begins
-	// with the existing objects, which are not ordered by version.
+	// position is the resource version to resume from. It is empty after an error. If the watch starts by sending the existing
+	// objects, which are not ordered by version, it is also empty until the first bookmark.
 	position  string
 	fruitless int
 }
@@ -122,7 +123,8 @@ func (s *watchSource) observe(event watch.Event) {
 	}
 }
 
-// resume replaces the closed watch if that loses no event. A cache that has stopped or is reloading rejects the new watch.
+// resume reopens a closed watch, provided that no events would be lost. A cache that has stopped or is reloading rejects the new
+// watch.
 func (s *watchSource) resume(ctx context.Context) {
 	s.close()
 	if s.fruitless++; s.position == "" || s.position == "0" || s.fruitless > maxFruitlessResumes || ctx.Err() != nil {

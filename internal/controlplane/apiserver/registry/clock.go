@@ -13,11 +13,12 @@ type alignedClock struct{ clock.RealClock }
 // step is the interval that timers are aligned to.
 const step = time.Second
 
-// progressPeriod replaces a cache's only sub-second timer, the 100 ms between etcd progress requests. A list waits for
-// one if anything was written since the last, so a client that alternates writes and lists waits every time.
+// progressPeriod replaces the watch cache's only sub-second timer, the 100 ms interval between etcd progress requests.
+// A list that follows a write waits for the next progress notification, so a client that alternates writes and lists
+// pays this delay every time.
 const progressPeriod = 20 * time.Millisecond
 
-// epoch has a monotonic reading, so changes of the wall clock have no effect.
+// epoch is the reference time for alignment. It has a monotonic clock reading, so wall clock changes have no effect.
 var epoch = time.Now()
 
 func (c alignedClock) NewTimer(d time.Duration) clock.Timer {
@@ -30,8 +31,8 @@ func (t alignedTimer) Reset(d time.Duration) bool {
 	return t.Timer.Reset(align(time.Since(epoch), d))
 }
 
-// align returns the duration from now, measured since epoch, to the last multiple of step within d. Timers shorter than
-// step are capped at progressPeriod.
+// align shortens the timer duration d so that the timer fires on a multiple of step. The now argument is the time since
+// epoch. Durations shorter than step are capped at progressPeriod instead.
 func align(now, d time.Duration) time.Duration {
 	if d < step {
 		return min(d, progressPeriod)

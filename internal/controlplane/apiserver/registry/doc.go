@@ -2,8 +2,7 @@
 // and codecs, storage in etcd behind a watch cache, strategies for create, update and
 // delete, and tables.
 //
-// The hub version, on which handlers work and which the library calls "__internal", is the
-// external Go type itself. So nothing is converted between clients, handlers and etcd. Kinds
-// with two Go types (HorizontalPodAutoscaler, Event) have one of them as hub and conversions
-// from and to the other.
+// Handlers work on the hub version, which k8s.io/apiserver calls "__internal". Here the hub is the external Go type
+// itself, so nothing is converted between clients, handlers and etcd. Kinds with two Go types (HorizontalPodAutoscaler,
+// Event) use one type as the hub and convert the other.
 package registry

@@ -12,8 +12,8 @@ import (
 // maxDepth is the JSON decoder's nesting limit (sigs.k8s.io/json).
 const maxDepth = 10000
 
-// nestingCodec rejects objects that are nested too deeply to be decoded again. The server adds managedFields to what
-// the client sent, so an object may exceed the limit only once it is stored. One such object would make every list of
+// nestingCodec rejects objects that are nested too deeply to be decoded again. The server adds managedFields to the
+// client's object, so an object may exceed the limit only once it is stored. One such object would make every list of
 // its resource fail.
 type nestingCodec struct{ runtime.Codec }
 

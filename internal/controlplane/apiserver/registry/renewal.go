@@ -14,41 +14,43 @@ import (
 	"github.com/proa-project/proa/internal/sys/memory"
 )
 
-// watchCache is one of the library's watch caches, with the storage behind it.
+// watchCache is a k8s.io/apiserver watch cache together with its underlying storage.
 type watchCache struct {
 	storage.Interface
 	cacher  *cacher.Cacher
 	destroy func()
 
-	changes atomic.Int64 // objects stored since the last call of look
+	changes atomic.Int64 // objects stored since the last renewal check
 	watches atomic.Int64 // number of open watches
 }
 
 // renewedCache is a storage whose watch cache is replaced after a burst of changes.
 //
-// The library's cache retains every object version from its busiest eventsHistoryWindow, and evicts them only as newer
-// ones arrive: 300 MB remain after 1,800 pods were created and deleted. The replacement closes no watches. The old
-// cache serves its watches until their clients close them, which informers do within ten minutes.
+// The k8s.io/apiserver cache grows to hold every object version from its busiest eventsHistoryWindow, and evicts
+// versions only as newer ones arrive: 300 MB remain after 1,800 pods were created and deleted. Replacing the cache does
+// not close any watches. The old cache keeps serving existing watches until their clients close them, which informers
+// do within ten minutes.
 type renewedCache struct {
 	create  func() (*watchCache, error)
 	current atomic.Pointer[watchCache]
-	peak    int64 // highest number of changes to current between two calls of look
+	peak    int64 // most changes that the current cache saw in one eventsHistoryWindow
 
-	mu      sync.Mutex  // held while a cache is retired, or is chosen for a watch
-	retired *watchCache // nil if there is none
-	// Until resumableUntil, retired also serves new watches that start before revision currentFrom.
+	mu      sync.Mutex  // held while retiring a cache or choosing the cache for a watch
+	retired *watchCache // the previous cache, or nil
+	// Until resumableUntil, the retired cache also serves new watches that start before revision currentFrom.
 	currentFrom    uint64
 	resumableUntil time.Time
 }
 
 const (
-	// A burst is at least minBurst changes between two calls of look. It is over when the rate has dropped by
-	// calmFactor.
+	// A burst is at least minBurst changes within one eventsHistoryWindow. The burst is over once the rate drops to
+	// 1/calmFactor of its peak.
 	minBurst, calmFactor = 1000, 16
-	// resumePeriod is the time in which a watch gets a bookmark that the new cache can resume from: etcd reports its
-	// progress once a minute, and the cache passes it on once a minute. It is also longer than any other request lasts.
+	// resumePeriod is how long a retired cache accepts new watches. Within this time every watch gets a bookmark that
+	// the new cache can resume from, because etcd reports progress once a minute and the cache sends bookmarks once a
+	// minute. The period also outlasts any non-watch request.
 	resumePeriod = 3 * time.Minute
-	// renewalTimeout bounds the wait for the content of a new cache.
+	// renewalTimeout bounds the wait for a new cache to initialize.
 	renewalTimeout = time.Minute
 )
 
@@ -63,7 +65,7 @@ func (r *renewedCache) start() (destroy func()) {
 				return
 			case now := <-ticks:
 				if err := r.look(ctx, now); err != nil && ctx.Err() == nil {
-					slog.Warn("A watch cache keeps its history for now", "err", err)
+					slog.Warn("Failed to replace a watch cache to free its event history", "err", err)
 				}
 			}
 		}
@@ -78,7 +80,8 @@ func (r *renewedCache) start() (destroy func()) {
 	})
 }
 
-// look destroys the retired cache if nobody needs it any more, and replaces the current one if that frees memory.
+// look runs one renewal check. It destroys the retired cache if that cache is unused, and replaces the current cache if
+// doing so frees memory.
 func (r *renewedCache) look(ctx context.Context, now time.Time) error {
 	if unused := r.takeUnused(now); unused != nil {
 		unused.destroy()
@@ -105,7 +108,7 @@ func (r *renewedCache) renew(ctx context.Context, now time.Time) error {
 	defer cancel()
 	var from uint64
 	if err = next.cacher.Wait(ctx); err == nil {
-		from, err = next.GetCurrentResourceVersion(ctx) // at least the revision of its initial list
+		from, err = next.GetCurrentResourceVersion(ctx) // no older than the new cache's initial list
 	}
 	if err != nil {
 		next.destroy()
@@ -117,7 +120,7 @@ func (r *renewedCache) renew(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// takeUnused removes and returns the retired cache if it has no watches and will get none.
+// takeUnused removes and returns the retired cache if it has no watches and no longer accepts new ones.
 func (r *renewedCache) takeUnused(now time.Time) (unused *watchCache) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -127,14 +130,15 @@ func (r *renewedCache) takeUnused(now time.Time) (unused *watchCache) {
 	return unused
 }
 
-// Watch begins a watch that survives bursts of events.
+// Watch starts a buffered watch, which stays open during bursts of events.
 func (r *renewedCache) Watch(ctx context.Context, key string, o storage.ListOptions) (watch.Interface, error) {
 	return newBufferedWatch(ctx, func(ctx context.Context, o storage.ListOptions) (watch.Interface, error) { return r.watch(ctx, key, o) }, o)
 }
 
-// watch begins a watch in the cache that has the history for it.
+// watch starts a watch on the current cache, or on the retired cache if the requested resource version predates the
+// current cache.
 func (r *renewedCache) watch(ctx context.Context, key string, o storage.ListOptions) (watch.Interface, error) {
-	from, _ := r.Versioner().ParseResourceVersion(o.ResourceVersion) // the cache reports the error
+	from, _ := r.Versioner().ParseResourceVersion(o.ResourceVersion) // c.Watch reports an invalid resource version
 	r.mu.Lock()
 	c := r.current.Load()
 	if r.retired != nil && 0 < from && from < r.currentFrom && time.Now().Before(r.resumableUntil) {
@@ -153,8 +157,8 @@ func (r *renewedCache) watch(ctx context.Context, key string, o storage.ListOpti
 	})}, nil
 }
 
-// countedWatch references its cache only through stop, which drops the reference once it has run, because an informer
-// retains its first watch forever.
+// countedWatch is a watch that is counted in watchCache.watches. Only its stop function references the cache, and
+// calling that function drops the reference. This matters because an informer retains its first watch forever.
 type countedWatch struct {
 	events <-chan watch.Event
 	stop   func()

@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// Group is an API group with its versions, the preferred one first. If several versions
-// have a kind, the first one is its hub.
+// Group is an API group with its versions, the preferred one first. If a kind exists in several versions, the first
+// such version is its hub.
 type Group struct {
 	Name        string
 	Versions    []string
@@ -32,7 +32,8 @@ type Scheme struct {
 	Parameter runtime.ParameterCodec
 }
 
-// NewScheme registers the types of the groups, each also as its own hub version.
+// NewScheme builds a scheme with the types of the given groups. Each external type is also registered as the internal
+// (hub) version.
 func NewScheme(groups []Group, resources []resource.Resource, conversions ...Convert) (*Scheme, error) {
 	s := &Scheme{Scheme: runtime.NewScheme()}
 	metav1.AddToGroupVersion(s.Scheme, schema.GroupVersion{Version: "v1"})
@@ -46,7 +47,7 @@ func NewScheme(groups []Group, resources []resource.Resource, conversions ...Con
 			return nil, fmt.Errorf("API group %q: %w", g.Name, err)
 		}
 	}
-	for _, convert := range conversions { // before the hubs, because a conversion may register its own
+	for _, convert := range conversions { // run before addHubs, because a conversion may register its own hub type
 		if err := convert(s.Scheme); err != nil {
 			return nil, err
 		}
@@ -84,9 +85,8 @@ func (s *Scheme) addHubs(g Group) {
 	}
 }
 
-// addHub registers t as the "__internal" version of a kind, on which the library's
-// handlers work. Options and watch events are left out: the library has hubs of its own
-// for them.
+// addHub registers t as the "__internal" version of a kind, which the generic handlers operate on. It skips options and
+// watch events, because apimachinery already defines their internal types.
 func (s *Scheme) addHub(group, kind string, t reflect.Type) {
 	hub := schema.GroupVersionKind{Group: group, Version: runtime.APIVersionInternal, Kind: kind}
 	if t.PkgPath() == "k8s.io/apimachinery/pkg/apis/meta/v1" || s.Recognizes(hub) {
@@ -100,7 +100,7 @@ func (s *Scheme) addResource(r resource.Resource) {
 		s.AddTypeDefaultingFunc(r.New(), func(obj any) { r.Default(obj.(runtime.Object)) })
 	}
 	if r.Fields == nil {
-		return // the library already supports selecting by name and namespace
+		return // name and namespace selectors are supported by default
 	}
 	selectable := map[string]bool{"metadata.name": true, "metadata.namespace": r.Namespaced}
 	for f := range r.Fields(r.New()) {
@@ -123,7 +123,7 @@ func (s *Scheme) addResource(r resource.Resource) {
 func (s *Scheme) StorageCodec(gv schema.GroupVersion) (runtime.Codec, runtime.GroupVersioner) {
 	info, ok := runtime.SerializerInfoForMediaType(s.Codecs.SupportedMediaTypes(), runtime.ContentTypeProtobuf)
 	if !ok {
-		panic("no protobuf serializer") // cannot happen: it is built in
+		panic("no protobuf serializer") // unreachable: the protobuf serializer is built in
 	}
 	encode := runtime.NewMultiGroupVersioner(gv, schema.GroupKind{Group: gv.Group})
 	decode := schema.GroupVersion{Group: gv.Group, Version: runtime.APIVersionInternal}

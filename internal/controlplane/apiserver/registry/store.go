@@ -56,9 +56,9 @@ func (s *Store) warnOfOrphans(ctx context.Context, o *metav1.DeleteOptions) {
 	warning.AddWarning(ctx, "", s.r.OrphanWarning)
 }
 
-// withAskedGrace wraps check, which the library calls at the start of each deletion attempt, to restore the grace
-// period that the client requested. The first attempt uses the cached object, which may be stale; the 0 seconds of an
-// unscheduled pod would otherwise carry over to the retry.
+// withAskedGrace wraps the validation callback so that every deletion attempt starts with the grace period that the
+// client requested. The first attempt uses a cached, possibly stale object. If that copy of a pod is still unscheduled,
+// its grace period of 0 would otherwise carry over to the retry.
 func withAskedGrace(check rest.ValidateObjectFunc, o *metav1.DeleteOptions) rest.ValidateObjectFunc {
 	if o == nil {
 		return check
@@ -73,8 +73,7 @@ func withAskedGrace(check rest.ValidateObjectFunc, o *metav1.DeleteOptions) rest
 // Resource returns the description that the store was created from.
 func (s *Store) Resource() resource.Resource { return s.r }
 
-// etcdKeys has the keys of resources that are not stored under their plural name. They
-// are upstream's.
+// etcdKeys holds the etcd keys of resources that are not stored under their plural name. The keys match upstream's.
 var etcdKeys = map[schema.GroupResource]string{
 	{Resource: "nodes"}:                                 "minions",
 	{Resource: "services"}:                              "services/specs",
@@ -184,7 +183,7 @@ var (
 	_ rest.TableConvertor      = (*Subresource)(nil)
 )
 
-// Subresource returns the subresource that r.Subresources describes under name.
+// Subresource returns the storage for the named entry of Resource.Subresources.
 func (s *Store) Subresource(name string) *Subresource {
 	strategy := s.CreateStrategy.(strategy).sub(name)
 	store := *s.Store
@@ -192,8 +191,7 @@ func (s *Store) Subresource(name string) *Subresource {
 	return &Subresource{&store, strategy}
 }
 
-// Standard returns a storage with every verb, whose updates are those of the
-// subresource.
+// Standard returns a storage that supports every verb and applies the subresource's rules to updates.
 func (s *Subresource) Standard() rest.StandardStorage { return &Store{Store: s.store} }
 
 func (s *Subresource) New() runtime.Object { return s.store.New() }
@@ -203,7 +201,7 @@ func (s *Subresource) Get(ctx context.Context, name string, o *metav1.GetOptions
 	return s.store.Get(ctx, name, o)
 }
 
-// Update never creates an object: a subresource exists only with its object.
+// Update updates the parent object. It never creates a missing object.
 func (s *Subresource) Update(ctx context.Context, name string, info rest.UpdatedObjectInfo, create rest.ValidateObjectFunc,
 	update rest.ValidateObjectUpdateFunc, _ bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
 	return s.store.Update(ctx, name, info, create, update, false, o)

@@ -19,19 +19,18 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// strategy implements the library's strategies with the functions of a Resource. update
-// is the resource itself (create, update, delete) or one of its subresources (update
-// only).
+// strategy implements the k8s.io/apiserver REST strategies using the functions of a Resource. It serves either the main
+// resource (create, update, delete) or one subresource (update only).
 type strategy struct {
 	runtime.ObjectTyper
 	names.NameGenerator
 	r      resource.Resource
 	update resource.Update
-	status bool // whether update is that of the subresource "status"
+	status bool // whether this strategy serves the status subresource
 }
 
-// graceful adds deletion with a grace period, for resources with a Delete function. The
-// library asks only whether the method exists.
+// graceful adds deletion with a grace period, for resources with a Delete function. It is a separate type because
+// k8s.io/apiserver detects graceful deletion support by type assertion.
 type graceful struct{ strategy }
 
 var (
@@ -104,7 +103,8 @@ func (s strategy) PrepareForUpdate(ctx context.Context, obj, old runtime.Object)
 	}
 }
 
-// reset restores a field that this endpoint must not change. Deeper paths are restored by the resource's own functions.
+// reset restores a top-level field that this endpoint must not change. Deeper paths are restored by the resource's own
+// functions.
 func (s strategy) reset(path []string, obj, old runtime.Object) {
 	if len(path) != 1 {
 		return
@@ -136,8 +136,8 @@ func (s strategy) specChanged(obj, old runtime.Object) bool {
 	return false
 }
 
-// ValidateUpdate checks the finalizers' names and calls CheckUpdate. The library
-// validates the rest of the metadata of every update.
+// ValidateUpdate checks the finalizers' names and calls CheckUpdate. k8s.io/apiserver validates the rest of the metadata of
+// every update.
 func (s strategy) ValidateUpdate(ctx context.Context, obj, old runtime.Object) field.ErrorList {
 	errs := s.checkFinalizers(obj)
 	if s.update.CheckUpdate == nil {
@@ -146,7 +146,7 @@ func (s strategy) ValidateUpdate(ctx context.Context, obj, old runtime.Object) f
 	return append(errs, s.update.CheckUpdate(ctx, obj, old)...)
 }
 
-// anyFinalizer has the groups in which a finalizer may have any name that the library accepts. In all others it needs a domain.
+// anyFinalizer lists the API groups that accept finalizer names without a domain prefix. All other groups require the prefix.
 var anyFinalizer = map[string]bool{
 	"admissionregistration.k8s.io": true, "apiregistration.k8s.io": true, "coordination.k8s.io": true, "node.k8s.io": true, "policy": true,
 }
@@ -158,13 +158,13 @@ func (s strategy) checkFinalizers(obj runtime.Object) field.ErrorList {
 	return checks.Finalizers(field.NewPath("metadata", "finalizers"), accessor(obj).GetFinalizers())
 }
 
-// ValidateDeclaratively deduplicates the errors of Validate or ValidateUpdate and the library's own. On update, the
-// library validates most of the metadata twice.
+// ValidateDeclaratively deduplicates and truncates the validation errors. Duplicates occur because k8s.io/apiserver validates
+// most of the metadata twice on update.
 func (strategy) ValidateDeclaratively(_ context.Context, _, _ runtime.Object, errs field.ErrorList, _ operation.Type, _ rest.DeclarativeValidationConfig) field.ErrorList {
 	return checks.Summarize(errs)
 }
 
-// DeclarativeValidationConfig is empty: all rules are functions.
+// DeclarativeValidationConfig returns an empty configuration, because all validation is handwritten.
 func (strategy) DeclarativeValidationConfig(context.Context, runtime.Object, runtime.Object) rest.DeclarativeValidationConfig {
 	return rest.DeclarativeValidationConfig{}
 }
@@ -202,7 +202,7 @@ func (s strategy) DefaultGarbageCollectionPolicy(context.Context) rest.GarbageCo
 	return rest.DeleteDependents
 }
 
-// maxGraceSeconds is 100 years. The library converts the period to a time.Duration, which overflows to the past at 292 years.
+// maxGraceSeconds is 100 years. k8s.io/apiserver converts the grace period to a time.Duration, which overflows at 292 years.
 const maxGraceSeconds = 100 * 365 * 24 * 60 * 60
 
 func (g graceful) CheckGracefulDelete(_ context.Context, obj runtime.Object, o *metav1.DeleteOptions) bool {

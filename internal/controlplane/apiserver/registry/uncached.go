@@ -10,8 +10,8 @@ import (
 
 // withoutCache lists the resources without a watch cache, whose reads and watches go to etcd. Events are numerous,
 // rarely read, and expire. The others have few objects that rarely change, and in-process components read them from
-// informers. A cache for each would cost an idle server more than their watches do: memory, a timer every second, and a
-// response to every progress request.
+// informers. On an idle server, a cache would cost more than direct watches: each cache needs memory, a timer every
+// second, and a response to every progress request.
 var withoutCache = map[schema.GroupResource]bool{
 	{Resource: "events"}:                         true,
 	{Group: "events.k8s.io", Resource: "events"}: true,
@@ -38,8 +38,8 @@ var withoutCache = map[schema.GroupResource]bool{
 	{Group: "storagemigration.k8s.io", Resource: "storageversionmigrations"}:               true,
 }
 
-// withBookmarks is a storage without a watch cache that sends bookmarks to the clients that allow them, as often as etcd
-// reports its progress. With a recent resource version a client can resume its watch after etcd was compacted.
+// withBookmarks makes an uncached storage send watch bookmarks, to clients that allow them, whenever etcd reports
+// progress. Bookmarks let a client resume its watch after an etcd compaction.
 type withBookmarks struct{ storage.Interface }
 
 func (s withBookmarks) Watch(ctx context.Context, key string, o storage.ListOptions) (watch.Interface, error) {

@@ -37,8 +37,8 @@ func (t watchedTransformer) TransformFromStorage(ctx context.Context, data []byt
 // keyServerFailed reports whether data may be readable later: a key management
 // service (KMS) is configured for it and did not respond.
 func keyServerFailed(data []byte, err error) bool {
-	// The texts are those of the library: a prefix of stored values, the error for a
-	// value that no configured provider wrote, and the one without any provider.
+	// These strings come from k8s.io/apiserver: the prefix of KMS-encrypted values, the error when no configured
+	// provider matches, and the error when encryption is not configured.
 	return bytes.HasPrefix(data, []byte("k8s:enc:kms:")) &&
 		!strings.Contains(err.Error(), "no matching prefix found") &&
 		!strings.Contains(err.Error(), "identity transformer")

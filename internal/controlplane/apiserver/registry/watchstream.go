@@ -12,19 +12,19 @@ import (
 // a progress request to every watch on the stream. The watch caches request progress and ignore unsolicited responses,
 // but an uncached watch would forward them to its client as bookmarks, so uncached watches use a separate stream.
 //
-// etcd does not respond until every watch on the stream has reached its start revision. A new cache's watch gets there
-// only with the next write, and until then the other caches cannot confirm that they are current. Caches that are
-// created at arbitrary times (for custom resources, or as replacements) therefore each get their own stream.
+// etcd does not respond to a progress request until every watch on the stream has reached its start revision. A new
+// cache's watch only reaches that revision with the next write, and until then the other caches cannot confirm that
+// they are current. Caches that are created at arbitrary times (for custom resources, or as replacements) therefore
+// each get their own stream.
 const (
 	cachedStream   = "cached"
 	uncachedStream = "uncached"
 )
 
-// streamHeader is the metadata key by which requests of different streams differ. etcd ignores it.
+// streamHeader is the gRPC metadata key that forces watches onto separate streams. The etcd server ignores it.
 const streamHeader = "proa-watch-stream"
 
-// withWatchStream returns a client on the connection of c whose watches share a
-// stream only with those of the same name.
+// withWatchStream returns a client that reuses c's connection but runs its watches on the named gRPC stream.
 func withWatchStream(c *clientv3.Client, name string) *etcdkubernetes.Client {
 	own := clientv3.NewCtxClient(c.Ctx())
 	own.KV, own.Lease, own.Watcher = c.KV, c.Lease, streamWatcher{c.Watcher, name}

@@ -14,15 +14,15 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// Resource describes one kind of the API. The external type of k8s.io/api is the type
-// of clients, of the handlers (the hub) and of storage.
+// Resource describes one kind of the API. Clients, handlers and storage all use the external k8s.io/api type; there is
+// no separate internal type.
 type Resource struct {
 	GroupVersion schema.GroupVersion
 	Name         string // plural, lower case: "pods"
-	Singular     string // "pod"
-	Kind         string // "Pod"
+	Singular     string // for example "pod"
+	Kind         string // for example "Pod"
 	ShortNames   []string
-	Categories   []string // "all"
+	Categories   []string // for example "all"
 	Namespaced   bool
 
 	New     func() runtime.Object
@@ -32,51 +32,49 @@ type Resource struct {
 	// decoded, from a client or from etcd, so it must be idempotent.
 	Default func(obj runtime.Object)
 
-	// Generation has the server maintain metadata.generation: 1 at creation, incremented when
-	// what SpecOf returns has changed. With a nil SpecOf that is everything but metadata and status.
+	// If Generation is true, the server sets metadata.generation to 1 on create and increments it whenever the result
+	// of SpecOf changes. If SpecOf is nil, any change outside metadata and status counts.
 	Generation bool
 	SpecOf     func(obj runtime.Object) any
 
-	Update                                                                  // rules for updating the resource itself; the functions for creation follow
-	Prepare   func(ctx context.Context, obj runtime.Object)                 // before creation: sets what clients don't control
-	Check     func(ctx context.Context, obj runtime.Object) field.ErrorList // at creation; returns all errors
-	Warn      func(ctx context.Context, obj runtime.Object) []string        // at creation; nil: no warnings
-	CheckName func(name string, prefix bool) []string                       // rule for metadata.name; nil: DNS subdomain
+	Update                                                                  // rules for updates of the main resource
+	Prepare   func(ctx context.Context, obj runtime.Object)                 // sets server-controlled fields on create
+	Check     func(ctx context.Context, obj runtime.Object) field.ErrorList // validates a new object and returns all errors
+	Warn      func(ctx context.Context, obj runtime.Object) []string        // returns the warnings for a new object; may be nil
+	CheckName func(name string, prefix bool) []string                       // validates metadata.name; if nil, a DNS subdomain is required
 
-	// StatusAtCreation keeps the status that a new object comes with, as node agents send it.
-	// Otherwise it is cleared.
+	// StatusAtCreation preserves the client's status on create, as needed for Nodes. By default the status is cleared.
 	StatusAtCreation bool
 
-	// Delete returns the grace period of a deletion in seconds. ok is false if the object is deleted immediately, as it
-	// always is when Delete is nil. asked is nil if the client specified none.
+	// Delete returns the grace period in seconds, given the period that the client requested (nil if unspecified). If
+	// ok is false or Delete is nil, the object is deleted immediately.
 	Delete func(obj runtime.Object, asked *int64) (grace int64, ok bool)
 
 	// OrphanByDefault keeps the dependents of an object that is deleted without a
 	// propagation policy. Otherwise the garbage collector deletes them.
 	OrphanByDefault bool
-	// OrphanWarning is sent to clients that delete an object without a propagation policy; "": no warning.
+	// OrphanWarning, if not empty, is sent to clients that delete an object without a propagation policy.
 	OrphanWarning string
 
-	// Subresources has the subresources that only update the object with other rules, by name:
-	// "status", "ephemeralcontainers", "resize", "approval", "finalize" …
+	// Subresources maps a subresource name to its update rules. It covers subresources that only update the object,
+	// such as "status", "ephemeralcontainers", "resize", "approval" and "finalize".
 	Subresources map[string]Update
 
-	// Fields returns the fields that field selectors support besides metadata.name and
-	// metadata.namespace. Every supported field must be present, also with an empty value.
+	// Fields returns the fields that field selectors support besides metadata.name and metadata.namespace. Every
+	// supported field must be present, even if its value is empty.
 	Fields func(obj runtime.Object) fields.Set
-	// StoredField translates a field of Fields to its name in the hub version, for kinds with
-	// two Go types; nil: the names are the same.
+	// StoredField maps a field selector name to its name in the stored version, for kinds with two Go types. If nil,
+	// the names are the same.
 	StoredField func(name string) string
-	// IndexField names the field of Fields by which the watch cache is indexed
-	// ("spec.nodeName" of pods); "" for none.
+	// IndexField optionally names a selectable field to index in the watch cache, such as "spec.nodeName" for pods.
 	IndexField string
 
 	// Columns and Row are the table that kubectl get prints. A nil Row prints name and age.
 	Columns []metav1.TableColumnDefinition
 	Row     func(obj runtime.Object, now metav1.Time) []any
-	// RowConditions returns the conditions of a row ("Completed" for pods); nil: none.
+	// RowConditions, if non-nil, returns the conditions of a table row, such as "Completed" for pods.
 	RowConditions func(obj runtime.Object) []metav1.TableRowCondition
-	// FinishList changes the rows of a list that depend on one another; nil: none do.
+	// FinishList, if non-nil, post-processes a list's table rows, for cells that depend on other rows.
 	FinishList func(rows []metav1.TableRow)
 }
 
@@ -85,8 +83,8 @@ type Update struct {
 	PrepareUpdate func(ctx context.Context, obj, old runtime.Object)
 	CheckUpdate   func(ctx context.Context, obj, old runtime.Object) field.ErrorList
 	WarnUpdate    func(ctx context.Context, obj, old runtime.Object) []string
-	// Reset lists the field paths that this endpoint never changes: "status" for the resource itself, "spec" and
-	// "metadata" for its status. Managed fields omit them.
+	// Reset lists the field paths that this endpoint never changes, such as "status" for the main resource, or "spec"
+	// and "metadata" for the status subresource. These paths are left out of managedFields.
 	Reset [][]string
 	// Unconditional allows updates without a resourceVersion.
 	Unconditional bool

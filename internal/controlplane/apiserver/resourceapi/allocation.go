@@ -115,7 +115,7 @@ func checkAllocation(path *field.Path, allocation *resourcev1.AllocationResult, 
 			func(path *field.Path, r resourcev1.DeviceRequestAllocationResult) field.ErrorList {
 				return checkResult(path, r, names)
 			}),
-		checkList(devices.Child("config"), allocation.Devices.Config, 2*resourcev1.DeviceConfigMaxSize, // the configurations of class and claim together
+		checkList(devices.Child("config"), allocation.Devices.Config, 2*resourcev1.DeviceConfigMaxSize, // room for both the class's and the claim's configurations
 			func(path *field.Path, c resourcev1.DeviceAllocationConfiguration) field.ErrorList {
 				return meta.Join(
 					meta.OneOf(path.Child("source"), c.Source, resourcev1.AllocationConfigSourceClaim, resourcev1.AllocationConfigSourceClass),

@@ -90,7 +90,7 @@ func checkRequest(path *field.Path, request resourcev1.DeviceRequest) field.Erro
 		})...)
 }
 
-// checkSubRequest validates what an exact request and an alternative have in common.
+// checkSubRequest validates the fields shared by an exact request and a firstAvailable subrequest.
 func checkSubRequest(path *field.Path, request resourcev1.DeviceSubRequest) field.ErrorList {
 	errs := checkClassName(path.Child("deviceClassName"), request.DeviceClassName)
 	errs = append(errs, checkSelectors(path.Child("selectors"), request.Selectors, false)...)
@@ -120,8 +120,7 @@ func checkConstraint(path *field.Path, constraint resourcev1.DeviceConstraint, n
 	return append(errs, checkFullyQualified(path.Child("distinctAttribute"), constraint.DistinctAttribute)...)
 }
 
-// requestNames are the names by which the requests of a claim are referred to:
-// "request" and "request/alternative".
+// requestNames is the set of valid references to a claim's requests, in the forms "request" and "request/subrequest".
 type requestNames sets.Set[string]
 
 func namesOf(spec *resourcev1.ResourceClaimSpec) requestNames {

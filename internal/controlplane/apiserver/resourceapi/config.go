@@ -8,8 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// checkConfig validates the parameters for a driver. The size of stored ones is not
-// limited.
+// checkConfig validates opaque driver parameters. The size limit is skipped for parameters that are already stored.
 func checkConfig(path *field.Path, config resourcev1.DeviceConfiguration, stored bool) field.ErrorList {
 	path = path.Child("opaque")
 	if config.Opaque == nil {

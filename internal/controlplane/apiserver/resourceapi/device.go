@@ -16,8 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// checkDevice validates a device of a slice. Capacity and taints that are stored
-// already are accepted.
+// checkDevice validates one device of a ResourceSlice. Unchanged capacity and taints are not validated again.
 func checkDevice(path *field.Path, d resourcev1.Device, stored *resourcev1.Device, ownNodes bool) field.ErrorList {
 	errs := meta.DNSLabel(path.Child("name"), d.Name)
 	if n := len(d.Attributes) + len(d.Capacity); n > resourcev1.ResourceSliceMaxAttributesAndCapacitiesPerDevice {
@@ -75,7 +74,7 @@ func checkCounters(path *field.Path, counters map[string]resourcev1.Counter, lim
 	return errs
 }
 
-// countValues counts a device's attributes; each entry of a list counts.
+// countValues counts a device's attribute values. Each element of a list attribute counts as one value.
 func countValues(d resourcev1.Device) int {
 	n := 0
 	for _, a := range d.Attributes {
@@ -171,7 +170,8 @@ func checkNodeName(path *field.Path, name string) field.ErrorList {
 	return meta.Invalid(path, name, apivalidation.NameIsDNSSubdomain(name, false))
 }
 
-// onlyTrue adds the name of a flag to set if it is set, and rejects the value false.
+// onlyTrue validates an optional flag that must be true if present. If the flag is true, its name is appended to the
+// returned list of set fields.
 func onlyTrue(errs field.ErrorList, set []string, path *field.Path, name string, flag *bool) (field.ErrorList, []string) {
 	switch {
 	case flag == nil:
@@ -193,8 +193,8 @@ func exactlyOne(path *field.Path, set []string, none, many string) field.ErrorLi
 	return field.ErrorList{field.Invalid(path, "{"+strings.Join(set, ", ")+"}", many)}
 }
 
-// checkBinding validates the conditions for which pods wait before they are bound, and
-// those that end the wait.
+// checkBinding validates bindingConditions and bindingFailureConditions. The two lists must be set together and must
+// not overlap.
 func checkBinding(path *field.Path, conditions, failures []string) field.ErrorList {
 	good, bad := path.Child("bindingConditions"), path.Child("bindingFailureConditions")
 	name := func(path *field.Path, name string) field.ErrorList {

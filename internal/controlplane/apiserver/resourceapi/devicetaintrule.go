@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// deviceTaintRules describes the DeviceTaintRule, which taints devices in addition to
-// their driver.
+// deviceTaintRules describes the DeviceTaintRule, which taints devices independently of the taints that their driver
+// publishes.
 func deviceTaintRules() resource.Resource {
 	docs := resourcev1.DeviceTaint{}.SwaggerDoc()
 	return resource.Resource{
@@ -58,8 +58,8 @@ func prepareTaintRule(ctx context.Context, obj runtime.Object) {
 	}
 }
 
-// prepareTaintRuleUpdate sets the time of a taint whose effect changed, because
-// toleration times begin then.
+// prepareTaintRuleUpdate resets timeAdded when a taint's effect changes, because tolerationSeconds counts from that
+// time.
 func prepareTaintRuleUpdate(ctx context.Context, obj, before runtime.Object) {
 	taint, old := &obj.(*resourcev1.DeviceTaintRule).Spec.Taint, &before.(*resourcev1.DeviceTaintRule).Spec.Taint
 	now, ok := meta.RequestTime(ctx)

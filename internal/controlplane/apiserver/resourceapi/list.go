@@ -6,11 +6,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// unlimited is the limit of lists whose length is bounded by other rules.
+// unlimited disables a length check, for lists whose length is bounded by other rules.
 const unlimited = -1
 
-// checkList validates each entry of a list. The entries of a list that is too long are
-// not validated.
+// checkList validates each entry of a list. If the list exceeds the limit, only the length error is returned.
 func checkList[T any](path *field.Path, list []T, limit int, check func(*field.Path, T) field.ErrorList) field.ErrorList {
 	if limit >= 0 && len(list) > limit {
 		return field.ErrorList{field.TooMany(path, len(list), limit)}
@@ -39,8 +38,7 @@ func checkSet[T any, K comparable](path *field.Path, list []T, limit int, key fu
 	return errs
 }
 
-// shortForm returns the value that errors show: the name of a device, which is large,
-// else the entry itself.
+// shortForm returns the value to show in an error. Devices are large, so only their name is shown.
 func shortForm(entry any) any {
 	if device, ok := entry.(resourcev1.Device); ok {
 		return device.Name

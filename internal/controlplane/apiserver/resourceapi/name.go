@@ -27,7 +27,7 @@ func checkPoolName(path *field.Path, name string) field.ErrorList {
 	return errs
 }
 
-// checkResultPool is checkPoolName with upstream's messages for allocation results.
+// checkResultPool is like checkPoolName, but uses upstream's error messages for allocation results.
 func checkResultPool(path *field.Path, name string) field.ErrorList {
 	if name == "" {
 		return field.ErrorList{field.Required(path, "")}
@@ -62,15 +62,15 @@ func checkExtended(path *field.Path, name *string) field.ErrorList {
 	return validate.ExtendedResourceName(context.Background(), operation.Operation{}, path, name, nil)
 }
 
-// checkQualified validates the name of an attribute or capacity: an identifier, with a
-// domain unless it is the driver's own.
+// checkQualified validates an attribute or capacity name of the form "[domain/]identifier". An omitted domain means the
+// driver's domain.
 func checkQualified(path *field.Path, name resourcev1.QualifiedName) field.ErrorList {
 	domain, id, found := strings.Cut(string(name), "/")
 	switch {
 	case !found:
 		return checkIdentifier(path, domain)
 	case strings.Contains(id, "/"):
-		return nil // upstream accepts this
+		return nil // upstream accepts names with more than one slash
 	}
 	var errs field.ErrorList
 	if domain == "" {

@@ -48,7 +48,8 @@ func checkClaimTemplate(t *resourcev1.ResourceClaimTemplate) field.ErrorList {
 	return meta.Join(checkTemplateMeta(path.Child("metadata"), t.Spec.ObjectMeta), checkClaimSpec(path.Child("spec"), &t.Spec.Spec))
 }
 
-// checkTemplateMeta rejects metadata other than labels and annotations, which alone are copied to the claim.
+// checkTemplateMeta rejects metadata other than labels and annotations, because only those two fields are copied to the
+// claim.
 func checkTemplateMeta(path *field.Path, m metav1.ObjectMeta) field.ErrorList {
 	errs := append(
 		apivalidation.ValidateAnnotations(m.Annotations, path.Child("annotations")),

@@ -55,8 +55,8 @@ func resourceSlices() resource.Resource {
 	}
 }
 
-// prepareSlice sets the times of new taints and drops the fields of disabled features,
-// unless they are stored.
+// prepareSlice sets timeAdded on new taints. It also drops the fields of disabled features, unless the stored slice
+// already uses them.
 func prepareSlice(ctx context.Context, s, old *resourcev1.ResourceSlice) {
 	if now, ok := meta.RequestTime(ctx); ok {
 		for i := range s.Spec.Devices {
@@ -163,8 +163,8 @@ func checkSlice(s, old *resourcev1.ResourceSlice) field.ErrorList {
 	)
 }
 
-// maxDevices returns how many devices a slice may have. The limit is lower if it has
-// taints, attributes lists or counters.
+// maxDevices returns how many devices a slice may have. The limit is lower if any device has taints, list attributes or
+// counters.
 func maxDevices(spec *resourcev1.ResourceSliceSpec) int {
 	if slices.ContainsFunc(spec.Devices, func(d resourcev1.Device) bool {
 		return len(d.Taints) > 0 || len(d.ConsumesCounters) > 0 || hasLists(d)

@@ -7,8 +7,8 @@ import (
 	"k8s.io/dynamic-resource-allocation/cel"
 )
 
-// checkSelectors compiles the expressions that select devices. Stored ones were valid
-// when they were written, so they are not compiled again.
+// checkSelectors compiles the expressions that select devices. Stored expressions were valid when they were written, so
+// they are not compiled again.
 func checkSelectors(path *field.Path, selectors []resourcev1.DeviceSelector, stored bool) field.ErrorList {
 	return checkList(path, selectors, resourcev1.DeviceSelectorsMaxSize,
 		func(path *field.Path, selector resourcev1.DeviceSelector) field.ErrorList {
@@ -27,7 +27,7 @@ func checkExpression(path *field.Path, expression string) field.ErrorList {
 	if len(expression) > resourcev1.CELSelectorExpressionMaxLength {
 		return field.ErrorList{field.TooLong(path, "", resourcev1.CELSelectorExpressionMaxLength)}
 	}
-	// Use the same features as the scheduler, because the library caches only the most recent compiler.
+	// Use the same features as the scheduler, because cel.GetCompiler caches only the most recent compiler.
 	compiled := cel.GetCompiler(cel.Features{EnableConsumableCapacity: true}).
 		CompileCELExpression(expression, cel.Options{EnvType: new(environment.NewExpressions)})
 	switch {

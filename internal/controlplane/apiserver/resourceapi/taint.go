@@ -14,14 +14,14 @@ var taintEffects = []resourcev1.DeviceTaintEffect{
 	resourcev1.DeviceTaintEffectNoExecute, resourcev1.DeviceTaintEffectNoSchedule, resourcev1.DeviceTaintEffectNone,
 }
 
-// setTimeAdded sets the time of a taint if its author did not.
+// setTimeAdded sets timeAdded if the client left it unset.
 func setTimeAdded(taint *resourcev1.DeviceTaint, now metav1.Time) {
 	if taint.TimeAdded == nil {
 		taint.TimeAdded = &now
 	}
 }
 
-// checkTaint validates a taint. An effect that is stored already is accepted.
+// checkTaint validates a taint. An unchanged effect is not validated again.
 func checkTaint(path *field.Path, taint resourcev1.DeviceTaint, stored *resourcev1.DeviceTaint) field.ErrorList {
 	errs := metavalidation.ValidateLabelName(taint.Key, path.Child("key"))
 	errs = append(errs, checkLabelValue(path.Child("value"), taint.Value)...)

@@ -21,7 +21,7 @@ type reviewStorage[T runtime.Object] struct {
 	singular   string
 	namespaced bool
 	empty      func() T
-	check      func(q T) error // before admission
+	check      func(q T) error // validates the request before admission runs
 	resp       func(ctx context.Context, q T) error
 }
 

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 )
 
-// fieldRequirements returns the recognized requirements, and an error if there are others. Dropping unrecognized
+// fieldRequirements returns the recognized requirements, and an error if any are unrecognized. Dropping unrecognized
 // requirements only broadens the query, so it can still be evaluated.
 func fieldRequirements(s *authorizationv1.FieldSelectorAttributes) (fields.Requirements, error) {
 	if s == nil {
@@ -43,7 +43,7 @@ func fieldRequirements(s *authorizationv1.FieldSelectorAttributes) (fields.Requi
 	return known, errors.Join(errs...)
 }
 
-// labelRequirements is fieldRequirements for labels.
+// labelRequirements is like fieldRequirements, but for label selectors.
 func labelRequirements(s *authorizationv1.LabelSelectorAttributes) (labels.Requirements, error) {
 	if s == nil {
 		return nil, nil

@@ -14,8 +14,8 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 )
 
-// describe returns the discovery entry and the kind of a resource ("pods") or subresource ("pods/log"). The library
-// works these out only while it makes routes.
+// describe returns the discovery entry and the kind of a resource ("pods") or subresource ("pods/log").
+// k8s.io/apiserver computes both only while creating routes, but discovery needs them before the routes exist.
 func describe(v *endpoints.APIGroupVersion, name string) (r metav1.APIResource, kind schema.GroupVersionKind, err error) {
 	storage := v.Storage[name]
 	resource, _, isSubresource := strings.Cut(name, "/")

@@ -5,6 +5,6 @@
 // resource or subresource are created lazily on its first request.
 //
 //	router.go     the routes of each resource, made on demand
-//	selection.go  which of them is the route of a request
-//	describe.go   PURE  storage → entry in the discovery documents
+//	selection.go  selects the route for a request
+//	describe.go   derives discovery entries from storage (pure)
 package routing

@@ -23,7 +23,7 @@ import (
 // Router is the route selector of a restful.Container, for the API versions installed through it. The zero value is
 // ready for use.
 type Router struct {
-	versions  map[string]*endpoints.APIGroupVersion // by the root path of their web service
+	versions  map[string]*endpoints.APIGroupVersion // keyed by web service root path
 	endpoints map[endpoint]func() (*selector, error)
 }
 
@@ -35,8 +35,8 @@ type endpoint struct {
 	subresource string
 }
 
-// Install has the effect of v.InstallREST on a container whose router is r, and returns the resources for aggregated
-// discovery. It must not be called while requests are served.
+// Install is a lazy equivalent of v.InstallREST, and returns the resources for aggregated discovery. The container must
+// use r as its router. Install must not be called while requests are being served.
 func (r *Router) Install(container *restful.Container, v *endpoints.APIGroupVersion) ([]apidiscoveryv2.APIResourceDiscovery, error) {
 	if r.versions == nil {
 		r.versions, r.endpoints = map[string]*endpoints.APIGroupVersion{}, map[endpoint]func() (*selector, error){}
@@ -60,7 +60,7 @@ func (r *Router) Install(container *restful.Container, v *endpoints.APIGroupVers
 	return endpoints.ConvertGroupVersionIntoToDiscovery(resources)
 }
 
-// SelectRoute returns the route of a request.
+// SelectRoute returns the route for a request, creating the endpoint's routes on first use.
 func (r *Router) SelectRoute(services []*restful.WebService, req *http.Request) (*restful.WebService, *restful.Route, error) {
 	routes := r.endpoints[endpointOf(req)]
 	if routes == nil {
@@ -102,7 +102,7 @@ func (r *Router) All(container *restful.Container) (*restful.Container, error) {
 	return all, nil
 }
 
-// makeRoutes creates the routes of one endpoint using the library.
+// makeRoutes creates the routes of one endpoint by calling InstallREST.
 func makeRoutes(v endpoints.APIGroupVersion, e endpoint) (*selector, error) {
 	name, parent := path.Join(e.Resource, e.subresource), v.Storage[e.Resource]
 	v.Storage = map[string]rest.Storage{name: v.Storage[name]}
@@ -117,7 +117,8 @@ func makeRoutes(v endpoints.APIGroupVersion, e endpoint) (*selector, error) {
 	return newSelector(container.RegisteredWebServices()), nil
 }
 
-// resourceWithoutVerbs is what the library needs of a resource to make the routes of its subresources.
+// resourceWithoutVerbs is the subset of a parent resource's storage that InstallREST needs to create subresource
+// routes.
 type resourceWithoutVerbs interface {
 	rest.Storage
 	rest.Scoper

@@ -13,7 +13,7 @@ import (
 type selector struct {
 	services []*restful.WebService
 	words    map[string]bool // literal path segments, such as "pods"
-	selected *lru.Cache      // from the key of a request to its selectedRoute
+	selected *lru.Cache      // maps a request's key to its selectedRoute
 }
 
 // maxSelected bounds the cache, which clients could otherwise grow by varying headers.

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// priorityClasses describes the PriorityClass, which gives the priority of pods a name.
+// priorityClasses describes the PriorityClass, which maps a name to a pod priority.
 func priorityClasses() resource.Resource {
 	docs := schedulingv1.PriorityClass{}.SwaggerDoc()
 	return resource.Resource{
@@ -46,13 +46,12 @@ func priorityClasses() resource.Resource {
 	}
 }
 
-// HighestUserPriority is the highest value of classes that users create. The two system
-// classes have higher ones.
+// HighestUserPriority is the maximum value of a user-defined PriorityClass. Only the two system classes exceed it.
 const HighestUserPriority = 1_000_000_000
 
 const systemPrefix = "system-"
 
-// systemPriorities has the values of the classes that every cluster has.
+// systemPriorities maps each built-in PriorityClass to its value.
 var systemPriorities = map[string]int32{
 	"system-node-critical":    2*HighestUserPriority + 1000,
 	"system-cluster-critical": 2 * HighestUserPriority,

@@ -13,21 +13,20 @@ import (
 // Finalizer keeps a ServiceCIDR while services need its addresses.
 const Finalizer = "networking.k8s.io/service-cidr-finalizer"
 
-// gracePeriod is how long a deleted ServiceCIDR without addresses stays: an allocation
-// that began before the deletion must be visible by then.
+// gracePeriod is how long a deleted, unused ServiceCIDR keeps its finalizer. The delay lets allocations that started
+// before the deletion become visible.
 const gracePeriod = 10 * time.Second
 
 // Decision is the action to take on a ServiceCIDR. The zero value means no action.
 type Decision struct {
 	AddFinalizer    bool
 	RemoveFinalizer bool
-	Condition       *metav1.Condition // to be set, nil for none
+	Condition       *metav1.Condition // condition to set, or nil
 	After           time.Duration     // requeue after this delay; 0 means only on a change
 }
 
-// Decide returns what to do with c. all has every ServiceCIDR, c included, and
-// allocated every address that a service has. allocated may be nil while no ServiceCIDR
-// is being deleted.
+// Decide returns the action to take on c, given all ServiceCIDRs (including c) and all allocated Service addresses. The
+// address list may be nil if no ServiceCIDR is being deleted.
 func Decide(c *networkingv1.ServiceCIDR, all []*networkingv1.ServiceCIDR, allocated []netip.Addr, now time.Time) Decision {
 	finalizer := slices.Contains(c.Finalizers, Finalizer)
 	if c.DeletionTimestamp == nil {
@@ -46,7 +45,7 @@ func Decide(c *networkingv1.ServiceCIDR, all []*networkingv1.ServiceCIDR, alloca
 	return Decision{RemoveFinalizer: true}
 }
 
-// changed returns the condition Ready with the given status, nil if c has it already.
+// changed returns a Ready condition with the given status, or nil if c already has that status.
 func changed(c *networkingv1.ServiceCIDR, status metav1.ConditionStatus, reason, message string) *metav1.Condition {
 	if meta.IsStatusConditionPresentAndEqual(c.Status.Conditions, networkingv1.ServiceCIDRConditionReady, status) {
 		return nil
@@ -54,8 +53,7 @@ func changed(c *networkingv1.ServiceCIDR, status metav1.ConditionStatus, reason,
 	return &metav1.Condition{Type: networkingv1.ServiceCIDRConditionReady, Status: status, Reason: reason, Message: message}
 }
 
-// isNeeded reports whether an allocated address is in a range of c and in no range of
-// another ServiceCIDR that stays.
+// isNeeded reports whether c contains an allocated address that no other non-terminating ServiceCIDR covers.
 func isNeeded(c *networkingv1.ServiceCIDR, all []*networkingv1.ServiceCIDR, allocated []netip.Addr) bool {
 	return slices.ContainsFunc(allocated, func(a netip.Addr) bool {
 		return contains(c, a) && !slices.ContainsFunc(all, func(other *networkingv1.ServiceCIDR) bool {

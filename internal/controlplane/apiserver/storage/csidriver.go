@@ -60,8 +60,8 @@ func defaultCSIDriver(d *storagev1.CSIDriver) {
 	meta.SetDefault(&spec.PreventPodSchedulingIfMissing, false)
 }
 
-// countCSIDriver maintains the generation. Unlike that of other kinds it is 0 at
-// creation.
+// countCSIDriver increments the generation when the spec changes. Unlike other kinds, a CSIDriver starts at generation
+// 0.
 func countCSIDriver(d, old *storagev1.CSIDriver) {
 	if !equality.Semantic.DeepEqual(d.Spec, old.Spec) {
 		d.Generation = old.Generation + 1

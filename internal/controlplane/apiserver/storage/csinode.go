@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// csiNodes describes the CSINode, which lists the drivers of a node. Its status belongs
-// to a feature that is off by default in v1.37; it is served and kept empty.
+// csiNodes describes the CSINode, which lists the drivers of a node. Its status belongs to a feature that is off by
+// default in v1.37, so the status subresource is served but stays empty.
 func csiNodes() resource.Resource {
 	return resource.Resource{
 		GroupVersion: storagev1.SchemeGroupVersion,
@@ -69,8 +69,8 @@ func checkCSINode(n *storagev1.CSINode) field.ErrorList {
 	return errs
 }
 
-// checkCSINodeUpdate allows drivers to be added and removed. Of the others only the
-// number of allocatable volumes may change.
+// checkCSINodeUpdate allows drivers to be added and removed. For an existing driver, only the number of allocatable
+// volumes may change.
 func checkCSINodeUpdate(n, old *storagev1.CSINode) field.ErrorList {
 	errs := checkCSINode(n)
 	for _, before := range old.Spec.Drivers {

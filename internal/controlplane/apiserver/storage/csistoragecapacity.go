@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// csiStorageCapacities describes the CSIStorageCapacity: the free capacity of a driver
-// for one StorageClass in one part of the cluster.
+// csiStorageCapacities describes the CSIStorageCapacity: the free capacity of a driver for one StorageClass in one
+// topology segment.
 func csiStorageCapacities() resource.Resource {
 	docs := storagev1.CSIStorageCapacity{}.SwaggerDoc()
 	return resource.Resource{
@@ -35,8 +35,8 @@ func csiStorageCapacities() resource.Resource {
 	}
 }
 
-// checkCSIStorageCapacity validates a capacity; stored is the selector of the stored
-// object, if there is one.
+// checkCSIStorageCapacity validates a CSIStorageCapacity. The second argument is the stored object's nodeTopology, or
+// nil on create.
 func checkCSIStorageCapacity(c *storagev1.CSIStorageCapacity, stored *metav1.LabelSelector) field.ErrorList {
 	errs := append(meta.SelectorUpdate(field.NewPath("nodeTopology"), c.NodeTopology, stored), meta.DNSSubdomain(field.NewPath("storageClassName"), c.StorageClassName)...)
 	if c.Capacity != nil {

@@ -86,7 +86,7 @@ func checkProvisioner(name, value string) field.ErrorList {
 	return meta.QualifiedName(path, strings.ToLower(value))
 }
 
-// Limits of the parameters for a driver.
+// Limits on the number and total size of driver parameters.
 const (
 	mostParameters    = 512
 	longestParameters = 256 << 10
@@ -115,7 +115,7 @@ func size(m map[string]string) int {
 	return n
 }
 
-// checkTopologies rejects empty terms and terms that are equal except for their order.
+// checkTopologies rejects empty terms and duplicate terms, ignoring the order of keys and values.
 func checkTopologies(path *field.Path, terms []corev1.TopologySelectorTerm) field.ErrorList {
 	var errs field.ErrorList
 	seen := meta.Seen[string]{}
@@ -129,7 +129,7 @@ func checkTopologies(path *field.Path, terms []corev1.TopologySelectorTerm) fiel
 			}
 			values[r.Key] = slices.Compact(slices.Sorted(slices.Values(r.Values)))
 		}
-		if len(values) == 0 || seen.Again(fmt.Sprintf("%q", values)) { // prints the keys in order
+		if len(values) == 0 || seen.Again(fmt.Sprintf("%q", values)) { // fmt sorts map keys, so equal terms format identically
 			errs = append(errs, field.Duplicate(at, ""))
 		}
 	}
@@ -160,7 +160,7 @@ func checkStorageClassUpdate(c, old *storagev1.StorageClass) field.ErrorList {
 	)
 }
 
-// markOneDefault keeps the default marker only on the class that claims without a class actually get.
+// markOneDefault removes the "(default)" marker from every row except the effective default StorageClass.
 func markOneDefault(rows []metav1.TableRow) {
 	classes := make([]*storagev1.StorageClass, len(rows))
 	for i, row := range rows {

@@ -60,7 +60,7 @@ func defaultVolumeAttachment(a *storagev1.VolumeAttachment) {
 	}
 }
 
-// Limits of what a driver reports.
+// Size limits, in bytes, on a VolumeAttachment's attachment metadata and error messages.
 const (
 	longestAttachment = 256 << 10
 	longestError      = 1024

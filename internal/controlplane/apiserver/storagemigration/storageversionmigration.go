@@ -61,7 +61,8 @@ func checkStorageVersionMigrationUpdate(m, old *storagemigrationv1.StorageVersio
 	return append(checkStorageVersionMigration(m), meta.Unchanged(field.NewPath("spec"), m.Spec, old.Spec)...)
 }
 
-// checkStorageVersionMigrationStatus validates that a migration succeeds or fails once.
+// checkStorageVersionMigrationStatus validates a status update. Succeeded and Failed are mutually exclusive, and cannot
+// be reverted once true.
 func checkStorageVersionMigrationStatus(m, old *storagemigrationv1.StorageVersionMigration) field.ErrorList {
 	path, version := field.NewPath("status"), m.Status.ResourceVersion
 	var errs field.ErrorList

@@ -143,8 +143,7 @@ func setCondition(s *corev1.PodStatus, c corev1.PodCondition, now metav1.Time) {
 	s.Conditions = append(s.Conditions, c)
 }
 
-// LegacyBinding serves bindings created at the path of the namespace; the pod's name is
-// in the object.
+// LegacyBinding serves the legacy namespaced "bindings" resource, which takes the pod name from the request body.
 type LegacyBinding struct{ Binding }
 
 func (b LegacyBinding) Create(ctx context.Context, obj runtime.Object, check rest.ValidateObjectFunc, o *metav1.CreateOptions) (runtime.Object, error) {

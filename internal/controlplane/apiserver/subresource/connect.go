@@ -18,8 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/idlecopy"
 )
 
-// connection proxies a client's connection to a node. The client and the node speak the protocol end to end; the server
-// at most copies bytes, so an idle session uses little memory.
+// connection proxies a client's connection to a node. The streaming protocol runs end to end between the client and the
+// node. The API server only relays bytes, so an idle session uses little memory.
 type connection struct {
 	location *url.URL     // URL of the node's endpoint
 	local    http.Handler // the node's handler, if the node runs in this process
@@ -43,7 +43,7 @@ func (c connection) session(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case rejected.hijacked:
 	case rejected.status == http.StatusForbidden && c.local == nil:
-		// A node agent rejects a protocol version that it does not support, but all of them support SPDY.
+		// The node rejected this WebSocket protocol version. Fall back to SPDY, which every node agent supports.
 		translator.NewStreamTranslatorHandler(c.location, c.kubelet, 0, c.streams).ServeHTTP(w, r)
 	default:
 		http.Error(w, strings.TrimSpace(rejected.text.String()), cmp.Or(rejected.status, http.StatusBadGateway))
@@ -66,7 +66,7 @@ func (c connection) pass(w http.ResponseWriter, r *http.Request) {
 	c.local.ServeHTTP(w, r)
 }
 
-// passWebSocket is like pass, but responds with the node's error if the node rejects the connection.
+// passWebSocket is like connection.pass, but responds with the node's error if the node rejects the connection.
 func (c connection) passWebSocket(w http.ResponseWriter, r *http.Request) {
 	(&httputil.ReverseProxy{
 		Transport: c.kubelet,

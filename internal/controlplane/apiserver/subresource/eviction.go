@@ -25,7 +25,7 @@ import (
 // Eviction serves pods/eviction, which deletes a pod if its PodDisruptionBudget allows
 // that.
 type Eviction struct {
-	Pods    rest.StandardStorage // updates write the status: a condition is set before the deletion
+	Pods    rest.StandardStorage // status storage, because eviction sets a condition before deleting the pod
 	Budgets policyclient.PodDisruptionBudgetsGetter
 }
 
@@ -39,8 +39,8 @@ var (
 // client gets an error and must try again.
 var evictionRetry = wait.Backoff{Steps: 20, Duration: 500 * time.Millisecond, Factor: 1, Jitter: 0.1}
 
-// maxDisrupted limits the entries of status.disruptedPods. The controller removes them when it sees the deletions; a
-// longer list means that the controller is not running.
+// maxDisrupted limits the size of status.disruptedPods. The disruption controller removes an entry when it observes the
+// pod's deletion, so exceeding the limit means that the controller is not running.
 const maxDisrupted = 2000
 
 var evictionKind = schema.GroupVersionKind{Group: "policy", Version: "v1", Kind: "Eviction"}
@@ -78,7 +78,7 @@ func (e Eviction) Create(ctx context.Context, name string, obj runtime.Object, c
 		}
 		use := options
 		if !pinned && pod.Status.Phase == corev1.PodPending && pod.DeletionTimestamp.IsZero() {
-			use = withResourceVersion(options, pod.ResourceVersion) // the pod must not have become ready since it was read
+			use = withResourceVersion(options, pod.ResourceVersion) // fail the delete if the pod changed since it was read; it may now be ready
 		}
 		done = true
 		return e.delete(ctx, name, use)
@@ -271,7 +271,8 @@ func (e Eviction) budgetsOf(ctx context.Context, pod *corev1.Pod) (out []policyv
 	return out, nil
 }
 
-// needsNoBudget reports whether a pod is not running, or not yet, so that deleting it is not a disruption.
+// needsNoBudget reports whether a pod is pending, finished or already being deleted. Evicting such a pod is not a
+// disruption.
 func needsNoBudget(pod *corev1.Pod) bool {
 	switch pod.Status.Phase {
 	case corev1.PodSucceeded, corev1.PodFailed, corev1.PodPending:
@@ -280,8 +281,8 @@ func needsNoBudget(pod *corev1.Pod) bool {
 	return !pod.DeletionTimestamp.IsZero()
 }
 
-// mayEvictUnhealthy reports whether a pod that is not ready may be evicted without
-// consuming the budget: always with that policy, else if enough pods are healthy.
+// mayEvictUnhealthy reports whether a pod that is not ready may be evicted without consuming the budget. This is
+// allowed if the policy is AlwaysAllow or if enough other pods are healthy.
 func mayEvictUnhealthy(pod *corev1.Pod, b *policyv1.PodDisruptionBudget) bool {
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue {

@@ -27,11 +27,12 @@ type Kubelet struct {
 	nodes      rest.Getter
 	tls        atomic.Pointer[tls.Config]
 	dial       utilnet.DialFunc
-	transports *lru.Cache // by transportKey
+	transports *lru.Cache // keyed by transportKey
 	inProcess  InProcess
 }
 
-// peer identifies a transport. Nodes share no connections, because a node chooses the address that it reports.
+// peer identifies a transport. Connections are never shared between nodes, because a node could report another node's
+// address.
 type peer struct {
 	node     string
 	insecure bool // for logs with insecureSkipTLSVerifyBackend
@@ -43,8 +44,8 @@ type transportKey struct {
 	tls *tls.Config
 }
 
-// InProcess returns the HTTP API of the named node's agent if that runs in this process, else
-// nil. It serves requests without further authorization.
+// InProcess returns the HTTP handler of the named node's agent, or nil if the agent does not run in this process. The
+// handler performs no authorization.
 type InProcess func(node string) http.Handler
 
 const (
@@ -56,8 +57,7 @@ const (
 
 var dialer = &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}
 
-// NewKubelet returns a client with the TLS configuration c. With nil no node can be
-// reached. inProcess may be nil.
+// NewKubelet returns a client with the TLS configuration c. If c is nil, no node can be reached. inProcess may be nil.
 func NewKubelet(nodes rest.Getter, c *tls.Config, inProcess InProcess) *Kubelet {
 	if inProcess == nil {
 		inProcess = func(string) http.Handler { return nil }
@@ -74,7 +74,8 @@ func (k *Kubelet) SetTLS(c *tls.Config) {
 	k.transports.Clear()
 }
 
-// transport returns a transport that accepts only the serving certificate of that node. urlAt must have succeeded.
+// transport returns a transport that accepts only the serving certificate of the given node. Call urlAt first, which
+// checks that TLS is configured.
 func (k *Kubelet) transport(to peer) *http.Transport {
 	key := transportKey{to, k.tls.Load()}
 	if cached, ok := k.transports.Get(key); ok {
@@ -118,20 +119,20 @@ func (k *Kubelet) Summary(ctx context.Context, node string) (*statsapi.Summary, 
 	}
 	response, err := k.transport(peer{node: node}).RoundTrip(r)
 	if err != nil {
-		return nil, fmt.Errorf("ask node %s: %w", node, err)
+		return nil, fmt.Errorf("get stats summary from node %s: %w", node, err)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("ask node %s: %s", node, response.Status)
+		return nil, fmt.Errorf("get stats summary from node %s: %s", node, response.Status)
 	}
 	summary := &statsapi.Summary{}
 	if err := json.NewDecoder(io.LimitReader(response.Body, maxSummaryBytes)).Decode(summary); err != nil {
-		return nil, fmt.Errorf("ask node %s: %w", node, err)
+		return nil, fmt.Errorf("get stats summary from node %s: %w", node, err)
 	}
 	return summary, nil
 }
 
-// urlAt returns path with the scheme and address of the node's agent.
+// urlAt returns the full URL for the given path on the node's agent.
 func (k *Kubelet) urlAt(ctx context.Context, node string, path *url.URL) (*url.URL, error) {
 	if k.tls.Load() == nil {
 		return nil, apierrors.NewServiceUnavailable("this server has no credentials for nodes")

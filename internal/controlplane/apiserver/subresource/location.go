@@ -11,8 +11,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// container returns the container that a request refers to: the named one, or the only
-// one.
+// container returns the name of the container that a request targets. The name may be omitted if the pod has only one
+// container.
 func container(pod *corev1.Pod, name string) (string, error) {
 	all := containerNames(pod)
 	if name != "" {

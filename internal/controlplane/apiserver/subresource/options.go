@@ -56,8 +56,8 @@ func query[T any](f func(*values, *T)) func(*runtime.Scheme) error {
 	}
 }
 
-// values reads query parameters with the API's own conversions. A boolean is true unless it is "false", in any case, or
-// "0". err is the first error of a value that does not parse.
+// values reads query parameters with the API's own conversions. A boolean is true unless it is "0" or "false"
+// (case-insensitive). The err field holds the first parse error.
 type values struct {
 	url.Values
 	err error

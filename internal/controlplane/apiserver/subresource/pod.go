@@ -194,8 +194,8 @@ func sessionStreams(opts runtime.Object) translator.Options {
 	return translator.Options{}
 }
 
-// authorizeCreate requires the permission "create". A WebSocket handshake is a GET
-// request, for which the authorizer has asked for "get" only.
+// authorizeCreate requires the "create" permission on the subresource. A WebSocket handshake is a GET request, so the
+// handler chain has only authorized "get".
 func (s stream) authorizeCreate(ctx context.Context) error {
 	info, ok := request.RequestInfoFrom(ctx)
 	if !ok || info.Verb == "create" || s.Authorizer == nil {
@@ -214,5 +214,5 @@ func (s stream) authorizeCreate(ctx context.Context) error {
 		return apierrors.NewInternalError(err)
 	}
 	gr := schema.GroupResource{Resource: info.Resource + "/" + info.Subresource}
-	return apierrors.NewForbidden(gr, info.Name, fmt.Errorf("user %q cannot create it: %s", user.GetName(), reason))
+	return apierrors.NewForbidden(gr, info.Name, fmt.Errorf("user %q cannot create this subresource: %s", user.GetName(), reason))
 }

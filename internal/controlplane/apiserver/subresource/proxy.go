@@ -26,8 +26,7 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 )
 
-// Proxy forwards HTTP requests to the target that id ("name", "name:port" or
-// "scheme:name:port") refers to.
+// Proxy forwards HTTP requests to a target that the URL identifies as "name", "name:port" or "scheme:name:port".
 type Proxy struct {
 	object func() runtime.Object
 	path   func(runtime.Object) string
@@ -80,13 +79,15 @@ func NodeProxy(k *Kubelet) rest.Storage {
 			if port == "" || port == u.Port() {
 				return u, k.transport(peer{node: name}), nil
 			}
-			// No certificate is verified here, so the name must not be resolved a second time.
+			// Connect to the IP that was just checked. No certificate is verified here, so a second DNS lookup could
+			// redirect the request.
 			return &url.URL{Scheme: scheme, Host: net.JoinHostPort(ip, port)}, plain, nil
 		},
 	}
 }
 
-// resolveProxyable returns an address of host, unless checkProxyable rejects any of them.
+// resolveProxyable resolves host and returns its first address. It fails if checkProxyable rejects any of the host's
+// addresses.
 func resolveProxyable(ctx context.Context, host string) (string, error) {
 	addresses, err := net.DefaultResolver.LookupHost(ctx, host)
 	if err != nil {
@@ -121,7 +122,7 @@ func PodProxy(pods rest.Getter) rest.Storage {
 	}
 }
 
-// podHost returns the pod's address with port, or with its first declared port.
+// podHost returns the pod's "ip:port". If port is empty, it uses the first declared container port, if any.
 func podHost(pod *corev1.Pod, port string) (string, error) {
 	for i := 0; port == "" && i < len(pod.Spec.Containers); i++ {
 		if ports := pod.Spec.Containers[i].Ports; len(ports) > 0 {
@@ -189,7 +190,7 @@ func ServiceProxy(services, pods rest.Getter, slices rest.Lister) rest.Storage {
 	}
 }
 
-// servicePort returns the name of the port that port refers to by number or name.
+// servicePort resolves a port number or name to the name of the Service port.
 func servicePort(s *corev1.Service, port string) (string, error) {
 	number, err := strconv.ParseInt(port, 10, 32)
 	if err != nil {
@@ -228,8 +229,8 @@ func endpoints(slices []discoveryv1.EndpointSlice, port, namespace string) (out 
 	return out
 }
 
-// isAddressOf reports whether the endpoint has the address of the pod that it names.
-// Users can write EndpointSlices too, and must not direct the proxy elsewhere.
+// isAddressOf reports whether the endpoint's address belongs to the pod that it references. Without this check, a user
+// who can write EndpointSlices could point the proxy at any address.
 func isAddressOf(ctx context.Context, pods rest.Getter, e endpoint) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

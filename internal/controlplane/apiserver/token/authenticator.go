@@ -33,17 +33,16 @@ type Authenticator struct {
 
 var _ authenticator.Token = (*Authenticator)(nil)
 
-// leeway is how long a token stays valid after the deletionTimestamp of its bound
-// object, so that the holder can clean up. It is also the tolerance for differing
-// clocks.
+// leeway is how long a token stays valid after the deletionTimestamp of its bound object, so that the holder can clean
+// up. It is also the allowed clock skew.
 const leeway = time.Minute
 
-// NewAuthenticator returns an authenticator of i's tokens.
+// NewAuthenticator returns an authenticator for tokens signed by the given issuer.
 func NewAuthenticator(i *Issuer, l Lookup) *Authenticator {
 	return &Authenticator{issuer: i, lookup: l, now: time.Now, parser: jwt.NewParser(jwt.WithLeeway(leeway))}
 }
 
-// AuthenticateToken has no opinion on tokens that this cluster did not issue.
+// AuthenticateToken verifies a service account token. For tokens from other issuers it returns false and no error.
 func (a *Authenticator) AuthenticateToken(ctx context.Context, token string) (*authenticator.Response, bool, error) {
 	var peek claims
 	if _, _, err := a.parser.ParseUnverified(token, &peek); err != nil || peek.Issuer != a.issuer.URL && peek.Issuer != legacyIssuer {
@@ -74,7 +73,7 @@ func readable(err error) error {
 	return err
 }
 
-// audiences returns the audiences that both the token and the request name.
+// audiences returns the intersection of the token's audiences and the request's audiences.
 func (a *Authenticator) audiences(ctx context.Context, of authenticator.Audiences) (authenticator.Audiences, error) {
 	own := authenticator.Audiences(a.issuer.Audiences)
 	if len(of) == 0 {
@@ -165,7 +164,7 @@ func (a *Authenticator) account(ctx context.Context, namespace, name string, uid
 	return account, nil
 }
 
-// checkLegacy accepts a legacy token as long as its Secret contains it.
+// checkLegacy accepts a legacy token only while the token is still stored in its Secret.
 func (a *Authenticator) checkLegacy(ctx context.Context, token string, c *claims) (*serviceaccount.ServiceAccountInfo, error) {
 	secret, err := a.lookup.Secret(ctx, c.LegacyNamespace, c.LegacySecret)
 	if err != nil || secret.DeletionTimestamp != nil {

@@ -28,7 +28,7 @@ type Bootstrap struct {
 
 var _ authenticator.Token = Bootstrap{}
 
-// AuthenticateToken has no opinion on tokens of another form.
+// AuthenticateToken verifies a bootstrap token. For tokens in any other format it returns false and no error.
 func (b Bootstrap) AuthenticateToken(ctx context.Context, token string) (*authenticator.Response, bool, error) {
 	id, secret, err := tokens.ParseToken(token)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 
 // Issuer signs tokens with the cluster's keys.
 type Issuer struct {
-	URL       string   // issuer, the claim "iss"
+	URL       string   // value of the "iss" claim
 	Audiences []string // the API server's audiences
 	keys      atomic.Pointer[keySet]
 }
@@ -25,7 +25,7 @@ type keySet struct {
 	jwks []map[string]string
 }
 
-// NewIssuer returns an issuer that signs with the first key and accepts signatures of all.
+// NewIssuer returns an issuer that signs with the first key and accepts signatures from any of the keys.
 func NewIssuer(url string, audiences []string, signers []crypto.Signer) (*Issuer, error) {
 	i := &Issuer{URL: url, Audiences: audiences}
 	return i, i.SetKeys(signers)
@@ -68,7 +68,7 @@ func (i *Issuer) Legacy(account *corev1.ServiceAccount, secret *corev1.Secret) (
 	return i.sign(legacyClaims(account, secret))
 }
 
-// key returns the key that t names in its header.
+// key returns the public key that matches the token's "kid" header.
 func (i *Issuer) key(t *jwt.Token) (any, error) {
 	id, _ := t.Header["kid"].(string)
 	for _, k := range i.keys.Load().all {
@@ -85,8 +85,7 @@ const (
 	KeysPath          = "/openid/v1/jwks"
 )
 
-// Configuration returns a handler of the OpenID discovery document; external is the
-// server's address.
+// Configuration returns the handler for the OpenID discovery document. The argument is the server's external address.
 func (i *Issuer) Configuration(external string) http.Handler {
 	return document("application/json", func() any {
 		var algorithms []string

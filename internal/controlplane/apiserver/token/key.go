@@ -15,8 +15,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// key signs or verifies tokens. Its id is derived from the public key, so that relying
-// parties find the right one of several.
+// key signs or verifies tokens. Its id is derived from the public key, so that relying parties can find the matching
+// key in the JWKS.
 type key struct {
 	id     string
 	method jwt.SigningMethod

@@ -25,7 +25,7 @@ func (s Stores) Pod(ctx context.Context, namespace, name string) (*corev1.Pod, e
 func (s Stores) Secret(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
 	secret, err := objects.Get[*corev1.Secret](ctx, s.Secrets, namespace, name)
 	if err == nil && secret.Type == corev1.SecretTypeServiceAccountToken && len(secret.Data[corev1.ServiceAccountTokenKey]) == 0 {
-		return objects.GetLatest[*corev1.Secret](ctx, s.Secrets, namespace, name) // the cache may not have its token yet
+		return objects.GetLatest[*corev1.Secret](ctx, s.Secrets, namespace, name) // the cached Secret may not have the token yet
 	}
 	return secret, err
 }

@@ -97,7 +97,7 @@ func (r TokenRequests) Create(ctx context.Context, name string, obj runtime.Obje
 
 func seconds(n int64) time.Duration { return time.Duration(n) * time.Second }
 
-// complete defaults a request and returns its validation errors.
+// complete sets the defaults of a TokenRequest and returns its validation errors.
 func complete(req *authenticationv1.TokenRequest, account *corev1.ServiceAccount, audiences []string) (errs field.ErrorList) {
 	meta, spec := field.NewPath("metadata"), field.NewPath("spec")
 	if req.Name != "" && req.Name != account.Name {

@@ -12,16 +12,16 @@ import (
 	metricsv1beta1 "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 )
 
-// Usage is what a node and its pods used in the time before At.
+// Usage is the resource usage of a node and its pods over the window that ends at Usage.At.
 type Usage struct {
 	At     time.Time
 	Window time.Duration
-	Node   corev1.ResourceList // nil: unknown
+	Node   corev1.ResourceList // nil if unknown
 	Pods   map[types.NamespacedName][]metricsv1beta1.ContainerMetrics
 }
 
-// Between computes the usage between two samples of a node. A container that is missing
-// in the first sample, or was restarted since, counts from its start.
+// Between computes the usage between two samples of a node. A container that is missing in the first sample, or was
+// restarted since, is measured from its start time.
 func Between(first, last *statsapi.Summary, window time.Duration, at time.Time) Usage {
 	u := Usage{At: at, Window: window, Pods: map[types.NamespacedName][]metricsv1beta1.ContainerMetrics{}}
 	u.Node = used(counter(first.Node.CPU), counter(last.Node.CPU), last.Node.Memory)
@@ -42,7 +42,7 @@ func Between(first, last *statsapi.Summary, window time.Duration, at time.Time) 
 			list := used(from, to, c.Memory)
 			if list == nil {
 				containers = nil
-				break // a pod without all its containers would mislead autoscalers
+				break // omit the pod, because partial metrics would mislead autoscalers
 			}
 			containers = append(containers, metricsv1beta1.ContainerMetrics{Name: c.Name, Usage: list})
 		}

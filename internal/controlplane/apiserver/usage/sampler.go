@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// How long a result is reused, so that concurrent requests share one sample.
+	// freshFor is how long a result is reused, so that concurrent requests share one sample.
 	freshFor = 2 * time.Second
 	// The shortest and longest time between two samples.
 	shortest = time.Second

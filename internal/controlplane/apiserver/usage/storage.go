@@ -67,7 +67,7 @@ func (m *Metrics) usageOf(ctx context.Context, nodes map[string]bool) map[string
 			return nil
 		})
 	}
-	_ = g.Wait() // the functions return no errors
+	_ = g.Wait() // the goroutines always return nil
 	return out
 }
 

@@ -16,14 +16,14 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// CheckTemplate validates a pod template; old is the stored one, nil at creation.
+// CheckTemplate validates a pod template. old is the stored template, or nil on create.
 func CheckTemplate(path *field.Path, template, old *corev1.PodTemplateSpec) field.ErrorList {
 	return podspec.ValidateTemplate(template, path, podspec.OptionsForTemplateUpdate(old))
 }
 
-// CheckLongRunning validates the template of a controller that replaces terminated pods, and that selector matches its
-// labels. owner names the kind in messages. A nil selector yields no errors, because the selector's own errors are
-// reported first.
+// CheckLongRunning validates the pod template of a controller that replaces terminated pods, and checks that the
+// selector matches the template's labels. The owner argument is the kind to name in messages. A nil selector yields no
+// errors, because the caller has already reported it as invalid.
 func CheckLongRunning(path *field.Path, template, old *corev1.PodTemplateSpec, selector labels.Selector, owner string) field.ErrorList {
 	if selector == nil {
 		return nil
@@ -42,8 +42,8 @@ func CheckLongRunning(path *field.Path, template, old *corev1.PodTemplateSpec, s
 	return errs
 }
 
-// CheckSelector validates a controller's selector and returns it parsed, or nil if it can't be parsed. An empty one is
-// rejected, because it would select every pod of the namespace.
+// CheckSelector validates a controller's selector and returns it parsed, or nil if it can't be parsed. An empty
+// selector is rejected, because it would select every pod of the namespace.
 func CheckSelector(path *field.Path, selector, old *metav1.LabelSelector, kind string) (labels.Selector, field.ErrorList) {
 	if selector == nil {
 		return labels.Nothing(), field.ErrorList{field.Required(path, "")}
@@ -54,7 +54,7 @@ func CheckSelector(path *field.Path, selector, old *metav1.LabelSelector, kind s
 	}
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
 	if err != nil {
-		switch kind { // upstream repeats the error, but not for a DaemonSet
+		switch kind { // upstream reports a second error for these kinds, but not for DaemonSets
 		case "deployment":
 			errs = append(errs, field.Invalid(path, selector, "invalid label selector"))
 		case "statefulset":
@@ -65,14 +65,14 @@ func CheckSelector(path *field.Path, selector, old *metav1.LabelSelector, kind s
 	return parsed, errs
 }
 
-// CopyLabels gives an object without labels those of its template.
+// CopyLabels copies the template's labels to the object if the object has no labels.
 func CopyLabels(object *metav1.ObjectMeta, template *corev1.PodTemplateSpec) {
 	if template != nil && len(object.Labels) == 0 {
 		object.Labels = maps.Clone(template.Labels)
 	}
 }
 
-// WarnName warns of names that are too long for the names and hostnames of the pods.
+// WarnName warns if a workload's name is not a DNS label, because the name is used in pod names and hostnames.
 func WarnName(name string) []string {
 	if messages := validation.IsDNS1123Label(name); len(messages) > 0 {
 		return []string{fmt.Sprintf("metadata.name: this is used in Pod names and hostnames, which can result in surprising behavior; a DNS label is recommended: %v", messages)}
@@ -85,8 +85,7 @@ func WarnPods(template *corev1.PodTemplateSpec) []string {
 	return podspec.WarningsForTemplate(template, field.NewPath("spec", "template"))
 }
 
-// WarnChangedPods returns the warnings for the pod template of an update. There are
-// none if only metadata changed.
+// WarnChangedPods returns the warnings for the pod template of an update. It returns nil if only metadata changed.
 func WarnChangedPods(object, old metav1.Object, template *corev1.PodTemplateSpec) []string {
 	if object.GetGeneration() == old.GetGeneration() {
 		return nil
@@ -94,7 +93,7 @@ func WarnChangedPods(object, old metav1.Object, template *corev1.PodTemplateSpec
 	return WarnPods(template)
 }
 
-// CheckCollisions rejects a collision count that decreases, because names would be used twice.
+// CheckCollisions rejects a collision count that decreases, because the controller would then reuse generated names.
 func CheckCollisions(path *field.Path, count, old *int32) field.ErrorList {
 	var errs field.ErrorList
 	if count != nil {

@@ -35,8 +35,8 @@ func checkAffinity(a *v1.Affinity, at *field.Path, opts Options) field.ErrorList
 	return errs
 }
 
-// checkPreferredNodes accepts invalid label values: a preferred term that matches no
-// node has no effect.
+// checkPreferredNodes validates preferred node affinity terms. It tolerates invalid label values, because a preferred
+// term that matches no node is harmless.
 func checkPreferredNodes(terms []v1.PreferredSchedulingTerm, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for i := range terms {

@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// Annotations that fields have replaced. They are still validated.
+// Legacy annotations that were replaced by spec fields but are still validated.
 const (
 	tolerationsAnnotation  = "scheduler.alpha.kubernetes.io/tolerations"
 	seccompPodAnnotation   = "seccomp.security.alpha.kubernetes.io/pod"
@@ -24,8 +24,8 @@ const (
 	AppArmorOfContainer    = v1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix
 )
 
-// ValidateAnnotations validates the annotations of a pod or template that have a
-// meaning for Kubernetes; at is the path of the annotations.
+// ValidateAnnotations validates the well-known Kubernetes annotations of a pod or template. Errors are reported under
+// the given annotations path.
 func ValidateAnnotations(annotations map[string]string, spec *v1.PodSpec, at *field.Path, opts Options) field.ErrorList {
 	var errs field.ErrorList
 	if mirror, is := annotations[v1.MirrorPodAnnotationKey]; is && spec.NodeName == "" {
@@ -53,7 +53,7 @@ func ValidateAnnotations(annotations map[string]string, spec *v1.PodSpec, at *fi
 	return errs
 }
 
-// isDeletionCost accepts integers without a plus sign and leading zeros.
+// isDeletionCost reports whether s is a 32-bit integer that starts with neither a plus sign nor a redundant zero.
 func isDeletionCost(s string) bool {
 	n, err := strconv.ParseInt(s, 10, 32)
 	return err == nil && (s[0] == '-' || strconv.FormatInt(n, 10) == s)
@@ -85,7 +85,8 @@ func checkAppArmorAnnotation(container, profile string, spec *v1.PodSpec, at *fi
 	return errs
 }
 
-// ValidateProfiles rejects security profiles that are set both by annotation and by field and differ.
+// ValidateProfiles rejects a seccomp or AppArmor annotation that disagrees with the corresponding securityContext
+// field.
 func ValidateProfiles(annotations map[string]string, spec *v1.PodSpec, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if c := spec.SecurityContext; c != nil {
@@ -171,8 +172,8 @@ func matchLocalhost(annotation string, name *string, at *field.Path, kind string
 	return nil
 }
 
-// AppArmorFromAnnotation converts the value of the old annotation to a profile; nil if
-// the value is invalid.
+// AppArmorFromAnnotation converts a legacy AppArmor annotation value to a profile. It returns nil if the value is
+// invalid.
 func AppArmorFromAnnotation(value string) *v1.AppArmorProfile {
 	local, isLocal := strings.CutPrefix(value, profileLocalhostPrefix)
 	switch {

@@ -65,8 +65,8 @@ func checkClaimSource(claim v1.PodResourceClaim, at *field.Path) field.ErrorList
 	return errs
 }
 
-// checkClaimNames validates the claims that a container uses: whole claims or single
-// requests of them, each at most once.
+// checkClaimNames validates a container's resources.claims. Each entry references a whole claim or one of its requests,
+// and entries must not overlap.
 func checkClaimNames(uses []v1.ResourceClaim, known sets.Set[string], path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	used := sets.Set[string]{} // "claim" or "claim/request"
@@ -100,10 +100,11 @@ func checkClaimNames(uses []v1.ResourceClaim, known sets.Set[string], path *fiel
 	return errs
 }
 
-// maxListedClaims keeps the errors of many unknown claims from repeating a long list.
+// maxListedClaims limits how many claim names an "unknown claim" error lists, because every such error repeats the
+// list.
 const maxListedClaims = 16
 
-// listClaims shortens names that are too long to be valid.
+// listClaims joins the claim names for an error message, truncating overlong names.
 func listClaims(known sets.Set[string]) string {
 	names := sets.List(known)
 	for i, name := range names {

@@ -42,7 +42,7 @@ func (s *scope) checkInitContainers() field.ErrorList {
 		c, at := &s.spec.InitContainers[i], path.Index(i)
 		errs = append(errs, s.checkContainer(c, at)...)
 		errs = append(errs, checkRestartPolicy(c, at)...)
-		if c.RestartPolicy != nil { // rules without a restart policy are validated only for main containers
+		if c.RestartPolicy != nil { // for init containers, restart rules are validated only if restartPolicy is set
 			errs = append(errs, checkRestartRules(c, at)...)
 		}
 		if names.Has(c.Name) {
@@ -50,7 +50,7 @@ func (s *scope) checkInitContainers() field.ErrorList {
 		} else if c.Name != "" {
 			names.Insert(c.Name)
 		}
-		// Check each separately, because init containers run sequentially and may share a port.
+		// Check each init container separately, because they run sequentially and may reuse a host port.
 		errs = append(errs, checkHostPortConflicts(s.spec.InitContainers[i:i+1], path)...)
 		if IsSidecar(c) {
 			errs = append(errs, s.checkLifecycleAndProbes(c, at)...)
@@ -61,7 +61,7 @@ func (s *scope) checkInitContainers() field.ErrorList {
 	return errs
 }
 
-// checkPlainInit rejects fields that only long-running containers can have.
+// checkPlainInit rejects fields that a non-sidecar init container must not set, such as probes and lifecycle hooks.
 func (s *scope) checkPlainInit(c *v1.Container, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for _, f := range []struct {
@@ -88,7 +88,7 @@ func (s *scope) checkPlainInit(c *v1.Container, at *field.Path) field.ErrorList 
 	return errs
 }
 
-// checkContainer validates what all types of containers have in common.
+// checkContainer validates the fields shared by main, init and ephemeral containers.
 func (s *scope) checkContainer(c *v1.Container, at *field.Path) field.ErrorList {
 	name := meta.Required(at.Child("name"), c.Name)
 	if c.Name != "" {
@@ -110,7 +110,8 @@ func (s *scope) checkContainer(c *v1.Container, at *field.Path) field.ErrorList 
 	)
 }
 
-// ValidateImages rejects image names with surrounding spaces. Templates are exempt, because older ones may have them.
+// ValidateImages rejects image names with surrounding spaces. Templates are exempt, because stored templates may
+// already contain such names.
 func ValidateImages(containers []v1.Container, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	for i := range containers {

@@ -5,11 +5,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// Default sets the defaults of a pod spec, in pods and in templates. DefaultPod sets
-// those that only pods have.
+// Default sets the defaults that apply to both pods and pod templates. DefaultPod adds the pod-only defaults.
 //
-// No field may be added here once the API is released: stored templates would change,
-// and with them the hash by which a Deployment names its ReplicaSets.
+// Do not add defaults here once the API is released. A new default would change stored templates, and therefore the
+// template hash that a Deployment uses to name its ReplicaSets.
 func Default(spec *v1.PodSpec) {
 	defaultServiceAccount(spec)
 	if spec.DNSPolicy == "" {
@@ -134,7 +133,7 @@ func roundUpRequirements(r *v1.ResourceRequirements) {
 
 func ptr[T any](v T) *T { return &v }
 
-// setDefault sets a field that is nil.
+// setDefault sets *field to point to value if *field is nil.
 func setDefault[T any](field **T, value T) {
 	if *field == nil {
 		*field = &value

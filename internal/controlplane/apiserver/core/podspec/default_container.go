@@ -83,8 +83,8 @@ func defaultHTTPGet(h *v1.HTTPGetAction) {
 	}
 }
 
-// pullPolicyFor returns Always for the tag "latest", given or implied, and IfNotPresent
-// for others. Names that don't parse are reported when the image is pulled.
+// pullPolicyFor returns Always if the image tag is "latest", explicitly or by default, and IfNotPresent otherwise. An
+// invalid image name is not an error here; it fails when the image is pulled.
 func pullPolicyFor(image string) v1.PullPolicy {
 	named, err := reference.ParseNormalizedNamed(image)
 	if err != nil {

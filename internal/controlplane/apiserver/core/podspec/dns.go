@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// Limits of resolv.conf(5) in the C library, and of the length of a line.
+// Limits on a pod's resolv.conf(5) and hostname. Some are imposed by the C library.
 const (
 	maxNameservers      = 3
 	maxSearchDomains    = 32

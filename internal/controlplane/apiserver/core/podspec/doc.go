@@ -6,6 +6,6 @@
 // in upstream's wording, because clients match on it. Each file has one concern; validate.go
 // calls them in the order in which errors are reported.
 //
-// Feature gates have their defaults of v1.37: rules of enabled features always apply, and the
-// fields of disabled features are dropped before validation (see drop.go).
+// Feature gates are fixed at their v1.37 defaults: rules of enabled features always apply, and the fields of disabled
+// features are dropped before validation (see drop.go).
 package podspec

@@ -9,8 +9,8 @@ import (
 // upstream does. It is called when an object with a pod spec is created or updated,
 // before validation.
 //
-// lifecycle.stopSignal is kept although its feature is off, because the node agent
-// supports it. It is dropped where it would be rejected: upstream accepts such pods.
+// lifecycle.stopSignal is an exception: its feature gate is off, but the node agent supports it. The field is dropped only where
+// validation would reject it, because upstream accepts such pods.
 func DropDisabledFields(spec *v1.PodSpec, annotations map[string]string) {
 	spec.SchedulingGroup = nil
 	spec.EvictionResponders = nil
@@ -38,8 +38,7 @@ func DropDisabledFields(spec *v1.PodSpec, annotations map[string]string) {
 	}
 }
 
-// dropUnusableStopSignals clears the stop signals of pods that don't name their operating system, and of containers that can't have a
-// lifecycle.
+// dropUnusableStopSignals clears the stop signals of pods that don't set spec.os, and of containers that can't have a lifecycle.
 func dropUnusableStopSignals(spec *v1.PodSpec) {
 	regular := sets.Set[string]{}
 	for i := range spec.Containers {
@@ -61,7 +60,7 @@ func DropDisabledTemplateFields(template *v1.PodTemplateSpec) {
 	DropDisabledFields(&template.Spec, template.Annotations)
 }
 
-// initContainerAnnotations held init containers before there was a field for them.
+// initContainerAnnotations are the legacy annotations that predate spec.initContainers.
 var initContainerAnnotations = []string{
 	"pod.beta.kubernetes.io/init-containers",
 	"pod.alpha.kubernetes.io/init-containers",

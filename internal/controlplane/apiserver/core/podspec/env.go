@@ -32,7 +32,7 @@ func checkEnvSource(v *v1.EnvVar, at *field.Path) field.ErrorList {
 	if source == nil {
 		return nil
 	}
-	// exactlyOne is not used, because here each source is validated, even if there are several.
+	// Unlike exactlyOne, validate every source that is set, not just the first.
 	var errs field.ErrorList
 	count := 0
 	if ref := source.FieldRef; ref != nil {
@@ -88,11 +88,11 @@ func checkFileKeyRef(ref *v1.FileKeySelector, at *field.Path) field.ErrorList {
 	return meta.Join(key, volume, path)
 }
 
-// checkEnvFiles validates that files with variables are read from emptyDir volumes.
+// checkEnvFiles validates that every fileKeyRef references an emptyDir volume.
 func (s *scope) checkEnvFiles() field.ErrorList {
 	var errs field.ErrorList
 	isEmptyDir := map[string]bool{}
-	for i := len(s.spec.Volumes) - 1; i >= 0; i-- { // the first duplicate wins
+	for i := len(s.spec.Volumes) - 1; i >= 0; i-- { // iterate backwards, so that the first volume wins if names repeat
 		isEmptyDir[s.spec.Volumes[i].Name] = s.spec.Volumes[i].EmptyDir != nil
 	}
 	for c, at := range AllAt(s.spec, s.path) {
@@ -138,7 +138,7 @@ func checkEnvFrom(sources []v1.EnvFromSource, path *field.Path) field.ErrorList 
 	return errs
 }
 
-// checkEnvFromName accepts names that end in a dash.
+// checkEnvFromName validates the name of an envFrom ConfigMap or Secret. A trailing dash is allowed.
 func checkEnvFromName(name string, at *field.Path) field.ErrorList {
 	if name == "" {
 		return field.ErrorList{field.Required(at, "")}
@@ -146,7 +146,7 @@ func checkEnvFromName(name string, at *field.Path) field.ErrorList {
 	return meta.Invalid(at, name, apivalidation.NameIsDNSSubdomain(name, true))
 }
 
-// Fields of the pod that the downward API can expose in variables and in files.
+// Fields of the pod that the downward API can expose in environment variables and in volumes.
 var (
 	envFields = []string{
 		"metadata.name", "metadata.namespace", "metadata.uid", "spec.nodeName", "spec.serviceAccountName",

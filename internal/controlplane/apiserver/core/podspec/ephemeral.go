@@ -6,8 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// checkEphemeralContainers validates the containers for debugging. The pod must not
-// depend on them, so they have no ports, probes, lifecycle hooks or resources.
+// checkEphemeralContainers validates a pod's ephemeral (debug) containers. The pod must not depend on them, so they
+// have no ports, probes, lifecycle hooks or resources.
 func (s *scope) checkEphemeralContainers() field.ErrorList {
 	const rejection = "cannot be set for an Ephemeral Container"
 	var errs field.ErrorList

@@ -26,11 +26,10 @@ func (s *scope) checkLifecycle(l *v1.Lifecycle, at *field.Path) field.ErrorList 
 	return errs
 }
 
-// checkStopSignal validates a stop signal. The pod must name its operating system,
-// because the names of signals differ.
+// checkStopSignal validates a stop signal. The valid signals depend on spec.os.
 func (s *scope) checkStopSignal(signal v1.Signal, at *field.Path) field.ErrorList {
 	switch os := s.spec.OS; {
-	case os == nil: // DropDisabledFields has cleared it
+	case os == nil: // DropDisabledFields already cleared the signal
 	case os.Name == v1.Windows:
 		return meta.Supported(at, signal, v1.SIGKILL, v1.SIGTERM)
 	case os.Name == v1.Linux:
@@ -39,8 +38,8 @@ func (s *scope) checkStopSignal(signal v1.Signal, at *field.Path) field.ErrorLis
 	return nil
 }
 
-// linuxSignals returns the names of signal(7). Real-time signals are counted from both
-// ends, as kill -l does.
+// linuxSignals returns the signal names from signal(7). Real-time signals are named SIGRTMIN+n and SIGRTMAX-n, as in
+// the output of kill -l.
 func linuxSignals() []v1.Signal {
 	signals := []v1.Signal{
 		"SIGABRT", "SIGALRM", "SIGBUS", "SIGCHLD", "SIGCLD", "SIGCONT", "SIGFPE", "SIGHUP", "SIGILL", "SIGINT",

@@ -7,9 +7,8 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 )
 
-// MergeLabelKeys merges matchLabelKeys and mismatchLabelKeys, with the values of the
-// pod's own labels, into the selectors, so that the scheduler needs to read selectors
-// only. It is called once, when a pod is created.
+// MergeLabelKeys turns matchLabelKeys and mismatchLabelKeys into label selector requirements, using the pod's own label
+// values. The scheduler then only needs to read the selectors. It is called once, at pod creation.
 func MergeLabelKeys(spec *v1.PodSpec, labels map[string]string) {
 	for term := range podTerms(spec) {
 		mergeKeys(term.LabelSelector, term.MatchLabelKeys, metav1.LabelSelectorOpIn, labels)
@@ -32,8 +31,8 @@ func mergeKeys(selector *metav1.LabelSelector, keys []string, operator metav1.La
 	}
 }
 
-// CompleteResources computes missing resources of the pod as a whole from those of its
-// containers. This is not done with the defaults, because admission may add containers.
+// CompleteResources derives missing pod-level requests and limits from the containers' resources. It is separate from
+// defaulting, because admission may add containers after defaulting.
 func CompleteResources(spec *v1.PodSpec) {
 	r := spec.Resources
 	if r == nil || len(r.Requests) == 0 && len(r.Limits) == 0 {
@@ -60,8 +59,7 @@ func CompleteResources(spec *v1.PodSpec) {
 	limitFromContainers(r, pod)
 }
 
-// limitFromContainers sets the pod's limit to the sum of its containers' limits if all
-// of them have one.
+// limitFromContainers sets the pod's limit to the sum of its containers' limits if every container has a limit.
 func limitFromContainers(r *v1.ResourceRequirements, pod *v1.Pod) {
 	sums := resourcehelper.AggregateContainerLimits(pod, resourcehelper.PodResourcesOptions{})
 	for name, request := range r.Requests {
@@ -85,7 +83,7 @@ func allLimited(pod *v1.Pod, name v1.ResourceName) bool {
 	return true
 }
 
-// setQuantity sets a quantity that is missing.
+// setQuantity adds q to the list unless the list already has an entry for name.
 func setQuantity(list *v1.ResourceList, name v1.ResourceName, q resource.Quantity) {
 	if _, set := (*list)[name]; set {
 		return

@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// checkMounts validates the volume mounts of a container. As upstream does, it reports
-// some errors at the list instead of the entry (subPath, propagation).
+// checkMounts validates the volume mounts of a container. To match upstream, the field paths of subPath and
+// mountPropagation errors omit the list index.
 func (s *scope) checkMounts(c *v1.Container, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	add := func(es ...*field.Error) { errs = append(errs, es...) }

@@ -47,7 +47,7 @@ func projectedPath(at *field.Path, target string) field.ErrorList {
 	return errs
 }
 
-// oneOf is meta.OneOf with the allowed values in the given order.
+// oneOf is like meta.OneOf, but its error lists the allowed values in the given order instead of sorting them.
 func oneOf[T ~string](at *field.Path, value T, allowed ...T) field.ErrorList {
 	if value == "" {
 		return field.ErrorList{field.Required(at, "")}

@@ -11,8 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// checkLifecycleAndProbes validates long-running containers: main containers and
-// sidecars.
+// checkLifecycleAndProbes validates the hooks and probes of main containers and sidecars.
 func (s *scope) checkLifecycleAndProbes(c *v1.Container, at *field.Path) field.ErrorList {
 	return meta.Join(
 		s.checkLifecycle(c.Lifecycle, at.Child("lifecycle")),
@@ -119,7 +118,7 @@ func (s *scope) checkSleep(a *v1.SleepAction, at *field.Path) field.ErrorList {
 	return field.ErrorList{field.Invalid(at, a.Seconds, fmt.Sprintf("must be non-negative and less than terminationGracePeriodSeconds (%d)", *grace))}
 }
 
-// exactlyOne validates a union: it validates the first member that is set and rejects further ones.
+// exactlyOne validates a union. It checks the first member that is set and rejects any additional members.
 type exactlyOne struct {
 	path      *field.Path
 	rejection string

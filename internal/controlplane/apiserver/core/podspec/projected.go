@@ -14,8 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// projection collects the errors of one projected volume. All sources share one
-// directory, so each path may be used once.
+// projection collects the errors of one projected volume. All sources share one directory, so each path must be unique.
 type projection struct {
 	volume *field.Path
 	paths  sets.Set[string]
@@ -24,7 +23,7 @@ type projection struct {
 
 func (p *projection) add(errs ...*field.Error) { p.errs = append(p.errs, errs...) }
 
-// claim marks a path as used; value is what an error shows.
+// claim records a file path and reports an error if the path is already used. The value argument is shown in the error.
 func (p *projection) claim(path, value string) {
 	if p.paths.Has(path) {
 		p.add(field.Invalid(p.volume, value, "conflicting duplicate paths"))
@@ -132,8 +131,8 @@ func (p *projection) checkTrustBundle(b *v1.ClusterTrustBundleProjection, at *fi
 	p.claim(b.Path, b.Path)
 }
 
-// trustBundleName validates the name of a ClusterTrustBundle: "domain:path:name" for
-// bundles of a signer, a name without colons for others.
+// trustBundleName validates a ClusterTrustBundle name. A bundle with a signer is named "domain:path:name". Other bundle
+// names must not contain a colon.
 func trustBundleName(name string) []string {
 	if colon := strings.LastIndex(name, ":"); colon >= 0 {
 		if signer := name[:colon]; signer != "" {

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// checkResources validates the requests and limits of a container or of the whole pod,
-// which differ only in the allowed names.
+// checkResources validates container-level or pod-level requests and limits. The two levels differ only in the allowed
+// resource names.
 func (s *scope) checkResources(r *v1.ResourceRequirements, at *field.Path, checkName func(*field.Path, v1.ResourceName) field.ErrorList) field.ErrorList {
 	var errs field.ErrorList
 	computes, hugePages := false, false
@@ -90,13 +90,12 @@ func checkPodResourceName(at *field.Path, name v1.ResourceName) field.ErrorList 
 	return nil
 }
 
-// checkOverhead validates spec.overhead, which has the rules of a container's limits.
+// checkOverhead validates spec.overhead with the same rules as container limits.
 func (s *scope) checkOverhead() field.ErrorList {
 	return s.checkResources(&v1.ResourceRequirements{Limits: s.spec.Overhead}, s.path.Child("overhead"), meta.ContainerResourceName)
 }
 
-// checkPodResources validates the resources of the whole pod and that they cover those
-// of its containers.
+// checkPodResources validates pod-level resources and checks that the containers' resources fit within them.
 func (s *scope) checkPodResources() field.ErrorList {
 	r, at := s.spec.Resources, s.path.Child("resources")
 	if r == nil {
@@ -122,7 +121,7 @@ func (s *scope) checkContainersFit(at *field.Path) field.ErrorList {
 			errs = append(errs, field.Invalid(at.Child("requests").Key(string(name)), of.String(), "must be greater than or equal to aggregate container requests of "+sum.String()))
 		}
 	}
-	// Huge pages can't be overcommitted, so the sum of the limits counts too.
+	// Huge pages can't be overcommitted, so the sum of the container limits must also fit within the pod limit.
 	limits := resourcehelper.AggregateContainerLimits(pod, resourcehelper.PodResourcesOptions{})
 	for _, name := range meta.Sorted(limits) {
 		sum := limits[name]

@@ -69,8 +69,7 @@ const (
 	sysctlPart      = `[a-z0-9]([-_a-z0-9]*[a-z0-9])?`
 )
 
-// sysctlName matches names as sysctl(8) takes them: parts that are separated by dots or
-// slashes.
+// sysctlName matches sysctl names. As in sysctl(8), segments are separated by dots or slashes.
 var sysctlName = regexp.MustCompile(`^(` + sysctlPart + `[\./])*` + sysctlPart + `$`)
 
 func (s *scope) checkSysctls(sysctls []v1.Sysctl, path *field.Path) field.ErrorList {
@@ -211,7 +210,7 @@ func (s *scope) checkShareProcessNamespace() field.ErrorList {
 	return nil
 }
 
-// checkUserNamespace rejects the host's other namespaces for pods with a user namespace.
+// checkUserNamespace rejects hostNetwork, hostPID, hostIPC and block devices in pods with hostUsers: false.
 func (s *scope) checkUserNamespace() field.ErrorList {
 	if !s.userNamespace() {
 		return nil
@@ -219,7 +218,7 @@ func (s *scope) checkUserNamespace() field.ErrorList {
 	const rejection = "when `hostUsers` is false"
 	var errs field.ErrorList
 	for _, f := range []struct {
-		name string // as upstream reports it
+		name string // capitalized as in upstream's error paths
 		set  bool
 	}{{"hostNetwork", s.spec.HostNetwork}, {"HostPID", s.spec.HostPID}, {"HostIPC", s.spec.HostIPC}} {
 		if f.set {

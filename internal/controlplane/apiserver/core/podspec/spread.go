@@ -69,8 +69,8 @@ func checkInclusion(policy *v1.NodeInclusionPolicy, at *field.Path) field.ErrorL
 	return meta.Supported(at, *policy, v1.NodeInclusionPolicyHonor, v1.NodeInclusionPolicyIgnore)
 }
 
-// checkSpreadLabelKeys validates matchLabelKeys. Since v1.34 they are merged into the
-// selector at creation; older pods have the rules of that time.
+// checkSpreadLabelKeys validates matchLabelKeys. Since v1.34 they are merged into the selector at creation; pods
+// created earlier are validated with the legacy rules.
 func checkSpreadLabelKeys(c *v1.TopologySpreadConstraint, at *field.Path, opts Options) field.ErrorList {
 	if opts.UseLegacyMatchLabelKeys {
 		return checkLegacyMatchLabelKeys(c, at.Child("matchLabelKeys"))
@@ -109,9 +109,9 @@ func selectorKeys(selector *metav1.LabelSelector) sets.Set[string] {
 	return keys
 }
 
-// checkMatchLabelKeys validates matchLabelKeys and mismatchLabelKeys after they have
-// been merged into the selector (MergeLabelKeys). A key that occurs twice in the
-// selector was there before.
+// checkMatchLabelKeys validates matchLabelKeys and mismatchLabelKeys after they have been merged into the selector
+// (MergeLabelKeys). If a key occurs twice in the merged selector, the original selector already contained it, which is
+// an error.
 func checkMatchLabelKeys(match, mismatch []string, selector *metav1.LabelSelector, at *field.Path) field.ErrorList {
 	errs := meta.Join(
 		checkLabelKeys(match, selector, at.Child("matchLabelKeys")),

@@ -6,8 +6,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// OptionsForUpdate returns the options for the update of a stored object: rules that it
-// violates already are not enforced.
+// OptionsForUpdate returns validation options that relax each rule that the stored spec already violates.
 func OptionsForUpdate(old *v1.PodSpec, annotations map[string]string) Options {
 	cost, hasCost := annotations[v1.PodDeletionCost]
 	return Options{
@@ -28,8 +27,7 @@ func OptionsForUpdate(old *v1.PodSpec, annotations map[string]string) Options {
 	}
 }
 
-// OptionsForTemplateUpdate is OptionsForUpdate for a pod template; old is nil at
-// creation.
+// OptionsForTemplateUpdate is OptionsForUpdate for a pod template. On create, old is nil.
 func OptionsForTemplateUpdate(old *v1.PodTemplateSpec) Options {
 	if old == nil {
 		return Options{}

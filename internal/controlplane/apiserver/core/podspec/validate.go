@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// scope has the parts of a spec that the validation of other parts needs.
+// scope holds the state that is shared while validating one pod spec.
 type scope struct {
 	Options
 	spec    *v1.PodSpec
@@ -27,8 +27,7 @@ type scope struct {
 // userNamespace reports whether the pod has its own user namespace.
 func (s *scope) userNamespace() bool { return s.spec.HostUsers != nil && !*s.spec.HostUsers }
 
-// ValidateSpec validates a pod spec whose defaults are set. pod is the metadata of its
-// pod, nil for a template.
+// ValidateSpec validates a defaulted pod spec. The pod argument is the pod's metadata, or nil for a template.
 func ValidateSpec(spec *v1.PodSpec, pod *metav1.ObjectMeta, path *field.Path, opts Options) field.ErrorList {
 	s := &scope{Options: opts, spec: spec, path: path, pod: pod, claims: claimNames(spec)}
 	var grace, volumes field.ErrorList

@@ -7,8 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// All yields every container of a spec: init, main and ephemeral ones. An ephemeral
-// container is yielded as a pointer to its common part.
+// All yields every container of a spec: init, main and ephemeral ones. An ephemeral container is yielded as a pointer
+// to its EphemeralContainerCommon fields.
 func All(spec *v1.PodSpec) iter.Seq[*v1.Container] {
 	return func(yield func(*v1.Container) bool) {
 		for c := range AllAt(spec, nil) {
@@ -19,7 +19,7 @@ func All(spec *v1.PodSpec) iter.Seq[*v1.Container] {
 	}
 }
 
-// AllAt yields every container of a spec with its path below path.
+// AllAt yields every container in spec together with its field path.
 func AllAt(spec *v1.PodSpec, path *field.Path) iter.Seq2[*v1.Container, *field.Path] {
 	return func(yield func(*v1.Container, *field.Path) bool) {
 		at := path.Child("initContainers")

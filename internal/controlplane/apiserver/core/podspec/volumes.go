@@ -56,14 +56,14 @@ func (s *scope) createdClaims() sets.Set[string] {
 	return names
 }
 
-// checkVolume validates that a volume has exactly one source, and the source itself.
+// checkVolume requires exactly one volume source and validates that source.
 func (s *scope) checkVolume(v *v1.Volume, at *field.Path) field.ErrorList {
 	one := exactlyOne{path: at, rejection: "may not specify more than 1 volume type"}
 	pick(&one, "emptyDir", v.EmptyDir, checkEmptyDir)
 	pick(&one, "hostPath", v.HostPath, CheckHostPath)
 	pick(&one, "gitRepo", v.GitRepo, checkGitRepo)
 	pick(&one, "gcePersistentDisk", v.GCEPersistentDisk, func(d *v1.GCEPersistentDiskVolumeSource, _ *field.Path) field.ErrorList {
-		return checkGCEDisk(d, at.Child("persistentDisk")) // upstream reports this path
+		return checkGCEDisk(d, at.Child("persistentDisk")) // upstream's error path uses "persistentDisk"
 	})
 	pick(&one, "awsElasticBlockStore", v.AWSElasticBlockStore, checkAWSDisk)
 	pick(&one, "secret", v.Secret, checkSecret)
@@ -78,7 +78,7 @@ func (s *scope) checkVolume(v *v1.Volume, at *field.Path) field.ErrorList {
 	pick(&one, "rbd", v.RBD, checkRBD)
 	pick(&one, "cinder", v.Cinder, checkCinder)
 	pick(&one, "cephFS", v.CephFS, func(c *v1.CephFSVolumeSource, _ *field.Path) field.ErrorList {
-		return checkCephFS(c, at.Child("cephfs")) // upstream uses another spelling only in the error about a second volume type
+		return checkCephFS(c, at.Child("cephfs")) // upstream's path is "cephfs", except in the "more than 1 volume type" error
 	})
 	pick(&one, "quobyte", v.Quobyte, CheckQuobyte)
 	pick(&one, "downwardAPI", v.DownwardAPI, checkDownwardAPI)
@@ -111,7 +111,7 @@ func checkEmptyDir(e *v1.EmptyDirVolumeSource, at *field.Path) field.ErrorList {
 	return nil
 }
 
-// CheckHostPath validates a directory or file of the node.
+// CheckHostPath validates a hostPath volume.
 func CheckHostPath(h *v1.HostPathVolumeSource, at *field.Path) field.ErrorList {
 	if h.Path == "" {
 		return field.ErrorList{field.Required(at.Child("path"), "")}
@@ -160,7 +160,7 @@ func checkMode(mode *int32, at *field.Path) field.ErrorList {
 func checkDownwardAPI(v *v1.DownwardAPIVolumeSource, at *field.Path) field.ErrorList {
 	errs := checkMode(v.DefaultMode, at.Child("defaultMode"))
 	for i := range v.Items {
-		errs = append(errs, checkDownwardFile(&v.Items[i], at)...) // upstream reports these errors at the volume
+		errs = append(errs, checkDownwardFile(&v.Items[i], at)...) // upstream reports item errors at the volume's path, without an index
 	}
 	return errs
 }
@@ -208,7 +208,7 @@ func checkEphemeralVolume(e *v1.EphemeralVolumeSource, at *field.Path) field.Err
 // volume.
 func (s *scope) checkCreatedClaim(volume string, at *field.Path) field.ErrorList {
 	if s.pod == nil || s.pod.Name == "" || volume == "" {
-		return nil // reported elsewhere
+		return nil // a missing name is reported elsewhere
 	}
 	var errs field.ErrorList
 	claim := s.pod.Name + "-" + volume

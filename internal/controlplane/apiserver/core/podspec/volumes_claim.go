@@ -17,7 +17,8 @@ func checkClaimTemplate(t *v1.PersistentVolumeClaimTemplate, at *field.Path) fie
 	return meta.Join(checkTemplateMeta(&t.ObjectMeta, at.Child("metadata")), ValidateClaimSpec(&t.Spec, at.Child("spec")))
 }
 
-// checkTemplateMeta rejects metadata other than labels and annotations, which alone are copied from the template.
+// checkTemplateMeta rejects metadata other than labels and annotations, because only those two fields are copied from a
+// claim template.
 func checkTemplateMeta(m *metav1.ObjectMeta, at *field.Path) field.ErrorList {
 	errs := meta.Join(
 		apivalidation.ValidateAnnotations(m.Annotations, at.Child("annotations")),
@@ -26,8 +27,8 @@ func checkTemplateMeta(m *metav1.ObjectMeta, at *field.Path) field.ErrorList {
 	return append(errs, onlyFields(*m, at, "cannot be set", "Annotations", "Labels")...)
 }
 
-// onlyFields rejects every field of a struct that is set and not among allowed. It uses reflection, so that fields that
-// are added to the API later are rejected too.
+// onlyFields rejects every field of a struct that is set and not in the allowed list. It uses reflection, so that
+// fields that are added to the API later are rejected too.
 func onlyFields(v any, at *field.Path, rejection string, allowed ...string) field.ErrorList {
 	var errs field.ErrorList
 	value := reflect.ValueOf(v)

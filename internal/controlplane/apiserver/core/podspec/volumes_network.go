@@ -54,7 +54,7 @@ var iscsiNames = map[string]*regexp.Regexp{
 	"naa": regexp.MustCompile(`^naa.[[:alnum:]]{32}$`),
 }
 
-// ISCSIName reports whether a name begins like an iSCSI name, and whether it is a valid one.
+// ISCSIName reports whether name has a known iSCSI prefix (iqn, eui or naa), and whether it is valid.
 func ISCSIName(name string) (known, valid bool) {
 	form, known := iscsiNames[name[:min(3, len(name))]]
 	return known, known && form.MatchString(name)

@@ -13,17 +13,17 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// warner collects warnings. at is the path of the object with metadata and spec: nil
-// for a pod, "spec.template" for a Deployment.
+// warner collects the warnings for one pod spec. warner.at is the field path of the enclosing template, such as
+// "spec.template", or nil for a pod.
 type warner struct {
-	comparisons int // see mayCompare
+	comparisons int // pairwise comparisons so far; see mayCompare
 	at          *field.Path
 	annotations map[string]string
 	spec        *v1.PodSpec
 	warnings    []string
 }
 
-// Warnings returns the warnings for a new pod (at is nil) or template.
+// Warnings returns the warnings for a new pod or template. Pass a nil field path for a pod.
 func Warnings(spec *v1.PodSpec, annotations map[string]string, at *field.Path) []string {
 	w := &warner{at: at, annotations: annotations, spec: spec}
 	w.nodeLabels()
@@ -43,7 +43,7 @@ func Warnings(spec *v1.PodSpec, annotations map[string]string, at *field.Path) [
 	return w.warnings
 }
 
-// WarningsForTemplate is Warnings for the template at a path.
+// WarningsForTemplate returns the warnings for the pod template at the given field path.
 func WarningsForTemplate(template *v1.PodTemplateSpec, at *field.Path) []string {
 	return Warnings(&template.Spec, template.Annotations, at)
 }
@@ -196,8 +196,8 @@ func (w *warner) containers() {
 	}
 }
 
-// appArmor warns of AppArmor annotations in templates. For pods package core warns when
-// it copies the annotation to the field.
+// appArmor warns of AppArmor annotations in templates. For pods, package core warns when it copies the annotation to
+// the field.
 func (w *warner) appArmor(c *v1.Container) {
 	key := AppArmorOfContainer + c.Name
 	value, set := w.annotations[key]

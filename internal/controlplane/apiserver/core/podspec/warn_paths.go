@@ -7,7 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// file is a path in a volume projected from API objects. of names the source object if the volume has several.
+// file is a path in a volume projected from API objects. If the volume has several sources, file.of names the source
+// object.
 type file struct{ path, of string }
 
 func (f file) String() string {
@@ -17,7 +18,7 @@ func (f file) String() string {
 	return fmt.Sprintf("%q (%s)", f.path, f.of)
 }
 
-// inside reports whether f is other or lies below it.
+// inside reports whether f.path equals other.path or is nested under it.
 func (f file) inside(other file) bool {
 	rest, ok := strings.CutPrefix(f.path, other.path)
 	return ok && (rest == "" || rest[0] == '/')

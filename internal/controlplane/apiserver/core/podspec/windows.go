@@ -102,8 +102,8 @@ func (s *scope) checkWindows() field.ErrorList {
 	return errs
 }
 
-// checkHostProcess validates pods with Windows host processes: all containers must be
-// of that type, and the pod uses the host's network.
+// checkHostProcess validates Windows HostProcess pods. If any container is a HostProcess container, all must be, and
+// hostNetwork must be true.
 func (s *scope) checkHostProcess() field.ErrorList {
 	var ofPod *bool
 	if c := s.spec.SecurityContext; c != nil && c.WindowsOptions != nil {
@@ -176,7 +176,7 @@ func checkWindowsOptions(o *v1.WindowsSecurityContextOptions, at *field.Path) fi
 	return errs
 }
 
-// badAccount returns what is wrong with an account name, "DOMAIN\\user" or "user".
+// badAccount returns the validation messages for a Windows account name of the form `DOMAIN\user` or `user`.
 func badAccount(name string) []string {
 	switch {
 	case name == "":
