@@ -25,9 +25,9 @@ import (
 )
 
 const (
-	// fieldManager owns the fields that manifests set.
+	// fieldManager is the server-side apply field manager for all manifests.
 	fieldManager = "proa-addons"
-	// establishTimeout is how long a new CustomResourceDefinition may take to be served.
+	// establishTimeout limits the wait for a new CustomResourceDefinition to become established.
 	establishTimeout = time.Minute
 )
 
@@ -59,7 +59,7 @@ func (a *Applier) Apply(ctx context.Context, content []byte) error {
 	})
 }
 
-// Delete deletes the objects in a manifest that exist.
+// Delete deletes every object in a manifest, ignoring objects that do not exist.
 func (a *Applier) Delete(ctx context.Context, content []byte) error {
 	err := a.each(content, func(target dynamic.ResourceInterface, object *unstructured.Unstructured) error {
 		return target.Delete(ctx, object.GetName(), metav1.DeleteOptions{})
@@ -67,8 +67,8 @@ func (a *Applier) Delete(ctx context.Context, content []byte) error {
 	return utilerrors.FilterOut(err, apierrors.IsNotFound, meta.IsNoMatchError)
 }
 
-// CreateDefinitions creates the CustomResourceDefinitions in a manifest that do not exist, and waits until all are
-// established.
+// CreateDefinitions creates a manifest's CustomResourceDefinitions unless they already exist, and waits until
+// all are established.
 func (a *Applier) CreateDefinitions(ctx context.Context, content []byte) error {
 	var pending []wait.ConditionWithContextFunc
 	err := a.each(content, func(target dynamic.ResourceInterface, object *unstructured.Unstructured) error {
@@ -104,7 +104,7 @@ func isEstablished(crd *unstructured.Unstructured) bool {
 // action is called with an object of a manifest and the client for its kind and namespace.
 type action func(dynamic.ResourceInterface, *unstructured.Unstructured) error
 
-// each calls do for every object in a manifest, and for every item of a list.
+// each runs an action on every object in a manifest, including the items of a List.
 func (a *Applier) each(content []byte, do action) error {
 	decoder, err := manifest.NewDecoder(content)
 	if err != nil {
@@ -139,7 +139,8 @@ func (a *Applier) do(object *unstructured.Unstructured, do action) error {
 	return nil
 }
 
-// clientFor also sets the object's namespace if it needs one.
+// clientFor returns the client for an object's resource. It sets the namespace of a namespaced object to
+// "default" if it is empty.
 func (a *Applier) clientFor(object *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
 	kind := object.GroupVersionKind()
 	mapping, err := a.mapper.RESTMapping(kind.GroupKind(), kind.Version)

@@ -22,9 +22,9 @@ import (
 const (
 	// Ingress is the addon that runs Traefik as the Ingress and Gateway API controller.
 	Ingress = "ingress"
-	// None selects no addon, which removes those that are installed.
+	// None selects no addon, which uninstalls all built-in addons.
 	None = "none"
-	// IngressService is the LoadBalancer Service of Ingress.
+	// IngressService is the namespace/name of the ingress addon's LoadBalancer Service.
 	IngressService = "proa-ingress/traefik"
 
 	ingressFile = "proa-ingress.yaml"
@@ -53,7 +53,7 @@ func Installed(dir string) []string {
 
 // Builtin installs the built-in addons as files in a Directory, and removes them.
 type Builtin struct {
-	// Names selects the addons. If it is empty, those that are installed stay as they are.
+	// Names selects the addons. If it is empty, installed addons are left unchanged.
 	Names []string
 	Dir   string
 	// GatewayAPI returns the manifest of the Gateway API's CRDs.
@@ -62,8 +62,9 @@ type Builtin struct {
 	Log        *slog.Logger
 }
 
-// Sync writes the selected addons to the directory, and deletes the others from it and from the cluster. It must not run
-// concurrently with Directory.Run, which would reapply them. A failure is logged, and the next start tries again.
+// Sync writes the selected addons to the directory, and deletes unselected addons from the directory and the cluster. It
+// must not run concurrently with Directory.Run, which would reapply the deleted addons. A failure is logged and retried
+// at the next startup.
 func (b Builtin) Sync(ctx context.Context) {
 	step := b.removeIngress
 	switch {
@@ -79,7 +80,8 @@ func (b Builtin) Sync(ctx context.Context) {
 	}
 }
 
-// installIngress never changes or deletes CRDs: they may belong to the user, and the custom resources certainly do.
+// installIngress creates any missing Gateway API CRDs and writes the addon's manifest. It never changes or deletes CRDs,
+// because the user may have installed them and owns their custom resources.
 func (b Builtin) installIngress(ctx context.Context) error {
 	crds, err := b.GatewayAPI()
 	if err == nil {
@@ -94,7 +96,7 @@ func (b Builtin) installIngress(ctx context.Context) error {
 	return atomicfile.Write(filepath.Join(b.Dir, ingressFile), ingressManifest, 0o600)
 }
 
-// removeIngress removes the file last, so that an interrupted removal is repeated.
+// removeIngress deletes the addon's objects and then its manifest file, so that an interrupted removal is retried.
 func (b Builtin) removeIngress(ctx context.Context) error {
 	path := filepath.Join(b.Dir, ingressFile)
 	content, err := os.ReadFile(path)

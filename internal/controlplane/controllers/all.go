@@ -182,7 +182,7 @@ func All(d Deps) ([]*reconcile.Loop, error) {
 	} {
 		loop, err := newLoop()
 		if err != nil {
-			return nil, fmt.Errorf("make controllers: %w", err)
+			return nil, fmt.Errorf("create controllers: %w", err)
 		}
 		if loop != nil {
 			loops = append(loops, loop)
@@ -250,7 +250,8 @@ var cached = []schema.GroupVersionResource{
 	{Group: "scheduling.k8s.io", Version: "v1", Resource: "priorityclasses"},
 }
 
-// cachedInformers returns the informer of each cached resource, and nil for other resources.
+// cachedInformers returns a function that looks up the shared informer of a resource. The function returns nil for
+// resources that are not in the cached list.
 func cachedInformers(factory informer.Factory) func(schema.GroupVersionResource) cache.SharedIndexInformer {
 	found := map[schema.GroupVersionResource]cache.SharedIndexInformer{}
 	for _, r := range cached {

@@ -52,16 +52,16 @@ var controllerNames = map[string]string{
 	"ttl_jobs_to_delete":                  "ttl-after-finished-controller",
 }
 
-// NameOf returns the name in --controllers of the controller that a loop belongs to, or "" if there is no such loop.
+// NameOf returns the --controllers name for a reconcile loop, or "" if the loop is unknown.
 func NameOf(loop string) string {
-	if strings.HasPrefix(loop, "garbage_collector_") { // its event handlers have a name of their own
+	if strings.HasPrefix(loop, "garbage_collector_") { // the collector's event handlers report under a different name
 		return controllerNames["garbage_collector_attempt_to_delete"]
 	}
 	return controllerNames[loop]
 }
 
-// Select returns the loops that --controllers selects, by the rules of
-// kube-controller-manager: "*" is all, NAME is one, -NAME is all but one.
+// Select returns the loops that --controllers enables. As in kube-controller-manager, "*" enables all controllers, NAME
+// enables one, and -NAME disables one.
 func Select(selection []string, loops []*reconcile.Loop) ([]*reconcile.Loop, error) {
 	known := slices.Sorted(maps.Values(controllerNames))
 	for _, s := range selection {

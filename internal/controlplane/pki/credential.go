@@ -16,8 +16,9 @@ const AdminGroup = "proa:cluster-admins"
 
 const credentialPrefix = "proa:credential:"
 
-// Credential issues the client certificate of a revocable credential. It names only the credential's ID, so it grants
-// nothing where the cluster's CA alone is checked, as on nodes and aggregated API servers.
+// Credential issues the client certificate for a revocable credential. The subject holds only the credential's ID, so
+// the certificate grants no permissions on components that merely verify it against the cluster CA, such as nodes and
+// aggregated API servers.
 func (a *Authority) Credential(id string, expires time.Time) (tls.Certificate, error) {
 	return a.issue(&x509.Certificate{
 		Subject: pkix.Name{CommonName: credentialPrefix + id}, SubjectKeyId: credentialMark(id), NotAfter: expires,
@@ -31,7 +32,8 @@ func CredentialID(cert *x509.Certificate) (id string, ok bool) {
 	return id, ok && bytes.Equal(cert.SubjectKeyId, credentialMark(id))
 }
 
-// credentialMark is a subject key identifier. A CertificateSigningRequest can choose its subject, but not this field.
+// credentialMark returns the subject key identifier that marks a credential's certificate. Unlike the subject, this
+// field cannot be forged through a CertificateSigningRequest.
 func credentialMark(id string) []byte {
 	sum := sha256.Sum256([]byte(credentialPrefix + id))
 	return sum[:20]

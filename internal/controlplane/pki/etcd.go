@@ -19,11 +19,10 @@ const EtcdServerName = "etcd"
 // certificate it signs grants write access to all cluster state.
 type EtcdFiles struct{ CA, Cert, Key string }
 
-// OpenEtcd returns this member's TLS files. It uses the CA in dir, where high-availability clusters persist it. A
-// single-server cluster has none there: its CA is created in run, which a reboot clears, and KeepEtcd persists it when
-// another server is about to join.
+// OpenEtcd returns this member's TLS files. High-availability clusters persist the etcd CA in dir. A single-server cluster instead
+// creates the CA in the run directory, which a reboot clears; KeepEtcd persists that CA when another server is about to join.
 //
-// Calling it again rewrites the files, with the CAs of the current stage of a key rotation.
+// Calling OpenEtcd again rewrites the files with the CAs for the current stage of a key rotation.
 func OpenEtcd(dir, run string) (EtcdFiles, error) {
 	authority, trusted, err := etcdAuthority(dir, run)
 	if err != nil {
@@ -71,7 +70,8 @@ func hasEtcdCA(dir string) bool {
 	return err == nil
 }
 
-// WithEtcd returns k with the etcd CA in dir, if there is one and no rotation is in progress, so that the next one replaces it too.
+// WithEtcd returns k with the etcd CA from dir added, so that the next rotation also replaces that CA. It returns k unchanged
+// during a rotation or if dir has no etcd CA.
 func (k Keyring) WithEtcd(dir string) (_ Keyring, err error) {
 	if k.Stage() == Stable && k.Signing.Etcd == nil && hasEtcdCA(dir) {
 		k.Signing.Etcd, err = open(dir, etcdCA, etcdCAName)
@@ -81,7 +81,7 @@ func (k Keyring) WithEtcd(dir string) (_ Keyring, err error) {
 
 const etcdCA, etcdCAName = "etcd-ca", "proa-etcd-ca"
 
-// KeepEtcd copies the etcd CA from run to dir, unless dir already has it.
+// KeepEtcd persists the etcd CA by copying it from the run directory to dir, unless dir already has an etcd CA.
 func KeepEtcd(dir, run string) error {
 	if hasEtcdCA(dir) {
 		return nil
@@ -118,7 +118,8 @@ func (f EtcdFiles) TLS() (*tls.Config, error) {
 	}, nil
 }
 
-// ReloadingTLS returns a function that returns TLS for the files' current content, or for the last one that could be read.
+// ReloadingTLS returns a function that reloads the TLS configuration from the files on each call. If loading fails, the function
+// returns the last good configuration.
 func (f EtcdFiles) ReloadingTLS() (func() *tls.Config, error) {
 	first, err := f.TLS()
 	var last atomic.Pointer[tls.Config]

@@ -21,9 +21,9 @@ type Stage int
 const (
 	// Stable means that there is one set of keys.
 	Stable Stage = iota
-	// Trusting means that the old keys sign, and the new ones are trusted too.
+	// Trusting means that the old keys are used for signing, and the new keys are already trusted.
 	Trusting
-	// Signing means that the new keys sign, and the old ones are still trusted.
+	// Signing means that the new keys are used for signing, and the old keys are still trusted.
 	Signing
 
 	stages = 3
@@ -31,10 +31,12 @@ const (
 
 func (s Stage) String() string { return [stages]string{"stable", "trusting", "signing"}[s] }
 
-// StageOf returns the stage of an epoch, which counts the stage changes since the cluster was created.
+// StageOf returns the rotation stage for an epoch. The epoch is the number of stage changes since the
+// cluster was created.
 func StageOf(epoch uint) Stage { return Stage(epoch % stages) }
 
-// The maximum lengths of cross-signed chains. etcd's is longer, because a member loads its CAs only at startup.
+// Maximum lengths of the cross-signed certificate chains. The etcd limit is higher, because an etcd member loads its
+// CAs only at startup.
 const maxCrossed, maxEtcdCrossed = 5, 50
 
 // Keys are the keys that rotate together.
@@ -44,12 +46,13 @@ type Keys struct {
 	Etcd       *Authority `json:"etcd,omitempty"` // nil unless the cluster had a persistent etcd CA when a rotation began
 }
 
-// Keyring is the state of a cluster's keys. Of two keyrings of one cluster, that with the higher Epoch is current.
+// Keyring holds a cluster's keys and their rotation state. A keyring with a higher Epoch supersedes
+// one with a lower Epoch.
 type Keyring struct {
 	Epoch   uint  `json:"epoch"`
 	Signing Keys  `json:"signing"`
-	Other   *Keys `json:"other,omitempty"` // trusted too; nil in the stage Stable
-	// Switched is when the keys in Signing began to sign; zero for a cluster's first keys.
+	Other   *Keys `json:"other,omitempty"` // keys that are trusted but do not sign; nil in the Stable stage
+	// Switched is when the current signing keys became active. It is zero for a cluster's initial keys.
 	Switched time.Time `json:"switched,omitzero"`
 	// RetiredTokenKeys are the IDs of all service account keys that are no longer trusted.
 	RetiredTokenKeys []string `json:"retiredTokenKeys,omitempty"`
@@ -62,7 +65,7 @@ type Keyring struct {
 // Stage returns the stage of the rotation.
 func (k Keyring) Stage() Stage { return StageOf(k.Epoch) }
 
-// Next returns the keyring of the following stage. After Stable, it has new keys.
+// Next returns the keyring for the next rotation stage. Leaving the Stable stage generates new keys.
 func (k Keyring) Next(now time.Time) (Keyring, error) {
 	next := k
 	next.Epoch++
@@ -89,12 +92,12 @@ func (k Keyring) Trusted() []Keys {
 	return []Keys{k.Signing, *k.Other}
 }
 
-// Trust is the public part of a keyring, which nodes follow.
+// Trust is the public part of a keyring. Nodes use it to track key rotations.
 type Trust struct {
 	Epoch    uint   `json:"epoch"`
 	CAs      []byte `json:"cas"`      // PEM; the first is the signing CA
 	TokenKey string `json:"tokenKey"` // ID of the key that signs service account tokens
-	Network  uint32 `json:"network"`  // see Keyring
+	Network  uint32 `json:"network"`  // see Keyring.Network
 }
 
 // NetworkID derives the number that distinguishes a cluster's tunnels from other clusters' tunnels. All nodes must
@@ -154,8 +157,8 @@ func (k Keys) successor(generation uint) (next Keys, err error) {
 	return next, err
 }
 
-// successor returns a new root CA that a has cross-signed, so that whoever trusts only a accepts its certificates.
-// The reverse does not hold.
+// successor returns a new root CA, cross-signed by the receiver. Clients that trust only the old CA accept the new CA's
+// certificates, but clients that trust only the new CA reject the old CA's certificates.
 func (a *Authority) successor(commonName string, maxChain int) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -171,10 +174,10 @@ func (a *Authority) successor(commonName string, maxChain int) (*Authority, erro
 	}
 	earlier := a.cross
 	if len(earlier) == 0 {
-		earlier = [][]byte{a.cert.Raw} // a joining host finds the CA by its hash in the chain
+		earlier = [][]byte{a.cert.Raw} // include the first CA, which a joining host looks up in the chain by its hash
 	}
 	return &Authority{cert: cert, key: key, cross: append([][]byte{cross}, earlier[:min(len(earlier), maxChain-1)]...)}, nil
 }
 
-// CrossPEM returns the chain that links a's certificates to its predecessors; nothing for a cluster's first CA.
+// CrossPEM returns the cross-signed chain that links this CA to its predecessors. It is empty for a cluster's first CA.
 func (a *Authority) CrossPEM() []byte { return chainPEM(a.cross) }

@@ -16,11 +16,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// KeyringFile exists from a cluster's first rotation on. It is replaced atomically, and overrides the files with
-// kubeadm's names, which are then copies.
+// KeyringFile is the file that stores the Keyring. It is created by the first key rotation and replaced atomically.
+// Once it exists it is authoritative, and the kubeadm-style files (ca.crt, ca.key and so on) are only copies.
 const KeyringFile = "keyring.json"
 
-// OpenKeyring loads the keyring in dir, and repairs its copies. Keys are created unless the cluster exists.
+// OpenKeyring loads the keyring in dir and refreshes the kubeadm-style copies of its keys. For a new cluster (exists is
+// false), it creates the keys.
 func OpenKeyring(dir string, exists bool) (Keyring, error) {
 	k, err := readKeyring(dir)
 	if err == nil {
@@ -82,7 +83,7 @@ func (k Keyring) Save(dir string) error {
 	return k.export(dir)
 }
 
-// export writes the files with kubeadm's names, where they differ.
+// export writes the keys to kubeadm-style files (ca.crt, ca.key and so on), skipping files that are up to date.
 func (k Keyring) export(dir string) error {
 	files := map[string][]byte{
 		"ca.crt": k.Trust().CAs, "ca.key": keyPEM(k.Signing.CA.key), "sa.key": keyPEM(k.Signing.CA.ServiceAccountKey),
@@ -103,8 +104,8 @@ func (k Keyring) export(dir string) error {
 	return nil
 }
 
-// KeepLaterKeyring copies the keyring in current to restored if it is a later one of the same cluster, so that a
-// restore does not bring retired keys back.
+// KeepLaterKeyring keeps a restore from reviving retired keys. If the current keyring belongs to the same cluster as
+// the restored keyring and is newer, it is copied into the restored directory.
 func KeepLaterKeyring(current, restored string) error {
 	have, err := readKeyring(current)
 	if err != nil {
@@ -117,13 +118,13 @@ func KeepLaterKeyring(current, restored string) error {
 	return have.Save(restored)
 }
 
-// SignsWithRetired reports whether the signing keys in dir are retired in the given epoch of the cluster.
+// SignsWithRetired reports whether the cluster had retired the signing keys in dir by the given epoch.
 func SignsWithRetired(dir string, epoch uint) bool {
 	k, _ := readKeyring(dir) // without a keyring, the epoch is 0
 	return (k.Epoch+1)/stages < epoch/stages
 }
 
-// storedAuthority is the JSON form of an Authority, in DER.
+// storedAuthority is the JSON form of an Authority. All fields are DER-encoded.
 type storedAuthority struct {
 	Cert              []byte   `json:"cert"`
 	Key               []byte   `json:"key"`

@@ -11,22 +11,22 @@ import (
 	"strings"
 )
 
-// KubeletClientUser is the user as which the API server connects to nodes. RBAC limits it to their HTTP API.
+// KubeletClientUser is the user name that the API server presents to nodes. RBAC grants it access to the kubelet API only.
 const KubeletClientUser = "kube-apiserver-kubelet-client"
 
-// reservedDomains are the names, with their subdomains, by which clients reach the API server, services and their own host.
+// reservedDomains are the DNS domains, including subdomains, that clients use to reach the API server, Services and localhost.
 var reservedDomains = []string{"kubernetes", "kubernetes.default", "svc", "cluster.local", "localhost"}
 
-// IsReservedName reports whether a node's serving certificate must not contain a DNS name. That includes IP addresses, which some
-// clients match against DNS names.
+// IsReservedName reports whether a DNS name is forbidden in a node's serving certificate. IP address literals are forbidden too,
+// because some clients match them against DNS names.
 func IsReservedName(name string) bool {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	return net.ParseIP(name) != nil || slices.ContainsFunc(reservedDomains, func(domain string) bool { return name == domain || strings.HasSuffix(name, "."+domain) })
 }
 
-// NodeServingCA returns a new intermediate CA for the serving certificates of nodes (docs/adr/0010-node-serving-ca.md). Its
-// constraints make its certificates useless for client authentication, for reserved names, for loopback addresses and for the
-// addresses in excluded. Its key is never stored: each certificate is handed out together with the CA's.
+// NodeServingCA returns a new intermediate CA for node serving certificates (docs/adr/0010-node-serving-ca.md). The CA's
+// constraints forbid client authentication, reserved names, loopback addresses and the excluded ranges. Its key is never stored;
+// each issued certificate is bundled with the CA certificate.
 func (a *Authority) NodeServingCA(excluded []netip.Prefix) (*Authority, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "proa-node-serving-ca"}, NotAfter: a.cert.NotAfter,
@@ -49,8 +49,8 @@ func (a *Authority) NodeServingCA(excluded []netip.Prefix) (*Authority, error) {
 	return &Authority{cert: cert, key: issued.PrivateKey.(*ecdsa.PrivateKey), cross: a.cross}, nil
 }
 
-// RejectNode returns an error if a server's certificate was issued to a node. Clients of the API server check that because the
-// cluster's CA itself may have signed such certificates, with names that nodes chose, before there was a NodeServingCA.
+// RejectNode returns an error if a server certificate was issued to a node. API clients need this check because, before
+// NodeServingCA existed, the cluster CA may have signed node certificates with node-chosen names.
 func RejectNode(server *x509.Certificate) error {
 	if name := server.Subject.CommonName; strings.HasPrefix(name, "system:node:") {
 		return fmt.Errorf("the certificate belongs to %s, not to an API server", name)

@@ -39,7 +39,7 @@ const (
 	ClockSkew = 400 * 24 * time.Hour
 )
 
-// released predates any use of this binary, so a clock that shows an earlier time has not been set.
+// released is a lower bound for the current time: a clock that shows an earlier time has not been set.
 var released = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // Authority is a certificate authority (CA) with its private key.
@@ -69,8 +69,8 @@ func Open(dir string) (*Authority, error) {
 // ErrLost indicates that a key of an existing cluster is missing or unreadable.
 var ErrLost = errors.New("a cluster key is missing")
 
-// OpenExisting is Open for a cluster that has run before: it creates no new keys, because
-// nobody would trust them.
+// OpenExisting is like Open, but returns ErrLost instead of creating missing keys, which an existing
+// cluster would not trust.
 func OpenExisting(dir string) (*Authority, error) {
 	if k, err := readKeyring(dir); err == nil {
 		return k.Signing.CA, nil
@@ -87,9 +87,9 @@ func OpenExisting(dir string) (*Authority, error) {
 	return a, nil
 }
 
-// OpenFrontProxy loads the front proxy CA from dir, or creates it. Its clients may send requests on behalf of other
-// users, so it is separate from the client CA. A corrupt one is replaced, which is safe because its certificate is
-// published at every start.
+// OpenFrontProxy loads the front proxy CA from dir, or creates it. Front proxy clients may act on behalf of other
+// users, so this CA is separate from the client CA. A corrupt CA is replaced, which is safe because its certificate is
+// published at every startup.
 func OpenFrontProxy(dir string) (*Authority, error) {
 	const file, commonName = "front-proxy-ca", "proa-front-proxy-ca"
 	a, err := open(dir, file, commonName)
@@ -169,8 +169,8 @@ func (a *Authority) InternalClient(user string, groups ...string) (tls.Certifica
 	})
 }
 
-// issue signs a certificate with a new key for template, which has the subject, the names
-// and the usages. It is valid for CertValidity unless the template specifies a lifetime.
+// issue generates a key and signs a certificate with the template's subject, names and usages. The certificate is valid
+// for CertValidity unless the template sets NotAfter.
 func (a *Authority) issue(template *x509.Certificate) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -201,7 +201,7 @@ func PEM(c tls.Certificate) (cert, key []byte, err error) {
 	return chainPEM(c.Certificate), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// CertPEM encodes a certificate that is in DER.
+// CertPEM converts a DER certificate to PEM.
 func CertPEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
@@ -290,7 +290,7 @@ func loadOrCreateKey(path string) (*ecdsa.PrivateKey, error) {
 func createKey(path string) (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make %s: %w", path, err)
+		return nil, fmt.Errorf("generate key %s: %w", path, err)
 	}
 	return key, atomicfile.Write(path, keyPEM(key), 0o600)
 }

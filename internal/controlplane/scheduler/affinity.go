@@ -5,11 +5,11 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// interPodAffinity counts, per topology domain, the pods that decide whether the required (anti-)affinity terms of
-// the incoming pod, and those of the existing pods, are satisfied.
+// interPodAffinity holds per-domain pod counts for checking required (anti-)affinity. It covers the terms of both the
+// incoming pod and the existing pods.
 type interPodAffinity struct {
-	matchAffinity        []domainCounts // one per affinity term: existing pods that match all of these terms
-	matches              int64          // sum of these counts; 0 if no pod matches anywhere
+	matchAffinity        []domainCounts // per affinity term: existing pods that match every affinity term
+	matches              int64          // total of matchAffinity; 0 if no pod in the cluster matches
 	matchAntiAffinity    []domainCounts // one per anti-affinity term: existing pods that match it
 	existingAntiAffinity []domainCounts // one per topology key: terms of existing pods that match the incoming pod
 }
@@ -25,7 +25,7 @@ var (
 	reasonAntiAffinity         = []Reason{{"node(s) didn't match pod anti-affinity rules", true, InterPodAffinity}}
 )
 
-// newInterPodAffinity returns counts of zero for the terms of a pod.
+// newInterPodAffinity returns zeroed counts for a pod's required terms.
 func (c *Cluster) newInterPodAffinity(pod *podInfo) (a interPodAffinity) {
 	for i := range pod.requiredAffinity {
 		a.matchAffinity = append(a.matchAffinity, domainCounts{topology: c.topology(pod.requiredAffinity[i].topologyKey)})
@@ -36,7 +36,7 @@ func (c *Cluster) newInterPodAffinity(pod *podInfo) (a interPodAffinity) {
 	return a
 }
 
-// count adds change (1 or -1) to all counts for another pod on node n.
+// count updates all counts when another pod is added to node n (change = 1) or removed from it (change = -1).
 func (a *interPodAffinity) count(c *Cluster, pod, other *podInfo, n *node, change int64) {
 	a.countExisting(c, pod, other, n, change)
 	a.countAffinity(pod, other, n, change)
@@ -113,8 +113,7 @@ func (p *placement) satisfiesAffinity(n *node) bool {
 	return satisfied || a.matches == 0 && matchesAll(p.class.pod.requiredAffinity, p.pod.Pod)
 }
 
-// hardAffinityWeight is the weight of an existing pod's required affinity term when nodes are scored for a pod that
-// the term matches.
+// hardAffinityWeight is the score weight applied when an existing pod's required affinity term matches the incoming pod.
 const hardAffinityWeight = 1
 
 // affinityScores are sums of term weights, one element per topology key.
@@ -126,8 +125,8 @@ func (s *affinityScores) add(c *Cluster, t *affinityTerm, weight int64, n *node)
 	counts.add(n, weight)
 }
 
-// count adds, change (1 or -1) times, the weights of the pod's preferred terms that match another pod on node n, and of that
-// pod's terms that match the pod.
+// count updates the scores when another pod is added to node n (change = 1) or removed from it (change = -1). It applies the
+// incoming pod's preferred terms to the other pod, and the other pod's terms to the incoming pod.
 func (s *affinityScores) count(c *Cluster, pod, other *podInfo, n *node, change int64) {
 	s.countPreferred(c, pod, other, n, change)
 	s.countExisting(c, pod, other, n, change)

@@ -48,8 +48,8 @@ func (s *Scheduler) bindClaimsAndPod(ctx context.Context, pod *v1.Pod, nodeName 
 	}, metav1.CreateOptions{})
 }
 
-// forgetAssumed removes a pod from the node that it could not be bound to, and schedules it again unless it has been
-// deleted or another component has bound it.
+// forgetAssumed removes an assumed pod from the cache after its binding failed. The pod is requeued unless it was
+// deleted or bound by another component.
 func (s *Scheduler) forgetAssumed(pod *v1.Pod, err error) {
 	s.cluster.RemovePod(pod.UID)
 	s.queue.ClusterChanged(helpedByPodRemoval, nil)

@@ -17,7 +17,7 @@ func (c *ChangeNotifier) OnChange(f func()) {
 	c.listeners = append(c.listeners, f)
 }
 
-// Notify calls the registered functions and closes the channel of Next.
+// Notify calls the registered functions and closes the channel that Next returned.
 func (c *ChangeNotifier) Notify() {
 	c.mu.Lock()
 	if c.next != nil {

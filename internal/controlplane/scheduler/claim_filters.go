@@ -17,7 +17,7 @@ func volumeClaimsOf(pod *v1.Pod) (claims []types.NamespacedName) {
 	return claims
 }
 
-// countClaimUses updates the cluster after a pod was added to a node (change 1) or removed from it (-1).
+// countClaimUses updates the claim reference counts when a pod is added (change = 1) or removed (change = -1).
 func (c *Cluster) countClaimUses(p *podInfo, change int) {
 	for _, claim := range p.volumeClaims {
 		if c.claimUses[claim] += change; c.claimUses[claim] == 0 {
@@ -45,7 +45,7 @@ func (c *Cluster) newVolumeConflicts(all []PodClaims) (v volumeConflicts) {
 	return v
 }
 
-// count adds change (1 or -1) for each use of an exclusive claim by another pod.
+// count updates the use count of the exclusive claims when another pod is added (change = 1) or removed (change = -1).
 func (v *volumeConflicts) count(other *podInfo, change int) {
 	for _, claim := range other.volumeClaims {
 		if slices.Contains(v.exclusive, claim) {

@@ -19,25 +19,25 @@ type Cluster struct {
 	pods       map[types.UID]*assignedPod
 	nominated  map[types.UID]*nominee
 	namespaces map[string]labels.Set
-	imageNodes map[string]int               // number of nodes that have an image
+	imageNodes map[string]int               // by image name: number of nodes that have the image
 	claimUses  map[types.NamespacedName]int // number of pod volumes that reference each claim
 
 	podsByLabel podIndex // by selectors.LabelKeys
 	podsByTerm  podIndex // by termKeys
 
-	topologies map[string]*topology // by key
+	topologies map[string]*topology // by topology key
 	classes    map[uint64]*equivalenceClass
 	rejections *rejections // cached for the last unschedulable pod; nil if none
 
 	orderedNodes []*node // see existingNodes; nil after a node was added or removed
 	nextStart    int     // index in orderedNodes at which the next search starts
 	freeIndexes  []int   // node indexes freed by deleted nodes
-	block        []node  // unused remainder of the last allocated block
+	block        []node  // preallocated node structs; see nodesPerBlock
 	scratch      scratch
 }
 
-// nodesPerBlock is the number of nodes allocated contiguously. Each search reads hundreds of nodes, which other work
-// has evicted from the CPU cache since the last one. Reading them sequentially takes a sixth of the time.
+// nodesPerBlock is the number of node structs allocated contiguously. Each search reads hundreds of nodes with a cold CPU
+// cache, and sequential access is six times faster.
 const nodesPerBlock = 64
 
 // NewCluster returns an empty cache.
@@ -87,7 +87,7 @@ func (c *Cluster) SetNode(object *v1.Node) {
 	c.nodeChanged(n)
 }
 
-// topologyChanged updates what depends on the labels and taints of a node.
+// topologyChanged updates the topology domains and drops cached results after a node's labels or taints change.
 func (c *Cluster) topologyChanged(n *node) {
 	c.updateDomains(n)
 	c.DropClasses()
@@ -100,7 +100,7 @@ func (c *Cluster) DropClasses() {
 	c.rejections = nil
 }
 
-// dropDerived removes everything that Place computes on demand.
+// dropDerived clears all caches that Place fills on demand.
 func (c *Cluster) dropDerived() {
 	clear(c.topologies)
 	c.orderedNodes = nil
@@ -142,12 +142,12 @@ func (c *Cluster) SetNamespace(name string, set map[string]string) {
 // RemoveNamespace removes a namespace's labels.
 func (c *Cluster) RemoveNamespace(name string) { delete(c.namespaces, name) }
 
-// SetPod stores a pod on the node of its spec.nodeName, whether the pod is bound or only assumed to be there. A pod
-// that has terminated, or has no node, is removed.
+// SetPod records a bound or assumed pod on the node in its spec.nodeName. A pod that has terminated or has no node is
+// removed from the cache.
 func (c *Cluster) SetPod(pod *v1.Pod) {
 	if p, ok := c.pods[pod.UID]; ok && p.node.name == pod.Spec.NodeName && !isTerminal(pod) && isEquivalentUpdate(p.Pod, pod) {
 		p.Pod = pod
-		c.nodeChanged(p.node) // preemption ranks victims by start time
+		c.nodeChanged(p.node) // the start time may have changed, and preemption ranks victims by it
 		return
 	}
 	c.RemovePod(pod.UID)
@@ -156,8 +156,8 @@ func (c *Cluster) SetPod(pod *v1.Pod) {
 	}
 }
 
-// isEquivalentUpdate reports whether the change of a pod is irrelevant for the scheduling of other pods. Most updates only
-// concern the status.
+// isEquivalentUpdate reports whether a pod update cannot affect the scheduling of other pods, which is true of
+// most status updates.
 func isEquivalentUpdate(old, pod *v1.Pod) bool {
 	return old.Generation == pod.Generation && pod.Generation != 0 && (old.DeletionTimestamp == nil) == (pod.DeletionTimestamp == nil) &&
 		maps.Equal(old.Labels, pod.Labels) && pod.Spec.Resources == nil &&
@@ -169,7 +169,7 @@ func equalResources(a, b v1.ContainerStatus) bool {
 	return a.Name == b.Name && (a.Resources == b.Resources || equality.Semantic.DeepEqual(a.Resources, b.Resources))
 }
 
-// Assume stores a pod on a node before it is bound.
+// Assume records a pod on a node before the binding is written.
 func (c *Cluster) Assume(info *podInfo, nodeName string) {
 	pod, assumed := *info.Pod, *info
 	pod.Spec.NodeName = nodeName
@@ -230,8 +230,9 @@ func (c *Cluster) removeIfUnused(n *node) {
 	c.freeIndexes = append(c.freeIndexes, n.index)
 }
 
-// existingNodes returns the existing nodes in search order. If every search examines all nodes, they are sorted by
-// name, so ties go to the first name. Larger clusters use memory order; see nodesPerBlock.
+// existingNodes returns the existing nodes in search order. In small clusters, where every search examines all
+// nodes, they are sorted by name so that ties are broken alphabetically. In larger clusters they are in allocation
+// order; see nodesPerBlock.
 func (c *Cluster) existingNodes() []*node {
 	if c.orderedNodes == nil {
 		c.orderedNodes = make([]*node, 0, len(c.nodes))

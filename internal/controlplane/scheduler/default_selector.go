@@ -11,7 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// listers read the objects that select pods: those for default spreading, and disruption budgets.
+// listers provides the Services and controllers that default topology spreading needs, and the PodDisruptionBudgets
+// that preemption needs.
 type listers struct {
 	servicesOf   func(namespace string, pod map[string]string) []*v1.Service
 	controllers  corelisters.ReplicationControllerLister
@@ -29,8 +30,8 @@ func newListers(f informer.Factory) (listers, error) {
 	}, err
 }
 
-// defaultSelector returns the selector of the pod's Services and of its controller, combined. It returns nil if there is
-// neither. final is false if the controller is not in the cache yet.
+// defaultSelector combines the selectors of the pod's Services and its controller, or returns nil if it has neither. The
+// boolean is false if the controller is not in the cache yet.
 func (l listers) defaultSelector(pod *v1.Pod) (selector labels.Selector, final bool) {
 	selector, final = l.serviceLabels(pod).AsSelector(), true
 	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {

@@ -1,9 +1,9 @@
 // Package scheduler assigns each pod to a node.
 //
-// Input: nodes, pods and namespaces from the shared informers. Output: a Binding for each pod that fits on a node. For
-// a pod that fits on none: a PodScheduled condition and an event with the reasons and, if pods of lower priority can
-// make room, their deletion and a nominated node. The scheduler has no persistent state. Its cache holds the informers'
-// objects plus "assumed" pods: those it has assigned to a node but the informers do not show there yet.
+// The scheduler reads nodes, pods and namespaces from the shared informers, and writes a Binding for each pod that fits
+// on a node. For an unschedulable pod, it reports the reasons in a PodScheduled condition and an event. If preemption
+// can make room, it deletes lower-priority pods and nominates a node. The scheduler has no persistent state. Its cache
+// holds the informers' objects plus "assumed" pods, whose binding the informers do not show yet.
 //
 //	              ┌──Place──▶ assumed ──Bind──▶ bound (seen by the informer)
 //	Queue ──Pop───┤

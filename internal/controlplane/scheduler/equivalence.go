@@ -17,20 +17,20 @@ import (
 // a workload. The results are computed for the first such pod and then updated incrementally as assigned pods change,
 // so the cost of scheduling a pod does not depend on the number of pods in the cluster.
 type equivalenceClass struct {
-	pod            *podInfo // the first pod of the class, with resolved terms
+	pod            *podInfo // the first pod of the class, with namespace selectors resolved
 	nodeAffinity   nodeaffinity.RequiredNodeAffinity
 	preferredNodes *nodeaffinity.PreferredSchedulingTerms // nil if there are none
-	nodeNames      sets.Set[string]                       // names from the pod's affinity to metadata.name; nil if it has none
+	nodeNames      sets.Set[string]                       // nodes that the pod's affinity selects by metadata.name; nil if unrestricted
 	images         []string
 
 	nodes        []nodeFacts // by node.index
-	avoidsTaints bool        // one of the nodes with known facts has avoidedTaints
+	avoidsTaints bool        // true if any evaluated node has avoidedTaints > 0
 	required     constraintCounts
 	preferred    []spreadCounts
 	affinity     affinityScores
 }
 
-// constraintCounts are the counts that decide whether a pod fits on a node.
+// constraintCounts holds the per-domain pod counts for required topology spread and inter-pod affinity.
 type constraintCounts struct {
 	spread   []spreadCounts
 	affinity interPodAffinity
@@ -40,9 +40,10 @@ func (c constraintCounts) clone() constraintCounts {
 	return constraintCounts{cloneSpreadCounts(c.spread), c.affinity.clone()}
 }
 
-// nodeFacts are the results of an equivalence class for one node that don't depend on the node's pods.
+// nodeFacts caches an equivalence class's filter and score inputs for one node. The values do not
+// depend on the node's pods.
 type nodeFacts struct {
-	known           bool // false: not computed yet
+	known           bool // false until the facts are computed
 	rejection       rejection
 	matchesAffinity bool
 	toleratesTaints bool
@@ -58,7 +59,7 @@ var hashSeed = maphash.MakeSeed()
 // hashOf returns a hash that is equal for pods of the same class.
 func hashOf(pod *v1.Pod) uint64 {
 	hash := maphash.String(hashSeed, pod.Namespace)
-	for key, value := range pod.Labels { // a sum, since the order of a map is random
+	for key, value := range pod.Labels { // sum the hashes, because map iteration order is random
 		hash += maphash.String(hashSeed, key) ^ 3*maphash.String(hashSeed, value)
 	}
 	for key, value := range pod.Spec.NodeSelector {
@@ -87,7 +88,7 @@ func areEquivalent(a, b *v1.Pod) bool {
 }
 
 func equalTolerations(a, b v1.Toleration) bool {
-	a.TolerationSeconds, b.TolerationSeconds = nil, nil // concerns eviction only
+	a.TolerationSeconds, b.TolerationSeconds = nil, nil // affects only eviction, not scheduling
 	return a == b
 }
 
@@ -120,7 +121,8 @@ func (c *Cluster) classOf(r PodRequest) *equivalenceClass {
 	return class
 }
 
-// newClass evaluates a pod against the whole cluster. final is false if the result must not be used for other pods.
+// newClass builds a pod's equivalence class by evaluating the pod against the whole cluster. The boolean reports
+// whether the class may be cached for other pods.
 func (c *Cluster) newClass(r PodRequest) (class *equivalenceClass, final bool) {
 	class = &equivalenceClass{pod: newPodInfo(r.Pod), nodeAffinity: nodeaffinity.GetRequiredNodeAffinity(r.Pod), nodeNames: requiredNodeNames(r.Pod), images: imageNames(r.Pod)}
 	class.pod.resolve(c.namespaces)
@@ -141,7 +143,7 @@ func (c *Cluster) newClass(r PodRequest) (class *equivalenceClass, final bool) {
 	return class, final
 }
 
-// count updates the class after a pod was added to a node (change 1) or removed from it (-1).
+// count updates the class when a pod is added to a node (change = 1) or removed from it (change = -1).
 func (e *equivalenceClass) count(c *Cluster, p *podInfo, n *node, change int64) {
 	e.required.count(c, e, p, n, change)
 	for i := range e.preferred {
@@ -157,8 +159,8 @@ func (r *constraintCounts) count(c *Cluster, class *equivalenceClass, p *podInfo
 	r.affinity.count(c, class.pod, p, n, change)
 }
 
-// factsOf returns the facts about an existing node. They stay valid as long as the class, which is dropped when a node
-// changes.
+// factsOf returns the cached nodeFacts for an existing node, computing them on first use. They never go stale, because
+// relevant node changes drop the whole class.
 func (e *equivalenceClass) factsOf(n *node) *nodeFacts {
 	if n.index < len(e.nodes) && e.nodes[n.index].known {
 		return &e.nodes[n.index]

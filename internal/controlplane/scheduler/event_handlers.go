@@ -11,7 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// addEventHandlers registers handlers that send each change to Run's goroutine. stop removes them.
+// addEventHandlers registers handlers that send each change to Run's goroutine. The returned stop function
+// removes the handlers.
 func (s *Scheduler) addEventHandlers(ctx context.Context) (registrations []cache.ResourceEventHandlerRegistration, stop func(), err error) {
 	var stops []func()
 	stop = func() {
@@ -120,7 +121,8 @@ func (s *Scheduler) nodeChanged(old, now any) {
 	}
 }
 
-// nodeDeleted also retries pods with spread constraints: with one domain fewer, the others may be within the skew.
+// nodeDeleted removes a node from the cache and retries pods rejected by topology spread, because removing a domain
+// can reduce the skew.
 func (s *Scheduler) nodeDeleted(o any) {
 	s.cluster.RemoveNode(o.(*v1.Node).Name)
 	s.queue.ClusterChanged(PodTopologySpread, nil)
@@ -134,8 +136,8 @@ func (s *Scheduler) namespaceChanged(_, now any) {
 
 func (s *Scheduler) namespaceDeleted(o any) { s.cluster.RemoveNamespace(o.(*v1.Namespace).Name) }
 
-// serviceChanged drops the equivalence classes if the Service selects other pods than before, because the default
-// spread constraints depend on that.
+// serviceChanged drops the equivalence classes when a Service is added or its selector changes, because the default
+// spread constraints use Service selectors.
 func (s *Scheduler) serviceChanged(old, now any) {
 	if before, _ := old.(*v1.Service); before == nil || !maps.Equal(before.Spec.Selector, now.(*v1.Service).Spec.Selector) {
 		s.cluster.DropClasses()

@@ -9,15 +9,15 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Reason is why a node can't run a pod, in the wording of kube-scheduler. Preempting pods on the node can help only if
-// Resolvable is true.
+// Reason explains why a node cannot run a pod, using kube-scheduler's message text. Preempting pods on the node can help
+// only if Resolvable is true.
 type Reason struct {
 	Text       string
 	Resolvable bool
 	Filter     Filters
 }
 
-// Filters is a set of filters.
+// Filters is a bit set of scheduler filters.
 type Filters uint
 
 // The filters are named after the plugins of kube-scheduler.
@@ -84,7 +84,7 @@ func tolerates(pod *v1.Pod, taint *v1.Taint) bool {
 	return corev1.TolerationsTolerateTaint(klog.Background(), pod.Spec.Tolerations, taint, false)
 }
 
-// filter returns the reasons why a node can't run a pod; none if it can. Callers must not change them.
+// filter returns the reasons why a node cannot run a pod, or nil if the pod fits. Callers must not modify the result.
 type filter func(p *placement, n *node) []Reason
 
 // applicableFilters returns the filters that can reject a node for the pod, in the order in which they run. Only the reasons
@@ -104,13 +104,13 @@ func (p *placement) applicableFilters() []filter {
 	if len(p.required.spread) > 0 {
 		filters = append(filters, filterTopologySpread)
 	}
-	return append(filters, filterPodAffinity) // always: other pods' anti-affinity may select this pod
+	return append(filters, filterPodAffinity) // always needed: other pods' anti-affinity may select this pod
 }
 
-// filter runs all filters against a node. Pods of the same or higher priority that are nominated for the node are
-// counted as if they ran there. They may still go elsewhere, so the pod must fit without them, too.
+// filter runs all filters against a node. Pods of equal or higher priority that are nominated for the node are treated as
+// running there. Nominated pods may still land elsewhere, so the pod must also fit without them.
 func (p *placement) filter(n *node) []Reason {
-	if len(n.nominees) > 0 { // avoids a call for most nodes
+	if len(n.nominees) > 0 { // fast path: most nodes have no nominated pods
 		if reasons := p.filterWithNominees(n); len(reasons) > 0 {
 			return reasons
 		}
@@ -166,7 +166,7 @@ func filterResources(p *placement, n *node) []Reason {
 	return insufficientResources(p, n)
 }
 
-// shortage holds the resolvable and unresolvable reasons for insufficient amounts of one resource.
+// shortage holds the two "Insufficient" reasons for one resource: one that preemption can resolve, and one that it cannot.
 type shortage struct{ resolvable, unresolvable []Reason }
 
 func shortageOf(name v1.ResourceName) shortage {
@@ -182,13 +182,14 @@ var (
 	ephemeralStorageShortage = shortageOf(v1.ResourceEphemeralStorage)
 )
 
-// add returns reasons with the shortage, if there is one. It does not change reasons.
+// add returns the given reasons, plus an "Insufficient" reason if the request does not fit. It does not
+// modify the input slice.
 func (s shortage) add(reasons []Reason, request, allocatable, requested int64) []Reason {
 	if request <= 0 || request <= allocatable-requested {
 		return reasons
 	}
 	more := s.resolvable
-	if request > allocatable { // no preemption can make this much room
+	if request > allocatable { // the request exceeds the whole node, so preemption cannot help
 		more = s.unresolvable
 	}
 	if len(reasons) == 0 {
@@ -207,10 +208,10 @@ func insufficientResources(p *placement, n *node) (reasons []Reason) {
 	reasons = ephemeralStorageShortage.add(reasons, want.ephemeralStorage, all.ephemeralStorage, used.ephemeralStorage)
 	for name, request := range want.others {
 		if request <= all.others[name]-used.others[name] {
-			continue // skip the allocation in shortageOf
+			continue // the request fits; avoid allocating in shortageOf
 		}
 		if all.others[name] == 0 && p.request.isProvidedByClaims(name) {
-			continue // filterClaims looks for devices
+			continue // DRA devices provide this resource, and filterClaims checks them
 		}
 		reasons = shortageOf(name).add(reasons, request, all.others[name], used.others[name])
 	}

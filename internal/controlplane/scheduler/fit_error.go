@@ -10,9 +10,9 @@ import (
 type FitError struct {
 	placement *placement
 	rejected  *rejections
-	// AllNodes is set when one reason holds for all nodes. rejected is empty then.
+	// AllNodes is set when one reason applies to all nodes. In that case no per-node reasons are recorded.
 	AllNodes      string
-	failedFilters Filters // filters that failed, besides those recorded in rejected
+	failedFilters Filters // failed filters that have no per-node reasons
 	// Preemption is the outcome of the attempt to preempt other pods.
 	Preemption string
 }

@@ -9,8 +9,8 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 )
 
-// The metrics have the names, labels and buckets of kube-scheduler, so that its rules and dashboards work. They are
-// global, like those of the libraries, and the API server serves them all.
+// The metrics use kube-scheduler's names, labels and buckets, so that existing alerting rules and dashboards work. Like
+// the Kubernetes libraries' metrics, they are in the global registry, which the API server serves.
 var (
 	scheduleAttempts = metrics.NewCounterVec(&metrics.CounterOpts{
 		Subsystem: "scheduler", Name: "schedule_attempts_total", StabilityLevel: metrics.STABLE,
@@ -50,7 +50,7 @@ var registerMetrics = sync.OnceFunc(func() {
 		pendingPods, preemptionAttempts, preemptionVictims)
 })
 
-// The results of an attempt.
+// Values of the "result" metric label.
 const (
 	resultScheduled     = "scheduled"
 	resultUnschedulable = "unschedulable"
@@ -70,7 +70,7 @@ type attempt struct {
 	first time.Time // start of the first attempt
 }
 
-// manyAttempts is the attempt count from which all counts share one label value.
+// manyAttempts caps the "attempts" metric label: this count and all higher counts share one label value.
 const manyAttempts = 15
 
 // countScheduled records an attempt that has bound its pod.
@@ -84,7 +84,7 @@ func (s *Scheduler) countScheduled(a attempt) {
 	podDuration.WithLabelValues(label).Observe(s.config.Clock.Since(a.first).Seconds())
 }
 
-// countPending publishes the lengths of the queue's parts.
+// countPending updates the pending_pods gauge for each sub-queue.
 func (s *Scheduler) countPending() {
 	for queue, pods := range map[string]int{
 		"active": len(s.queue.active.list), "backoff": len(s.queue.backoff.list) + len(s.queue.errorBackoff.list),

@@ -10,7 +10,7 @@ import (
 // node is a node with its pods and the resources that they request.
 type node struct {
 	name             string
-	index            int // unique among the nodes of a Cluster, and reused
+	index            int // unique within a Cluster; reused after the node is removed
 	position         int // index in Cluster.existingNodes
 	requested        quantities
 	nonZeroRequested quantities // see requestsOf
@@ -19,7 +19,7 @@ type node struct {
 	scored           resourceScore
 	pods             []*podInfo
 	nominees         []*podInfo       // pods for which the node is nominated
-	object           *v1.Node         // nil while pods name a node that does not exist
+	object           *v1.Node         // nil if pods refer to the node but the Node object does not exist
 	images           map[string]int64 // sizes in bytes
 }
 
@@ -52,7 +52,7 @@ func (n *node) removePod(p *podInfo) {
 	}
 }
 
-// copyFrom makes n a copy of another node, which pods can be added to and removed from.
+// copyFrom makes n a copy of another node. Adding or removing pods on the copy does not affect the original.
 func (n *node) copyFrom(other *node) {
 	pods := append(n.pods[:0], other.pods...)
 	*n = *other

@@ -10,11 +10,11 @@ import (
 // nominee is a pod that waits for preempted pods to leave its nominated node.
 type nominee struct {
 	assignedPod
-	victims []*v1.Pod // pods that this scheduler is preempting for it
+	victims []*v1.Pod // pods being preempted to make room for this pod
 }
 
-// Nominate reserves a node's resources for a pod that waits for preempted pods to terminate. An empty name ends the
-// reservation. It reports whether anything changed.
+// Nominate reserves a node's resources for a pod that is waiting for preempted pods to terminate. An empty node name
+// clears the reservation. Nominate reports whether anything changed.
 func (c *Cluster) Nominate(pod *v1.Pod, nodeName string) (changed bool) {
 	if c.NominatedNode(pod.UID) == nodeName {
 		return false
@@ -37,7 +37,7 @@ func (c *Cluster) NominatedNode(uid types.UID) string {
 	return ""
 }
 
-// SetVictims records the pods being preempted for a nominated pod. This keeps it from preempting more pods before the
+// SetVictims records the pods being preempted for a nominated pod. This prevents a second preemption before the
 // informer shows the victims as terminating.
 func (c *Cluster) SetVictims(uid types.UID, victims []*v1.Pod) {
 	if p, ok := c.nominated[uid]; ok {
@@ -70,7 +70,7 @@ func wasPreempted(pod *v1.Pod) bool {
 	})
 }
 
-// goesBefore reports whether nominated pod p's reservation counts when other is scheduled.
+// goesBefore reports whether the nominated pod p takes precedence over another pod that is being scheduled.
 func (p *podInfo) goesBefore(other *podInfo) bool {
 	return p.priority >= other.priority && p.UID != other.UID
 }

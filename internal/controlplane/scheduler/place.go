@@ -4,13 +4,13 @@ import (
 	"slices"
 )
 
-// These constants limit how many feasible nodes a search looks for. All nodes of a small cluster are examined. In a
-// large one the search ends with enough nodes to choose from. The values are those of kube-scheduler.
+// These constants limit how many feasible nodes a search looks for. In a small cluster, all nodes are examined. In a large
+// cluster, the search stops once it has enough feasible nodes. The values match kube-scheduler.
 const (
 	minFeasibleNodes   = 100
 	minFeasiblePercent = 5
 	maxFeasiblePercent = 50
-	percentStep        = 125 // the percentage drops by one per this many nodes
+	percentStep        = 125 // the percentage drops by one point for every percentStep nodes
 )
 
 func feasibleNodesToFind(nodes int) int {
@@ -20,7 +20,8 @@ func feasibleNodesToFind(nodes int) int {
 	return max(minFeasibleNodes, nodes*max(maxFeasiblePercent-nodes/percentStep, minFeasiblePercent)/100)
 }
 
-// Place selects a node for the pod. If the pod fits nowhere, fitErr has the reasons of each node. It is valid until the next call.
+// Place selects a node for the pod. If no node fits, it returns a FitError with each node's reasons. The FitError is valid only
+// until the next call.
 func (c *Cluster) Place(r PodRequest) (nodeName string, fitErr *FitError) {
 	p := c.newPlacement(r)
 	if nominated, ok := c.nominated[r.Pod.UID]; ok && nominated.node.object != nil && len(p.filter(nominated.node)) == 0 {
@@ -43,8 +44,8 @@ func (c *Cluster) Place(r PodRequest) (nodeName string, fitErr *FitError) {
 	return "", &FitError{placement: p, rejected: rejected}
 }
 
-// feasibleNamed returns the feasible nodes among those that the pod's affinity names. No other node can be feasible, so
-// a DaemonSet's pods need no search.
+// feasibleNamed filters only the nodes that the pod's affinity selects by name. This fast path avoids a full
+// search for DaemonSet pods.
 func (p *placement) feasibleNamed() (feasible []*node) {
 	for name := range p.class.nodeNames {
 		if n := p.cluster.nodes[name]; n != nil && n.object != nil && len(p.filter(n)) == 0 {
@@ -55,8 +56,8 @@ func (p *placement) feasibleNamed() (feasible []*node) {
 	return feasible
 }
 
-// findFeasible examines the nodes in turn, starting where the previous search ended, so that all nodes are used evenly.
-// If none is feasible, reasons has those of each node, by its position.
+// findFeasible searches for feasible nodes, starting where the previous search ended so that all nodes are used evenly. If no node
+// is feasible, it returns each node's reasons, indexed by node.position.
 func (p *placement) findFeasible() (feasible []*node, reasons [][]Reason) {
 	c := p.cluster
 	nodes := c.existingNodes()
@@ -76,7 +77,7 @@ func (p *placement) findFeasible() (feasible []*node, reasons [][]Reason) {
 	return feasible, reasons
 }
 
-// rejectAll returns the error for a pod that fits on no node for one reason, without examining the nodes.
+// rejectAll returns a FitError with a single reason that applies to every node, without examining the nodes.
 func (c *Cluster) rejectAll(r PodRequest, by Filters, reason string) *FitError {
 	return &FitError{placement: &placement{cluster: c, pod: newPodInfo(r.Pod), request: r}, rejected: &rejections{}, AllNodes: reason, failedFilters: by}
 }

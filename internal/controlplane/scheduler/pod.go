@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/component-helpers/scheduling/corev1"
 )
 
-// podInfo is a pod with the values that filters and scores need repeatedly. Only the Pod may be replaced, by a newer
-// version for which the other values are the same.
+// podInfo is a pod with precomputed values for filtering and scoring. It is immutable, except that Pod may be replaced
+// with a newer version that yields the same values.
 type podInfo struct {
 	*v1.Pod
 	priority             int32
@@ -36,7 +36,7 @@ type weightedAffinityTerm struct {
 	weight int64
 }
 
-// matches reports whether the term selects a pod. namespace holds the labels of the pod's namespace.
+// matches reports whether the term selects a pod, given the labels of the pod's namespace.
 func (t *affinityTerm) matches(pod *v1.Pod, namespace labels.Set) bool {
 	if !t.namespaces.Has(pod.Namespace) && !t.namespaceSelector.Matches(namespace) {
 		return false
@@ -84,7 +84,7 @@ func newAffinityTerm(pod *v1.Pod, t *v1.PodAffinityTerm) affinityTerm {
 	return affinityTerm{namespaces, selectorOf(t.NamespaceSelector), selectorOf(t.LabelSelector), t.TopologyKey}
 }
 
-// selectorOf parses a selector. A missing or invalid one matches nothing.
+// selectorOf parses a label selector. A nil or invalid selector matches nothing.
 func selectorOf(s *metav1.LabelSelector) labels.Selector {
 	selector, err := metav1.LabelSelectorAsSelector(s)
 	if err != nil {

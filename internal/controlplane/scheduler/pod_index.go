@@ -33,7 +33,8 @@ func (x podIndex) remove(p *assignedPod, keys []string) {
 	}
 }
 
-// termKeys returns one index key per affinity term of the pod: a label that the term requires, without a namespace.
+// termKeys returns one index key for each of the pod's affinity terms. The key is a label that the term requires, and
+// has no namespace scope.
 func termKeys(p *podInfo) (keys []string) {
 	for _, t := range p.terms() {
 		keys = append(keys, selectors.Key("", t.selector))
@@ -61,8 +62,8 @@ func (c *Cluster) podsThatMayMatch(namespace string, selector labels.Selector) p
 	return fewest
 }
 
-// podsRelatedByAffinity returns a superset of the pods that the given pod's terms select or whose terms select it. The
-// pod's terms must be resolved (see podInfo.resolve).
+// podsRelatedByAffinity returns a superset of the pods that have an affinity relationship with the given pod, in either
+// direction. The pod's terms must be resolved (see podInfo.resolve).
 func (c *Cluster) podsRelatedByAffinity(pod *podInfo) podSet {
 	related := podSet{}
 	for _, t := range pod.terms() {

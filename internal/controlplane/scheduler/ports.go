@@ -14,8 +14,8 @@ var ErrClaimsMissing = errors.New("the pod's claims are not created yet")
 
 // Claims decides which nodes can satisfy a pod's claims. There is one implementation for volumes and one for devices.
 type Claims interface {
-	// PodClaims returns the constraints that a pod's claims put on its node; nil if it has none. If allNodes is not
-	// empty, it is the reason why the pod fits on no node at all (`persistentvolumeclaim "x" not found`).
+	// PodClaims returns the node constraints imposed by a pod's claims, or nil if the pod has no claims. A non-empty
+	// allNodes is a reason that rules out every node, such as `persistentvolumeclaim "x" not found`.
 	PodClaims(pod *v1.Pod) (claims PodClaims, allNodes string, err error)
 	// OnChange registers f to be called, from any goroutine, after a change that may unblock a pod rejected because of
 	// its claims.
@@ -24,21 +24,21 @@ type Claims interface {
 
 // PodClaims are the claims of one pod that is being scheduled.
 type PodClaims interface {
-	// Filter returns the reasons why the claims can't be met on a node, in the wording of kube-scheduler; none if
-	// they can.
+	// Filter returns the reasons why a node cannot satisfy the claims, using kube-scheduler's message text, or
+	// nil if the node fits.
 	Filter(node *v1.Node) []Reason
-	// Reserve assumes what the pod will use on the node, so that no other pod gets it. It runs in the scheduler's
-	// goroutine and must not block.
+	// Reserve sets aside the pod's volumes or devices on the node in memory, so that no other pod gets them. It runs in the
+	// scheduler's goroutine and must not block.
 	Reserve(nodeName string) (Reservation, error)
 }
 
-// VolumeLimiter is an optional interface of PodClaims whose volumes can conflict with those of other pods. The
-// scheduler decides which pods count: assumed and nominated pods do, preemption victims do not.
+// VolumeLimiter is optionally implemented by PodClaims whose volumes can conflict with other pods' volumes. The
+// scheduler checks against assumed and nominated pods too, but not against preemption victims.
 type VolumeLimiter interface {
-	// ExclusiveClaims returns the PersistentVolumeClaims that no other pod may use, each of them once.
+	// ExclusiveClaims returns the PersistentVolumeClaims that no other pod may use, without duplicates.
 	ExclusiveClaims() []types.NamespacedName
-	// FilterAttachLimits returns the reasons why a node can't attach the volumes in addition to those of its other
-	// pods' claims.
+	// FilterAttachLimits returns the reasons why a node cannot attach the pod's volumes, given the claims that other
+	// pods on the node use.
 	FilterAttachLimits(nodeName string, others []types.NamespacedName) []Reason
 }
 
@@ -50,30 +50,30 @@ type VolumeScorer interface {
 
 // DeviceScorer is an optional interface of PodClaims that ranks feasible nodes by their devices.
 type DeviceScorer interface {
-	// ScoreDevices returns a non-negative score, which is normalized against the best node's.
+	// ScoreDevices returns a non-negative score. The scheduler normalizes it against the highest score of any node.
 	ScoreDevices(node *v1.Node) int64
 }
 
 // ClaimDeallocator is an optional interface of PodClaims whose allocation restricts the pod to some nodes.
 type ClaimDeallocator interface {
-	// Deallocate is called when the pod fits on no node. It releases an allocation that no other pod uses, if a new one
-	// may let the pod run on another node. It may block.
+	// Deallocate is called when the pod fits on no node. It releases an allocation that no other pod uses, if reallocating
+	// might let the pod run on another node. It may block.
 	Deallocate(ctx context.Context) error
 }
 
 // ExtendedResourceProvider is an optional interface of PodClaims that satisfy extended resource requests with devices
 // (KEP-5004).
 type ExtendedResourceProvider interface {
-	// ProvidesExtendedResource reports whether devices can meet the request on nodes that don't have the resource.
+	// ProvidesExtendedResource reports whether DRA devices can provide the resource on nodes that do not advertise it.
 	ProvidesExtendedResource(resource v1.ResourceName) bool
 }
 
-// Reservation has the volumes or devices that Reserve has assumed for a pod.
+// Reservation holds the volumes or devices that Reserve has set aside for a pod.
 type Reservation interface {
 	// Bind writes the reservation to the claims and returns when the pod can be bound. It runs in its own goroutine and
 	// may block.
 	Bind(ctx context.Context) error
-	// Release frees whatever Bind has not written, so that other pods can use it.
+	// Release frees the volumes or devices that Bind has not persisted, so that other pods can use them.
 	Release()
 }
 
@@ -81,7 +81,7 @@ type Reservation interface {
 type claimKind struct {
 	Claims
 	filter Filters // the filter that rejects a node because of these claims
-	helped Filters // the filters that may accept a node after OnChange
+	helped Filters // filters whose rejected pods are retried when OnChange fires
 }
 
 func (c Config) claimKinds() (kinds []claimKind) {
@@ -112,7 +112,7 @@ func (all reservations) release() {
 	}
 }
 
-// reserve reserves the volumes and devices of all claims on the node. After an error or a panic none are reserved.
+// reserve reserves the volumes and devices of all claims on the node. It rolls back on an error or panic.
 func reserve(claims []PodClaims, nodeName string) (reservations, error) {
 	var partial reservations
 	defer func() { partial.release() }()

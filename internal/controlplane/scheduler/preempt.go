@@ -24,9 +24,9 @@ type Nomination int
 
 // The possible values of Nomination.
 const (
-	KeepNomination  Nomination = iota // unchanged
-	ClearNomination                   // no preemption is possible: the field is cleared
-	SetNomination                     // the node of the preemption
+	KeepNomination  Nomination = iota // leave the field unchanged
+	ClearNomination                   // clear the field, because no preemption is possible
+	SetNomination                     // set the field to the node chosen for preemption
 )
 
 // These constants limit how many candidate nodes a preemption examines.
@@ -35,9 +35,8 @@ const (
 	minCandidatesPercent = 10
 )
 
-// Preempt looks for a node on which the pod fits once pods of lower priority are deleted, and chooses the node
-// with the least harm. It records the outcome in e.Preemption. offset may be any number; it rotates the node at
-// which the search starts.
+// Preempt looks for a node on which the pod fits once lower-priority pods are deleted, and chooses the node with the
+// lowest cost. It records the outcome in e.Preemption. The search starts at offset modulo the number of nodes.
 func (e *FitError) Preempt(budgets []*policyv1.PodDisruptionBudget, offset int) (*Preemption, Nomination) {
 	p := e.placement
 	if never := p.pod.Spec.PreemptionPolicy; never != nil && *never == v1.PreemptNever {
@@ -162,7 +161,8 @@ func startTimeOf(pod *v1.Pod) time.Time {
 	return time.Unix(math.MaxInt32, 0)
 }
 
-// splitByBudget separates the pods whose deletion violates a PodDisruptionBudget if all of pods are deleted.
+// splitByBudget splits pods by whether their deletion would violate a PodDisruptionBudget, assuming that all of them
+// are deleted in order.
 func splitByBudget(pods []*podInfo, budgets []*policyv1.PodDisruptionBudget) (breaking, harmless []*podInfo) {
 	left := make([]int32, len(budgets))
 	for i, b := range budgets {
@@ -185,7 +185,7 @@ func splitByBudget(pods []*podInfo, budgets []*policyv1.PodDisruptionBudget) (br
 	return breaking, harmless
 }
 
-// coveredBy reports whether a budget applies to a pod and does not count its disruption yet.
+// coveredBy reports whether a budget selects a pod that is not already in its status.disruptedPods.
 func coveredBy(b *policyv1.PodDisruptionBudget, pod *v1.Pod) bool {
 	if b.Namespace != pod.Namespace || len(pod.Labels) == 0 {
 		return false
@@ -196,11 +196,12 @@ func coveredBy(b *policyv1.PodDisruptionBudget, pod *v1.Pod) bool {
 	return selectorOf(b.Spec.Selector).Matches(labels.Set(pod.Labels))
 }
 
-// harm is the cost of a preemption. Its fields are compared in this order.
+// harm is the cost of a preemption. Costs are compared field by field, in declaration order.
 type harm struct {
 	violations  int // victims whose deletion violates a PodDisruptionBudget
 	topPriority int32
-	// sumOfPriorities has all priorities shifted above zero, so that two pods of negative priority don't cost less than one.
+	// sumOfPriorities sums the victims' priorities, each offset to be non-negative so that an extra victim
+	// never lowers the cost.
 	sumOfPriorities int64
 	victims         int
 	started         int64 // start time of the most important victim, in Unix nanoseconds; later is preferred

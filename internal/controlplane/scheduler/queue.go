@@ -8,17 +8,17 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// An unschedulable pod is tried again when a change in the cluster may help it, but not before its backoff has
-// passed, and in any case after maxUnschedulable.
+// An unschedulable pod is retried, subject to backoff, when a cluster change may make it schedulable. Without such a
+// change, it is retried after maxUnschedulable.
 const (
 	initialBackoff   = time.Second
 	maxBackoff       = 10 * time.Second
 	maxUnschedulable = 5 * time.Minute
 )
 
-// podsPerRound keeps a burst in one namespace from starving the others. Each namespace gives its active pods
-// consecutive turn numbers, starting after the turn being served, and podsPerRound turns form a round. Earlier rounds
-// are served first; within a round, pods are served in arrival order.
+// podsPerRound keeps a burst in one namespace from starving the others. Pods are served in rounds, and each namespace
+// gets at most podsPerRound pods per round. A namespace's active pods get consecutive turn numbers, starting after the
+// turn being served, and a pod's round is turn/podsPerRound. Within a round, pods are served in arrival order.
 const podsPerRound = 64
 
 // Queue holds the pods that wait to be scheduled. It has no clock: callers pass the time. A pod moves like this:
@@ -27,8 +27,8 @@ const podsPerRound = 64
 //	  ▲                         └──AddFailed──▶ errorBackoff ────────────due────────────────────┤
 //	  └─────────────────────────due, or nothing else is active──────────────────────────────────┘
 //
-// A pod in backoff is popped early if no pod is active, because its backoff only lets others go first.
-// A pod in errorBackoff is not: it would probably fail again.
+// A pod in backoff is popped early if no pod is active, because that backoff exists only to let other pods go first. A
+// pod in errorBackoff is never popped early, because it would probably fail again.
 type Queue struct {
 	pods          map[types.UID]*queuedPod
 	active        podHeap // sorted by priority, then by round, then by arrival
@@ -37,8 +37,8 @@ type Queue struct {
 	unschedulable podHeap
 	rejectedBy    map[Filters]int // number of unschedulable pods by failedFilters
 	arrivals      uint64
-	lastTurns     map[string]uint64 // by namespace, the turn of its last active pod
-	served        uint64            // the highest turn that was popped
+	lastTurns     map[string]uint64 // by namespace: the last turn number assigned (see podsPerRound)
+	served        uint64            // the highest turn number popped so far
 }
 
 // queuedPod is a pod in the queue.
@@ -74,9 +74,9 @@ func byPriority(a, b *queuedPod) bool {
 	return a.arrival < b.arrival
 }
 
-// Set adds a pod or updates it. retry indicates that the update may make the pod schedulable.
+// Set adds or updates a pod. If retry is true, the update may have made the pod schedulable, so the pod becomes active.
 func (q *Queue) Set(pod *v1.Pod, retry bool) {
-	info := newPodInfo(pod) // first, so that a panic leaves the queue unchanged
+	info := newPodInfo(pod) // computed first, so that a panic leaves the queue unchanged
 	p, known := q.pods[pod.UID]
 	if !known {
 		p = &queuedPod{}
@@ -150,7 +150,7 @@ func (q *Queue) Pop(now time.Time) (*podInfo, bool) {
 	return nil, false
 }
 
-// Attempts returns the number of times a pod was popped, and the time of the first.
+// Attempts returns the number of scheduling attempts for a pod, and the time of the first attempt.
 func (q *Queue) Attempts(uid types.UID) (count int, first time.Time) {
 	if p, ok := q.pods[uid]; ok {
 		return p.attempts, p.firstAttempt
@@ -167,8 +167,8 @@ func (q *Queue) flushDue(now time.Time) {
 	}
 }
 
-// AddUnschedulable requeues a pod that fits nowhere. It waits until a change may help one of the filters that rejected
-// it.
+// AddUnschedulable requeues a pod that fits on no node. The pod waits for a cluster change that affects one
+// of the failed filters.
 func (q *Queue) AddUnschedulable(uid types.UID, failed Filters, now time.Time) {
 	if p, ok := q.pods[uid]; ok {
 		q.detach(p)
@@ -187,8 +187,8 @@ func (q *Queue) AddFailed(uid types.UID, now time.Time) {
 	}
 }
 
-// ClusterChanged moves the unschedulable pods that a change may help to the backoff heap. mayHelp, if not nil, further
-// filters these pods.
+// ClusterChanged moves the pods that were rejected by any of the given filters to the backoff heap. If mayHelp is not
+// nil, only pods for which it returns true are moved.
 func (q *Queue) ClusterChanged(changed Filters, mayHelp func(*podInfo, Filters) bool) {
 	if !q.anyRejectedBy(changed) {
 		return
@@ -224,7 +224,7 @@ func (q *Queue) Activate(uid types.UID) {
 	}
 }
 
-// NextDue returns when a pod becomes due without any further change.
+// NextDue returns the earliest time at which a failed or unschedulable pod is due for a retry.
 func (q *Queue) NextDue() (at time.Time, ok bool) {
 	for _, h := range []*podHeap{&q.errorBackoff, &q.unschedulable} {
 		if len(h.list) > 0 && (!ok || h.list[0].due.Before(at)) {
@@ -242,7 +242,7 @@ func backoff(attempts int) time.Duration {
 	return min(d, maxBackoff)
 }
 
-// podHeap is a heap of queued pods. Each pod knows its index in it.
+// podHeap is a heap of queued pods. Each pod stores its heap index.
 type podHeap struct {
 	list []*queuedPod
 	less func(a, b *queuedPod) bool

@@ -8,17 +8,17 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 )
 
-// The functions below do what kube-scheduler calls queueing hints: they return the filters that a change in the cluster
-// may cause to accept a node. Only unschedulable pods that one of these filters rejected are tried again.
+// The functions below correspond to kube-scheduler's queueing hints: they return the filters that may start to pass
+// after a cluster change. Only pods that one of those filters rejected are retried.
 
-// helpedByPodRemoval and helpedByPodAddition are the filters that may accept a node after a pod has left it, or has
-// been added to it.
+// These are the filters that may start to pass after a pod is removed from or added to a node.
 const (
 	helpedByPodRemoval  = NodePorts | NodeResourcesFit | VolumeBinding | PodTopologySpread | InterPodAffinity
 	helpedByPodAddition = PodTopologySpread | InterPodAffinity
 )
 
-// helpedByPodUpdate returns the filters that the change of an assigned pod may help. old is nil if the pod is new.
+// helpedByPodUpdate returns the filters that may start to pass after an assigned pod changes. The old pod
+// is nil for a creation.
 func helpedByPodUpdate(old, now *v1.Pod) (f Filters) {
 	switch {
 	case old == nil || old.Spec.NodeName == "":
@@ -47,8 +47,8 @@ func helpedByPodUpdate(old, now *v1.Pod) (f Filters) {
 	return f
 }
 
-// helpedByNodeUpdate returns the filters that the change of a node may help. It returns 0 for a heartbeat, by far the
-// most frequent change of a node.
+// helpedByNodeUpdate returns the filters that may start to pass after a node changes. It returns 0 for a heartbeat, by
+// far the most frequent node update.
 func helpedByNodeUpdate(old, now *v1.Node) (f Filters) {
 	if old == nil {
 		return AllFilters
@@ -69,7 +69,7 @@ func helpedByNodeUpdate(old, now *v1.Node) (f Filters) {
 }
 
 // mayHelp reports whether a change on one node may make a pod schedulable. A pod rejected only for resources is retried
-// only if it now fits on that node, can preempt there, or, if nominated, its victims are gone.
+// in three cases: it now fits on that node, it can preempt pods there, or it is nominated and its victims are gone.
 func (c *Cluster) mayHelp(p *podInfo, failed Filters, nodeName string) bool {
 	n := c.nodes[nodeName]
 	if failed != NodeResourcesFit || n == nil || n.object == nil || hasRoom(n, p) {

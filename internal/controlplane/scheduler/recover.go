@@ -12,10 +12,10 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// component names the scheduler in reports of panics.
+// component is the name that the scheduler uses in panic reports.
 const component = "scheduler"
 
-// change updates the cache and the queue for one object.
+// change is a pending update to the cache and the queue for one object.
 type change struct {
 	object string
 	apply  func()
@@ -23,15 +23,15 @@ type change struct {
 
 func keyOf(pod *v1.Pod) string { return pod.Namespace + "/" + pod.Name }
 
-// apply runs a change. A panic may leave the cache half updated, so it is rebuilt. The queue needs no repair: its methods
-// compute before they modify it.
+// apply runs a change, and rebuilds the cache if a panic may have left it inconsistent. The queue needs no repair, because
+// its methods finish computing before they modify any state.
 func (s *Scheduler) apply(c change) {
 	if !contain.Do(component, c.object, c.apply) {
 		s.rebuild()
 	}
 }
 
-// evaluate runs a step of an attempt that modifies nothing but derived data, and returns a panic as an error.
+// evaluate runs a scheduling step that modifies only derived caches, and converts a panic to an error.
 func (s *Scheduler) evaluate(pod *podInfo, step func() error) error {
 	err := contain.Run(component, keyOf(pod.Pod), step)
 	if _, panicked := errors.AsType[*contain.PanicError](err); panicked {
@@ -43,14 +43,14 @@ func (s *Scheduler) evaluate(pod *podInfo, step func() error) error {
 // commit runs the step that stores the outcome of an attempt. After a panic, the pod is retried with backoff.
 func (s *Scheduler) commit(pod *podInfo, step func()) {
 	if err := contain.Run(component, keyOf(pod.Pod), func() error { step(); return nil }); err != nil {
-		delete(s.cluster.pods, pod.UID) // it may be assumed, but nothing binds it
+		delete(s.cluster.pods, pod.UID) // the pod may have been assumed, but no binding was started
 		s.rebuild()
 		s.retryAfterError(pod.Pod, err)
 	}
 }
 
-// rebuild replaces the cache by one that is filled from the informers, without the objects that cause a panic. Changes
-// that are still pending are applied on top of it, and converge on the same state.
+// rebuild recreates the cache from the informers, skipping objects that cause a panic. Pending changes are later applied
+// to the new cache, which converges to the correct state.
 func (s *Scheduler) rebuild() {
 	for skipped := sets.New[types.UID](); ; {
 		if fresh, ok := s.refill(skipped); ok {
@@ -61,8 +61,8 @@ func (s *Scheduler) rebuild() {
 	}
 }
 
-// refill returns a new cache with the assumed and nominated pods of the current one. If objects cause panics, it adds them
-// to skipped and returns false.
+// refill builds a new cache from the informers, preserving assumed and nominated pods. If any object causes a panic,
+// refill adds its UID to the skipped set and returns false.
 func (s *Scheduler) refill(skipped sets.Set[types.UID]) (fresh *Cluster, ok bool) {
 	fresh, ok = NewCluster(), true
 	add := func(uid types.UID, object string, set func()) {

@@ -8,14 +8,14 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Rejection names a node that would not run a pod, with the reasons in the wording of the pod's events.
+// Rejection lists the reasons why one node cannot run a pod, using the same text as the pod's events.
 type Rejection struct {
 	Node    string   `json:"node"`
 	Reasons []string `json:"reasons"`
 }
 
-// Rejections returns each node's reasons for rejecting the pod, sorted by node name, or nil if some node accepts it. The
-// result is computed on Run's goroutine; Refusals returns nil if ctx is canceled first.
+// Rejections returns each node's reasons for rejecting the pod, sorted by node name, or nil if some node accepts the
+// pod. The result is computed on Run's goroutine; Rejections returns nil if ctx is canceled first.
 func (s *Scheduler) Rejections(ctx context.Context, pod *v1.Pod) []Rejection {
 	resp := make(chan []Rejection, 1)
 	s.send(ctx, keyOf(pod), func() {
@@ -31,7 +31,7 @@ func (s *Scheduler) Rejections(ctx context.Context, pod *v1.Pod) []Rejection {
 }
 
 func (s *Scheduler) refusals(pod *v1.Pod) []Rejection {
-	if _, placed := s.cluster.NodeOf(pod.UID); placed { // the pod would conflict with itself
+	if _, placed := s.cluster.NodeOf(pod.UID); placed { // an already assigned pod would conflict with itself
 		return nil
 	}
 	request, rejected, err := s.newRequest(newPodInfo(pod))

@@ -6,9 +6,9 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 )
 
-// rejections holds each node's reasons for rejecting a pod, and the result of simulating preemption there. The Cluster
-// caches it for the last unschedulable pod, so that for the pod's replicas only nodes that have changed since are
-// reevaluated.
+// rejections holds each node's reasons for rejecting a pod, and the result of simulating preemption there. The
+// Cluster caches the rejections of the last unschedulable pod, so that scheduling its replicas reevaluates only the
+// nodes that have changed.
 type rejections struct {
 	class *equivalenceClass
 	pod   *podInfo
@@ -29,7 +29,7 @@ type rejectedNode struct {
 	resolvable bool // preemption can resolve all reasons
 	changed    bool // the node has changed since it was evaluated
 
-	// The results of selectVictims; both are nil until it is called.
+	// The next two fields cache the results of selectVictims. Both are nil until it is called.
 	preemption *Preemption
 	unhelpful  []Reason
 }
@@ -55,7 +55,7 @@ func newRejections(p *placement, reasons [][]Reason) *rejections {
 	return r
 }
 
-// set replaces all that is known about a node.
+// set replaces a node's rejection reasons and discards its cached preemption result.
 func (r *rejections) set(n *rejectedNode, reasons []Reason) {
 	r.reasons.add(n.reasons, -1)
 	r.unhelpful.add(n.unhelpful, -1)
@@ -77,7 +77,7 @@ func allResolvable(reasons []Reason) bool {
 // of the pod.
 func (p *placement) isJudgedByNode() bool {
 	a := &p.required.affinity
-	_, nominated := p.cluster.nominated[p.pod.UID] // its own reservation does not count against a pod
+	_, nominated := p.cluster.nominated[p.pod.UID] // a nominated pod ignores its own reservation, so its results differ
 	return !nominated && len(p.request.Claims)+len(p.required.spread)+len(a.matchAffinity)+len(a.matchAntiAffinity)+len(a.existingAntiAffinity) == 0
 }
 
@@ -92,7 +92,8 @@ func (c *Cluster) nodeChanged(n *node) {
 	}
 }
 
-// rejectToo reports whether the pod is a replica of the rejected one, and no node that has changed can run it.
+// rejectToo reports whether the cached rejections also apply to p: the pod is equivalent to the cached pod, and every
+// node that has changed still rejects it.
 func (r *rejections) rejectToo(p *placement) bool {
 	if r == nil || r.class != p.class || r.pod.priority != p.pod.priority || !r.pod.requests.equal(p.pod.requests) ||
 		!slices.Equal(r.pod.ports, p.pod.ports) || !p.isJudgedByNode() {
@@ -109,7 +110,7 @@ func (r *rejections) rejectToo(p *placement) bool {
 	return true
 }
 
-// useBudgets forgets the preemptions that were simulated with other PodDisruptionBudgets.
+// useBudgets discards the cached preemption results if the PodDisruptionBudgets have changed.
 func (r *rejections) useBudgets(budgets []*policyv1.PodDisruptionBudget) {
 	if len(budgets) == len(r.budgets) && !slices.ContainsFunc(budgets, func(b *policyv1.PodDisruptionBudget) bool { return !r.budgets[b] }) {
 		return

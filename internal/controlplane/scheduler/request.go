@@ -11,9 +11,9 @@ import (
 // PodRequest is a pod to schedule, with the constraints derived from other objects.
 type PodRequest struct {
 	Pod *v1.Pod
-	// DefaultSelector returns the selector of the pods that the default spread constraints count: those of the same
-	// Services and the same controller. It returns nil if there are none. final is false if one of these objects is
-	// missing in the cache. If the function itself is nil, there are no default constraints.
+	// DefaultSelector returns the selector for the default spread constraints, built from the pod's Services and
+	// controller, or nil if it has neither. The boolean is false if one of those objects is not in the cache yet. If
+	// DefaultSelector is nil, no default constraints apply.
 	DefaultSelector func() (selector labels.Selector, final bool)
 	// Claims restrict the nodes on which the pod can run.
 	Claims []PodClaims
@@ -35,7 +35,7 @@ func (r PodRequest) isProvidedByClaims(resource v1.ResourceName) bool {
 	})
 }
 
-// placement is a request that is evaluated against the current state of the cluster.
+// placement holds the state for evaluating one PodRequest against the cluster.
 type placement struct {
 	cluster  *Cluster
 	class    *equivalenceClass
@@ -81,8 +81,8 @@ func (t *affinityTerm) resolve(namespaces map[string]labels.Set) {
 	t.namespaceSelector = labels.Nothing()
 }
 
-// requiredNodeNames returns the nodes to which required affinity binds the pod by name, as that of a DaemonSet's pods
-// does. It returns nil if a term does not restrict the name.
+// requiredNodeNames returns the nodes that the pod's required affinity selects by metadata.name, as with DaemonSet
+// pods. It returns nil if any term does not restrict the name.
 func requiredNodeNames(pod *v1.Pod) sets.Set[string] {
 	if pod.Spec.Affinity == nil || pod.Spec.Affinity.NodeAffinity == nil || pod.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
 		return nil

@@ -51,7 +51,8 @@ func (q *quantities) add(other quantities) {
 	}
 }
 
-// subtract undoes add. It returns false if a sum was saturated, in which case q has to be recomputed.
+// subtract subtracts another set of quantities from q. It returns false if a sum had saturated, in which
+// case q must be recomputed.
 func (q *quantities) subtract(other quantities) (exact bool) {
 	exact = max(q.cpu, q.memory, q.ephemeralStorage) < math.MaxInt64
 	q.cpu -= other.cpu
@@ -73,7 +74,7 @@ func (q quantities) equal(other quantities) bool {
 	return q.cpu == other.cpu && q.memory == other.memory && q.ephemeralStorage == other.ephemeralStorage && maps.Equal(q.others, other.others)
 }
 
-// exceedsAny reports whether any amount is greater than the other one.
+// exceedsAny reports whether q has more of any resource than the other quantities.
 func (q quantities) exceedsAny(other quantities) bool {
 	for name, amount := range q.others {
 		if amount > other.others[name] {
@@ -83,8 +84,8 @@ func (q quantities) exceedsAny(other quantities) bool {
 	return q.cpu > other.cpu || q.memory > other.memory || q.ephemeralStorage > other.ephemeralStorage
 }
 
-// defaultRequests are assumed for containers without requests when nodes are scored, so that such pods are spread,
-// too. The values are those of kube-scheduler.
+// defaultRequests are used to score containers without requests, so that such pods are also spread across nodes. The
+// values match kube-scheduler.
 var defaultRequests = v1.ResourceList{
 	v1.ResourceCPU:    resource.MustParse("100m"),
 	v1.ResourceMemory: resource.MustParse("200Mi"),
@@ -107,8 +108,8 @@ func generalRequests(pod *v1.Pod) (requests, nonZero quantities) {
 	return requests, quantities{cpu: nonZero.cpu, memory: nonZero.memory}
 }
 
-// isSimple reports whether the pod's requests are the sum of those of its containers. That holds for most pods until
-// they run, and the general computation takes much longer.
+// isSimple reports whether the pod's requests are just the sum of its container requests. This enables a much faster
+// path that applies to most pods until they start.
 func isSimple(pod *v1.Pod) bool {
 	return len(pod.Spec.InitContainers) == 0 && pod.Spec.Overhead == nil && pod.Spec.Resources == nil && pod.Status.Resources == nil && len(pod.Status.ContainerStatuses) == 0
 }
@@ -140,7 +141,7 @@ func (p hostPort) conflicts(q hostPort) bool {
 	return p.port == q.port && p.protocol == q.protocol && (p.ip == q.ip || p.ip == "" || q.ip == "")
 }
 
-// conflictsWithAny reports whether p conflicts with a port in sorted, which must come from hostPortsOf.
+// conflictsWithAny reports whether p conflicts with any port in the list, which must be sorted as by hostPortsOf.
 func (p hostPort) conflictsWithAny(sorted []hostPort) bool {
 	i, _ := slices.BinarySearchFunc(sorted, p, comparePorts)
 	for ; i < len(sorted) && sorted[i].port == p.port; i++ {

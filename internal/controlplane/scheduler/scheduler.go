@@ -50,8 +50,8 @@ type Scheduler struct {
 	bindSlots chan struct{} // semaphore that limits concurrent bindings
 }
 
-// maxBindings is the number of concurrent binding requests. etcd batches concurrent writes into one commit; with only
-// 64, the CPUs sit idle waiting for the disk.
+// maxBindings limits concurrent binding requests. The limit is high because etcd batches concurrent writes into one
+// commit; with a limit of 64, the CPUs sit idle waiting for the disk.
 const maxBindings = 256
 
 // New returns a scheduler. It requests its informers, so it must be called before the factory starts.
@@ -117,7 +117,7 @@ func (s *Scheduler) wait(ctx context.Context) bool {
 }
 
 // waitForSync applies the informers' initial lists before any pod is scheduled. Otherwise a pod could be reported
-// unschedulable for lack of nodes that are merely listed later.
+// unschedulable just because the nodes have not been listed yet.
 func (s *Scheduler) waitForSync(ctx context.Context, registrations ...cache.ResourceEventHandlerRegistration) {
 	synced := make(chan struct{})
 	go func() {
@@ -136,7 +136,7 @@ func (s *Scheduler) waitForSync(ctx context.Context, registrations ...cache.Reso
 	}
 }
 
-// applyPendingChanges applies all changes known by now, so that a burst of pods is scheduled by priority.
+// applyPendingChanges drains the queued changes, so that a burst of new pods is scheduled in priority order.
 func (s *Scheduler) applyPendingChanges() {
 	for {
 		select {
@@ -191,8 +191,8 @@ func (s *Scheduler) scheduleNext(ctx context.Context) bool {
 	return true
 }
 
-// newRequest gathers what scheduling the pod needs from other objects. rejected is not nil if the pod fits on no node
-// at all because of its claims.
+// newRequest builds a PodRequest with the pod's default spread selector and claims. It returns a FitError if the claims
+// rule out every node.
 func (s *Scheduler) newRequest(pod *podInfo) (r PodRequest, rejected *FitError, err error) {
 	r = PodRequest{Pod: pod.Pod, info: pod}
 	if len(s.cluster.existingNodes()) > 1 {
@@ -213,8 +213,8 @@ func (s *Scheduler) newRequest(pod *podInfo) (r PodRequest, rejected *FitError, 
 	return r, nil, nil
 }
 
-// assume adds the pod to its node in the cache immediately and binds it in the background. began is the start time of
-// this attempt.
+// assume adds the pod to its node in the cache immediately and binds it in the background. The began argument is the
+// start time of this attempt.
 func (s *Scheduler) assume(ctx context.Context, pod *podInfo, nodeName string, claims []PodClaims, began time.Time) {
 	reserved, err := reserve(claims, nodeName)
 	if err != nil {

@@ -65,8 +65,8 @@ func (s *scratch) scores(n int) (total, single []int64) {
 	return s.total, s.single
 }
 
-// normalize scales scores so that the largest becomes maxScore. reverse turns the result around, so that the largest
-// becomes 0. It returns false if all scores are 0.
+// normalize scales scores so that the largest becomes maxScore, or 0 if reverse is true. It returns false
+// if all scores are 0.
 func normalize(scores []int64, reverse bool) bool {
 	most := slices.Max(scores)
 	if most <= 0 {
@@ -101,14 +101,15 @@ func scoreNodeAffinity(p *placement, nodes []*node, scores []int64) bool {
 	return normalize(scores, false)
 }
 
-// The total size of a pod's images is clamped to these bounds, in bytes, for scoring. The maximum is per image.
+// For scoring, the total size of a pod's images, in bytes, is clamped between minImageSize and maxImageSize times
+// the number of images.
 const (
 	minImageSize = 23 << 20
 	maxImageSize = 1000 << 20
 )
 
-// scoreImageLocality prefers nodes that have the pod's images. An image that few nodes have counts less, or all pods
-// that use it would gather on these nodes.
+// scoreImageLocality prefers nodes that already have the pod's images. An image that is on few nodes is weighted less,
+// so that its pods do not all pile up on those nodes.
 func scoreImageLocality(p *placement, nodes []*node, scores []int64) bool {
 	images, c := p.class.images, p.cluster
 	most := int64(maxImageSize) * int64(len(images))
@@ -136,7 +137,7 @@ func scoreDevices(p *placement, nodes []*node, scores []int64) bool {
 	return scoreClaims(p, nodes, scores, DeviceScorer.ScoreDevices) && normalize(scores, false)
 }
 
-// scoreClaims sets the scores of the pod's claims that implement S. It returns false if it has none.
+// scoreClaims scores the nodes with the first of the pod's PodClaims that implements S. It returns false if none does.
 func scoreClaims[S any](p *placement, nodes []*node, scores []int64, score func(S, *v1.Node) int64) bool {
 	for _, claims := range p.request.Claims {
 		if s, ok := claims.(S); ok {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// scoreTopologySpread prefers nodes whose topology domains have fewer matching pods. A constraint weighs more the more
-// domains there are.
+// scoreTopologySpread prefers nodes whose topology domains have fewer matching pods. Constraints with more domains
+// get a higher weight.
 func scoreTopologySpread(p *placement, nodes []*node, scores []int64) bool {
 	soft := p.class.preferred
 	if len(soft) == 0 {
@@ -36,7 +36,7 @@ func scoreTopologySpread(p *placement, nodes []*node, scores []int64) bool {
 	return true
 }
 
-// ignored marks a node that lacks a label of the pod's constraints.
+// ignored is the placeholder score of a node that lacks a topology label required by the pod's constraints.
 const ignored = -1
 
 // countDomains returns the number of domains that the nodes are in.

@@ -9,15 +9,15 @@ import (
 // scoredRequests are the requests of a pod that scores depend on.
 type scoredRequests struct{ cpu, memory, nonZeroCPU, nonZeroMemory int64 }
 
-// resourceScore caches a node's last scoreResources result. Pods in a burst have the same requests, and each changes
-// only one node.
+// resourceScore caches a node's last scoreResources result. The cache is effective because pods in a burst have the
+// same requests, and each placement changes only one node.
 type resourceScore struct {
 	valid    bool // false after a change of the node or of its pods
 	requests scoredRequests
 	score    int64
 }
 
-// scoreResources is the sum of two scores of equal weight, so its maximum is twice maxScore.
+// scoreResources sums the leastAllocated and balancedAllocation scores, so its maximum is twice maxScore.
 func scoreResources(p *placement, nodes []*node, scores []int64) bool {
 	want := scoredRequests{p.pod.requests.cpu, p.pod.requests.memory, p.pod.nonZeroRequests.cpu, p.pod.nonZeroRequests.memory}
 	for i, n := range nodes {
@@ -29,15 +29,15 @@ func scoreResources(p *placement, nodes []*node, scores []int64) bool {
 	return true
 }
 
-// leastAllocated is the percentage of CPU and memory that stays unrequested, averaged.
+// leastAllocated returns the average percentage of CPU and memory that would remain unrequested after adding the pod.
 func leastAllocated(n *node, want scoredRequests) int64 {
 	cpu, hasCPU := unrequested(n.allocatable.cpu, saturate.Add(n.nonZeroRequested.cpu, want.nonZeroCPU))
 	memory, hasMemory := unrequested(n.allocatable.memory, saturate.Add(n.nonZeroRequested.memory, want.nonZeroMemory))
 	return (cpu + memory) / max(1, hasCPU+hasMemory)
 }
 
-// unrequested returns the percentage of a resource that is not requested. counts is 0 if the node does not have the
-// resource.
+// unrequested returns the percentage of a resource that is not requested. The second result is 1 if the node has the
+// resource, and 0 otherwise.
 func unrequested(allocatable, requested int64) (percent, counts int64) {
 	if allocatable == 0 {
 		return 0, 0
@@ -45,8 +45,8 @@ func unrequested(allocatable, requested int64) (percent, counts int64) {
 	return saturate.MulDiv(max(0, allocatable-requested), maxScore, allocatable), 1
 }
 
-// balancedAllocation is higher for nodes on which the pod brings the requested fractions of CPU and memory closer
-// together.
+// balancedAllocation scores a node by how much the pod improves the balance between its requested CPU
+// and memory fractions.
 func balancedAllocation(n *node, want scoredRequests) int64 {
 	with, without := balance(n, want.cpu, want.memory), balance(n, 0, 0)
 	return maxScore/2 + (maxScore/2+with-without)/2

@@ -12,8 +12,8 @@ import (
 type spreadCounts struct {
 	spreadConstraint
 	pods  domainCounts
-	nodes domainCounts // eligible nodes per domain; a domain without any does not count
-	least int64        // the smallest number of pods in a domain; -1 if it has to be computed again
+	nodes domainCounts // eligible nodes per domain; domains with no eligible node are ignored
+	least int64        // cached minimum pod count of any domain; -1 if stale
 }
 
 // spreadConstraint is a parsed v1.TopologySpreadConstraint of one pod.
@@ -25,7 +25,7 @@ type spreadConstraint struct {
 	honorAffinity bool
 	honorTaints   bool
 	selfMatch     bool
-	requiredKeys  []string // nodes without one of these labels are not eligible
+	requiredKeys  []string // a node must have all these labels to be eligible
 }
 
 var (
@@ -61,8 +61,8 @@ func constraintsOf(pod *v1.Pod, list []v1.TopologySpreadConstraint, action v1.Un
 	return out
 }
 
-// withLabelKeys adds the pod's own values of matchLabelKeys to the selector. Current API servers do that when the pod
-// is created.
+// withLabelKeys adds the pod's values for matchLabelKeys to the constraint's selector. Current API servers already
+// merge them when the pod is created.
 func withLabelKeys(pod *v1.Pod, t *v1.TopologySpreadConstraint) labels.Selector {
 	selector := selectorOf(t.LabelSelector)
 	own := labels.Set{}
@@ -78,7 +78,7 @@ func withLabelKeys(pod *v1.Pod, t *v1.TopologySpreadConstraint) labels.Selector 
 	return labels.SelectorFromSet(own).Add(requirements...)
 }
 
-// defaultConstraints apply to pods without constraints of their own. They are those of kube-scheduler.
+// defaultConstraints apply to pods that specify no spread constraints. They match kube-scheduler's defaults.
 var defaultConstraints = []v1.TopologySpreadConstraint{
 	{TopologyKey: v1.LabelHostname, WhenUnsatisfiable: v1.ScheduleAnyway, MaxSkew: 3},
 	{TopologyKey: v1.LabelTopologyZone, WhenUnsatisfiable: v1.ScheduleAnyway, MaxSkew: 5},
@@ -95,7 +95,7 @@ func softConstraints(pod *v1.Pod, defaultSelector labels.Selector) []spreadConst
 	out := constraintsOf(pod, defaultConstraints, v1.ScheduleAnyway)
 	for i := range out {
 		out[i].selector = defaultSelector
-		out[i].requiredKeys = nil // unlike for explicit constraints, nodes without a zone are still spread by hostname
+		out[i].requiredKeys = nil // default constraints spread by hostname even if nodes have no zone label
 	}
 	return out
 }
@@ -114,7 +114,7 @@ func (c *Cluster) newSpreadCounts(class *equivalenceClass, constraints []spreadC
 	return out
 }
 
-// countNodes finds the domains that have eligible nodes. Only minCount needs them.
+// countNodes counts the eligible nodes in each domain, for use by minCount.
 func (s *spreadCounts) countNodes(class *equivalenceClass, nodes []*node) {
 	s.nodes.topology = s.pods.topology
 	for _, n := range nodes {
@@ -124,8 +124,8 @@ func (s *spreadCounts) countNodes(class *equivalenceClass, nodes []*node) {
 	}
 }
 
-// isEligible reports whether the constraint spreads pods over a node, according to its nodeAffinityPolicy and
-// nodeTaintsPolicy.
+// isEligible reports whether a node takes part in spreading, according to the constraint's nodeAffinityPolicy
+// and nodeTaintsPolicy.
 func (s *spreadCounts) isEligible(class *equivalenceClass, n *node) bool {
 	if n.object == nil || !n.hasLabels(s.requiredKeys) {
 		return false
@@ -134,7 +134,7 @@ func (s *spreadCounts) isEligible(class *equivalenceClass, n *node) bool {
 	return (!s.honorAffinity || facts.matchesAffinity) && (!s.honorTaints || facts.toleratesTaints)
 }
 
-// count adds change (1 or -1) to the number of pods in the domain of node n, if the constraint counts the pod.
+// count updates the pod count of node n's domain when a matching pod is added (change = 1) or removed (change = -1).
 func (s *spreadCounts) count(class *equivalenceClass, p *podInfo, n *node, change int64) {
 	// A terminating pod is not counted, so that its replacement can take its place.
 	if p.Namespace != class.pod.Namespace || p.DeletionTimestamp != nil || !s.selector.Matches(labels.Set(p.Labels)) {

@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// statusUpdate is what is reported about a pod that was not scheduled.
+// statusUpdate holds the status changes to write for a pod that was not scheduled.
 type statusUpdate struct {
 	reason, message string     // for the PodScheduled condition, which is left unchanged if reason is empty
 	nomination      Nomination // KeepNomination if unchanged
@@ -55,7 +55,7 @@ func (t *statusReporter) report(pod *v1.Pod, a statusUpdate) {
 	t.queue.Add(pod.UID)
 }
 
-// run starts the workers. stop shuts them down and waits for them to exit.
+// run starts the workers. The returned function shuts them down and waits for them to exit.
 func (t *statusReporter) run(ctx context.Context) (stop func()) {
 	var wg sync.WaitGroup
 	for range reportWorkers {

@@ -6,17 +6,17 @@ import "slices"
 // counts can then be slices, which are much faster than maps.
 type topology struct {
 	key     string
-	domains map[string]int // domain number by label value
-	ofNodes []int32        // domain number by node.index
+	domains map[string]int // domain index by label value
+	ofNodes []int32        // domain index by node.index
 }
 
 // maxTopologies limits the number of cached topology keys, to bound memory.
 const maxTopologies = 1024
 
-// noDomain stands for a node without the label.
+// noDomain is the domain index of a node that lacks the topology label.
 const noDomain = -1
 
-// topology returns the topology of a key, and numbers its domains on first use.
+// topology returns the topology for a label key, building it on first use.
 func (c *Cluster) topology(key string) *topology {
 	if t, ok := c.topologies[key]; ok {
 		return t
@@ -29,7 +29,7 @@ func (c *Cluster) topology(key string) *topology {
 	return t
 }
 
-// domainOf returns the number of the domain that a node is in.
+// domainOf returns the index of a node's domain, or noDomain.
 func (t *topology) domainOf(n *node) int { return int(t.ofNodes[n.index]) }
 
 // update records the domain of a new or changed node.
@@ -57,8 +57,8 @@ func (t *topology) number(n *node) int {
 	return domain
 }
 
-// updateDomains computes the node's domains again after its labels have changed. Numbers of former domains are not
-// reused. If most numbers are unused, all topologies are dropped and numbered again when they are needed.
+// updateDomains recomputes a node's domains after its labels change. Domain indexes are never reused, so once most are
+// obsolete, all topologies are dropped and rebuilt on demand.
 func (c *Cluster) updateDomains(n *node) {
 	for _, t := range c.topologies {
 		t.update(n)
@@ -69,13 +69,13 @@ func (c *Cluster) updateDomains(n *node) {
 	}
 }
 
-// domainCounts has a number for each domain of a topology.
+// domainCounts holds a counter for each domain of a topology.
 type domainCounts struct {
 	*topology
 	counts []int64
 }
 
-// add changes the count of the domain that a node is in. It returns false if the node is in none.
+// add adjusts the count of a node's domain. It returns false if the node has no domain.
 func (d *domainCounts) add(n *node, change int64) bool {
 	domain := d.domainOf(n)
 	if domain == noDomain {
@@ -104,7 +104,8 @@ func cloneCounts(all []domainCounts) []domainCounts {
 	return out
 }
 
-// countsFor returns the counts for a topology key, and appends them to all if there are none yet.
+// countsFor finds the counts for a topology key in a slice, appending a new entry if needed. It returns the
+// slice and the entry.
 func (c *Cluster) countsFor(all []domainCounts, key string) ([]domainCounts, *domainCounts) {
 	for i := range all {
 		if all[i].key == key {

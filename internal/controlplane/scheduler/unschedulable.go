@@ -54,7 +54,8 @@ func (s *Scheduler) deallocateClaims(ctx context.Context, pod *v1.Pod, claims []
 	}
 }
 
-// nominate calls Cluster.Nominate and retries pods that may fit into the reservation it releases.
+// nominate calls Cluster.Nominate. If that releases a reservation on a node, it retries the pods
+// that may now fit there.
 func (s *Scheduler) nominate(pod *v1.Pod, nodeName string) (changed bool) {
 	before := s.cluster.NominatedNode(pod.UID)
 	if changed = s.cluster.Nominate(pod, nodeName); changed && before != "" {
@@ -76,7 +77,7 @@ func (s *Scheduler) clearLowerNominations(pod *v1.Pod, nodeName string) {
 	}
 }
 
-// evictVictims deletes the pods that make room for the incoming one.
+// evictVictims deletes the victims of a preemption.
 func (s *Scheduler) evictVictims(ctx context.Context, pod *v1.Pod, p *Preemption) {
 	for _, victim := range p.Victims {
 		if victim.DeletionTimestamp != nil {

@@ -1,5 +1,5 @@
-// Package standalone runs etcd or the API server alone, with upstream's flags, as controller-runtime's envtest starts
-// them.
+// Package standalone runs etcd or the API server as a separate process with upstream's flags, for use by
+// controller-runtime's envtest.
 package standalone
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/logging"
 )
 
-// RunEtcd runs the built-in etcd for clients at a URL, until ctx is cancelled.
+// RunEtcd serves the built-in etcd on the configured client URL until ctx is canceled.
 func RunEtcd(ctx context.Context, c config.EtcdServer) error {
 	if err := logging.SetUp(""); err != nil {
 		return err
@@ -43,8 +43,7 @@ func RunEtcd(ctx context.Context, c config.EtcdServer) error {
 	return errors.Join(store.Serve(ctx, listener), store.Close())
 }
 
-// RunAPIServer runs the API server alone, with the files and addresses that the flags of
-// kube-apiserver name, until ctx is cancelled.
+// RunAPIServer runs only the API server, configured by kube-apiserver's flags, until ctx is canceled.
 func RunAPIServer(ctx context.Context, c config.APIServer) error {
 	if err := logging.SetUp(""); err != nil {
 		return err
@@ -76,7 +75,7 @@ func RunAPIServer(ctx context.Context, c config.APIServer) error {
 	return g.Wait()
 }
 
-// apiServerConfig reads the files that the flags name.
+// apiServerConfig builds the API server's configuration, loading the certificate and key files given by the flags.
 func apiServerConfig(c config.APIServer) (config apiserver.Config, err error) {
 	config = apiserver.Config{
 		ServiceAccountIssuer: c.ServiceAccountIssuer, ServiceCIDRs: c.ServiceCIDRs, DisabledAdmission: c.DisabledAdmission, Logger: slog.Default(),

@@ -8,8 +8,8 @@ import (
 	"unicode/utf16"
 )
 
-// ToUTF8 returns the text without its byte order mark, converted from UTF-16 if the mark says so.
-// YAML allows both encodings (YAML 1.2, section 5.2), and the API server accepts them.
+// ToUTF8 strips the byte order mark, and converts the text to UTF-8 if the mark indicates UTF-16. YAML allows both
+// encodings (YAML 1.2, section 5.2), and the API server accepts them.
 func ToUTF8(data []byte) ([]byte, error) {
 	if text, ok := bytes.CutPrefix(data, []byte{0xEF, 0xBB, 0xBF}); ok {
 		return text, nil

@@ -17,7 +17,7 @@ import (
 func Check(t *testing.T, property func(*rapid.T)) {
 	t.Helper()
 	if seed := flag.Lookup("rapid.seed").Value; seed.String() == "0" {
-		_ = seed.Set("1") // any number is valid
+		_ = seed.Set("1") // cannot fail for a valid number
 		defer func() { _ = seed.Set("0") }()
 	}
 	rapid.Check(t, property)
@@ -33,8 +33,8 @@ func Positive() *rapid.Generator[int32] {
 	return rapid.Map(Count(), func(n int32) int32 { return max(n, 1) })
 }
 
-// Huge generates an int64 of at least math.MaxInt32: as seconds, it means "never". Several wrap around when they are
-// converted to nanoseconds or added.
+// Huge generates an int64 of at least math.MaxInt32, which as a number of seconds effectively means "never". Several of the
+// values overflow when converted to nanoseconds or added.
 func Huge() *rapid.Generator[int64] {
 	return rapid.SampledFrom([]int64{math.MaxInt32, 9_223_372_036, 9_223_372_037, 9_999_999_999, 18_446_744_074, 1 << 62, math.MaxInt64})
 }
@@ -44,7 +44,7 @@ func Share() *rapid.Generator[intstr.IntOrString] {
 	return rapid.OneOf(rapid.Map(Count(), intstr.FromInt32), rapid.Map(rapid.SampledFrom([]string{"0%", "1%", "25%", "100%"}), intstr.FromString))
 }
 
-// Surge generates a Share or a larger percentage.
+// Surge generates a maxSurge value: any value from Share, or a percentage above 100%.
 func Surge() *rapid.Generator[intstr.IntOrString] {
 	return rapid.OneOf(Share(), rapid.Map(rapid.SampledFrom([]string{"200%", "2147483647%", "9223372036854775807%"}), intstr.FromString))
 }
@@ -63,7 +63,8 @@ func allocated(fn func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// maxAllocation is well above what a burst of small pods allocates, and far below one pointer for each of ten million replicas.
+// maxAllocation is the limit, in bytes, for Bounded. It is ample for a burst of small pods, but catches code that allocates
+// even one pointer for each of ten million replicas.
 const maxAllocation = 16 << 20
 
 // Bounded runs fn, and fails the test if it allocates more than maxAllocation.
@@ -74,8 +75,9 @@ func Bounded(t rapid.TB, fn func()) {
 	}
 }
 
-// Linear fails the test if work of size 10n allocates more than 20 times as much as work of size n. The margin covers the
-// steps in which maps and slices grow. prepare builds the input, which is not measured, and returns the work.
+// Linear fails the test if work of size 10n allocates more than 20 times as much as work of size n. The margin allows for
+// the stepwise growth of maps and slices. The prepare function builds the input, which is not measured, and returns the
+// function to measure.
 func Linear(t *testing.T, n int, prepare func(n int) (work func())) {
 	t.Helper()
 	small, large := allocated(prepare(n)), allocated(prepare(10*n))

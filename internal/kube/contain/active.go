@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// Call is a call of Run or Do that has not returned.
+// Call describes an in-progress call to Run or Do.
 type Call struct {
 	Component string
 	Object    string
 	Since     time.Time
 }
 
-// active is process-wide, like the failures that it helps to attribute.
+// active tracks all in-progress calls. It is global because it is used to diagnose process-wide
+// hangs and memory growth.
 var active = struct {
 	sync.Mutex
 	calls map[*Call]struct{}
@@ -33,8 +34,8 @@ func end(call *Call) {
 	delete(active.calls, call)
 }
 
-// Active returns what is being handled right now, oldest first, so that a watchdog can name the suspect when the
-// process hangs or its memory grows. It never waits for a contained function.
+// Active returns the in-progress calls, oldest first, so that a watchdog can report the likely cause of a hang or of
+// memory growth. It never blocks on those calls.
 func Active() []Call {
 	active.Lock()
 	calls := make([]Call, 0, len(active.calls))

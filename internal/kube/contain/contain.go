@@ -1,8 +1,9 @@
-// Package contain confines a panic to the object that caused it. All components share one process, so an uncontained
-// panic stops the API server too, and a stored object would cause it again after every restart.
+// Package contain recovers from panics that occur while one object is handled. All components share one
+// process, so an unrecovered panic would also stop the API server, and a stored object would trigger the
+// panic again after every restart.
 //
-// Recovery does not undo anything. A contained function must release its locks with defer, and must compute before it
-// modifies shared state. Goroutines that it starts need a Group, or their own call of Run or Do.
+// Recovery does not roll back state. A function passed to Run or Do must release its locks with defer, and must finish
+// computing before it modifies shared state. Goroutines that it starts need a Group, or their own call to Run or Do.
 package contain
 
 import (
@@ -33,8 +34,9 @@ var panics = prometheus.NewCounterVec(prometheus.CounterOpts{
 // Metric returns the process-wide counter of recovered panics.
 func Metric() prometheus.Collector { return panics }
 
-// The profiler labels of a goroutine during a contained call, and of the goroutines that it starts. They name the object
-// in the output of a crash that cannot be recovered, such as a stack overflow. A nested call clears them when it returns.
+// These pprof labels identify the object being handled in the output of an unrecoverable crash, such as a stack
+// overflow. Run sets them on the calling goroutine, and new goroutines inherit them. A nested Run clears the
+// labels when it returns.
 const (
 	ComponentLabel = "component"
 	ObjectLabel    = "object"

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// Group is a sync.WaitGroup for the goroutines of a contained function. Wait raises the first of their panics in its
-// caller, where the enclosing Run attributes it to the object.
+// Group is like sync.WaitGroup, for goroutines started under Run or Do. If a goroutine panics, Wait re-panics in the
+// calling goroutine, where the enclosing Run recovers and reports it.
 type Group struct {
 	running sync.WaitGroup
 	first   atomic.Pointer[string]

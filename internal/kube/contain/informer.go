@@ -2,10 +2,10 @@ package contain
 
 import "k8s.io/client-go/tools/cache"
 
-// Informers call handlers, index functions and transforms below HandleCrash, which logs a panic and raises it again.
-// The wrappers in this file recover first.
+// Informers run handlers, index functions and transforms under HandleCrash, which logs a panic and then re-panics. The
+// wrappers in this file recover before HandleCrash sees the panic.
 
-// Handler contains the panics of an event handler. The event that caused one is dropped.
+// Handler wraps an event handler to recover from panics. An event that causes a panic is dropped.
 func Handler(component string, h cache.ResourceEventHandler) cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerDetailedFuncs{
 		AddFunc:    func(o any, initial bool) { Do(component, keyOf(o), func() { h.OnAdd(o, initial) }) },
@@ -14,8 +14,8 @@ func Handler(component string, h cache.ResourceEventHandler) cache.ResourceEvent
 	}
 }
 
-// Index contains the panics of an index function. The object that caused one is left out of the index. It takes a
-// function that cannot fail, because the store panics on an error.
+// Index wraps an index function to recover from panics. An object that causes a panic is left out of the index. The
+// function cannot return an error, because the store would panic on it.
 func Index[T any](component string, keys func(T) []string) cache.IndexFunc {
 	return func(o any) (values []string, _ error) {
 		Do(component, keyOf(o), func() { values = keys(o.(T)) })
@@ -23,8 +23,8 @@ func Index[T any](component string, keys func(T) []string) cache.IndexFunc {
 	}
 }
 
-// Transform contains the panics of a transform. The object that caused one is cached as the transform left it, since an
-// error would keep the informer from syncing.
+// Transform wraps an informer transform to recover from panics. An object that causes a panic is cached, possibly half
+// transformed, because returning an error would keep the informer from syncing.
 func Transform(component string, transform cache.TransformFunc) cache.TransformFunc {
 	return func(o any) (result any, err error) {
 		result = o

@@ -70,8 +70,8 @@ func Read(path string) (File, error) {
 	return f, nil
 }
 
-// Normalize returns a key of a File as host[:port][/path], the way that image names start. It removes the scheme and the
-// API version that `docker login` writes around the host.
+// Normalize converts a registry key from config.json to the host[:port][/path] form used in image names. It removes the
+// scheme and the API version that `docker login` adds.
 func Normalize(key string) string {
 	key = strings.TrimPrefix(strings.TrimPrefix(key, "https://"), "http://")
 	host, path, _ := strings.Cut(key, "/")

@@ -17,12 +17,12 @@ const (
 	// hubKey is the name under which Docker stores the credentials for Docker Hub.
 	hubKey = "https://index.docker.io/v1/"
 
-	// helperTimeout leaves time to unlock a keyring.
+	// helperTimeout limits the run time of a credential helper. It is long enough for the user to unlock a keyring.
 	helperTimeout = time.Minute
 )
 
-// Login returns the credentials that the docker command would use for a registry host, or the zero Entry. If the file
-// names a credential helper, Login runs it after passing its command to prepare.
+// Login returns the credentials that the docker command would use for a registry host, or the zero Entry. If a
+// credential helper is configured, Login runs it; the prepare callback can adjust the command first.
 func (f File) Login(ctx context.Context, host string, prepare func(*exec.Cmd)) (Entry, error) {
 	var err error
 	if helper := cmp.Or(forHost(f.CredHelpers, host), f.CredsStore); helper != "" {
@@ -59,7 +59,7 @@ func runHelper(ctx context.Context, helper, host string, prepare func(*exec.Cmd)
 	cmd.Stdin, cmd.WaitDelay = strings.NewReader(host), time.Second
 	prepare(cmd)
 	out, err := cmd.Output()
-	if err != nil && !errors.Is(err, exec.ErrWaitDelay) { // a helper may leave an agent running
+	if err != nil && !errors.Is(err, exec.ErrWaitDelay) { // ErrWaitDelay is harmless: the helper left a background agent running
 		if strings.Contains(string(out), "credentials not found") {
 			return Entry{}, nil
 		}
@@ -68,7 +68,7 @@ func runHelper(ctx context.Context, helper, host string, prepare func(*exec.Cmd)
 	var response struct{ Username, Secret string }
 	switch {
 	case json.Unmarshal(out, &response) != nil:
-		return Entry{}, fmt.Errorf("%s: its response is not JSON", name)
+		return Entry{}, fmt.Errorf("%s: the credential helper returned invalid JSON", name)
 	case response.Username == "<token>":
 		return Entry{IdentityToken: response.Secret}, nil
 	}

@@ -14,13 +14,14 @@ import (
 )
 
 const (
-	// delay is how long a new Normal event is held before it is stored. The four events of a pod start are half of its
-	// writes, and would compete with it for CPU and etcd's write-ahead log. Most pods are running by then.
+	// delay is how long a new Normal event is held before it is stored. Four events account for half of the writes
+	// during a pod's startup, and would compete with the startup for CPU and etcd's write-ahead log. Most pods are
+	// running before the delay expires.
 	delay = 50 * time.Millisecond
 
-	// A broadcaster keeps the last 4,096 events indefinitely to count repetitions. That is 100,000 small objects, which
-	// pin the memory pages of a burst. The sink therefore drops that state once at least minBurst events are followed
-	// by quietPeriod without a new one. An event that is still repeating then restarts its count.
+	// A broadcaster caches the last 4,096 events indefinitely to count repetitions. The cache holds about 100,000 small
+	// objects, which keep memory allocated during a burst from being released. The sink therefore drops the cache when at
+	// least minBurst events are followed by quietPeriod of inactivity. The count of a repeating event then restarts.
 	minBurst    = 1000
 	quietPeriod = 5 * time.Minute
 )

@@ -1,8 +1,8 @@
 // Package execoutput lets a caller of the CRI's ExecSync specify how much output it needs.
 //
-// The request has no field for that, so a runtime buffers up to 16 MiB per stream for every probe and hook. The
-// built-in runtime shares the server's memory and honors this hint. An external runtime never sees it: callers must
-// still truncate the response.
+// ExecSyncRequest has no output limit field, so a runtime buffers up to 16 MiB per stream for every probe and hook. The
+// built-in runtime runs in-process and reads the limit from the context. External runtimes never see the limit, so
+// callers must still truncate the response.
 package execoutput
 
 import "context"
@@ -14,7 +14,8 @@ func WithLimit(ctx context.Context, limit int) context.Context {
 	return context.WithValue(ctx, limitKey{}, limit)
 }
 
-// Limit returns the limit that ctx asks for, but no more than most.
+// Limit returns the output limit stored in ctx, capped at the given maximum. If ctx has no limit, it
+// returns the maximum.
 func Limit(ctx context.Context, most int) int {
 	if limit, ok := ctx.Value(limitKey{}).(int); ok {
 		return min(limit, most)

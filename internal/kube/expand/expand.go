@@ -1,8 +1,8 @@
 // Package expand substitutes $(NAME) references in a container's variables, command, arguments,
 // probes and subPathExpr.
 //
-// References can double the size of a value at every step, so every function takes a limit and fails
-// before it allocates more.
+// Chained references can grow a value exponentially, so expansion fails as soon as the result would
+// exceed a size limit.
 package expand
 
 import (
@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// MaxExecSize is the most that execve(2) accepts as arguments and environment, in bytes, whatever the
-// stack limit is. Rejecting more therefore rejects nothing that could have run.
+// MaxExecSize is the largest combined size of arguments and environment, in bytes, that execve(2) accepts under any
+// stack limit. A larger command could never run, so rejecting it is safe.
 const MaxExecSize = 6 << 20
 
 // ErrTooLarge is returned when the result would exceed the limit.
@@ -36,7 +36,7 @@ func From(scopes ...map[string]string) Lookup {
 // variable stays exactly as it is, and values are not expanded again. The result has at most limit bytes.
 func String(text string, lookup Lookup, limit int) (string, error) {
 	var out strings.Builder
-	// Without this bound, every unclosed "$(" would scan to the end of the text.
+	// Find the last ")" once; otherwise every unclosed "$(" would scan to the end of the text.
 	lastClose := strings.LastIndexByte(text, ')')
 	for at := 0; at < len(text); {
 		piece, used := next(text[at:], lookup, at < lastClose)
@@ -49,8 +49,8 @@ func String(text string, lookup Lookup, limit int) (string, error) {
 	return out.String(), nil
 }
 
-// next returns the expansion of the first token of text, and the token's length. closed reports whether text contains a
-// closing parenthesis.
+// next returns the expansion of the first token of text, and the token's length. The closed argument specifies whether
+// text contains a closing parenthesis.
 func next(text string, lookup Lookup, closed bool) (piece string, used int) {
 	switch {
 	case strings.HasPrefix(text, "$$"):

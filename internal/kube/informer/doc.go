@@ -1,6 +1,6 @@
 // Package informer provides components with shared informers and listers.
 //
-// It wraps client-go's SharedInformerFactory. That type refers to generic methods for every API kind, which the Go
-// compiler instantiates again in each package that mentions it, at a cost of two seconds of CPU time and 10 MB per
-// package.
+// It wraps client-go's SharedInformerFactory to speed up builds. SharedInformerFactory refers to generic methods for
+// every API kind, and the compiler instantiates them in each package that mentions the type, at a cost of two CPU
+// seconds and 10 MB per package.
 package informer

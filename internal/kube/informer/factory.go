@@ -11,8 +11,8 @@ import (
 
 // Factory provides shared informers.
 type Factory interface {
-	// Informer returns the informer of a resource that client-go knows, and nil for any other. The first call for
-	// a resource creates it; Start starts it.
+	// Informer returns the informer for a resource, or nil if client-go does not know the resource. The first call creates
+	// the informer, which runs after the next Start.
 	Informer(schema.GroupVersionResource) cache.SharedIndexInformer
 	// Start starts the informers that were created since the last call. They run until stop is closed.
 	Start(stop <-chan struct{})
@@ -45,7 +45,7 @@ func New(client kubernetes.Interface) Factory {
 	return Of(informers.NewSharedInformerFactory(client, 0))
 }
 
-// Of returns a factory with the informers of a client-go factory.
+// Of wraps a client-go SharedInformerFactory as a Factory.
 func Of(shared informers.SharedInformerFactory) Factory { return clientGo{shared} }
 
 type clientGo struct {

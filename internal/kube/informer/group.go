@@ -11,7 +11,7 @@ import (
 type handlerGroup struct {
 	registration cache.ResourceEventHandlerRegistration
 	members      []*groupMember
-	complete     chan struct{} // closed once members is final
+	complete     chan struct{} // closed once all members have been added
 }
 
 var _ cache.ResourceEventHandler = (*handlerGroup)(nil)

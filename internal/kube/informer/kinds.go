@@ -29,8 +29,8 @@ import (
 	storagemigrationlisters "k8s.io/client-go/listers/storagemigration/v1"
 )
 
-// The informers of the kinds that components read. They are functions, not methods of Factory, since the compiler builds all
-// methods for each package that mentions a type.
+// The functions below return typed informers. They are not methods of Factory, because the compiler would rebuild all
+// methods in every package that mentions the type.
 
 func Pods(f Factory) Kind[corelisters.PodLister] {
 	return kind(f, v1.SchemeGroupVersion, "pods", corelisters.NewPodLister)

@@ -10,7 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/selectors"
 )
 
-// selected indexes objects that have a label selector by one of the labels it requires.
+// selected is the name of an index of objects that have a label selector. The key is one label that
+// the selector requires.
 const selected = "selected"
 
 // Selecting returns a function that finds the informer's objects whose selector matches a pod's labels, without

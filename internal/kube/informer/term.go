@@ -13,7 +13,7 @@ import (
 // component added. Only one component at a time may add the same indexers.
 //
 // Handlers added to an informer before Start share one listener, since each listener costs two goroutines and 18 kB.
-// They receive events after Start, sequentially, so one must not block waiting for another.
+// After Start they are called sequentially, so a handler must not block waiting for another handler.
 type Term struct {
 	Factory
 
@@ -22,7 +22,7 @@ type Term struct {
 	groups map[schema.GroupVersionResource]*handlerGroup // nil after Start
 }
 
-// NewTerm returns a Term over shared for one run of a component.
+// NewTerm wraps a shared Factory for one run of a component.
 func NewTerm(shared Factory) *Term {
 	return &Term{Factory: shared, groups: map[schema.GroupVersionResource]*handlerGroup{}}
 }
@@ -95,7 +95,7 @@ func (i *termInformer) AddEventHandlerWithOptions(h cache.ResourceEventHandler, 
 	return g.add(h), nil
 }
 
-// listen adds a listener to the shared informer until the term ends. The caller holds the term's lock.
+// listen adds a listener to the shared informer, to be removed by Term.Close. The caller must hold i.term.mu.
 func (i *termInformer) listen(h cache.ResourceEventHandler, o cache.HandlerOptions) (cache.ResourceEventHandlerRegistration, error) {
 	r, err := i.SharedIndexInformer.AddEventHandlerWithOptions(h, o)
 	if err != nil {

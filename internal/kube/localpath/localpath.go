@@ -16,7 +16,7 @@ import (
 const (
 	Class       = "local-path"
 	Provisioner = "proa.dev/local-path"
-	// Finalizer is on volumes whose data must be removed before the object.
+	// Finalizer keeps a PersistentVolume object until its data has been removed.
 	Finalizer = "proa.dev/local-path"
 )
 
@@ -32,9 +32,8 @@ func StorageClass() *storagev1.StorageClass {
 	}
 }
 
-// Directory returns the directory under root of a volume that this class provisioned, or "" for any other volume. The path
-// in the volume's spec is used only to recognize the volume: it is immutable, so it is stale once the data directory
-// has been moved.
+// Directory returns a local-path volume's directory under root, or "" for any other volume. spec.local.path is used only
+// to recognize the volume: that field is immutable, so it becomes stale if the data directory is moved.
 func Directory(volume *v1.PersistentVolume, root string) string {
 	local := volume.Spec.Local
 	if local == nil || volume.Annotations[storagehelpers.AnnDynamicallyProvisioned] != Provisioner ||

@@ -17,7 +17,7 @@ func AwaitsVolume(claim *v1.PersistentVolumeClaim, node string) bool {
 // VolumeName returns the name of the volume that is provisioned for the claim.
 func VolumeName(claim *v1.PersistentVolumeClaim) string { return "pvc-" + string(claim.UID) }
 
-// Hostname returns the value of the hostname label by which volumes refer to the node.
+// Hostname returns the node's hostname label, which volume node affinity matches on. It defaults to the node name.
 func Hostname(node *v1.Node) string { return cmp.Or(node.Labels[v1.LabelHostname], node.Name) }
 
 // Affinity restricts a volume to the node.

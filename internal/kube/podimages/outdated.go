@@ -6,25 +6,26 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Loaded is an image that was put on some nodes without a registry.
+// Loaded describes an image that was imported directly onto nodes, without a registry.
 type Loaded struct {
 	Tags  []string
-	IDs   []string // its ID and its names with a digest, any of which can be a container's imageID
+	IDs   []string // image ID and repo digests, any of which can be a container's imageID
 	Nodes []string
 }
 
-// Obstacle is why a pod that names a loaded image does not run it.
+// Obstacle is the reason why a pod that refers to an imported image is not running that image.
 type Obstacle int
 
 // The values of an Obstacle.
 const (
-	None         Obstacle = iota // the pod runs the image, is about to, or does not name it
-	NotRestarted                 // a container still runs the image that had the tag before
-	AlwaysPulls                  // a container takes the image from its registry
-	OtherNode                    // the pod's node did not get the image
+	None         Obstacle = iota // the pod runs the image, is about to run it, or does not use it
+	NotRestarted                 // a container still runs an older image with the same tag
+	AlwaysPulls                  // a container has imagePullPolicy Always
+	OtherNode                    // the image was not imported on the pod's node
 )
 
-// ObstacleOf returns the obstacle that must be removed first.
+// ObstacleOf returns why a pod is not running the imported image. If there are several obstacles, it returns
+// the one to fix first.
 func (l Loaded) ObstacleOf(pod *v1.Pod) (worst Obstacle) {
 	if pod.DeletionTimestamp != nil || pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed {
 		return None
@@ -43,7 +44,7 @@ func (l Loaded) ObstacleOf(pod *v1.Pod) (worst Obstacle) {
 	return worst
 }
 
-// imageID returns "" for a container that has never started.
+// imageID returns the imageID from a container's status, or "" if the container has never started.
 func imageID(pod *v1.Pod, container string) string {
 	statuses := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 	if i := slices.IndexFunc(statuses, func(s v1.ContainerStatus) bool { return s.Name == container }); i >= 0 {

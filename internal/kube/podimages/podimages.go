@@ -8,10 +8,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Use is the image of a container or of an image volume.
+// Use is a reference to an image from a container or an image volume.
 type Use struct {
 	Container string // "" for a volume
-	Image     string // as in the spec
+	Image     string // the image name as written in the pod spec
 	Policy    v1.PullPolicy
 }
 
@@ -34,7 +34,8 @@ func Of(pod *v1.Pod) (uses []Use) {
 	return uses
 }
 
-// Named returns the uses of an image, given its full names, such as docker.io/library/nginx:latest.
+// Named returns the pod's image references that match any of the fully qualified names, such as
+// docker.io/library/nginx:latest.
 func Named(pod *v1.Pod, names []string) []Use {
 	return slices.DeleteFunc(Of(pod), func(u Use) bool {
 		named, err := reference.ParseDockerRef(u.Image)

@@ -1,3 +1,3 @@
-// Package pods has functions about pods that several components need and no published library provides. Sums of
-// requests and limits are in k8s.io/component-helpers/resource.
+// Package pods provides pod helpers that several components need and no published library offers. To sum requests and
+// limits, use k8s.io/component-helpers/resource.
 package pods

@@ -2,9 +2,9 @@ package pods
 
 import v1 "k8s.io/api/core/v1"
 
-// EffectiveLimits returns the limits that apply to a container's CPU, memory and ephemeral storage: its own, else
-// the pod's, else the node's allocatable amount. Other resources are as the container specifies. The downward API
-// shows these values.
+// EffectiveLimits returns a container's limits as the downward API reports them. An unset CPU, memory or
+// ephemeral storage limit defaults to the pod-level limit, and then to the node's allocatable amount. Other
+// resources are unchanged.
 func EffectiveLimits(pod *v1.Pod, c *v1.Container, allocatable v1.ResourceList) v1.ResourceList {
 	limits := v1.ResourceList{}
 	for name, limit := range c.Resources.Limits {

@@ -6,9 +6,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// LogAttr returns the attributes that name a pod in a log line, the same as the
-// kubelet's: pod=namespace/name podUID=….
+// LogAttr returns the log attributes that identify a pod, in the kubelet's format: pod=namespace/name podUID=….
 func LogAttr(pod metav1.Object) slog.Attr {
-	// A group without a key is written inline.
+	// slog inlines the attributes of a group with an empty key.
 	return slog.Group("", "pod", pod.GetNamespace()+"/"+pod.GetName(), "podUID", pod.GetUID())
 }

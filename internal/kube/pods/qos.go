@@ -48,7 +48,7 @@ func classOf(r *v1.ResourceRequirements) v1.PodQOSClass {
 	return class
 }
 
-// combine returns the class of two parts of a pod together: their common class, or Burstable.
+// combine merges two QoS classes. The result is Burstable if they differ.
 func combine(a, b v1.PodQOSClass) v1.PodQOSClass {
 	if a == "" || a == b {
 		return b

@@ -7,8 +7,8 @@ import (
 )
 
 // ReferencedResource returns the resource type of an API object that the pod refers to, or "" if there is none. A
-// static pod must not refer to any, because it has to run without an API server. Neither may its mirror pod, which
-// would grant the node read access to those objects.
+// static pod must have no such references, because it has to run without an API server. A mirror pod must have none
+// either, because they would grant the node read access to those objects.
 func ReferencedResource(p *v1.Pod) string {
 	switch {
 	case p.Spec.ServiceAccountName != "":

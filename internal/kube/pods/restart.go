@@ -23,11 +23,11 @@ func LongRunning(spec *v1.PodSpec) []v1.Container {
 	return all
 }
 
-// ShouldRestart reports whether a container is restarted after it has terminated with exitCode. The first matching
-// rule of the container decides, else its own restart policy, else that of the pod.
+// ShouldRestart reports whether to restart a container that exited with exitCode. The container's restartPolicyRules
+// take precedence, then its restartPolicy, and then the pod's restartPolicy.
 func ShouldRestart(c *v1.Container, pod v1.RestartPolicy, exitCode int32) bool {
 	if _, ok := RestartRule(c, exitCode); ok {
-		return true // the only action that a rule can have
+		return true // every rule action restarts the container
 	}
 	switch RestartPolicy(c, pod) {
 	case v1.RestartPolicyNever:

@@ -21,8 +21,8 @@ func (f Failure) Status(code codes.Code, message string) error {
 	return s.Err()
 }
 
-// FromCRI returns the failure that an error of PullImage carries. Other runtimes send only a message, from which the
-// class is inferred.
+// FromCRI extracts the Failure from a PullImage error. External runtimes send only a message, so the class is
+// inferred from the text.
 func FromCRI(err error) Failure {
 	s := status.Convert(err)
 	for _, detail := range s.Details() {
@@ -39,8 +39,8 @@ func FromCRI(err error) Failure {
 	return Failure{Class: map[codes.Code]Class{codes.NotFound: NotFound, codes.PermissionDenied: Denied, codes.Unauthenticated: Denied}[s.Code()]}
 }
 
-// phrases has the messages of containerd and CRI-O. Each contains a space, so it cannot match inside an image name or a
-// URL. The first match wins.
+// phrases classifies the error messages of containerd and CRI-O. Each phrase contains a space, so it cannot match
+// inside an image name or a URL. The first match wins.
 var phrases = []struct {
 	class   Class
 	pattern *regexp.Regexp
@@ -61,6 +61,6 @@ var phrases = []struct {
 // urls matches a URL; its groups are the scheme and the host.
 var urls = regexp.MustCompile(`(https?://)(?:[^/\s"]*@)?([^/?\s"]+)(?:[/?](?:[^\s"]*[^\s":;])?)?`)
 
-// Redact reduces every URL in a message to its scheme and host. The rest can be a password, or a signature that grants
-// access to a private layer.
+// Redact reduces every URL in a message to its scheme and host. The other parts of a URL can contain a password, or a
+// signature that grants access to a private layer.
 func Redact(message string) string { return urls.ReplaceAllString(message, "$1$2") }

@@ -1,4 +1,5 @@
-// Package pullerror names the causes of a failed image pull, carries them through the CRI, and has the advice for each.
+// Package pullerror classifies image pull failures, passes the classification through the CRI, and suggests a
+// remedy for each class.
 package pullerror
 
 import (
@@ -6,12 +7,13 @@ import (
 	"strings"
 )
 
-// Class is the cause of a failed pull. The values travel between processes and must not change.
+// Class is the cause of a failed pull. The values are sent between processes and must not change.
 type Class string
 
-// The classes. The zero value is an unknown cause.
+// Failure classes. The zero value means that the cause is unknown.
 const (
-	// Denied is a response of 401 or 403. Most registries also send it for a repository that does not exist.
+	// Denied means that the registry responded with HTTP 401 or 403. Most registries also do so for a repository
+	// that does not exist.
 	Denied            Class = "DENIED"
 	BadCredentials    Class = "BAD_CREDENTIALS"
 	NotFound          Class = "NOT_FOUND"

@@ -1,5 +1,5 @@
-// Package quantity bounds the text of resource quantities. The library computes with all digits of a quantity, so that parsing,
-// comparing or formatting "1e999999999" takes hours.
+// Package quantity rejects resource quantities that are too large to process. resource.Quantity uses arbitrary precision, so
+// parsing, comparing or formatting "1e999999999" takes hours.
 package quantity
 
 import (
@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxMagnitude limits the power of ten; it admits every float64. It applies to the value rather than the exponent, so that the
-	// canonical form of an accepted quantity is accepted too.
+	// maxMagnitude limits a quantity's order of magnitude, and is large enough for any float64. It applies to the value rather
+	// than the written exponent, so that the canonical form of an accepted quantity is also accepted.
 	maxMagnitude = 400
 	maxLength    = 512
 )
@@ -20,7 +20,7 @@ const (
 // ErrOutOfRange is returned for a quantity that is too expensive to compute with.
 var ErrOutOfRange = fmt.Errorf("quantities must have at most %d characters and a magnitude between 1e-%d and 1e%[2]d", maxLength, maxMagnitude)
 
-// Check returns ErrOutOfRange if text must not be parsed as a quantity. It does not validate the syntax.
+// Check returns ErrOutOfRange if text is too expensive to parse as a quantity. It does not validate the syntax.
 func Check(text string) error {
 	if len(text) > maxLength {
 		return ErrOutOfRange
@@ -28,7 +28,7 @@ func Check(text string) error {
 	number := strings.TrimLeft(strings.TrimSpace(text), "+-0")
 	magnitude := len(number) - len(strings.TrimLeft(number, "0123456789"))
 	if i := strings.LastIndexAny(number, "eE"); i >= 0 {
-		exponent, _ := strconv.ParseInt(number[i+1:], 10, 16) // saturates; 0 for the suffixes E and Ei
+		exponent, _ := strconv.ParseInt(number[i+1:], 10, 16) // ParseInt clamps on overflow, and returns 0 for the E and Ei suffixes
 		magnitude += int(exponent)
 	}
 	if magnitude > maxMagnitude || magnitude < -maxMagnitude {
@@ -37,7 +37,7 @@ func Check(text string) error {
 	return nil
 }
 
-// Parse is resource.ParseQuantity for text that a user controls, such as an annotation.
+// Parse is like resource.ParseQuantity, but is safe for untrusted text, such as an annotation.
 func Parse(text string) (resource.Quantity, error) {
 	if err := Check(text); err != nil {
 		return resource.Quantity{}, err

@@ -6,7 +6,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// ClaimResource reports whether claims use the resource.
+// ClaimResource reports whether PersistentVolumeClaims count against the named quota resource.
 func ClaimResource(name v1.ResourceName) bool {
 	if _, rest, ofClass := strings.Cut(string(name), classSuffix); ofClass {
 		name = v1.ResourceName(rest)
@@ -14,7 +14,7 @@ func ClaimResource(name v1.ResourceName) bool {
 	return name == v1.ResourcePersistentVolumeClaims || name == v1.ResourceRequestsStorage || name == countPrefix+"persistentvolumeclaims"
 }
 
-// ServiceResource reports whether services use the resource.
+// ServiceResource reports whether Services count against the named quota resource.
 func ServiceResource(name v1.ResourceName) bool {
 	switch name {
 	case countPrefix + "services", v1.ResourceServices, v1.ResourceServicesNodePorts, v1.ResourceServicesLoadBalancers:
@@ -23,7 +23,7 @@ func ServiceResource(name v1.ResourceName) bool {
 	return false
 }
 
-// PodResource reports whether pods use the resource.
+// PodResource reports whether pods count against the named quota resource.
 func PodResource(name v1.ResourceName) bool {
 	switch name {
 	case countPrefix + "pods", v1.ResourcePods, v1.ResourceCPU, v1.ResourceMemory, v1.ResourceEphemeralStorage,
@@ -58,8 +58,8 @@ func MissingFromPod(p *v1.Pod, limited []v1.ResourceName) map[v1.ResourceName][]
 	return missing
 }
 
-// requiredField returns where a container must set the request or limit for a quota of CPU or memory. Other
-// resources need not be set; then list is nil.
+// requiredField returns an accessor for the container's requests or limits, and the key that a CPU or memory quota
+// requires there. The accessor is nil for other resources, which containers need not set.
 func requiredField(name v1.ResourceName) (list func(*v1.Container) v1.ResourceList, key v1.ResourceName) {
 	requests := func(c *v1.Container) v1.ResourceList { return c.Resources.Requests }
 	limits := func(c *v1.Container) v1.ResourceList { return c.Resources.Limits }

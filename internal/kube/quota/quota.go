@@ -24,8 +24,8 @@ const (
 
 func one() resource.Quantity { return *resource.NewQuantity(1, resource.DecimalSI) }
 
-// Pod returns the usage of a pod. The object itself counts as long as it exists, its requests and limits
-// until it has ended or its deletion is overdue: otherwise pods of a lost node would use up the quota.
+// Pod returns a pod's quota usage. A pod counts toward count/pods as long as it exists. Its requests and limits stop
+// counting once it has terminated or its deletion is overdue; otherwise pods on a lost node would exhaust the quota.
 func Pod(p *v1.Pod, now time.Time) v1.ResourceList {
 	used := v1.ResourceList{countPrefix + "pods": one()}
 	if p.Status.Phase == v1.PodFailed || p.Status.Phase == v1.PodSucceeded || overdue(p, now) {
@@ -93,8 +93,8 @@ func Claim(c *v1.PersistentVolumeClaim) v1.ResourceList {
 	return used
 }
 
-// storageOf returns a claim's storage request, or its allocated size if an abandoned expansion made that larger. The
-// result is rounded up to whole bytes, as quotas count.
+// storageOf returns a claim's storage request, or its allocated size if that is larger, as after an abandoned expansion.
+// The result is rounded up to whole bytes.
 func storageOf(c *v1.PersistentVolumeClaim) (resource.Quantity, bool) {
 	q, asks := c.Spec.Resources.Requests[v1.ResourceStorage]
 	if !asks {
@@ -127,7 +127,7 @@ func matches(q *v1.ResourceQuota, in func(v1.ScopedResourceSelectorRequirement) 
 	return true
 }
 
-// Scopes returns all scopes of a quota. It applies only to objects that match each of them.
+// Scopes returns all scopes of a quota. The quota applies only to objects that match every scope.
 func Scopes(q *v1.ResourceQuota) (all []v1.ScopedResourceSelectorRequirement) {
 	for _, s := range q.Spec.Scopes {
 		all = append(all, v1.ScopedResourceSelectorRequirement{ScopeName: s, Operator: v1.ScopeSelectorOpExists})
@@ -163,8 +163,8 @@ func ofClass(p *v1.Pod, r v1.ScopedResourceSelectorRequirement) bool {
 	return selects(r, p.Spec.PriorityClassName)
 }
 
-// ClaimInScope reports whether a claim matches a scope. While its VolumeAttributesClass changes, it matches
-// both the old and the new one.
+// ClaimInScope reports whether a claim matches a scope. A claim whose VolumeAttributesClass is being changed matches
+// both the old and the new class.
 func ClaimInScope(c *v1.PersistentVolumeClaim, r v1.ScopedResourceSelectorRequirement) bool {
 	if r.ScopeName != v1.ResourceQuotaScopeVolumeAttributesClass {
 		return false

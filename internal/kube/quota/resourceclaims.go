@@ -18,7 +18,7 @@ import (
 const resourceClaimCount = countPrefix + "resourceclaims.resource.k8s.io"
 
 // ResourceClaims computes the quota usage of ResourceClaims. Devices count against their DeviceClass and its extended
-// resource. The function fields read the objects that this depends on.
+// resource. The fields are callbacks that look up related objects.
 type ResourceClaims struct {
 	Classes func() ([]*resourceapi.DeviceClass, error)
 	Claims  func(namespace string) ([]*resourceapi.ResourceClaim, error)
@@ -26,7 +26,8 @@ type ResourceClaims struct {
 	Now     func() time.Time
 }
 
-// Counts reports whether claims use the resource. If the classes cannot be read it assumes so, and Usage returns the error.
+// Counts reports whether ResourceClaims count against the named quota resource. If listing DeviceClasses fails, it returns
+// true so that Usage reports the error.
 func (r ResourceClaims) Counts(name v1.ResourceName) bool {
 	if name == resourceClaimCount || strings.HasSuffix(string(name), v1.ResourceClaimsPerClass) {
 		return true
@@ -41,14 +42,14 @@ func (r ResourceClaims) Counts(name v1.ResourceName) bool {
 	})
 }
 
-// implicitResource returns the quota name of a DeviceClass's implicit extended resource. As upstream, claims count
-// against it only if the class also sets extendedResourceName.
+// implicitResource returns the quota name of a DeviceClass's implicit extended resource. As in upstream Kubernetes, claims
+// count against that resource only if the class also sets extendedResourceName.
 func implicitResource(class string) v1.ResourceName {
 	return v1.ResourceName(v1.ResourceImplicitExtendedClaimsPerClass + class)
 }
 
-// Usage returns the usage of a claim: the devices of each class, as many as its requests may get. Devices that the scheduler
-// claims for a pod's extended resources are part of the pod's usage and not counted again.
+// Usage returns a claim's quota usage, which is the maximum number of devices it may be allocated from each class. Devices
+// that the scheduler claims for a pod's extended resources are part of the pod's usage and are not counted again.
 func (r ResourceClaims) Usage(claim *resourceapi.ResourceClaim) (v1.ResourceList, error) {
 	classes, err := r.Classes()
 	if err != nil {
@@ -97,7 +98,7 @@ func devicesByClass(claim *resourceapi.ResourceClaim) map[string]int64 {
 			all[exactly.DeviceClassName] = saturate.Add(all[exactly.DeviceClassName], devices(exactly.AllocationMode, exactly.Count))
 			continue
 		}
-		most := map[string]int64{} // one of the alternatives is allocated
+		most := map[string]int64{} // only one alternative is allocated, so take the maximum per class
 		for _, alternative := range request.FirstAvailable {
 			class := alternative.DeviceClassName
 			most[class] = max(most[class], devices(alternative.AllocationMode, alternative.Count))
@@ -109,8 +110,9 @@ func devicesByClass(claim *resourceapi.ResourceClaim) map[string]int64 {
 	return all
 }
 
-// podOfExtendedClaim returns the pod for whose extended resources the scheduler created the claim, or nil. Users can
-// create identical claims, so only one counts: the claim named in the pod's status or, until one is named, the oldest.
+// podOfExtendedClaim returns the pod that owns a scheduler-generated extended resource claim, or nil. Users can create
+// lookalike claims, so only one claim per pod qualifies: the claim recorded in the pod's status, or the oldest claim if the
+// status has none yet.
 func (r ResourceClaims) podOfExtendedClaim(claim *resourceapi.ResourceClaim) (*v1.Pod, error) {
 	owner := extendedClaimOwner(claim)
 	if owner == nil {

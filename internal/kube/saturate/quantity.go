@@ -8,10 +8,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// Value is like q.Value, which wraps around for a quantity such as 10E.
+// Value is like q.Value, but saturates instead of overflowing for a quantity such as 10E.
 func Value(q resource.Quantity) int64 { return scaled(q, 0) }
 
-// Milli is like q.MilliValue, which wraps around for a quantity such as 10P.
+// Milli is like q.MilliValue, but saturates instead of overflowing for a quantity such as 10P.
 func Milli(q resource.Quantity) int64 { return scaled(q, resource.Milli) }
 
 func scaled(q resource.Quantity, scale resource.Scale) int64 {
@@ -24,8 +24,8 @@ func scaled(q resource.Quantity, scale resource.Scale) int64 {
 	return q.ScaledValue(scale)
 }
 
-// exceeds reports whether the magnitude of q, which is not zero, is more than math.MaxInt64 units of the scale. Only a
-// quantity near that limit is compared exactly, since Cmp expands the exponent into digits.
+// exceeds reports whether the nonzero quantity q overflows an int64 at the given scale. It uses an exact comparison
+// only near the limit, because Cmp is slow for large exponents.
 func exceeds(q resource.Quantity, scale resource.Scale) bool {
 	switch units := math.Abs(q.AsApproximateFloat64()) / math.Pow10(int(scale)); {
 	case units < 9e18:

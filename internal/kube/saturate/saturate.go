@@ -1,6 +1,6 @@
-// Package saturate does arithmetic on numbers that come from API objects. Validation admits almost any int32, int64 or
-// quantity, so plain arithmetic can wrap around and turn "never" into "now" or "too large" into "fits". Here, a result
-// that is out of range becomes the nearest value in range.
+// Package saturate provides saturating arithmetic for numbers from API objects. Validation accepts almost any int32, int64
+// or quantity, so plain arithmetic can overflow and turn "never" into "now" or "too large" into "fits". These functions
+// clamp the result to the range of its type instead.
 //
 // Saturation loses information: subtracting from a saturated sum does not restore the earlier value. Recompute such a sum.
 package saturate
@@ -81,8 +81,8 @@ func FromFloat[T Integer](f float64) T {
 	return T(f)
 }
 
-// Forever is the longest duration that Seconds returns: 100 years. It leaves headroom, so that the sum of two such
-// durations fits into a time.Duration, and the present plus Forever into Unix nanoseconds.
+// Forever is the longest duration that Seconds returns: 100 years. It is small enough that 2*Forever fits in a
+// time.Duration, and that the current time plus Forever fits in int64 Unix nanoseconds.
 const Forever = 100 * 365 * 24 * time.Hour
 
 // Seconds converts a number of seconds to a duration between -Forever and Forever.
@@ -91,7 +91,7 @@ func Seconds[T Integer](seconds T) time.Duration {
 	return time.Duration(min(max(int64(seconds), -most), most)) * time.Second
 }
 
-// After returns the time d after t, and at most Forever away from it.
+// After returns t.Add(d), with d clamped to ±Forever.
 func After(t time.Time, d time.Duration) time.Time {
 	return t.Add(min(max(d, -Forever), Forever))
 }
@@ -99,7 +99,8 @@ func After(t time.Time, d time.Duration) time.Time {
 // Percent resolves a count or a percentage of total, such as maxSurge. It returns an error for nil, and for a string
 // that is not a percentage.
 func Percent[T Integer](value *intstr.IntOrString, total T, roundUp bool) (int32, error) {
-	// The library converts a float to an int, which is undefined out of range. Any percentage of 1 is in range.
+	// GetScaledValueFromIntOrPercent has an undefined result on overflow. To detect that case, first call it with a total of
+	// 1, which cannot overflow.
 	perUnit, err := intstr.GetScaledValueFromIntOrPercent(value, 1, false)
 	if err != nil || value.Type == intstr.Int {
 		return Int32(perUnit), err

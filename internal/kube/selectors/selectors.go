@@ -1,7 +1,7 @@
 // Package selectors computes index keys for finding objects by label selector, or selectors by an object's labels.
 //
-// A key is a label within a scope, such as a namespace. A scope must not contain a slash, and is itself the key that
-// matches any labels.
+// An index key combines a scope, such as a namespace, with one label. The scope alone is a catch-all key that matches
+// any labels. A scope must not contain a slash.
 package selectors
 
 import (
@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 )
 
-// LabelKeys returns the keys of a set of labels.
+// LabelKeys returns the index keys for an object with the given labels: the scope, and one key per label.
 func LabelKeys(scope string, set map[string]string) []string {
 	keys := append(make([]string, 0, len(set)+1), scope)
 	for name, value := range set {
@@ -18,8 +18,8 @@ func LabelKeys(scope string, set map[string]string) []string {
 	return keys
 }
 
-// RequiredKeys returns keys that every object matching the selector has among its LabelKeys: one per exact-match
-// requirement, followed by the scope.
+// RequiredKeys returns the index keys that an object must have to match the selector: one per exact-match requirement,
+// followed by the scope.
 func RequiredKeys(scope string, selector labels.Selector) (keys []string) {
 	requirements, _ := selector.Requirements()
 	for _, r := range requirements {
@@ -31,7 +31,7 @@ func RequiredKeys(scope string, selector labels.Selector) (keys []string) {
 	return append(keys, scope)
 }
 
-// Key returns the first of RequiredKeys.
+// Key returns a single index key for a selector: the first result of RequiredKeys.
 func Key(scope string, selector labels.Selector) string { return RequiredKeys(scope, selector)[0] }
 
 func key(scope, name, value string) string { return scope + "/" + name + "=" + value }

@@ -3,7 +3,7 @@ package storageclass
 
 import storagev1 "k8s.io/api/storage/v1"
 
-// The annotations of default classes, in the current and the old form.
+// These annotations mark a StorageClass as the default. The second is the deprecated beta form.
 const (
 	DefaultAnnotation = "storageclass.kubernetes.io/is-default-class"
 	oldAnnotation     = "storageclass.beta.kubernetes.io/is-default-class"
@@ -14,8 +14,8 @@ func IsDefault(c *storagev1.StorageClass) bool {
 	return c.Annotations[DefaultAnnotation] == "true" || c.Annotations[oldAnnotation] == "true"
 }
 
-// Default returns the class that claims without a class get: the newest of several default classes, or the first by name
-// among equally old ones. It is nil if there is none.
+// Default returns the default StorageClass, or nil if there is none. If several classes are marked as default, the
+// newest wins, with ties broken by name.
 func Default(classes []*storagev1.StorageClass) (d *storagev1.StorageClass) {
 	for _, c := range classes {
 		switch {

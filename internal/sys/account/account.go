@@ -23,7 +23,8 @@ func ByName(name string) (*user.User, error) { return findUser(user.Lookup, name
 
 func findUser(inFile func(string) (*user.User, error), key string) (*user.User, error) {
 	u, err := inFile(key)
-	// For the current user, os/user makes up a missing entry from the environment. It has no full name.
+	// If the current user is not in /etc/passwd, os/user synthesizes an entry from the environment. Such an
+	// entry has an empty Name.
 	if err == nil && (u.Name != "" || u.Uid != strconv.Itoa(os.Getuid())) {
 		return u, nil
 	}
@@ -45,7 +46,7 @@ func GroupByID(gid string) (*user.Group, error) {
 	return nil, err
 }
 
-// timeout bounds a query, because a laptop's directory server is often unreachable.
+// timeout limits each getent call, because a directory server may be unreachable, as is common on laptops.
 const timeout = 30 * time.Second
 
 // getent returns the fields of an entry, or nil if there is none.

@@ -1,6 +1,5 @@
 // Package atomicfile replaces files atomically: a reader sees the old content or the new, never a partial write. Write
-// guarantees this even across a power failure. Overwrite guarantees it only if the process is killed, and is much
-// faster.
+// is atomic even across a power failure. Overwrite is much faster, but protects only against the process being killed.
 package atomicfile
 
 import (
@@ -16,7 +15,7 @@ func Write(path string, data []byte, mode os.FileMode) error {
 	return write(path, data, mode, func(*os.File) error { return nil })
 }
 
-// write calls prepare with the new file before it is renamed.
+// write implements Write, and calls the prepare function on the temporary file before renaming it.
 func write(path string, data []byte, mode os.FileMode, prepare func(*os.File) error) error {
 	dir := filepath.Dir(path)
 	f, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*")

@@ -8,16 +8,16 @@ import (
 	"os"
 )
 
-// maxInPlace is the size up to which a file is written in place. The kernel copies a write
-// within one page without interruption, so a killed process has written all of it or
-// nothing.
+// maxInPlace is the largest file that is written in place. The kernel does not interrupt a write within one page, so
+// such a write is atomic even if the process is killed.
 const maxInPlace = 4096
 
-// Overwrite replaces the content of the file at path, which gets mode 0600. Nothing is synced, so a power failure may
-// leave partial content: use it for records about processes, which do not survive that either.
+// Overwrite replaces the content of the file at path, creating it with mode 0600 if necessary. It does not sync, so
+// a power failure may leave partial content. Use it for state about running processes, which is obsolete after a
+// power failure anyway.
 //
-// An existing file of up to maxInPlace bytes is written in place, which takes a tenth of the time of a new file and a
-// rename. If the new text is shorter, it is padded with spaces, so the format must allow trailing spaces, as JSON does.
+// An existing file of up to maxInPlace bytes is written in place, which is ten times faster than creating and renaming
+// a new file. Shorter content is padded with spaces, so the format must allow trailing spaces, as JSON does.
 func Overwrite(path string, text []byte) error {
 	done, err := writeInPlace(path, text)
 	if err == nil && !done {
@@ -29,7 +29,8 @@ func Overwrite(path string, text []byte) error {
 	return nil
 }
 
-// writeInPlace writes text to an existing small file. It returns false if there is none.
+// writeInPlace overwrites an existing file with a single write. It returns false if the file does not exist, or if the
+// old or new content exceeds maxInPlace.
 func writeInPlace(path string, text []byte) (done bool, err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {

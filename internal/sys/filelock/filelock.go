@@ -17,7 +17,7 @@ import (
 // ErrLocked means that another open file holds the lock.
 var ErrLocked = errors.New("locked by another process")
 
-// pollInterval is the time between attempts in Wait. A blocking flock(2) cannot be canceled.
+// pollInterval is the time between attempts in Wait, which polls because a blocking flock(2) cannot be canceled.
 const pollInterval = 10 * time.Millisecond
 
 // Lock blocks until it has locked f.

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// longest is how long a client may take to read the remaining data.
+// longest is the maximum time that Close waits for a client to read the remaining data.
 const longest = time.Hour
 
 // Close half-closes c, waits for the client to close its side, and then closes c. Anything the client sends in the

@@ -1,4 +1,4 @@
-// Package localport binds a port of localhost, with sockets that may belong to another network namespace.
+// Package localport binds localhost ports, using sockets that may belong to another network namespace.
 package localport
 
 import (
@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Bind takes a port on both loopback addresses or on neither, so that "localhost" leads to the same server in both IP
-// families. The host may lack IPv6. Bind passes each socket to use, which must duplicate it, as net.FileListener does.
+// Bind binds a port on both 127.0.0.1 and ::1, so that "localhost" reaches the same server in both IP families. It
+// fails if either bind fails, except on hosts without IPv6. Each socket is passed to the use callback, which must
+// duplicate the descriptor, as net.FileListener does.
 func Bind(socket func(domain, typ int) (int, error), typ int, port uint16, use func(*os.File) error) error {
 	v4, err := bind(socket, typ, netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port))
 	if err != nil {
@@ -39,7 +40,7 @@ func bind(socket func(domain, typ int) (int, error), typ int, at netip.AddrPort)
 	if err != nil {
 		return nil, err
 	}
-	if typ == unix.SOCK_STREAM { // for UDP, the option would share the port with its present owner
+	if typ == unix.SOCK_STREAM { // TCP only: for UDP, SO_REUSEADDR would allow binding a port that is in use
 		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
 	}
 	if err == nil {

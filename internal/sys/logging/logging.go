@@ -23,8 +23,8 @@ const (
 	logBackups = 3
 )
 
-// SetUp sets up the loggers of this process, slog and klog, to write to standard error
-// in one format, and also to the file at path if the server runs in the background.
+// SetUp configures slog and klog to write to standard error in one format. If the server runs in the background, they
+// also write to the file at path.
 func SetUp(path string) error {
 	out, err := logOutput(path)
 	if err != nil {
@@ -58,8 +58,7 @@ func logOutput(path string) (io.Writer, error) {
 	return os.Stderr, nil
 }
 
-// inJournal reports whether the file is a stream to systemd's journal: JOURNAL_STREAM in
-// systemd.exec(5).
+// inJournal reports whether the file is connected to the systemd journal. See JOURNAL_STREAM in systemd.exec(5).
 func inJournal(file fs.FileInfo) bool {
 	s, ok := file.Sys().(*syscall.Stat_t)
 	return ok && os.Getenv("JOURNAL_STREAM") == strconv.FormatUint(s.Dev, 10)+":"+strconv.FormatUint(s.Ino, 10)

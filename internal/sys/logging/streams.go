@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// streamLog is a log handler that demotes to debug level the errors that Kubernetes libraries log when kubectl exec,
-// attach or port-forward ends normally: the client disconnected, or has already been sent the error.
+// streamLog is a log handler that demotes harmless streaming errors to debug level. Kubernetes libraries log these
+// errors when an exec, attach or port-forward client disconnects, or has already been sent the error.
 type streamLog struct{ slog.Handler }
 
 // Handle implements slog.Handler.
@@ -45,10 +45,10 @@ func ordinaryStreamEnd(record slog.Record) bool {
 		return false
 	}
 	switch record.Message {
-	case "Error on socket receive", // k8s.io/streaming/pkg/httpstream/wsstream
-		"Error proxying data from client to backend", "Error proxying data from backend to client": // k8s.io/apimachinery/pkg/util/proxy
+	case "Error on socket receive", // logged by k8s.io/streaming/pkg/httpstream/wsstream
+		"Error proxying data from client to backend", "Error proxying data from backend to client": // logged by k8s.io/apimachinery/pkg/util/proxy
 		return connectionEnded(err)
-	case "Unhandled Error": // k8s.io/cri-streaming/pkg/streaming, which has sent the same text to the client
+	case "Unhandled Error": // logged by k8s.io/cri-streaming/pkg/streaming, which also sends the error to the client
 		return slices.ContainsFunc([]string{
 			"error executing command in container: ", "error attaching to container: ", "error forwarding port ",
 		}, func(prefix string) bool { return strings.HasPrefix(err.Error(), prefix) })
@@ -60,5 +60,5 @@ func ordinaryStreamEnd(record slog.Record) bool {
 func connectionEnded(err error) bool {
 	return slices.ContainsFunc([]error{net.ErrClosed, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE},
 		func(end error) bool { return errors.Is(err, end) }) ||
-		strings.HasPrefix(err.Error(), "websocket: close ") // gorilla/websocket's CloseError wraps nothing
+		strings.HasPrefix(err.Error(), "websocket: close ") // gorilla/websocket's CloseError wraps no sentinel, so match the text
 }

@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Seals are the seals of every file that this package returns. They forbid all changes to the content.
+// Seals are the memfd seals applied to every file that this package returns. They forbid all changes to the content.
 const Seals = unix.F_SEAL_SEAL | unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_WRITE
 
-// Sealed returns a file with the content. The name appears in /proc.
+// Sealed returns a sealed memfd with the given content. The name appears in /proc.
 func Sealed(name string, content []byte) (*os.File, error) { return create(name, content, 0) }
 
-// Executable returns a sealed copy of a binary, to be started through /proc/self/fd. Whoever can open /proc/PID/exe can
-// still change the copy's mode and owner, so processes that do not trust each other must not share one.
+// Executable returns a sealed copy of a binary, to be started through /proc/self/fd. Any process that can open
+// /proc/PID/exe can still change the copy's mode and owner, so mutually untrusted processes must not share a copy.
 func Executable(name string, binary []byte) (*os.File, error) {
 	f, err := create(name, binary, unix.MFD_EXEC)
 	if errors.Is(err, unix.EINVAL) { // before Linux 6.3 all memory files are executable
@@ -26,7 +26,8 @@ func Executable(name string, binary []byte) (*os.File, error) {
 		return nil, err
 	}
 	defer f.Close()
-	// os.StartProcess overwrites descriptors with low numbers before it executes the binary (go.dev/issue/61751).
+	// Move the file to a high descriptor, because os.StartProcess overwrites low descriptors before exec
+	// (go.dev/issue/61751).
 	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 100)
 	if err != nil {
 		return nil, fmt.Errorf("duplicate %s: %w", name, err)

@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// limitShare is the part of the available memory, in percent, up to which the heap may grow before the garbage
-// collector works harder. The rest is for the binary itself, for the containers and for the page cache.
+// limitShare is the Go runtime's soft memory limit, as a percentage of the available memory. The rest is left for the
+// binary itself, the containers and the page cache.
 const limitShare = 60
 
-// SetLimit sets the garbage collector's memory limit from the memory that this process may
-// use. A limit that the user has set with GOMEMLIMIT stays.
+// SetLimit sets the garbage collector's memory limit from the memory available to this process. It does nothing
+// if GOMEMLIMIT is set.
 func SetLimit() {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
@@ -25,8 +25,8 @@ func SetLimit() {
 	}
 }
 
-// available returns the smallest of the host's memory and the limits of this process's
-// cgroups, in bytes; 0 if nothing is known. root is the directory with proc and sys.
+// available returns the minimum of the host's memory and this process's cgroup limits, in bytes, or 0 if unknown. It
+// reads /proc and /sys relative to root.
 func available(root string) uint64 {
 	least := uint64(0)
 	note := func(limit uint64) {
@@ -58,7 +58,7 @@ func available(root string) uint64 {
 	return least
 }
 
-// field returns the number that follows a name in a file of names and numbers; 0 if it is missing.
+// field returns the value for a name in a file of "name value" lines, or 0 if the name is missing.
 func field(path, name string) uint64 {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -73,7 +73,7 @@ func field(path, name string) uint64 {
 	return 0
 }
 
-// number returns the number in a file; 0 if there is none, such as in "max".
+// number parses a file that holds a single number. It returns 0 for any other content, such as "max".
 func number(path string) uint64 {
 	data, err := os.ReadFile(path)
 	if err != nil {

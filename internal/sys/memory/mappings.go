@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mapping is a range of a process's addresses, from ≤ a < to.
+// mapping is a memory mapping that covers the address range [from, to).
 type mapping struct {
 	from, to uintptr
 	writable bool
@@ -18,8 +18,8 @@ type mapping struct {
 	changed  bool   // the mapping has pages that are not file-backed
 }
 
-// ownMappings returns this process's mappings. changed is only set if detailed is true, which makes the kernel walk
-// every page.
+// ownMappings returns this process's memory mappings. If detailed is true, it reads smaps to set mapping.changed, which
+// makes the kernel walk every page.
 func ownMappings(detailed bool) ([]mapping, error) {
 	path := "/proc/self/maps"
 	if detailed {

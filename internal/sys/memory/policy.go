@@ -5,24 +5,23 @@ import "time"
 // Policy decides when reclaiming is worth its cost. A garbage collection takes about a millisecond of CPU per live
 // megabyte, and releasing the binary's pages causes a few hundred minor page faults when work resumes.
 type Policy struct {
-	// IdleBytes is the most that an idle process allocates between two observations, for
+	// IdleBytes is the maximum allocation between two samples at which the process counts as idle. It allows for
 	// heartbeats, leases and watches.
 	IdleBytes uint64
-	// HeapBytes must have been allocated since the last reclaim of the heap.
+	// HeapBytes is the minimum number of bytes allocated between two heap reclaims.
 	HeapBytes uint64
-	// BinaryBytes must have been allocated since the binary's pages were released, and the process must have been idle
-	// for BinaryIdle, before they are released again.
+	// The binary's pages are released again only after BinaryBytes have been allocated since the last release and the
+	// process has been idle for BinaryIdle.
 	BinaryBytes uint64
 	BinaryIdle  time.Duration
-	// Headroom is the garbage that a small heap may gather before a collection. Without
-	// it a small heap is collected many times a second. More of it fragments the heap:
-	// pages that hold one live object each can't be returned.
+	// Headroom is how much garbage a small heap may accumulate before a collection. Too little causes many collections per
+	// second. Too much fragments the heap, because a page with even one live object cannot be released.
 	Headroom uint64
 	// LargeHeap is the live heap size above which more garbage is allowed while the process is busy.
 	LargeHeap uint64
 }
 
-// DefaultPolicy suits observations every few seconds.
+// DefaultPolicy returns a policy tuned for sampling the heap every few seconds.
 func DefaultPolicy() Policy {
 	return Policy{IdleBytes: 2 << 20, HeapBytes: 8 << 20, BinaryBytes: 64 << 20, BinaryIdle: time.Minute, Headroom: 32 << 20, LargeHeap: 128 << 20}
 }
@@ -35,20 +34,19 @@ func (p Policy) scaled(live uint64) Policy {
 	return p
 }
 
-// state is what decide remembers between observations. All sizes are total bytes
-// allocated since the process started. The zero value is that of a new process.
+// state is carried between calls to decide. Each size is a snapshot of the total bytes allocated since the process
+// started. The zero value describes a new process.
 type state struct {
-	allocated      uint64    // at the last observation
-	heapReclaimed  uint64    // when the heap was last reclaimed
-	binaryReleased uint64    // when the binary's pages were last released
+	allocated      uint64    // bytes allocated as of the last sample
+	heapReclaimed  uint64    // bytes allocated as of the last heap reclaim
+	binaryReleased uint64    // bytes allocated as of the last ReleaseBinary
 	idleSince      time.Time // zero while the process is busy
 }
 
 // action specifies what to reclaim.
 type action struct{ heap, binary bool }
 
-// decide returns what to reclaim now. allocated is the total of bytes allocated since the
-// process started.
+// decide returns the next state and the reclaim action, given the total bytes allocated since the process started.
 func decide(p Policy, s state, allocated uint64, now time.Time) (state, action) {
 	var a action
 	if allocated-s.allocated > p.IdleBytes {
@@ -69,9 +67,10 @@ func decide(p Policy, s state, allocated uint64, now time.Time) (state, action) 
 	return s, a
 }
 
-// gcPercent returns the value for debug.SetGCPercent: Go's default if the live heap exceeds the headroom, and more for
-// a smaller heap. While the process is busy, a large heap may accumulate one interval's allocations (recently), because
-// marking it many times per second would take a quarter of the CPU time. That growth is capped at limit/busyShare.
+// gcPercent returns the value for debug.SetGCPercent: Go's default if the live heap exceeds Headroom, and more for
+// a smaller heap. While the process is busy, a large heap may grow by the bytes allocated in the last interval,
+// because marking it many times per second would take a quarter of the CPU time. That growth stops when the heap
+// reaches limit/busyShare.
 func gcPercent(p Policy, live, recently, limit uint64) int {
 	const byDefault, most, mostOfLarge = 100, 400, 300
 	live = max(live, 1)
@@ -82,5 +81,5 @@ func gcPercent(p Policy, live, recently, limit uint64) int {
 	return int(min(max(min(recently, room-min(room, live))*100/live, byDefault), mostOfLarge))
 }
 
-// busyShare caps the heap growth that gcPercent allows a busy process, at a quarter of the memory limit.
+// busyShare limits the extra growth that gcPercent allows a busy heap: it stops at 1/busyShare of the memory limit.
 const busyShare = 4

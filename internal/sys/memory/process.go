@@ -13,11 +13,13 @@ import (
 // LimitEnv is the environment variable that overrides the process's memory limit: a size like 4Gi, or 0 for none.
 const LimitEnv = "PROA_MEMORY_LIMIT"
 
-// minProcessLimit rejects limits with which no server starts, such as a number without a unit.
+// minProcessLimit is the smallest valid limit. It catches values too small to start a server, such as a
+// number without a unit.
 const minProcessLimit = 128 << 20
 
-// ProcessLimit returns the Resident size beyond which this process counts as a runaway. Unless LimitEnv sets it, that is a
-// third above the heap limit: 80% of the available memory. Call it after SetLimit, whose limit it adapts to LimitEnv.
+// ProcessLimit returns the Resident size above which this process is considered to have runaway memory use. The default is
+// 4/3 of the heap limit, or 80% of the available memory. LimitEnv overrides the default and also adjusts the heap limit, so
+// call ProcessLimit after SetLimit.
 func ProcessLimit() (uint64, error) {
 	setting := os.Getenv(LimitEnv)
 	if setting == "" {
@@ -31,7 +33,7 @@ func ProcessLimit() (uint64, error) {
 }
 
 func parseLimit(setting string) (uint64, error) {
-	size, err := humanize.ParseBytes(setting) // not resource.Quantity: the keeper links this package
+	size, err := humanize.ParseBytes(setting) // avoids linking resource.Quantity into the keeper (container supervisor)
 	switch {
 	case err == nil && size == 0:
 		return math.MaxUint64, nil
@@ -51,11 +53,12 @@ func Resident() uint64 {
 	return (resident - min(shared, resident)) * uint64(os.Getpagesize())
 }
 
-// OOMScoreAdjust is the server's oom_score_adj. The kernel kills BestEffort and Burstable pods first, and the server before
-// the host's other services once it uses a quarter of the memory more than they do.
+// OOMScoreAdjust is the server's oom_score_adj. The OOM killer picks BestEffort and Burstable pods before the server. It
+// picks the server before another host service only if the server's usage is higher by a quarter of total memory.
 const OOMScoreAdjust = "-250"
 
-// AdjustOOMScore sets OOMScoreAdjust, unless the process was started with a score or lacks the privilege.
+// AdjustOOMScore sets oom_score_adj to OOMScoreAdjust, unless the value is already nonzero or the process
+// lacks the privilege.
 func AdjustOOMScore() {
 	const path = "/proc/self/oom_score_adj"
 	if score, err := os.ReadFile(path); err == nil && strings.TrimSpace(string(score)) == "0" {

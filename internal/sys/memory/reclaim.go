@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// interval is the time between two observations of the heap.
+// interval is the heap sampling period.
 const interval = 5 * time.Second
 
 // Run reclaims memory immediately, and then whenever the process becomes idle, until ctx is cancelled. Call it after

@@ -10,14 +10,14 @@ import (
 
 // ReleaseHeap collects garbage and returns the free memory to the kernel.
 //
-// It disables transparent huge pages for the current mappings. Where they are always enabled, as on Debian, khugepaged
-// would undo the release by filling any 2 MiB range that has one page in use. Later mappings and child processes still
-// get huge pages, which PR_SET_THP_DISABLE would prevent.
+// It disables transparent huge pages (THP) for the current mappings. On hosts with THP set to "always", such as Debian,
+// khugepaged would otherwise undo the release by filling any 2 MiB range that has one page in use. PR_SET_THP_DISABLE
+// is not used, so that later mappings and child processes still get huge pages.
 func ReleaseHeap() error {
 	list, err := ownMappings(false)
 	for _, m := range list {
 		if m.writable && m.file == "" {
-			// It fails on kernels without huge pages, and for the stack of a thread that has ended meanwhile.
+			// Ignore errors: madvise fails on kernels without huge pages, and for the stack of a thread that has since exited.
 			_ = m.advise(unix.MADV_NOHUGEPAGE)
 		}
 	}
@@ -26,8 +26,8 @@ func ReleaseHeap() error {
 }
 
 // ReleaseBinary removes the binary's code and constants from this process's resident memory. They stay in the page
-// cache, and the kernel maps a page again when it is used. Huge pages are switched off for them: those make the start
-// quick, but hold mostly code that never runs.
+// cache and are faulted back in on use. It also disables huge pages for those mappings: huge pages speed up startup,
+// but mostly hold code that never runs.
 func ReleaseBinary() error {
 	path, err := os.Readlink("/proc/self/exe")
 	if err != nil {
@@ -41,7 +41,7 @@ func ReleaseBinary() error {
 		if !m.isUnchanged(path) {
 			continue
 		}
-		// It fails on kernels without huge pages, where it is not needed.
+		// Ignore errors: madvise fails on kernels without huge pages, where there is nothing to disable.
 		_ = m.advise(unix.MADV_NOHUGEPAGE)
 		if err := m.advise(unix.MADV_DONTNEED); err != nil {
 			return fmt.Errorf("release the binary's pages: %w", err)
@@ -50,6 +50,6 @@ func ReleaseBinary() error {
 	return nil
 }
 
-// isUnchanged reports whether all pages of the mapping can be read from the file again. Those of writable data can't,
-// nor the relocations that the dynamic linker wrote before it made them read-only.
+// isUnchanged reports whether all pages of the mapping can be reloaded from the file. This excludes writable data, and
+// read-only pages to which the dynamic linker applied relocations.
 func (m mapping) isUnchanged(file string) bool { return m.file == file && !m.writable && !m.changed }

@@ -6,14 +6,14 @@ import (
 	"runtime/metrics"
 )
 
-// shortShare is the part of the memory limit, in percent, that live data may take up. Beyond it
-// the garbage collector runs all the time.
+// shortShare is the percentage of the memory limit above which live data makes the garbage collector run
+// almost continuously.
 const shortShare = 75
 
-// Short reports whether live data takes up most of the limit that SetLimit has set.
+// Short reports whether the process is low on memory: live data exceeds shortShare percent of the Go memory limit.
 func Short() bool { return Exceeds(shortShare) }
 
-// Exceeds reports whether live data take up more than a percentage of the limit that SetLimit has set.
+// Exceeds reports whether live data exceeds the given percentage of the Go memory limit (see SetLimit).
 func Exceeds(percent uint64) bool {
 	limit := debug.SetMemoryLimit(-1)
 	if limit == math.MaxInt64 {

@@ -1,8 +1,8 @@
 // Package mountns provides a nearly empty ("bare") mount namespace, from which sandbox and container namespaces are
 // cloned.
 //
-// A new mount namespace starts with all of its creator's mounts, and each pod adds six to the host. Copying and then
-// unmounting those would make each pod start more slowly than the last.
+// A new mount namespace starts with a copy of its creator's mounts, and each pod adds six mounts to the host. Copying and
+// then unmounting them would slow down pod startup as the number of pods grows.
 package mountns
 
 import (
@@ -19,7 +19,7 @@ import (
 const Spare = "/spare"
 
 // JoinBare moves the calling thread into the bare namespace. The thread or its child must unshare the namespace before
-// mounting anything. The thread must exit afterward, as those of osthread.Do do.
+// mounting anything. The thread must not be reused afterward, which osthread.Do guarantees.
 func JoinBare() error {
 	b, err := bare()
 	if err == nil {
@@ -56,7 +56,7 @@ func openNull(mode int) (*os.File, error) {
 // descriptors holds open file descriptors for the minimal mount namespace (see makeBare) and its /dev directory.
 type descriptors struct{ namespace, dev int }
 
-// bare creates the namespace, which lasts as long as the process.
+// bare returns the bare namespace, creating it on first use. The namespace lasts as long as the process.
 var bare = sync.OnceValues(func() (b descriptors, err error) {
 	err = osthread.Do(func() (err error) {
 		if err := makeBare(); err != nil {
@@ -73,7 +73,7 @@ var bare = sync.OnceValues(func() (b descriptors, err error) {
 
 // makeBare moves the calling thread into a new mount namespace with a tmpfs root.
 func makeBare() error {
-	const root = "/sys" // any directory that exists and is not needed here
+	const root = "/sys" // mount point for the new root; any existing, unneeded directory works
 	for _, step := range []struct {
 		name string
 		do   func() error

@@ -1,4 +1,4 @@
-// Package mounts finds the mount that a path is on. github.com/moby/sys/mountinfo reads the mount table.
+// Package mounts finds the mount that contains a path, using github.com/moby/sys/mountinfo to read the mount table.
 package mounts
 
 import (
@@ -8,9 +8,9 @@ import (
 	"github.com/moby/sys/mountinfo"
 )
 
-// Containing returns the mount that an absolute path without symbolic links is on.
+// Containing returns the mount that contains path, which must be absolute and free of symlinks.
 func Containing(path string) (*mountinfo.Info, error) {
-	table, err := mountinfo.GetMounts(mountinfo.ParentsFilter(path)) // the filter also passes /dat for /data
+	table, err := mountinfo.GetMounts(mountinfo.ParentsFilter(path)) // matches string prefixes, so it also returns /dat for /data
 	if err != nil {
 		return nil, err
 	}
@@ -20,7 +20,8 @@ func Containing(path string) (*mountinfo.Info, error) {
 	return nil, fmt.Errorf("no mount found for %s", path)
 }
 
-// top returns the last of the mounts with the longest mount point that contains path, or nil.
+// top returns the mount with the longest mount point that contains path, or nil. Among stacked
+// mounts, the last one wins.
 func top(table []*mountinfo.Info, path string) (found *mountinfo.Info) {
 	for _, m := range table {
 		contains := strings.HasPrefix(path+"/", strings.TrimSuffix(m.Mountpoint, "/")+"/")
@@ -31,7 +32,7 @@ func top(table []*mountinfo.Info, path string) (found *mountinfo.Info) {
 	return found
 }
 
-// Propagates reports whether the mount is shared or, with slaveIsEnough, a slave.
+// Propagates reports whether the mount has shared propagation. If slaveIsEnough is true, slave propagation also counts.
 func Propagates(m *mountinfo.Info, slaveIsEnough bool) bool {
 	return strings.Contains(m.Optional, "shared:") || slaveIsEnough && strings.Contains(m.Optional, "master:")
 }

@@ -15,7 +15,8 @@ func Do(f func() error) error {
 			done <- f()
 			return
 		}
-		// The main thread cannot exit, and /proc/self shows its namespaces. While it is locked, Do gets another one.
+		// Do not run f on the main thread: that thread cannot exit, and /proc/self shows its namespaces. Keeping the main
+		// thread locked forces the recursive call onto another thread.
 		defer runtime.UnlockOSThread()
 		done <- Do(f)
 	}()

@@ -36,8 +36,8 @@ func escape(text, keep string) string {
 // ellipsis ends a text that was truncated.
 const ellipsis = "..."
 
-// Truncate returns at most limit bytes of text, cut between characters and marked with an ellipsis.
-// A truncated result does not keep the memory of text alive.
+// Truncate shortens text to at most limit bytes, cutting at a rune boundary and appending an ellipsis. A truncated
+// result is a copy, so the original can be garbage-collected.
 func Truncate(text string, limit int) string {
 	if len(text) <= limit {
 		return text

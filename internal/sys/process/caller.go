@@ -30,14 +30,15 @@ func Caller() (Process, error) {
 	for err == nil && p.PID > 1 {
 		var parent Process
 		if parent, err = readProcess(p.Parent); err != nil {
-			return p, nil // it was started from outside the container
+			return p, nil // the parent is not visible: p was started from outside the container
 		}
 		if !switchesUser(p) && !forkOf(p, parent) {
 			return p, nil
 		}
 		child, p = p.PID, parent
 	}
-	// Process 1 is the caller in a container, but it also adopts the orphans of other sessions.
+	// PID 1 can be the real caller in a container, but it also adopts orphans. Accept it only if it is
+	// in the same session.
 	if err != nil || p.PID < 1 || !sameSession(child, p.PID) {
 		return Process{}, errors.New("the process that the cluster's lifetime is tied to has already exited")
 	}
@@ -58,8 +59,8 @@ func switchesUser(p Process) bool {
 	return false
 }
 
-// forkOf reports whether p was forked from its parent without an exec, in which case both stacks start at the same
-// randomized address.
+// forkOf reports whether p was forked from its parent without an exec. Such a process has the same randomized stack
+// address as its parent.
 func forkOf(p, parent Process) bool {
 	return p.StackStart != 0 && p.StackStart == parent.StackStart && p.Name == parent.Name
 }
@@ -84,7 +85,7 @@ func UntilExit(ctx context.Context, pid int) (context.Context, context.CancelFun
 		if err != nil {
 			return
 		}
-		_ = conn.Read(func(fd uintptr) bool { // readable once the process has exited: pidfd_open(2)
+		_ = conn.Read(func(fd uintptr) bool { // a pidfd becomes readable when the process exits; see pidfd_open(2)
 			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 			return n > 0
 		})

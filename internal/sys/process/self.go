@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// Executable returns the path of this executable, so that `ps` and `ss` show its name, or
-// /proc/self/exe if the file has been deleted.
+// Executable returns the path of this executable, or /proc/self/exe if the file has been deleted. The real path is
+// preferred, so that `ps` and `ss` show the binary's name.
 func Executable() string {
 	if path, err := os.Executable(); err == nil && fspath.Exists(path) {
 		return path
@@ -29,8 +29,8 @@ func CommandName() string {
 	return "proa"
 }
 
-// CloseOnExec marks all descriptors above standard error close-on-exec. It is the fallback for
-// kernels before 5.11, whose close_range(2) cannot do that.
+// CloseOnExec marks all descriptors above standard error close-on-exec. It is the fallback for kernels before 5.11,
+// whose close_range(2) lacks CLOSE_RANGE_CLOEXEC.
 func CloseOnExec() {
 	open, _ := os.ReadDir("/proc/self/fd") // the error is ignored: proa cannot run without /proc anyway
 	for _, e := range open {

@@ -1,4 +1,4 @@
-// Package procstat reads /proc/PID/stat: proc_pid_stat(5).
+// Package procstat parses /proc/PID/stat. See proc_pid_stat(5).
 package procstat
 
 import (
@@ -13,7 +13,7 @@ import (
 type Process struct {
 	Name       string
 	State      byte   // for example 'Z' for a zombie
-	Parent     int    // PID
+	Parent     int    // the parent's PID
 	StartTime  uint64 // clock ticks since boot; with the PID, uniquely identifies the process
 	StackStart uint64 // 0 if the caller lacks permission
 	ExitCode   uint32 // 0 if the caller lacks permission
@@ -27,21 +27,21 @@ func Read(pid int) (Process, error) {
 	}
 	p, err := parse(string(text))
 	if err != nil {
-		return p, fmt.Errorf("bad stat of process %d: %w", pid, err)
+		return p, fmt.Errorf("parse /proc/%d/stat: %w", pid, err)
 	}
 	return p, nil
 }
 
 func parse(text string) (p Process, err error) {
-	// The second field is the name in parentheses and may hold anything.
+	// The second field is the parenthesized process name, which may itself contain spaces and parentheses.
 	from, to := strings.IndexByte(text, '('), strings.LastIndexByte(text, ')')
 	if from < 0 || to < from {
-		return p, fmt.Errorf("no name in %q", text)
+		return p, fmt.Errorf("no process name in %q", text)
 	}
 	fields := strings.Fields(text[to+1:])
 	const first = 3 // field number of fields[0] in proc_pid_stat(5)
 	if len(fields) <= 52-first {
-		return p, fmt.Errorf("%d fields after the name", len(fields))
+		return p, fmt.Errorf("too few fields after the process name: %d", len(fields))
 	}
 	number := func(field, bits int) uint64 {
 		n, failed := strconv.ParseUint(fields[field-first], 10, bits)

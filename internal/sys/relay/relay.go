@@ -1,4 +1,4 @@
-// Package relay forwards TCP connections and UDP datagrams in user space, where NAT rules cannot.
+// Package relay forwards TCP connections and UDP datagrams in user space, for cases that NAT rules cannot handle.
 package relay
 
 import (
@@ -14,20 +14,20 @@ import (
 
 const (
 	dialTimeout = 10 * time.Second
-	// acceptBackoff is the pause after an error such as a lack of descriptors.
+	// acceptBackoff is the delay after an Accept error, such as running out of file descriptors.
 	acceptBackoff = 100 * time.Millisecond
 	maxDatagram   = 1 << 16
 )
 
-// Relay forwards to one target.
+// Relay forwards TCP or UDP traffic to one target.
 type Relay struct {
 	Target func() string // returns the address for a new connection or session
 	Dialer net.Dialer
-	Flows  chan struct{} // a semaphore for connections and sessions; clients beyond it are rejected
-	Idle   time.Duration // how long a UDP client keeps its source port without any datagram
+	Flows  chan struct{} // semaphore for TCP connections and UDP sessions; new clients are rejected when it is full
+	Idle   time.Duration // idle timeout of a UDP session
 }
 
-// ServeTCP relays connections until the listener is closed. Cancelling ctx closes both it and the connections.
+// ServeTCP relays connections until the listener is closed. Canceling ctx closes the listener and all connections.
 func (r Relay) ServeTCP(ctx context.Context, listener net.Listener) {
 	defer context.AfterFunc(ctx, func() { listener.Close() })()
 	for {
@@ -63,14 +63,14 @@ func (r Relay) relayTCP(ctx context.Context, client *net.TCPConn) {
 	server.Close()
 }
 
-// pipe copies one direction of a connection. It passes on a half-close, and a failure as a reset.
+// pipe copies one direction of a connection. It propagates EOF as a half-close, and an error as a TCP reset.
 func pipe(to, from *net.TCPConn) {
 	if _, err := io.Copy(to, from); err != nil {
 		reset(to)
 		reset(from)
 		return
 	}
-	_ = to.CloseWrite() // the other direction notices a broken connection
+	_ = to.CloseWrite() // on failure, the copy in the other direction detects the broken connection
 }
 
 func reset(conn *net.TCPConn) {
@@ -78,11 +78,11 @@ func reset(conn *net.TCPConn) {
 	conn.Close()
 }
 
-// ServeUDP relays datagrams until local is closed, which cancelling ctx does. Each client gets a dedicated socket, by which
-// responses find their way back.
+// ServeUDP relays datagrams until the local socket is closed or ctx is canceled. Each client gets a dedicated upstream
+// socket, so that responses can be routed back to it.
 func (r Relay) ServeUDP(ctx context.Context, local *net.UDPConn) {
 	defer context.AfterFunc(ctx, func() { local.Close() })()
-	var sessions sync.Map // by the client's address, a *net.UDPConn to the target
+	var sessions sync.Map // maps a client address to its upstream *net.UDPConn
 	buffer := make([]byte, maxDatagram)
 	for {
 		n, client, err := local.ReadFromUDPAddrPort(buffer)
@@ -94,12 +94,13 @@ func (r Relay) ServeUDP(ctx context.Context, local *net.UDPConn) {
 		}
 		if server := r.session(local, client, &sessions); server != nil {
 			_ = server.SetReadDeadline(time.Now().Add(r.Idle))
-			_, _ = server.Write(buffer[:n]) // datagrams may be lost
+			_, _ = server.Write(buffer[:n]) // errors are ignored, because UDP delivery is best-effort
 		}
 	}
 }
 
-// session returns the client's socket to the target, or nil if there is no room for one.
+// session returns the client's upstream socket, creating it if needed. It returns nil if the flow limit is
+// reached or dialing fails.
 func (r Relay) session(local *net.UDPConn, client netip.AddrPort, sessions *sync.Map) *net.UDPConn {
 	if known, ok := sessions.Load(client); ok {
 		return known.(*net.UDPConn)
@@ -123,14 +124,15 @@ func (r Relay) session(local *net.UDPConn, client netip.AddrPort, sessions *sync
 	return server
 }
 
-// relayResponses returns when the session is idle, the target rejects it, or the listener is closed.
+// relayResponses forwards the target's datagrams to the client until the session times out, the target rejects the traffic,
+// or the listener is closed.
 func (r Relay) relayResponses(local, server *net.UDPConn, client netip.AddrPort) {
 	for awaitDatagram(server) == nil && relayDatagram(local, server, client) == nil {
 		_ = server.SetReadDeadline(time.Now().Add(r.Idle))
 	}
 }
 
-// awaitDatagram waits until a datagram can be read. Unlike Read it needs no buffer, so an idle session holds none.
+// awaitDatagram waits until a datagram can be read. Unlike Read, it needs no buffer, which saves memory for idle sessions.
 func awaitDatagram(conn *net.UDPConn) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -156,7 +158,7 @@ func relayDatagram(local, server *net.UDPConn, client netip.AddrPort) error {
 	return err
 }
 
-// admit reports whether there is room for another flow, which must then call release.
+// admit tries to acquire a slot in Flows. If it returns true, the caller must later call release.
 func (r Relay) admit() bool {
 	select {
 	case r.Flows <- struct{}{}:

@@ -1,11 +1,10 @@
 // Package safeopen opens files that a container or an image can influence.
 //
-// Such a path may be a symbolic link to a file of the host, a device whose open has side effects, a
-// FIFO whose open never returns, or a sparse file of a terabyte, and it may change between two system
-// calls. The functions here resolve the path as if root were "/", hold the result with O_PATH, check
-// its type, and only then open that same inode.
+// A container-controlled path may be a symlink to a host file, a device that has side effects when opened, a FIFO that
+// blocks open forever, or a huge sparse file. It may also change between two system calls. This package resolves the
+// path as if root were "/", pins the result with O_PATH, checks its type, and only then opens that same inode.
 //
-// The root itself is trusted: symbolic links in it are followed.
+// The root argument is trusted: symlinks in the path to root are followed.
 package safeopen
 
 import (
@@ -21,8 +20,8 @@ import (
 )
 
 var (
-	// ErrNotRegular is returned for a directory, device, FIFO or socket, and for a kernel interface
-	// that poses as a regular file.
+	// ErrNotRegular is returned for a directory, device, FIFO or socket, and for files on kernel
+	// pseudo-filesystems such as procfs.
 	ErrNotRegular = errors.New("not a regular file")
 	// ErrTooLarge is returned by ReadFile for a file that exceeds the limit.
 	ErrTooLarge = errors.New("file too large")
@@ -35,7 +34,7 @@ func Regular(root, path string) (*os.File, error) { return openRegular(root, pat
 // Append opens the regular file called name in dir for appending, and creates it if it is missing.
 func Append(dir, name string, perm fs.FileMode) (*os.File, error) {
 	const flags = unix.O_WRONLY | unix.O_APPEND
-	// O_EXCL follows no symbolic link and opens nothing that exists.
+	// O_EXCL makes this open safe: it fails if the name exists, even as a symlink.
 	f, err := os.OpenFile(filepath.Join(dir, filepath.Base(name)), flags|unix.O_CREAT|unix.O_EXCL, perm)
 	if errors.Is(err, fs.ErrExist) {
 		return openRegular(dir, filepath.Base(name), flags)
@@ -45,12 +44,12 @@ func Append(dir, name string, perm fs.FileMode) (*os.File, error) {
 
 // Dir opens the directory at path inside root for listing.
 func Dir(root, path string) (*os.File, error) {
-	// O_DIRECTORY rejects every other type before it is opened.
+	// No type check is needed: O_DIRECTORY rejects non-directories without opening them.
 	return open(root, path, unix.O_RDONLY|unix.O_DIRECTORY, func(*os.File) error { return nil })
 }
 
 func openRegular(root, path string, flags int) (*os.File, error) {
-	// O_NONBLOCK makes the open fail instead of waiting for a container to give up a lease on the file.
+	// O_NONBLOCK makes the open fail instead of blocking if a container holds an fcntl(2) lease on the file.
 	return open(root, path, flags|unix.O_NONBLOCK, checkRegular)
 }
 
@@ -102,14 +101,14 @@ func checkRegular(handle *os.File) error {
 	}
 	switch uint32(stat.Type) {
 	case unix.PROC_SUPER_MAGIC, unix.SYSFS_MAGIC, unix.DEBUGFS_MAGIC, unix.TRACEFS_MAGIC:
-		// A read of /proc/kmsg or trace_pipe blocks, and consumes what the host should have seen.
+		// Reading /proc/kmsg or trace_pipe would block, and would consume messages meant for the host.
 		return ErrNotRegular
 	}
 	return nil
 }
 
-// openError names the path as the container sees it. The location of root on the host stays out of
-// messages, which end up in a pod's status.
+// openError returns a PathError with the path as the container sees it. The host path is omitted, because these errors
+// appear in pod status.
 func openError(path string, err error) error {
 	if errno, ok := errors.AsType[unix.Errno](err); ok {
 		err = errno

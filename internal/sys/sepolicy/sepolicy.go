@@ -13,20 +13,21 @@ import (
 
 const seLinuxFS = "/sys/fs/selinux"
 
-// ContainerLabel returns the default label of a container's processes, without categories. It is empty if SELinux is
-// disabled or the policy has no type for containers. Debian 12's policy names such a type without defining it.
+// ContainerLabel returns the default SELinux label for container processes, without MCS categories. It is empty if
+// SELinux is disabled or the policy defines no container type. For example, Debian 12's policy refers to a container
+// type but does not define it.
 func ContainerLabel() (string, error) {
 	process, _, err := label.InitLabels([]string{"level:s0"})
 	if err != nil || process == "" {
 		return "", err
 	}
-	if errors.Is(selinux.SecurityCheckContext(process), unix.EINVAL) { // other errors must not disable confinement
+	if errors.Is(selinux.SecurityCheckContext(process), unix.EINVAL) { // EINVAL means an undefined label; other errors must not disable confinement
 		return "", nil
 	}
 	return process, nil
 }
 
-// HasBoolean reports whether the policy defines a boolean.
+// HasBoolean reports whether the policy defines the named SELinux boolean.
 func HasBoolean(name string) bool {
 	_, err := os.Stat(seLinuxFS + "/booleans/" + name)
 	return err == nil
@@ -42,7 +43,7 @@ func MayTransition(from, to string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	var permission, allowed uint // the first counts the bits of the second from 1
+	var permission, allowed uint // permission is a 1-based bit index into the allowed mask
 	if _, err := fmt.Sscan(string(text), &permission); err != nil {
 		return false, err
 	}

@@ -23,8 +23,8 @@ func RaiseInotifyLimits(dir string) error {
 	return errors.Join(Raise(filepath.Join(dir, "max_user_instances"), 8192), Raise(filepath.Join(dir, "max_user_watches"), 524288))
 }
 
-// Raise sets the sysctl at path to least if it is lower. It does nothing if the sysctl does not exist or this process
-// may not change it.
+// Raise increases the sysctl at path to the given minimum. It does nothing if the value is already high enough, the
+// sysctl does not exist, or this process may not change it.
 func Raise(path string, least int) error {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

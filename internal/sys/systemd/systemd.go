@@ -12,10 +12,10 @@ import (
 	"strings"
 )
 
-// Manages reports whether systemd can run this binary as a service in the caller's environment. It cannot in a
-// container or a separate network namespace, because the service would run outside it.
+// Manages reports whether systemd can run this binary as a service in the caller's environment. It returns false in a
+// container or a separate network namespace, because the service would run outside the caller's namespaces.
 func Manages() bool {
-	if _, err := os.Stat("/run/systemd/system"); err != nil { // sd_booted(3)
+	if _, err := os.Stat("/run/systemd/system"); err != nil { // the same check as sd_booted(3)
 		return false
 	}
 	if _, err := exec.LookPath("systemctl"); err != nil {
@@ -51,8 +51,8 @@ func UserManages() bool {
 	return err == nil
 }
 
-// Stopping reports whether the host is shutting down or rebooting or, in rootless mode, whether the user's last session
-// has ended.
+// Stopping reports whether the host is shutting down or rebooting. In rootless mode, it reports whether the user's
+// last session has ended.
 func Stopping(ctx context.Context) bool {
 	manager := System
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
@@ -61,7 +61,7 @@ func Stopping(ctx context.Context) bool {
 		}
 		manager = User
 	}
-	// is-system-running would report "offline" where the system instance is hidden.
+	// Query the property directly: `systemctl is-system-running` reports "offline" if the system instance is not visible.
 	state, err := manager.Systemctl(ctx, "show", "--property=SystemState", "--value")
 	return err == nil && state == "stopping"
 }

@@ -2,8 +2,8 @@ package tree
 
 import "os"
 
-// MakePrivate makes sure that dir exists and that only its owner can enter it, whoever created it.
-// Containers can create set-user-ID files and devices in the trees below, and those work on the host.
+// MakePrivate creates dir if necessary and sets its mode to 0700, even if it already exists. Containers can create
+// setuid files and device nodes under dir, which other host users must not be able to reach.
 func MakePrivate(dir string) error {
 	const mode = 0o700
 	if err := os.MkdirAll(dir, mode); err != nil {

@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Remove removes dir and everything in it. It never enters another mount: what is mounted at or
-// below dir stays untouched, and the error is EXDEV or EBUSY. A missing dir is no error.
+// Remove removes dir and everything in it, without crossing mount points. A mount at or below dir is left untouched and
+// causes EXDEV or EBUSY. A missing dir is not an error.
 func Remove(dir string) error {
 	return removeWith(walker{visit: unlink, removes: true}, dir)
 }
 
-// Purge is like Remove, but also empties the file systems that are mounted at or below dir. Their
-// mount points and the directories that lead to them stay, which is no error.
+// Purge is like Remove, but also empties the file systems that are mounted at or below dir. The mount points and their
+// parent directories are left in place without an error.
 func Purge(dir string) error {
 	mountStays := false
 	return removeWith(walker{removes: true, enterMounts: true, visit: func(e Entry) error {
@@ -30,7 +30,7 @@ func Purge(dir string) error {
 }
 
 func removeWith(w walker, dir string) error {
-	if dir == "" { // would mean the working directory
+	if dir == "" { // an empty path would resolve to the working directory
 		return nil
 	}
 	if err := w.run(context.Background(), dir); err != nil {

@@ -18,11 +18,11 @@ func (u *Usage) Add(other Usage) {
 	u.Inodes += other.Inodes
 }
 
-// Measure returns the allocated blocks and the inodes of root and everything below it, without other
-// mounts. A file with several hard links counts once.
+// Measure returns the disk and inode usage of the tree at root, without crossing mount points. A file with several
+// hard links counts once.
 //
-// With an error the result covers everything that could be measured. A caller that enforces a limit
-// must use it, or a container could lift its limit by provoking an error.
+// On error, Measure still returns the partial usage. A caller that enforces a limit must use that result, or a
+// container could evade its limit by provoking an error.
 func Measure(ctx context.Context, root string) (Usage, error) {
 	var total Usage
 	linked := map[fileID]bool{}

@@ -1,8 +1,8 @@
 // Package tree walks, measures and removes directory trees that containers write to.
 //
-// Such a tree may be deeper than PATH_MAX and than the number of descriptors that a process may
-// have, and it may change at any moment. Every operation is therefore relative to a descriptor of
-// the parent directory, never follows a symbolic link, and keeps few descriptors open.
+// A container can nest directories beyond PATH_MAX and beyond the file descriptor limit, and can change them at any
+// moment. Every operation is therefore relative to a descriptor of the parent directory, never follows a symlink, and
+// keeps few descriptors open.
 package tree
 
 import (
@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// heldLevels is how many of the topmost directories stay open. A deeper one is closed while its
-	// children are walked, and reopened through "..".
+	// heldLevels is the number of top directory levels that stay open during a walk. A deeper directory is closed while
+	// its children are walked, and reopened through "..".
 	heldLevels = 16
-	// readBatch is how many names of a directory are read at a time.
+	// readBatch is the number of directory entries read at a time.
 	readBatch = 100_000
 )
 
@@ -42,9 +42,8 @@ func (e Entry) Handle() (*os.File, error) {
 	return os.NewFile(uintptr(fd), e.Name), nil
 }
 
-// Walk calls visit foreverything below root and then for root, each directory after its contents.
-// It skips mounts below root and whatever vanishes meanwhile, root included. An error does not stop
-// the walk; the first one is returned.
+// Walk calls visit for every entry in the tree at root in post-order, ending with root itself. It skips mounts below
+// root and entries that no longer exist, including root. Errors do not stop the walk; the first error is returned.
 func Walk(ctx context.Context, root string, visit func(Entry) error) error {
 	w := walker{visit: visit, enterRootMount: true}
 	return w.run(ctx, root)
@@ -53,10 +52,10 @@ func Walk(ctx context.Context, root string, visit func(Entry) error) error {
 // walker is the state of one depth-first traversal.
 type walker struct {
 	visit func(Entry) error
-	// enterRootMount allows root to be a mount point, enterMounts everything below it.
+	// enterRootMount allows root to be a mount point. enterMounts also allows crossing mount points below root.
 	enterRootMount, enterMounts bool
-	// removes makes a mount that is not entered an error, EXDEV, and visits a directory that cannot be
-	// read, since an empty one can still be removed.
+	// removes is set when the walk deletes the tree. Skipped mounts are then reported as EXDEV, and unreadable directories
+	// are still visited, because they can be removed if empty.
 	removes bool
 
 	stack []level // stack[0] is the parent of root
@@ -66,8 +65,8 @@ type walker struct {
 // level is a directory on the path from root to the current position.
 type level struct {
 	name    string
-	dir     *os.File // nil while it is closed
-	id      fileID   // set when it is closed
+	dir     *os.File // nil while temporarily closed; see heldLevels
+	id      fileID   // recorded when dir is closed, to verify it on reopening
 	subdirs []string // still to be walked
 }
 
@@ -122,9 +121,9 @@ func (w *walker) add(name string) {
 	}
 }
 
-// openOrVisit opens an entry of the current directory if it is a directory to walk. Otherwise it
-// deals with the entry and returns nil. O_DIRECTORY keeps devices and FIFOs from being opened, and
-// RESOLVE_NO_XDEV detects a mount without touching its file system, which may hang.
+// openOrVisit opens an entry of the current directory if it is a directory to descend into. Otherwise it visits or
+// skips the entry and returns nil. O_DIRECTORY avoids opening devices and FIFOs, and RESOLVE_NO_XDEV detects a mount
+// without accessing its file system, which could hang.
 func (w *walker) openOrVisit(name string) *os.File {
 	parent := int(w.top().dir.Fd())
 	how := unix.OpenHow{Flags: unix.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_XDEV}
@@ -174,7 +173,7 @@ func (w *walker) descend(ctx context.Context, name string) {
 	}
 }
 
-// errMoved reports that a part of the tree was left out.
+// errMoved reports that part of the tree was skipped because a directory was moved.
 var errMoved = errors.New("directory was moved during the walk")
 
 // ascend leaves the current directory and visits it.
@@ -184,7 +183,7 @@ func (w *walker) ascend() {
 	w.stack = w.stack[:len(w.stack)-1]
 	if parent := w.top(); parent.dir == nil {
 		if parent.dir = openParent(child.dir, parent.id); parent.dir == nil {
-			// The new parent may be outside the tree. Resume at the deepest directory that is still open.
+			// The directory was moved, possibly out of the tree. Resume at the deepest directory that is still open.
 			w.stack = w.stack[:heldLevels]
 			w.fail(&fs.PathError{Op: "walk", Path: child.name, Err: errMoved})
 			return

@@ -68,8 +68,8 @@ func (c *controller) reconcile(ctx context.Context, s *v1.Secret) error {
 	return err
 }
 
-// isOrphaned reports whether the service account of a token was deleted, according to the API server. A Secret without the
-// account's UID has no token yet, and may be older than its account.
+// isOrphaned reports whether a token Secret's service account was deleted, according to the API server. A Secret without
+// the account UID annotation is never orphaned, because its account may not have been created yet.
 func (c *controller) isOrphaned(ctx context.Context, s *v1.Secret) (bool, error) {
 	name, uid := s.Annotations[v1.ServiceAccountNameKey], s.Annotations[v1.ServiceAccountUIDKey]
 	if account, err := c.accounts.ServiceAccounts(s.Namespace).Get(name); name == "" || uid == "" || err == nil && uid == string(account.UID) {

@@ -72,7 +72,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	)
 }
 
-// podChanged returns the node of a pod with claims that was created, terminated or deleted.
+// podChanged returns the node name when a pod that uses claims is created, scheduled, terminated or deleted.
 func podChanged(old, current any) []string {
 	before, had := old.(*v1.Pod)
 	now, has := current.(*v1.Pod)
@@ -104,7 +104,8 @@ func (c *controller) claimChanged(o any) (keys []string) {
 	return keys
 }
 
-// nodeChanged ignores heartbeats.
+// nodeChanged returns the key of a node that was added or deleted, or whose volumesInUse or
+// out-of-service taint changed.
 func nodeChanged(old, current any) []string {
 	before, had := old.(*v1.Node)
 	now, has := current.(*v1.Node)
@@ -185,7 +186,7 @@ func (c *controller) updateNodeStatus(ctx context.Context, v view, attached []v1
 	return err
 }
 
-// newView collects the state that plan needs for one node.
+// newView collects one node's state for the plan function.
 func (c *controller) newView(name string, all []*storagev1.VolumeAttachment) (view, error) {
 	v := view{name: name, wanted: map[string]wantedVolume{}, now: c.clock.Now(), volume: c.volumeNamed}
 	node, err := c.nodes.Get(name)
@@ -216,7 +217,7 @@ func (c *controller) volumeNamed(name string) *v1.PersistentVolume {
 	return v
 }
 
-// addWanted adds the volumes of a pod that a driver has to attach.
+// addWanted adds the pod's CSI volumes that require attachment to the wants map.
 func (c *controller) addWanted(wants map[string]wantedVolume, p *v1.Pod) {
 	for _, name := range pods.ClaimNames(p) {
 		claim, err := c.claims.PersistentVolumeClaims(p.Namespace).Get(name)
@@ -233,7 +234,8 @@ func (c *controller) addWanted(wants map[string]wantedVolume, p *v1.Pod) {
 	}
 }
 
-// needsAttach reports whether a driver requires attachment. That is the default.
+// needsAttach reports whether a CSI driver requires attachment. It defaults to true if no CSIDriver
+// object specifies it.
 func (c *controller) needsAttach(driver string) bool {
 	d, err := c.drivers.Get(driver)
 	return err != nil || d.Spec.AttachRequired == nil || *d.Spec.AttachRequired

@@ -15,11 +15,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// forceDetachAfter is how long unused volumes stay attached to a node that is not ready, and so cannot report that it
-// has unmounted them.
+// forceDetachAfter is how long to wait before force-detaching unused volumes from a NotReady node, which cannot
+// confirm the unmount.
 const forceDetachAfter = 6 * time.Minute
 
-// csiPrefix precedes the names of CSI volumes in the status of nodes.
+// csiPrefix is the prefix of CSI volume names in Node status.
 const csiPrefix = "kubernetes.io/csi/"
 
 // wantedVolume is a volume that pods of a node need to have attached.
@@ -28,11 +28,11 @@ type wantedVolume struct {
 	pods   []*v1.Pod
 }
 
-// view is the input of plan for one node. node is nil if the node was deleted.
+// view is the input to the plan function for one node. The node field is nil if the Node was deleted.
 type view struct {
 	name        string
 	node        *v1.Node
-	wanted      map[string]wantedVolume // by name of the attachment
+	wanted      map[string]wantedVolume // keyed by VolumeAttachment name
 	attachments []*storagev1.VolumeAttachment
 	volume      func(name string) *v1.PersistentVolume // nil if the volume does not exist
 	now         time.Time
@@ -44,7 +44,7 @@ type rejection struct {
 	message string
 }
 
-// decision is what to do for a node.
+// decision lists the attach and detach actions for one node.
 type decision struct {
 	attach   []*storagev1.VolumeAttachment
 	detach   []*storagev1.VolumeAttachment
@@ -55,7 +55,8 @@ type decision struct {
 	recheck time.Duration
 }
 
-// plan decides which volumes to attach to a node and which to detach. all has the attachments of all nodes.
+// plan decides which volumes to attach to a node and which to detach. The all argument lists the
+// VolumeAttachments of every node.
 func plan(v view, all []*storagev1.VolumeAttachment) (d decision) {
 	have := map[string]*storagev1.VolumeAttachment{}
 	for _, a := range v.attachments {
@@ -112,11 +113,11 @@ func (v view) detachableIn(a *storagev1.VolumeAttachment) time.Duration {
 			return max(0, c.LastTransitionTime.Add(forceDetachAfter).Sub(v.now))
 		}
 	}
-	return forceDetachAfter // the node will report that it has unmounted the volume
+	return forceDetachAfter // wait for the node to report the unmount
 }
 
-// nameMatcher returns a function that finds the attachment's volume in the status of a node. If the volume object
-// was deleted, any volume of the same driver may match.
+// nameMatcher returns a predicate that matches the name of the attachment's volume in Node status. If the
+// PersistentVolume was deleted, the predicate matches any volume of the same driver.
 func (v view) nameMatcher(a *storagev1.VolumeAttachment) func(v1.UniqueVolumeName) bool {
 	if name := a.Spec.Source.PersistentVolumeName; name != nil {
 		if volume := v.volume(*name); volume != nil && volume.Spec.CSI != nil {
@@ -130,7 +131,7 @@ func outOfService(n *v1.Node) bool {
 	return slices.ContainsFunc(n.Spec.Taints, func(t v1.Taint) bool { return t.Key == v1.TaintNodeOutOfService })
 }
 
-// isAttachedElsewhere reports whether a volume that allows only one node is attached to another one.
+// isAttachedElsewhere reports whether a volume that does not support multi-attach is attached to a different node.
 func isAttachedElsewhere(volume *v1.PersistentVolume, node string, all []*storagev1.VolumeAttachment) bool {
 	if slices.ContainsFunc(volume.Spec.AccessModes, func(m v1.PersistentVolumeAccessMode) bool {
 		return m == v1.ReadWriteMany || m == v1.ReadOnlyMany
@@ -142,7 +143,7 @@ func isAttachedElsewhere(volume *v1.PersistentVolume, node string, all []*storag
 	})
 }
 
-// newAttachment returns the object that the driver's external attacher waits for.
+// newAttachment returns the VolumeAttachment that asks the driver's external-attacher to attach a volume.
 func newAttachment(name string, volume *v1.PersistentVolume, node string) *storagev1.VolumeAttachment {
 	return &storagev1.VolumeAttachment{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -162,7 +163,7 @@ func attachmentName(volume *v1.PersistentVolume, node string) string {
 // components, and are left alone.
 var ownNamePattern = regexp.MustCompile(`^csi-[0-9a-f]{64}$`)
 
-// nameInNodeStatus returns the name of a volume in the status of nodes.
+// nameInNodeStatus returns the unique name under which a volume appears in Node status.
 func nameInNodeStatus(volume *v1.PersistentVolume) v1.UniqueVolumeName {
 	return v1.UniqueVolumeName(csiPrefix + volume.Spec.CSI.Driver + "^" + volume.Spec.CSI.VolumeHandle)
 }

@@ -72,7 +72,8 @@ func New(client kubernetes.Interface, f informer.Factory, recorder record.EventR
 	return c.loop, c.loop.WatchChanges(autoscalers.Informer(), specChanged)
 }
 
-// specChanged ignores changes of the status, which the controller itself writes.
+// specChanged returns the key of an autoscaler that was added or deleted, or whose spec changed. It ignores status
+// updates, which this controller writes itself.
 func specChanged(old, current any) []string {
 	now, ok := current.(*v2.HorizontalPodAutoscaler)
 	if !ok {
@@ -114,7 +115,7 @@ func (c *controller) forget(key string) {
 	delete(c.selectors, key)
 }
 
-// evaluate reads the metrics, decides, and sets the scale.
+// evaluate reads the metrics, computes the desired replica count, and scales the target if necessary.
 func (c *controller) evaluate(ctx context.Context, key string, a *v2.HorizontalPodAutoscaler) Output {
 	c.mu.Lock()
 	history := c.histories[key]
@@ -200,7 +201,7 @@ func (c *controller) scaleOf(ctx context.Context, a *v2.HorizontalPodAutoscaler)
 	}
 	mappings, err := c.mapper.RESTMappings(schema.GroupKind{Group: gv.Group, Kind: ref.Kind})
 	if meta.IsNoMatchError(err) {
-		c.mapper.Reset() // the kind may have been added since
+		c.mapper.Reset() // the kind may have been added since the last discovery
 	}
 	if err != nil {
 		return nil, schema.GroupResource{}, err
@@ -241,7 +242,7 @@ func (c *controller) writeStatus(ctx context.Context, a *v2.HorizontalPodAutosca
 	now.Status = status
 	_, err := c.client.AutoscalingV2().HorizontalPodAutoscalers(a.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{})
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-		return nil // deleted or modified; the next evaluation sees the new state
+		return nil // the autoscaler was deleted or modified; the next evaluation sees the new state
 	}
 	return err
 }

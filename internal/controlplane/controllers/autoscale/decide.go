@@ -12,18 +12,18 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Input is everything that a decision is based on.
+// Input holds the inputs of Decide.
 type Input struct {
 	Autoscaler   *v2.HorizontalPodAutoscaler
 	Scale        *autoscalingv1.Scale
 	Pods         []*v1.Pod // selected by the scale target
-	SelectionErr error     // why no pods could be selected; a *Refusal
-	Readings     []Reading // one for each metric, in the same order; none if Needs is false
+	SelectionErr error     // why no pods could be selected; a *Rejection
+	Readings     []Reading // one per entry of spec.metrics; empty if Needs returns false
 	History      History
 	Now          time.Time
 }
 
-// Rejection is a reason not to scale that the user has to resolve.
+// Rejection is a configuration error that prevents scaling until the user fixes it.
 type Rejection struct {
 	Event, Reason             string // reasons of the event and of the ScalingActive condition
 	Message, ConditionMessage string // messages of the event and of the condition
@@ -35,11 +35,11 @@ func (r *Rejection) Error() string { return r.Message }
 type Output struct {
 	Replicas      int32
 	Rescale       bool
-	RescaleReason string // reason for the change of the replicas
+	RescaleReason string // why the replica count changes
 	Status        v2.HorizontalPodAutoscalerStatus
 	Events        []Event
 	History       History
-	Err           error // may be set together with a change of the replicas, if only some metrics failed
+	Err           error // may be set together with Rescale if only some metrics failed
 }
 
 // Event is an event to record on the autoscaler.
@@ -56,8 +56,8 @@ func Needs(a *v2.HorizontalPodAutoscaler, current int32) bool {
 	return true
 }
 
-// scalesFromZero reports whether the autoscaler may scale up a target with 0 replicas. That requires that an autoscaler
-// scaled it to zero; otherwise 0 replicas means that autoscaling is disabled.
+// scalesFromZero reports whether the autoscaler may scale up a target with 0 replicas. It may do so only if it scaled
+// the target to zero itself; otherwise 0 replicas means that autoscaling is disabled.
 func scalesFromZero(a *v2.HorizontalPodAutoscaler) bool {
 	slept := slices.ContainsFunc(a.Status.Conditions, func(c v2.HorizontalPodAutoscalerCondition) bool {
 		return c.Type == v2.ScaledToZero && c.Status == v1.ConditionTrue
@@ -119,7 +119,7 @@ func (d *decision) desired() (n int32, metrics []v2.MetricStatus, ok bool) {
 	return d.byMetrics()
 }
 
-// byMetrics returns the highest proposal of all metrics.
+// byMetrics returns the highest replica count that any metric proposes, with the scaling limits applied.
 func (d *decision) byMetrics() (n int32, statuses []v2.MetricStatus, ok bool) {
 	a := d.in.Autoscaler
 	proposed, metric, statuses, err := d.propose()
@@ -151,7 +151,7 @@ func (d *decision) byMetrics() (n int32, statuses []v2.MetricStatus, ok bool) {
 	return n, statuses, true
 }
 
-// propose evaluates all metrics. It returns -1 if too many have failed for a decision.
+// propose evaluates all metrics and returns the highest proposed replica count, or -1 if errors prevent a decision.
 func (d *decision) propose() (most int32, metric string, statuses []v2.MetricStatus, err error) {
 	if d.in.SelectionErr != nil {
 		var rejection *Rejection
@@ -187,8 +187,7 @@ func (d *decision) propose() (most int32, metric string, statuses []v2.MetricSta
 		}
 		err = fmt.Errorf("invalid metrics (%d invalid out of %d), first error is: %w", failures, len(specs), of)
 	}
-	// If some metrics are missing, the replicas may increase but not decrease: the missing metrics could demand
-	// more.
+	// If some metrics failed, allow scaling up but not down, because the failed metrics might require more replicas.
 	if failures >= len(specs) || failures > 0 && most < d.current {
 		d.setCondition(v2.ScalingActive, false, first.reason, fmt.Sprintf("the HPA was unable to compute the replica count: %v", first.err))
 		return -1, "", statuses, err
@@ -227,7 +226,7 @@ func setCondition(s *v2.HorizontalPodAutoscalerStatus, t v2.HorizontalPodAutosca
 	s.Conditions[i] = c
 }
 
-// Rescaled returns the status after the scale was changed.
+// Rescaled updates the Output to record that the target was scaled successfully.
 func Rescaled(out Output, a *v2.HorizontalPodAutoscaler, now time.Time) Output {
 	from := out.Status.CurrentReplicas
 	at := metav1.NewTime(now)
@@ -243,7 +242,7 @@ func Rescaled(out Output, a *v2.HorizontalPodAutoscaler, now time.Time) Output {
 	return out
 }
 
-// NotRescaled returns the status after an error while changing the scale.
+// NotRescaled updates the Output to record that scaling the target failed.
 func NotRescaled(out Output, a *v2.HorizontalPodAutoscaler, err error, now time.Time) Output {
 	setCondition(&out.Status, v2.AbleToScale, false, "FailedUpdateScale", fmt.Sprintf("the HPA controller was unable to update the target scale: %v", err), now)
 	out.Status.DesiredReplicas = a.Status.DesiredReplicas
@@ -251,7 +250,7 @@ func NotRescaled(out Output, a *v2.HorizontalPodAutoscaler, err error, now time.
 	return out
 }
 
-// Unscalable returns the status after an error while reading the scale.
+// Unscalable returns the Output for a target whose scale subresource could not be read.
 func Unscalable(a *v2.HorizontalPodAutoscaler, err error, now time.Time) Output {
 	out := Output{Status: *a.Status.DeepCopy(), Err: err}
 	setCondition(&out.Status, v2.AbleToScale, false, "FailedGetScale", fmt.Sprintf("the HPA controller was unable to get the target's current scale: %v", err), now)

@@ -30,7 +30,7 @@ const (
 	growthAtLeast = 4.0
 )
 
-// with returns the list with an additional event and without those older than keep.
+// with returns a copy of list with e appended, dropping events that precede e by more than the keep duration.
 func with(list []event, e event, keep time.Duration) []event {
 	out := slices.DeleteFunc(slices.Clone(list), func(old event) bool { return old.at.Before(e.at.Add(-keep)) })
 	return append(out, e)
@@ -96,7 +96,7 @@ func (l limited) within(n, least, most int32, few, many [2]string) limited {
 	return l
 }
 
-// limitBy applies spec.behavior, which has all its defaults set.
+// limitBy limits a recommendation according to spec.behavior, which must already be defaulted.
 func limitBy(b *v2.HorizontalPodAutoscalerBehavior, n bounds, h History, now time.Time) limited {
 	upWindow, downWindow := window(b.ScaleUp, 0), window(b.ScaleDown, stabilization)
 	lowest, highest := n.desired, n.desired
@@ -164,8 +164,8 @@ func downLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time) i
 	})
 }
 
-// policyLimit evaluates scaling policies. farthest is the limit with the largest change, nearest the one with the
-// smallest.
+// policyLimit returns the replica limit that the scaling policies impose. The nearest and farthest arguments are the
+// int32 extremes that stand for the smallest and largest change in the scaling direction.
 func policyLimit(r *v2.HPAScalingRules, current int32, h History, now time.Time, nearest, farthest int32, of func(start int32, p v2.HPAScalingPolicy) int32) int32 {
 	choice := v2.MaxChangePolicySelect
 	if r != nil && r.SelectPolicy != nil {
@@ -200,7 +200,7 @@ func changed(events []event, since time.Time) (n int32) {
 	return n
 }
 
-// Scaled records a change of the replicas.
+// Scaled returns the history with a scaling event added.
 func (h History) Scaled(b *v2.HorizontalPodAutoscalerBehavior, from, to int32, now time.Time) History {
 	switch {
 	case b == nil:

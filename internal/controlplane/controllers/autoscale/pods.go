@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// CPU usage of a starting pod is ignored for these times. They are the defaults of Kubernetes
+// These periods determine when a starting pod's CPU usage is ignored. They are the Kubernetes defaults
 // (horizontal-pod-autoscaler-cpu-initialization-period, -initial-readiness-delay).
 const (
 	cpuInitialization     = 5 * time.Minute
@@ -55,7 +55,7 @@ func groupPods(pods []*v1.Pod, all map[string]sample, resource v1.ResourceName, 
 	return g
 }
 
-// isStarting reports whether a pod's CPU usage is not representative yet.
+// isStarting reports whether a pod is still starting, in which case its CPU sample is ignored.
 func isStarting(p *v1.Pod, s sample, now time.Time) bool {
 	ready := readyCondition(p)
 	if ready == nil || p.Status.StartTime == nil {
@@ -65,7 +65,7 @@ func isStarting(p *v1.Pod, s sample, now time.Time) bool {
 	if began.Add(cpuInitialization).After(now) {
 		return ready.Status == v1.ConditionFalse || s.timestamp.Before(turned.Add(s.window))
 	}
-	return ready.Status == v1.ConditionFalse && began.Add(initialReadinessDelay).After(turned) // it was never ready
+	return ready.Status == v1.ConditionFalse && began.Add(initialReadinessDelay).After(turned) // the pod has never been ready
 }
 
 func readyCondition(p *v1.Pod) *v1.PodCondition {
@@ -86,8 +86,8 @@ func readyPods(pods []*v1.Pod) (n int) {
 	return n
 }
 
-// requestsOf returns the pods' requests for a resource, in thousandths: those of one container, or those of the
-// whole pod.
+// requestsOf returns each pod's request for a resource in milli-units. If container is not empty, only that
+// container is counted.
 func requestsOf(pods []*v1.Pod, container string, name v1.ResourceName) (map[string]int64, error) {
 	out := map[string]int64{}
 	for _, p := range pods {
@@ -125,7 +125,7 @@ func requestOf(p *v1.Pod, container string, name v1.ResourceName) (sum int64, er
 	return sum, nil
 }
 
-// longRunning returns the containers that run as long as the pod does.
+// longRunning returns a pod's regular containers and sidecars.
 func longRunning(p *v1.Pod) []v1.Container {
 	list := append([]v1.Container{}, p.Spec.Containers...)
 	for _, c := range p.Spec.InitContainers {

@@ -21,7 +21,7 @@ type Reading struct {
 	Err      error
 }
 
-// tolerance is how far usage may deviate from its target without a change of the replicas.
+// tolerance is how far usage may deviate from its target without triggering scaling.
 type tolerance struct{ down, up float64 }
 
 const defaultTolerance = 0.1
@@ -46,11 +46,11 @@ type proposal struct {
 	status   v2.MetricStatus
 }
 
-// failure is the reason why there is no proposal.
+// failure describes why a metric could not be evaluated.
 type failure struct {
 	reason      string // reason of the condition and the event
 	err         error  // message of the event
-	eventPrefix string // prefix for the autoscaler's own event
+	eventPrefix string // prefix for err in the FailedComputeMetricsReplicas event
 }
 
 // situation is the state of the scale target against which every metric is evaluated.
@@ -135,7 +135,7 @@ var (
 	errNoMetrics = errors.New("did not receive metrics for targeted pods (pods might be unready)")
 )
 
-// utilization compares the usage with the pods' requests, in percent.
+// utilization computes the replica count for a Utilization target, which is a percentage of the pods' requests.
 func (s situation) utilization(r Reading, name v1.ResourceName, container string, target int32) (n, percent int32, usage int64, err error) {
 	if r.Err != nil {
 		return 0, 0, 0, fmt.Errorf("unable to get metrics for resource %s: %w", name, r.Err)
@@ -178,7 +178,7 @@ func ratioOfRequests(samples map[string]sample, requests map[string]int64, targe
 	return float64(percent) / float64(target), percent, used / pods, nil
 }
 
-// average compares the average value of the pods with the target.
+// average computes the replica count for an AverageValue target from per-pod samples.
 func (s situation) average(r Reading, name v1.ResourceName, target int64) (n int32, usage int64, err error) {
 	if r.Err != nil {
 		return 0, 0, r.Err
@@ -210,9 +210,9 @@ func (s situation) grouped(r Reading, name v1.ResourceName) (grouped, error) {
 	return g, nil
 }
 
-// weigh computes the replicas from the ratio of usage to target. For pods without a usable value it assumes one
-// that dampens the change: no usage when scaling up, busy when scaling down. again recomputes the ratio with these
-// values.
+// weigh computes the replica count from the ratio of usage to target. To dampen the change, pods without a usable
+// sample are assumed to use nothing when scaling up, and busy(pod) when scaling down. The again callback recomputes the
+// ratio with those assumed values.
 func (s situation) weigh(g grouped, ratio float64, busy func(pod string) int64, again func() float64) int32 {
 	grows := ratio > 1
 	if (!grows || len(g.unready) == 0) && len(g.missing) == 0 {
@@ -297,8 +297,8 @@ func (s situation) external(m *v2.ExternalMetricSource, r Reading) (proposal, er
 	return p, err
 }
 
-// total computes the replicas for a Value target, which covers all pods together. With 0 replicas, the target is
-// treated as that of a single pod.
+// total computes the replica count for a Value target, which applies to all pods together. With 0 replicas, it is
+// treated as a per-pod target.
 func (s situation) total(usage, target int64) (int32, error) {
 	ratio := float64(usage) / float64(target)
 	switch {

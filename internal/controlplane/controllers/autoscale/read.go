@@ -22,13 +22,13 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// metrics reads the three metrics APIs as JSON. Other servers provide two of them.
+// metrics is a JSON client for the resource, custom and external metrics APIs. Aggregated API servers provide the last two.
 type metrics struct {
 	client rest.Interface
 	mapper meta.RESTMapper
 }
 
-// The types contain only the fields that are used.
+// These response types declare only the fields that this package reads.
 type (
 	podMetricsList struct {
 		Items []struct {
@@ -46,7 +46,7 @@ type (
 			DescribedObject v1.ObjectReference `json:"describedObject"`
 			Timestamp       metav1.Time        `json:"timestamp"`
 			WindowSeconds   *int64             `json:"windowSeconds"`
-			Window          *int64             `json:"window"` // the same in v1beta1
+			Window          *int64             `json:"window"` // v1beta1 name of windowSeconds
 			Value           resource.Quantity  `json:"value"`
 		} `json:"items"`
 	}
@@ -57,7 +57,7 @@ type (
 	}
 )
 
-// defaultWindow is assumed for custom metrics that don't state over which time they were measured.
+// defaultWindow is the measurement window assumed for custom metrics that do not specify one.
 const defaultWindow = time.Minute
 
 // read fetches one metric. A failure is returned in Reading.Err.
@@ -128,7 +128,7 @@ const (
 	newestCustomMetrics = "v1beta2"
 )
 
-// customMetricsVersion returns the version to use: the newest one if the API server has it, else the preferred one.
+// customMetricsVersion returns newestCustomMetrics if that version is served, and otherwise the group's preferred version.
 func (m metrics) customMetricsVersion(ctx context.Context) (string, error) {
 	var group metav1.APIGroup
 	if err := m.get(ctx, &group, customMetrics, nil); err != nil {
@@ -140,7 +140,7 @@ func (m metrics) customMetricsVersion(ctx context.Context) (string, error) {
 	return group.PreferredVersion.Version, nil
 }
 
-// custom reads a custom metric. object is the part of the path after the version that names the metric's object.
+// custom reads a custom metric. The object argument is the URL path of the described object, relative to the API version.
 func (m metrics) custom(ctx context.Context, object string, pods labels.Selector, metric v2.MetricIdentifier) (customMetricsList, error) {
 	var list customMetricsList
 	parameters := map[string]string{}
@@ -202,8 +202,8 @@ func (m metrics) ofObject(ctx context.Context, namespace string, o *v2.ObjectMet
 	return saturate.Milli(list.Items[0].Value), nil
 }
 
-// objectPath returns the part of the path that names the object of a metric. For a Namespace it is always the autoscaler's own
-// namespace.
+// objectPath returns the custom metrics URL path of an object. A Namespace reference always resolves to the
+// autoscaler's own namespace.
 func (m metrics) objectPath(namespace string, ref v2.CrossVersionObjectReference) (string, error) {
 	gvk := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
 	if gvk.Kind == "Namespace" && gvk.Group == "" {

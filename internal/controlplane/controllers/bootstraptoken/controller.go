@@ -20,7 +20,7 @@ import (
 // interval is the polling period. Secrets are not cached, so there are no events.
 const interval = 10 * time.Minute
 
-// New returns a controller that checks the tokens at the start and at regular intervals.
+// New returns a controller that deletes expired tokens at startup and then periodically.
 func New(client kubernetes.Interface, c clock.PassiveClock) (*reconcile.Loop, error) {
 	var loop *reconcile.Loop
 	loop = reconcile.New("bootstraptoken", 1, func(ctx context.Context, key string) error {

@@ -1,5 +1,5 @@
-// Package certificates signs CertificateSigningRequests of the built-in signers. It
-// approves those that nodes make for themselves, and deletes old ones.
+// Package certificates signs CertificateSigningRequests for the built-in signers. It also auto-approves nodes' requests for their
+// own certificates, and deletes old requests.
 //
 //	request ─approved (by a user, or here for nodes)─▶ signed ─1 h─▶ deleted
 //	        ├denied or failed ─1 h─▶ deleted
@@ -39,9 +39,10 @@ const (
 // Authority provides the CAs of the built-in signers.
 type Authority interface {
 	ClusterCA() *pki.Authority
-	// NodeServingCA signs for kubernetes.io/kubelet-serving, and cannot vouch for the API server (docs/adr/0010-node-serving-ca.md).
+	// NodeServingCA returns the CA for kubernetes.io/kubelet-serving. Its certificates cannot be used to impersonate the API server
+	// (docs/adr/0010-node-serving-ca.md).
 	NodeServingCA() *pki.Authority
-	// NodeRanges contain the addresses that the cluster gives to nodes. No other address is approved automatically.
+	// NodeRanges returns the CIDRs from which nodes get their addresses. Requests for other addresses are not auto-approved.
 	NodeRanges() []netip.Prefix
 }
 
@@ -143,18 +144,18 @@ func (c *controller) sign(ctx context.Context, r *certificatesv1.CertificateSign
 	} else if r.Status.Certificate, err = sign(ca, request, r.Spec.Usages, r.Spec.ExpirationSeconds, c.clock.Now()); err != nil {
 		return fmt.Errorf("csr %q: %w", r.Name, err)
 	} else if r.Spec.SignerName == certificatesv1.KubeletServingSignerName {
-		r.Status.Certificate = append(r.Status.Certificate, ca.CrossPEM()...) // for scrapers that trust only an earlier CA
+		r.Status.Certificate = append(r.Status.Certificate, ca.CrossPEM()...) // cross-signed chain for metrics scrapers that trust only a previous CA
 	}
 	_, err = c.client.CertificatesV1().CertificateSigningRequests().UpdateStatus(ctx, r, metav1.UpdateOptions{})
 	return err
 }
 
-// approve approves requests of nodes: for a client certificate if the requester is authorized to ask for one, and
-// for the serving certificate of the node itself.
+// approve auto-approves two kinds of node requests: a client certificate if the requester is authorized, and a node's own
+// serving certificate.
 func (c *controller) approve(ctx context.Context, r *certificatesv1.CertificateSigningRequest) error {
 	request, err := parse(r)
 	if err != nil {
-		return nil // a user may still approve or deny it
+		return nil // leave the malformed request for a user to approve or deny
 	}
 	switch r.Spec.SignerName {
 	case certificatesv1.KubeAPIServerClientKubeletSignerName:
@@ -189,8 +190,8 @@ func (c *controller) approveClient(ctx context.Context, r *certificatesv1.Certif
 	return nil
 }
 
-// conflictingNode returns the reason why a new host may not use a node name, or "". An existing node renews its own
-// certificate; a bootstrap token cannot obtain one in its name.
+// conflictingNode returns a denial message if the request uses the name of another existing node, and "" otherwise. Only the node
+// itself may renew its certificate; a bootstrap token must not be able to impersonate it.
 func (c *controller) conflictingNode(r *certificatesv1.CertificateSigningRequest, request *x509.CertificateRequest) string {
 	if r.Spec.Username == request.Subject.CommonName {
 		return ""
@@ -204,8 +205,8 @@ func (c *controller) conflictingNode(r *certificatesv1.CertificateSigningRequest
 
 const autoApproved = "AutoApproved"
 
-// approveServing accepts requests only from the node itself, and only for its name and the address that the
-// cluster has assigned to it.
+// approveServing approves a serving certificate request only if it comes from the node itself and lists only the node's name and
+// cluster-assigned address.
 func (c *controller) approveServing(ctx context.Context, r *certificatesv1.CertificateSigningRequest, request *x509.CertificateRequest) error {
 	if checkKubeletServing(request, r.Spec.Usages) != nil || r.Spec.Username != request.Subject.CommonName {
 		return nil
@@ -238,7 +239,7 @@ func (c *controller) isAuthorized(ctx context.Context, r *certificatesv1.Certifi
 		ResourceAttributes: &authorizationv1.ResourceAttributes{Group: certificatesv1.GroupName, Version: "*", Resource: "certificatesigningrequests", Subresource: subresource, Verb: "create"},
 	}}, metav1.CreateOptions{})
 	if err != nil {
-		return false, fmt.Errorf("review the requester of csr %q: %w", r.Name, err)
+		return false, fmt.Errorf("authorize the requester of csr %q: %w", r.Name, err)
 	}
 	return review.Status.Allowed, nil
 }

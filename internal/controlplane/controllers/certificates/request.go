@@ -31,8 +31,8 @@ func parse(r *certificatesv1.CertificateSigningRequest) (*x509.CertificateReques
 	return request, request.CheckSignature()
 }
 
-// check validates a request against the rules of its signer. known is false for signers that this controller does
-// not handle.
+// check validates a request against the rules of its signer. It returns false for signers that this
+// controller does not handle.
 func check(signer string, request *x509.CertificateRequest, usages []certificatesv1.KeyUsage) (known bool, problem error) {
 	switch signer {
 	case certificatesv1.KubeAPIServerClientSignerName:
@@ -47,7 +47,8 @@ func check(signer string, request *x509.CertificateRequest, usages []certificate
 	return false, nil
 }
 
-// checkUsages requires one usage and also allows those that every key may have.
+// checkUsages checks that the wanted usage is present, and that the only other usages are digital signature
+// and key encipherment.
 func checkUsages(usages []certificatesv1.KeyUsage, wanted certificatesv1.KeyUsage) error {
 	has := false
 	for _, u := range usages {
@@ -98,7 +99,7 @@ func checkKubeletServing(r *x509.CertificateRequest, usages []certificatesv1.Key
 	return checkNode(r, usages, certificatesv1.UsageServerAuth)
 }
 
-// checkNotReserved rejects the names and addresses of the API server, which the CA's constraints exclude.
+// checkNotReserved rejects requests for the API server's names and addresses, which the CA's name constraints exclude.
 func checkNotReserved(r *x509.CertificateRequest, ca *x509.Certificate) error {
 	if i := slices.IndexFunc(r.DNSNames, pki.IsReservedName); i >= 0 {
 		return fmt.Errorf("a node cannot serve the reserved name %s", r.DNSNames[i])

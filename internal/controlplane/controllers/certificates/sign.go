@@ -14,12 +14,12 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// Validity of certificates. They are backdated for clients whose clocks are slow.
+// Certificate lifetimes. Certificates are backdated to tolerate clients with slow clocks.
 const (
 	maxLifetime = 365 * 24 * time.Hour
 	minLifetime = 10 * time.Minute
 	backdate    = 5 * time.Minute
-	// Certificates with a shorter lifetime than this are extended by the backdated time.
+	// For lifetimes below shortLifetime, the backdated period does not count against the lifetime.
 	shortLifetime = 8 * time.Hour
 )
 
@@ -82,14 +82,14 @@ func lifetime(seconds *int32) time.Duration {
 	return min(maxLifetime, max(minLifetime, time.Duration(*seconds)*time.Second))
 }
 
-// sign returns the certificate as PEM, followed by that of the CA if it is an intermediate one.
+// sign returns the signed certificate as PEM. If the CA is an intermediate, the CA certificate is appended.
 func sign(a issuer, request *x509.CertificateRequest, usages []certificatesv1.KeyUsage, seconds *int32, now time.Time) ([]byte, error) {
 	t, err := newTemplate(request, usages, seconds, a.Certificate().NotAfter, now)
 	if err != nil {
 		return nil, err
 	}
 	if !now.Before(a.Certificate().NotAfter) {
-		return nil, fmt.Errorf("the authority's certificate has expired at %s", a.Certificate().NotAfter)
+		return nil, fmt.Errorf("the CA certificate expired at %s", a.Certificate().NotAfter)
 	}
 	if t.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 128)); err != nil {
 		return nil, fmt.Errorf("serial number: %w", err)

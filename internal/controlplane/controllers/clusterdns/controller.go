@@ -66,7 +66,7 @@ func (c *controller) reconcile(ctx context.Context, _ string) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("keep service %s: %w", service, err)
+		return fmt.Errorf("ensure service %s: %w", service, err)
 	}
 	var want map[string]*discovery.EndpointSlice
 	if have.Spec.Selector == nil {
@@ -81,7 +81,7 @@ func (c *controller) reconcile(ctx context.Context, _ string) error {
 		return err
 	}
 	if err := c.act(ctx, plan(want, slices)); err != nil {
-		return fmt.Errorf("endpoints of service %s: %w", service, err)
+		return fmt.Errorf("update endpoints of service %s: %w", service, err)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (c *controller) reconcile(ctx context.Context, _ string) error {
 func (c *controller) create(ctx context.Context) (*v1.Service, error) {
 	services := c.client.CoreV1().Services(namespace)
 	created, err := services.Create(ctx, wantService(c.ips), metav1.CreateOptions{})
-	if apierrors.IsInvalid(err) { // a duplicate fails on its allocated cluster IP, not with AlreadyExists
+	if apierrors.IsInvalid(err) { // if the Service exists, its cluster IP is taken, so the error is Invalid, not AlreadyExists
 		if have, getErr := services.Get(ctx, service, metav1.GetOptions{}); getErr == nil {
 			return have, nil
 		}

@@ -85,8 +85,9 @@ func wantSlices(nodes []*v1.Node) map[string]*discovery.EndpointSlice {
 	return want
 }
 
-// resolversOf returns at most one resolver per pod CIDR of a node. The node writes the annotation, so only its own
-// address, the first in the CIDR, is accepted: an invalid address would block EndpointSlice updates for all nodes.
+// resolversOf returns a node's resolver addresses, at most one per pod CIDR. The annotation is node-controlled, so
+// only the node's own address (the first in the CIDR) is accepted: an invalid address would block EndpointSlice
+// updates for all nodes.
 func resolversOf(n *v1.Node) (all []netip.AddrPort) {
 	for _, cidr := range n.Spec.PodCIDRs {
 		pods, err := netip.ParsePrefix(cidr)
@@ -123,7 +124,8 @@ func emptySlice(at netip.AddrPort) *discovery.EndpointSlice {
 	}
 }
 
-// isReachable reports whether a node still sends heartbeats. Resolvers also work on nodes that are not ready.
+// isReachable reports whether a node still sends heartbeats. Readiness is not required, because a NotReady node
+// can still serve DNS.
 func isReachable(n *v1.Node) bool {
 	for _, c := range n.Status.Conditions {
 		if c.Type == v1.NodeReady {

@@ -84,8 +84,8 @@ func (c *controller) reconcile(ctx context.Context, cached *batchv1.CronJob) err
 	return errors.Join(failed, err)
 }
 
-// findMissing asks the API server for active jobs that the cache does not show, and returns those that don't
-// exist.
+// findMissing looks up active Jobs that are absent from the cache on the API server, and returns the set of
+// Jobs that do not exist.
 func (c *controller) findMissing(ctx context.Context, cj *batchv1.CronJob, jobs []*batchv1.Job) (map[types.UID]bool, error) {
 	cached := map[types.UID]bool{}
 	for _, j := range jobs {
@@ -139,7 +139,7 @@ func (c *controller) create(ctx context.Context, cj *batchv1.CronJob, s *step) e
 	switch {
 	case apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause):
 		return nil
-	case apierrors.IsAlreadyExists(err): // created before the controller stopped, but not recorded in the status
+	case apierrors.IsAlreadyExists(err): // an earlier attempt created the Job but did not record it in the status
 		if made, err = jobs.Get(ctx, s.create.Name, metav1.GetOptions{}); err != nil || !metav1.IsControlledBy(made, cj) {
 			return err
 		}

@@ -18,7 +18,8 @@ type fixedTime struct {
 	zone  *time.Location    // time.Local means the zone of Next's argument
 }
 
-// newFixedTime wraps parsed in a fixedTime if text specifies fixed times of day, and otherwise returns it unchanged.
+// newFixedTime wraps a parsed schedule in a fixedTime if its text specifies fixed times of day. Other schedules
+// are returned unchanged.
 func newFixedTime(text string, parsed cron.Schedule) cron.Schedule {
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if !ok || repeatsInTheDay(text) {

@@ -23,13 +23,13 @@ var Kind = batchv1.SchemeGroupVersion.WithKind("CronJob")
 // maxActive limits the unfinished jobs of a CronJob, which would otherwise accumulate without bound if they cannot run.
 const maxActive = 1000
 
-// step is what plan decided to do.
+// step lists the actions that the plan function chose.
 type step struct {
 	status  batchv1.CronJobStatus
 	remove  []*batchv1.Job
 	replace []v1.ObjectReference // active jobs to delete, for concurrencyPolicy Replace
 	create  *batchv1.Job
-	at      time.Time // the start time that create is for
+	at      time.Time // scheduled time of the Job to create
 	events  []event
 	recheck time.Duration
 }
@@ -44,8 +44,8 @@ func (s *step) addEvent(reason, format string, args ...any) {
 	s.events = append(s.events, event{v1.EventTypeNormal, reason, fmt.Sprintf(format, args...)})
 }
 
-// plan decides the next step for a CronJob. missing holds the jobs in status.active that the API server reports as
-// nonexistent.
+// plan decides the next step for a CronJob. The missing map holds the Jobs in status.active that the API server
+// reports as nonexistent.
 func plan(cj *batchv1.CronJob, jobs []*batchv1.Job, missing map[types.UID]bool, now time.Time) step {
 	s := step{status: *cj.Status.DeepCopy()}
 	s.remove = exceedingHistory(cj, jobs)
@@ -146,7 +146,8 @@ func (s *step) startAt(cj *batchv1.CronJob, at, now time.Time) {
 	s.create, s.at = newJob(cj, at), at
 }
 
-// jobName depends only on the CronJob and the start time, so that no start time gets two jobs.
+// jobName derives a Job's name from the CronJob and the scheduled time, which prevents duplicate Jobs
+// for one scheduled time.
 func jobName(cj *batchv1.CronJob, at time.Time) string {
 	return fmt.Sprintf("%s-%d", cj.Name, at.Unix()/60)
 }

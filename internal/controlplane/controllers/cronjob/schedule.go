@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// tooManyMissed is the number of missed start times that causes a warning event. It indicates a wrong clock or a
-// very old CronJob.
+// tooManyMissed is the number of missed start times above which a warning event is recorded. That many misses indicate
+// a wrong clock or a very old CronJob.
 const tooManyMissed = 100
 
 // skew is added to every delay, so that clock drift does not cause an early wake-up.
@@ -39,8 +39,8 @@ func parseSchedule(cj *batchv1.CronJob) (s cron.Schedule, err error) {
 	return newFixedTime(text, parsed), nil
 }
 
-// latestStart returns the latest start time after since and not after now, and approximately how many start times
-// there were.
+// latestStart returns the latest scheduled time in the interval (since, now], and the approximate number of scheduled
+// times in that interval.
 func latestStart(s cron.Schedule, since, now time.Time) (latest time.Time, missed int, err error) {
 	first := s.Next(since)
 	if first.IsZero() {
@@ -55,14 +55,14 @@ func latestStart(s cron.Schedule, since, now time.Time) (latest time.Time, misse
 		return time.Time{}, 0, errNoStartTime
 	}
 	missed = int(now.Sub(first)/interval) + 1
-	if every, ok := s.(cron.ConstantDelaySchedule); ok { // an interval that is counted from the first start
+	if every, ok := s.(cron.ConstantDelaySchedule); ok { // an @every schedule, counted from the first start
 		return first.Add(time.Duration(missed-1) * every.Delay), missed, nil
 	}
 	return latestBefore(s, first, now, interval), missed, nil
 }
 
-// latestBefore returns the latest start time not after now. It searches backward in doubling steps to avoid walking the
-// whole schedule.
+// latestBefore returns the most recent scheduled time at or before now. It searches backward in doubling steps to avoid
+// walking the whole schedule.
 func latestBefore(s cron.Schedule, first, now time.Time, step time.Duration) time.Time {
 	latest := first
 	for back := step; now.Add(-back).After(first); back *= 2 {

@@ -1,5 +1,5 @@
-// Package daemonset runs one pod of each DaemonSet on every eligible node. The scheduler assigns the pods: each
-// has a node affinity to the name of its node.
+// Package daemonset runs one pod of each DaemonSet on every eligible node. Each pod is pinned to its node by node
+// affinity and bound by the scheduler.
 package daemonset
 
 import (
@@ -35,7 +35,7 @@ var Kind = appsv1.SchemeGroupVersion.WithKind("DaemonSet")
 // Component names the source of the controller's events.
 const Component = "daemonset-controller"
 
-// generationLabel identified a pod's template before there were ControllerRevisions.
+// generationLabel is the legacy label that identifies a pod's template. It predates ControllerRevisions.
 const generationLabel = "pod-template-generation"
 
 // Limits of the backoff for pods that keep failing on a node.
@@ -80,8 +80,7 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	)
 }
 
-// nodeChanged returns all DaemonSets if labels or taints of a node have changed, because these decide where pods
-// run.
+// nodeChanged returns the keys of all DaemonSets when a node is added or deleted, or when its labels or taints change.
 func (c *controller) nodeChanged(old, current any) (keys []string) {
 	before, wasThere := old.(*v1.Node)
 	now, isThere := current.(*v1.Node)
@@ -171,7 +170,7 @@ func (c *controller) act(ctx context.Context, ds *appsv1.DaemonSet, s step, curr
 	now.Status = s.status
 	err := c.latest.Written(c.client.AppsV1().DaemonSets(ds.Namespace).UpdateStatus(ctx, now, metav1.UpdateOptions{}))
 	if err != nil && !apierrors.IsNotFound(err) {
-		failed = errors.Join(failed, fmt.Errorf("status of daemon set %s/%s: %w", ds.Namespace, ds.Name, err))
+		failed = errors.Join(failed, fmt.Errorf("update status of daemon set %s/%s: %w", ds.Namespace, ds.Name, err))
 	}
 	return failed
 }
@@ -180,7 +179,7 @@ func backoffKey(ds *appsv1.DaemonSet, node string) string {
 	return fmt.Sprintf("%s/%d/%s", ds.UID, ds.Status.ObservedGeneration, node)
 }
 
-// backoffOf returns how long the replacement of a failed pod still has to wait.
+// backoffOf returns the backoff delay for replacing a failed pod on a node, or 0 if the backoff has expired.
 func (c *controller) backoffOf(ds *appsv1.DaemonSet, node string) time.Duration {
 	key := backoffKey(ds, node)
 	if !c.backoff.IsInBackOffSinceUpdate(key, c.clock.Now()) {

@@ -11,11 +11,11 @@ import (
 
 // eligibility describes whether a DaemonSet's pod belongs on a node.
 type eligibility struct {
-	shouldRun   bool // a pod should run there
+	shouldRun   bool // the node should have a pod
 	mayContinue bool // an existing pod may continue to run
 }
 
-// nodeFilter decides on which nodes a DaemonSet's pods run. It is created once for all nodes.
+// nodeFilter selects the nodes on which a DaemonSet's pods run. It is built once and reused for every node.
 type nodeFilter struct {
 	node        string // the only eligible node, if the template sets spec.nodeName
 	affinity    nodeaffinity.RequiredNodeAffinity
@@ -74,8 +74,8 @@ func tolerations(spec *v1.PodSpec) []v1.Toleration {
 	return all
 }
 
-// withNodeAffinity binds a pod to a node by name. It replaces other required node affinity, which the choice of
-// the node has taken into account.
+// withNodeAffinity returns an affinity that pins a pod to the named node. It replaces the existing required node
+// affinity, which was already evaluated when the node was selected.
 func withNodeAffinity(affinity *v1.Affinity, node string) *v1.Affinity {
 	affinity = affinity.DeepCopy()
 	if affinity == nil {

@@ -18,17 +18,17 @@ import (
 // burst is the maximum number of pods created or deleted in one reconciliation.
 const burst = 250
 
-// snapshot is the input of plan.
+// snapshot is the input to the plan function.
 type snapshot struct {
 	ds      *appsv1.DaemonSet
 	nodes   []*v1.Node
 	pods    []*v1.Pod // controlled by the DaemonSet
 	hash    string    // hash of the current template
 	now     time.Time
-	backoff func(node string) time.Duration // delay until a failed pod there may be replaced
+	backoff func(node string) time.Duration // delay before a failed pod on the node may be replaced
 }
 
-// step is what plan decided to do.
+// step lists the actions that the plan function chose.
 type step struct {
 	remove  []*v1.Pod
 	create  []string // node names
@@ -40,7 +40,7 @@ type step struct {
 
 type event struct{ kind, reason, message string }
 
-// planner holds the state of one call of plan.
+// planner holds the working state of the plan function.
 type planner struct {
 	snapshot
 	eligible map[string]eligibility // by node name
@@ -146,7 +146,7 @@ func (w *planner) manage() {
 			continue
 		}
 		for _, p := range pods {
-			if p.Spec.NodeName == "" { // the pod garbage collector handles only pods with a node
+			if p.Spec.NodeName == "" { // the pod garbage collector does not delete unscheduled pods
 				w.remove(p)
 			}
 		}
@@ -161,8 +161,8 @@ func (w *planner) remove(pods ...*v1.Pod) {
 	}
 }
 
-// activePods returns the pods of a node that have not terminated, and deletes the others. Failed ones are subject
-// to a backoff.
+// activePods returns a node's pods that have not terminated, and marks terminated pods for deletion. Failed pods are
+// deleted with a backoff.
 func (w *planner) activePods(node string, pods []*v1.Pod) (living []*v1.Pod) {
 	for _, p := range pods {
 		switch {
@@ -189,8 +189,8 @@ func (w *planner) event(kind, reason, format string, args ...any) {
 	w.step.events = append(w.step.events, event{kind, reason, fmt.Sprintf(format, args...)})
 }
 
-// removeDuplicates keeps the oldest pod of a node. With maxSurge it keeps the oldest pods of the old and of the
-// new template, until the new one is available.
+// removeDuplicates deletes all but the oldest pod on a node. With maxSurge, it keeps one outdated pod alongside one
+// updated pod until the updated pod is available.
 func (w *planner) removeDuplicates(node string, living []*v1.Pod) {
 	if w.surge(1) == 0 {
 		if len(living) > 1 {

@@ -14,8 +14,8 @@ func (w *planner) rollingUpdate() {
 	w.replaceInPlace(unavailable)
 }
 
-// newAndOldPod returns the pods of the new and of an old template on a node. ok is false if there are more, which
-// manage removes first.
+// newAndOldPod returns the updated pod and the outdated pod on a node. ok is false if there are duplicates, which
+// planner.manage must remove first.
 func (w *planner) newAndOldPod(pods []*v1.Pod) (current, old *v1.Pod, ok bool) {
 	for _, p := range pods {
 		switch {
@@ -45,8 +45,8 @@ func (w *planner) nodesInUse() (names []string) {
 	return names
 }
 
-// replaceInPlace deletes old pods; manage creates the new ones. Pods that are not available are deleted immediately,
-// the others within maxUnavailable.
+// replaceInPlace deletes outdated pods, which planner.manage later replaces. Unavailable pods are deleted immediately,
+// and available pods as maxUnavailable allows.
 func (w *planner) replaceInPlace(most int) {
 	missing := 0
 	var candidates []*v1.Pod

@@ -41,7 +41,7 @@ type controller struct {
 	latest       reconcile.LastWritten[*appsv1.Deployment]
 }
 
-// New returns a controller that watches Deployments and ReplicaSets. It only reads pods.
+// New returns a controller that watches Deployments and ReplicaSets. It reads pods but never modifies them.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
 	deployments, sets, pods := informer.Deployments(factory), informer.ReplicaSets(factory), informer.Pods(factory).Informer()
 	c := &controller{client: client, deployments: deployments.Lister(), recorder: recorder, clock: clock}
@@ -123,16 +123,16 @@ func (c *controller) claim(ctx context.Context, d *appsv1.Deployment, selector l
 	return claims.Owned, nil
 }
 
-// patch returns the changed ReplicaSet, or nil if it was deleted.
+// patch patches a ReplicaSet and returns the result, or nil if the ReplicaSet no longer exists.
 func (c *controller) patch(ctx context.Context, rs *appsv1.ReplicaSet, body []byte) (*appsv1.ReplicaSet, error) {
 	patched, err := c.client.AppsV1().ReplicaSets(rs.Namespace).Patch(ctx, rs.Name, types.StrategicMergePatchType, body, metav1.PatchOptions{})
-	if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) { // Invalid means a UID mismatch: it was recreated
+	if apierrors.IsNotFound(err) || apierrors.IsInvalid(err) { // Invalid means a UID mismatch: the ReplicaSet was recreated
 		return nil, nil
 	}
 	return patched, err
 }
 
-// hasOldPods reports whether pods of ReplicaSets other than current have not terminated yet.
+// hasOldPods reports whether any old ReplicaSet still has pods that have not terminated.
 func (c *controller) hasOldPods(sets []*appsv1.ReplicaSet, current *appsv1.ReplicaSet) bool {
 	for _, rs := range sets {
 		if current != nil && rs.UID == current.UID {
@@ -210,7 +210,8 @@ func (c *controller) updateReplicaSet(ctx context.Context, d *appsv1.Deployment,
 	return nil
 }
 
-// create creates the ReplicaSet for the Deployment's template. proceed reports whether the rest of the step may follow.
+// create creates the ReplicaSet for the Deployment's template, and reports whether the caller may apply
+// the rest of the step.
 func (c *controller) create(ctx context.Context, d *appsv1.Deployment, rs *appsv1.ReplicaSet) (proceed bool, err error) {
 	made, err := c.client.AppsV1().ReplicaSets(d.Namespace).Create(ctx, rs, metav1.CreateOptions{})
 	switch {
@@ -235,8 +236,8 @@ func (c *controller) create(ctx context.Context, d *appsv1.Deployment, rs *appsv
 	return false, err
 }
 
-// resolveCollision handles a name that is already taken: by the ReplicaSet itself, which the cache does not show
-// yet, or by one of another template with the same hash.
+// resolveCollision handles an AlreadyExists error for a new ReplicaSet. Either the desired ReplicaSet exists and the
+// cache is stale, or there is a hash collision, in which case status.collisionCount is incremented.
 func (c *controller) resolveCollision(ctx context.Context, d *appsv1.Deployment, rs *appsv1.ReplicaSet) error {
 	other, err := c.client.AppsV1().ReplicaSets(d.Namespace).Get(ctx, rs.Name, metav1.GetOptions{})
 	if err != nil {

@@ -7,7 +7,7 @@
 //	                  ├ rollback annotation: restore an older template
 //	                  └ else one step of RollingUpdate or Recreate; its event triggers the next
 //
-// plan works on copies of the ReplicaSets; the controller writes those that differ
-// from the originals. Every update carries the resource version that plan has seen,
-// so a decision based on an outdated cache fails and is repeated.
+// The plan function modifies copies of the ReplicaSets, and the controller writes back the copies that
+// changed. Every update carries the cached resource version, so a decision based on a stale cache fails
+// with a conflict and is retried.
 package deployment

@@ -14,9 +14,9 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// step is what plan decided to do, in this order.
+// step lists the actions that the plan function chose. They are applied in field order.
 type step struct {
-	template *appsv1.Deployment // rolled back: update it and do nothing else
+	template *appsv1.Deployment // the rolled-back Deployment; if set, nothing else is written
 	create   *appsv1.ReplicaSet
 	change   []change
 	remove   []*appsv1.ReplicaSet
@@ -34,7 +34,7 @@ type change struct {
 
 type event struct{ kind, reason, message string }
 
-// planner holds the state of one call of plan. The ReplicaSets are copies and may be changed.
+// planner holds the working state of the plan function. Its ReplicaSets are copies and may be modified.
 type planner struct {
 	d       *appsv1.Deployment
 	current *appsv1.ReplicaSet // the ReplicaSet of the Deployment's template, or nil
@@ -44,8 +44,8 @@ type planner struct {
 	step    step
 }
 
-// plan decides the next step for a Deployment and the ReplicaSets that it controls. oldPods reports whether pods of
-// ReplicaSets other than current are left.
+// plan decides the next step for a Deployment and the ReplicaSets that it controls. The oldPods callback reports
+// whether any old ReplicaSet still has pods.
 func plan(d *appsv1.Deployment, sets []*appsv1.ReplicaSet, oldPods func(current *appsv1.ReplicaSet) bool, now time.Time) step {
 	w := &planner{d: d.DeepCopy(), now: now}
 	copies := make([]*appsv1.ReplicaSet, len(sets))
@@ -101,8 +101,8 @@ func (w *planner) decide() {
 	}
 }
 
-// updatePausedCondition keeps the time during which a Deployment is paused from counting towards
-// progressDeadlineSeconds.
+// updatePausedCondition records a pause or resume in the Progressing condition, so that paused time does not count
+// toward progressDeadlineSeconds.
 func (w *planner) updatePausedCondition() {
 	c := conditionOf(w.d.Status.Conditions, appsv1.DeploymentProgressing)
 	switch {
@@ -187,8 +187,8 @@ func (w *planner) resizeIfNeeded(rs *appsv1.ReplicaSet, to int32) bool {
 	return true
 }
 
-// rollingUpdate takes one step: it scales up if maxSurge allows that, and down otherwise. It reports whether
-// anything changed.
+// rollingUpdate takes one rollout step: it scales up the new ReplicaSet if maxSurge allows, and otherwise scales down
+// the old ReplicaSets. It reports whether anything changed.
 func (w *planner) rollingUpdate() bool {
 	w.ensureCurrent()
 	if w.step.create != nil {
@@ -201,8 +201,8 @@ func (w *planner) rollingUpdate() bool {
 	return w.resizeIfNeeded(w.current, to) || w.scaleDownOld()
 }
 
-// scaleDownOld first removes old pods that are not available anyway, then as many available ones as maxUnavailable
-// allows.
+// scaleDownOld scales down the old ReplicaSets. It removes unavailable pods first, then as many available pods as
+// maxUnavailable allows.
 func (w *planner) scaleDownOld() bool {
 	old := activeReplicaSets(w.old)
 	byAge(old)

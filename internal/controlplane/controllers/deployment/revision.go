@@ -18,7 +18,7 @@ import (
 const (
 	revisionAnnotation = "deployment.kubernetes.io/revision"
 	historyAnnotation  = "deployment.kubernetes.io/revision-history"
-	// maxHistoryLength is in characters, which is enough for about 100 revisions.
+	// maxHistoryLength limits the length of the revision-history annotation. It is enough for about 100 revisions.
 	maxHistoryLength = 2000
 )
 
@@ -36,8 +36,8 @@ func equalIgnoringHash(a, b *v1.PodTemplateSpec) bool {
 	return equality.Semantic.DeepEqual(x, y)
 }
 
-// splitByTemplate returns the ReplicaSet that has the Deployment's template, the oldest if there are several, and
-// the others.
+// splitByTemplate separates the ReplicaSet that matches the Deployment's template from the old ReplicaSets. If several
+// match, the oldest is the current one.
 func splitByTemplate(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) (current *appsv1.ReplicaSet, old []*appsv1.ReplicaSet) {
 	byAge(sets)
 	for _, rs := range sets {
@@ -128,14 +128,14 @@ func newReplicaSet(d *appsv1.Deployment) *appsv1.ReplicaSet {
 	}
 }
 
-// replicaSetName limits the name to the length of a DNS subdomain.
+// replicaSetName joins the Deployment name and the hash, truncating the name so that the result is a
+// valid DNS subdomain.
 func replicaSetName(deployment, hash string) string {
 	const longest = 253
 	return deployment[:min(len(deployment), longest-1-len(hash))] + "-" + hash
 }
 
-// exceedingHistory returns the old ReplicaSets without pods that exceed revisionHistoryLimit, lowest revisions
-// first.
+// exceedingHistory returns the empty old ReplicaSets to delete because of revisionHistoryLimit, lowest revision first.
 func exceedingHistory(d *appsv1.Deployment, old []*appsv1.ReplicaSet) (remove []*appsv1.ReplicaSet) {
 	if d.Spec.RevisionHistoryLimit == nil {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// Annotations of ReplicaSets that record the Deployment's size when they were last resized.
+// These ReplicaSet annotations record the Deployment's size at the time the ReplicaSet was last scaled.
 const (
 	desiredReplicasAnnotation = "deployment.kubernetes.io/desired-replicas"
 	maxReplicasAnnotation     = "deployment.kubernetes.io/max-replicas"
@@ -30,7 +30,7 @@ func boundsOf(d *appsv1.Deployment) bounds {
 		b.surge, b.unavailable = scaled(r.MaxSurge, replicas, true), scaled(r.MaxUnavailable, replicas, false)
 	}
 	if b.surge == 0 && b.unavailable == 0 {
-		b.unavailable = 1 // the API forbids 0 for both, but percentages may round to it, and the rollout could never start
+		b.unavailable = 1 // percentages can round both limits to 0, which would stall the rollout
 	}
 	b.unavailable = min(b.unavailable, specReplicas(d))
 	return b
@@ -47,7 +47,7 @@ func scaled(v *intstr.IntOrString, of int32, up bool) int32 {
 	return n
 }
 
-// maxReplicas returns the replicas including maxSurge.
+// maxReplicas returns spec.replicas plus maxSurge.
 func maxReplicas(d *appsv1.Deployment) int32 { return saturate.Add(specReplicas(d), boundsOf(d).surge) }
 
 func specReplicas(d *appsv1.Deployment) int32 {
@@ -75,8 +75,8 @@ func total(sets []*appsv1.ReplicaSet, count func(*appsv1.ReplicaSet) int32) (sum
 
 func availableReplicas(rs *appsv1.ReplicaSet) int32 { return rs.Status.AvailableReplicas }
 
-// availableWithinSize returns the available pods that a ReplicaSet will keep. One that was just scaled down still
-// reports more in its status.
+// availableWithinSize returns a ReplicaSet's available replicas, capped at spec.replicas because the status lags
+// behind a scale-down.
 func availableWithinSize(rs *appsv1.ReplicaSet) int32 {
 	return min(rs.Status.AvailableReplicas, size(rs))
 }
@@ -157,7 +157,8 @@ func scaleProportionally(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) {
 	}
 }
 
-// limitedShare returns the change of a ReplicaSet's size, within what is left to add or, if negative, to remove.
+// limitedShare returns the proportional change in a ReplicaSet's size, capped by the number of replicas that remain to
+// be added (left > 0) or removed (left < 0).
 func limitedShare(d *appsv1.Deployment, rs *appsv1.ReplicaSet, left int32, grows bool) int32 {
 	switch {
 	case size(rs) == 0 || left == 0:

@@ -63,7 +63,8 @@ func hasDeadline(d *appsv1.Deployment) bool {
 	return d.Spec.ProgressDeadlineSeconds != nil && *d.Spec.ProgressDeadlineSeconds != math.MaxInt32
 }
 
-// summarize returns the status with the sums over all ReplicaSets and the Available condition.
+// summarize returns a Deployment status with the replica counts summed over all ReplicaSets and the
+// Available condition set.
 func summarize(d *appsv1.Deployment, current *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet, now time.Time) appsv1.DeploymentStatus {
 	s := appsv1.DeploymentStatus{
 		ObservedGeneration: d.Generation,
@@ -86,7 +87,8 @@ func summarize(d *appsv1.Deployment, current *appsv1.ReplicaSet, sets []*appsv1.
 	return s
 }
 
-// terminatingReplicas returns nil if a ReplicaSet does not report its terminating pods yet.
+// terminatingReplicas sums the terminating pods of the ReplicaSets. It returns nil if a ReplicaSet does not
+// report that count yet.
 func terminatingReplicas(sets []*appsv1.ReplicaSet) *int32 {
 	sum := int32(0)
 	for _, rs := range sets {
@@ -111,8 +113,8 @@ func progresses(before, now *appsv1.DeploymentStatus) bool {
 		now.ReadyReplicas > before.ReadyReplicas || now.AvailableReplicas > before.AvailableReplicas
 }
 
-// rolloutStatus returns the status with the Progressing condition. recheck is the time until
-// progressDeadlineSeconds has to be checked again.
+// rolloutStatus returns the status with an updated Progressing condition, and the delay until progressDeadlineSeconds
+// must be checked again.
 func rolloutStatus(d *appsv1.Deployment, current *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet, now time.Time) (s appsv1.DeploymentStatus, recheck time.Duration) {
 	s = summarize(d, current, sets, now)
 	progress(d, current, &s, now)

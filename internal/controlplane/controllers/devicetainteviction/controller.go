@@ -36,7 +36,8 @@ type controller struct {
 	loop     *reconcile.Loop
 }
 
-// New returns a controller that checks a claim when it changes, and all claims when a taint does.
+// New returns a controller that checks a claim when the claim changes, and checks all claims when a
+// device taint changes.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder, clock clock.PassiveClock) (*reconcile.Loop, error) {
 	c := &controller{
 		client: client, recorder: recorder, clock: clock, pods: informer.Pods(factory).Lister(), claims: informer.ResourceClaims(factory).Lister(),

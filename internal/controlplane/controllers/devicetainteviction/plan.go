@@ -40,12 +40,14 @@ func taintsOf(device resourceapi.DeviceRequestAllocationResult, published []*res
 	return slices.DeleteFunc(taints, func(t resourceapi.DeviceTaint) bool { return !ends(t) })
 }
 
-// selects reports whether a selector matches a device. An empty one matches all devices, a missing one none.
+// selects reports whether a selector matches a device. An empty selector matches all devices, and a nil
+// selector matches none.
 func selects(s *resourceapi.DeviceTaintSelector, device resourceapi.DeviceRequestAllocationResult) bool {
 	return s != nil && (s.Driver == nil || *s.Driver == device.Driver) && (s.Pool == nil || *s.Pool == device.Pool) && (s.Device == nil || *s.Device == device.Device)
 }
 
-// toleratedUntil returns when the toleration of a taint expires. must is false if it is tolerated forever.
+// toleratedUntil returns when the toleration of a taint expires. The boolean result is false if the taint
+// is tolerated forever.
 func toleratedUntil(taint resourceapi.DeviceTaint, tolerations []resourceapi.DeviceToleration, now time.Time) (until time.Time, must bool) {
 	until = now
 	for _, t := range tolerations {

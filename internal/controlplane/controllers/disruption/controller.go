@@ -1,5 +1,4 @@
-// Package disruption updates the status of PodDisruptionBudgets, by which the API server allows or denies
-// evictions.
+// Package disruption updates the status of PodDisruptionBudgets, which the API server uses to allow or deny evictions.
 package disruption
 
 import (
@@ -176,7 +175,7 @@ func (c *controller) expectedPods(ctx context.Context, pods []*v1.Pod) (total in
 			return 0, false, fmt.Errorf("found no controllers for pod %q: %w", p.Name, err)
 		}
 		if uid != ref.UID && seen[uid] {
-			continue // another ReplicaSet of the same Deployment
+			continue // the Deployment was already counted through another ReplicaSet
 		}
 		seen[uid] = true
 		total += int(n)
@@ -184,7 +183,8 @@ func (c *controller) expectedPods(ctx context.Context, pods []*v1.Pod) (total in
 	return total, unmanaged, nil
 }
 
-// scaleOf returns the UID and the replicas of a pod's controller, or of the Deployment that owns it.
+// scaleOf returns the UID and replica count of a pod's controller. For a ReplicaSet owned by a Deployment, it
+// uses the Deployment.
 func (c *controller) scaleOf(ctx context.Context, namespace string, ref *metav1.OwnerReference) (types.UID, int32, error) {
 	switch group, _, _ := strings.Cut(ref.APIVersion, "/"); {
 	case group == "apps" && ref.Kind == "ReplicaSet":
@@ -235,7 +235,7 @@ func (c *controller) write(ctx context.Context, b *policyv1.PodDisruptionBudget,
 	return err
 }
 
-// clearStaleCondition sets DisruptionTarget to false for a pod that was not deleted after all.
+// clearStaleCondition sets DisruptionTarget to False on a pod that was marked for disruption but never deleted.
 func (c *controller) clearStaleCondition(ctx context.Context, key, pod string) error {
 	namespace, name, err := cache.SplitMetaNamespaceKey(pod)
 	if err != nil {

@@ -26,8 +26,8 @@ func isRelative(b *policyv1.PodDisruptionBudget) bool {
 	return b.Spec.MaxUnavailable != nil || b.Spec.MinAvailable != nil && b.Spec.MinAvailable.Type == intstr.String
 }
 
-// bounds returns how many pods a budget expects, and how many of them must be healthy. pods is the number of
-// matching pods, replicas the sum over their controllers.
+// bounds returns how many pods a budget expects, and how many must be healthy. It takes the number of matching pods and
+// the total replica count of their controllers.
 func bounds(b *policyv1.PodDisruptionBudget, pods, replicas int) (expected, desired int32, err error) {
 	switch spec := b.Spec; {
 	case spec.MaxUnavailable != nil:
@@ -42,14 +42,14 @@ func bounds(b *policyv1.PodDisruptionBudget, pods, replicas int) (expected, desi
 	return 0, 0, nil
 }
 
-// outcome is the result of plan.
+// outcome is the result of the plan function.
 type outcome struct {
 	status     policyv1.PodDisruptionBudgetStatus
 	notDeleted []*v1.Pod // evicted more than deletionTimeout ago, but not deleted
 	recheck    time.Duration
 }
 
-// plan computes the status. replicas is the sum over the pods' controllers.
+// plan computes a budget's status from its pods and the total replica count of their controllers.
 func plan(b *policyv1.PodDisruptionBudget, pods []*v1.Pod, replicas int, now time.Time) (outcome, error) {
 	expected, desired, err := bounds(b, len(pods), replicas)
 	if err != nil {
@@ -84,7 +84,7 @@ func plan(b *policyv1.PodDisruptionBudget, pods []*v1.Pod, replicas int, now tim
 	return o, nil
 }
 
-// failedStatus allows no disruptions, because the budget can't be evaluated.
+// failedStatus returns the status for a budget that could not be evaluated. That status allows no disruptions.
 func failedStatus(b *policyv1.PodDisruptionBudget, err error) policyv1.PodDisruptionBudgetStatus {
 	st := *b.Status.DeepCopy()
 	st.DisruptionsAllowed = 0

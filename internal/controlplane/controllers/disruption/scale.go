@@ -20,7 +20,7 @@ type scaleReader struct {
 	scales scale.ScalesGetter
 }
 
-// newScaleReader makes no discovery requests until the reader is used.
+// newScaleReader returns a scaleReader that defers API discovery until first use.
 func newScaleReader(d discovery.DiscoveryInterface) scaleReader {
 	mapper := restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(d))
 	return scaleReader{mapper, scale.New(d.RESTClient(), mapper, dynamic.LegacyAPIPathResolverFunc, scale.NewDiscoveryScaleKindResolver(d))}
@@ -30,7 +30,7 @@ func (r scaleReader) replicas(ctx context.Context, namespace string, ref *metav1
 	kind := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
 	mapping, err := r.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	if meta.IsNoMatchError(err) {
-		r.mapper.Reset() // the kind may have been added since; the budget is retried
+		r.mapper.Reset() // the kind may be new; rediscover when the budget is retried
 	}
 	if err != nil {
 		return 0, err

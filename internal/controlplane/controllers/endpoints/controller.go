@@ -61,7 +61,8 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	return c.loop, c.loop.Watch(informer.Endpoints(factory).Informer(), managedKeys)
 }
 
-// managedKeys ignores Endpoints created by hand, which may exist before their Service.
+// managedKeys returns the key of an Endpoints object that this controller manages. It ignores manually created
+// Endpoints, which may exist before their Service.
 func managedKeys(o any) []string {
 	if e := o.(*v1.Endpoints); e.Labels[managedBy] == name {
 		return []string{reconcile.KeyOf(e)}
@@ -124,7 +125,7 @@ func (c *controller) write(ctx context.Context, service *v1.Service, want *v1.En
 	case err == nil, ctx.Err() != nil, apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause):
 		return nil
 	case apierrors.IsAlreadyExists(err), apierrors.IsConflict(err):
-		return nil // the cache is outdated; an event will follow
+		return nil // the cache is stale; a watch event will requeue the key
 	}
 	c.recorder.Event(want, v1.EventTypeWarning, reason, did+": "+err.Error())
 	return err

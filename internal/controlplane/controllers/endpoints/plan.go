@@ -14,7 +14,7 @@ import (
 	"k8s.io/endpointslice/util"
 )
 
-// Labels of the objects that this controller has created, and the maximum number of addresses.
+// The managed-by label and its value, the address limit per Endpoints object, and the over-capacity annotation value.
 const (
 	managedBy   = "endpoints.kubernetes.io/managed-by"
 	name        = "endpoint-controller"
@@ -60,8 +60,8 @@ func byAddress(a, b v1.EndpointAddress) int {
 	return cmp.Or(strings.Compare(a.IP, b.IP), strings.Compare(string(a.TargetRef.UID), string(b.TargetRef.UID)))
 }
 
-// addressOf returns the pod's address in the Service's IP family. ok is false if the pod does not belong into the
-// Endpoints.
+// addressOf returns the pod's address in the Service's IP family. It returns false if the pod does not
+// belong in the Endpoints.
 func addressOf(service *v1.Service, pod *v1.Pod) (v1.EndpointAddress, bool) {
 	if !util.ShouldPodBeInEndpoints(pod, service.Spec.PublishNotReadyAddresses) {
 		return v1.EndpointAddress{}, false
@@ -93,7 +93,7 @@ func addressIn(service *v1.Service, status v1.PodStatus) (string, bool) {
 	return "", false
 }
 
-// family returns the IP family of a Service's Endpoints. They contain only the primary one.
+// family returns a Service's primary IP family, which is the only family that Endpoints list.
 func family(service *v1.Service) (v1.IPFamily, bool) {
 	if len(service.Spec.IPFamilies) > 0 {
 		return service.Spec.IPFamilies[0], true
@@ -156,13 +156,14 @@ func desired(service *v1.Service, have *v1.Endpoints, subsets []v1.EndpointSubse
 	return want
 }
 
-// equal reports whether nothing has to be written.
+// equal reports whether two Endpoints have the same subsets, labels and over-capacity annotation.
 func equal(have, want *v1.Endpoints) bool {
 	return equality.Semantic.DeepEqual(have.Subsets, want.Subsets) && maps.Equal(have.Labels, want.Labels) &&
 		have.Annotations[v1.EndpointsOverCapacity] == want.Annotations[v1.EndpointsOverCapacity]
 }
 
-// truncate limits the number of addresses. It prefers ready ones, and keeps the same share of each subset.
+// truncate limits the subsets to maxCapacity addresses in total. It prefers ready addresses and shrinks each
+// subset proportionally.
 func truncate(subsets []v1.EndpointSubset) ([]v1.EndpointSubset, bool) {
 	ready, notReady := 0, 0
 	for _, s := range subsets {
@@ -188,7 +189,7 @@ func truncate(subsets []v1.EndpointSubset) ([]v1.EndpointSubset, bool) {
 	return kept, true
 }
 
-// share returns part/whole of room, rounded up.
+// share returns room*part/whole, rounded up and capped at part.
 func share(part, whole, room int) int {
 	if whole == 0 {
 		return 0

@@ -1,5 +1,5 @@
-// Package endpointslice maintains the EndpointSlices of Services with a selector. The library k8s.io/endpointslice
-// decides about their content; this package calls it after relevant events.
+// Package endpointslice maintains the EndpointSlices of Services with a selector. The k8s.io/endpointslice library
+// computes the slices; this package calls the library on relevant events.
 package endpointslice
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// managedBy is the label value of the slices that this controller manages, as in every Kubernetes cluster.
+// managedBy is the managed-by label value on this controller's slices. It matches upstream.
 const managedBy = "endpointslice-controller.k8s.io"
 
 // maxEndpoints is the maximum number of endpoints in a slice.
@@ -79,8 +79,8 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	return c.loop, c.loop.WatchChanges(sliceInformer, c.sliceChanged)
 }
 
-// sliceChanged returns the Service of a slice after every change, including the controller's own: reconcile
-// returns early while the cache does not show its latest writes.
+// sliceChanged returns the key of a changed slice's Service. The controller's own writes must requeue the Service too,
+// because reconcile returns early until the cache reflects them.
 func (c *controller) sliceChanged(old, current any) []string {
 	var keys []string
 	for _, o := range []any{old, current} {
@@ -108,7 +108,7 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 		c.triggers.DeleteService(namespace, name)
 		c.reconciler.DeleteService(namespace, name)
 		c.tracker.DeleteService(namespace, name)
-		return nil // the garbage collector deletes its slices
+		return nil // the garbage collector deletes the Service's slices
 	}
 	if err != nil || service.Spec.Type == v1.ServiceTypeExternalName || service.Spec.Selector == nil {
 		return err
@@ -117,14 +117,14 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 	c.loop.SetSize(key, len(pods))
 	existing := c.existing(service)
 	if c.tracker.StaleSlices(service, existing) {
-		return nil // an event of the controller's own write will follow
+		return nil // the watch event for our last write will requeue the key
 	}
 	since := c.triggers.ComputeEndpointLastChangeTriggerTime(namespace, service, pods)
 	err = c.reconciler.Reconcile(klog.FromContext(ctx), service, pods, existing, since)
 	if err != nil && ctx.Err() == nil && !apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) {
 		c.recorder.Eventf(service, v1.EventTypeWarning, "FailedToUpdateEndpointSlices",
 			"Error updating Endpoint Slices for Service %s/%s: %v", namespace, name, err)
-		return fmt.Errorf("slices of service %s: %w", key, err)
+		return fmt.Errorf("reconcile EndpointSlices of service %s: %w", key, err)
 	}
 	return nil
 }

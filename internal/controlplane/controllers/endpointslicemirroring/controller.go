@@ -68,7 +68,7 @@ func (c *controller) reconcile(ctx context.Context, key string) error {
 	return nil
 }
 
-// wanted returns the slices for a Service. There are none if it does not exist or has a selector.
+// wanted returns the desired slices for a Service, or nil if the Service does not exist or has a selector.
 func (c *controller) wanted(namespace, service string) (map[string]*discoveryv1.EndpointSlice, error) {
 	s, err := c.services.Services(namespace).Get(service)
 	if apierrors.IsNotFound(err) || err == nil && s.Spec.Selector != nil {
@@ -96,14 +96,14 @@ func (c *controller) act(ctx context.Context, namespace string, s step) error {
 	for _, o := range s.create {
 		_, err := objects.Create(ctx, o, metav1.CreateOptions{})
 		if apierrors.IsAlreadyExists(err) || apierrors.HasStatusCause(err, v1.NamespaceTerminatingCause) {
-			err = nil // an event will follow, or the namespace is being deleted
+			err = nil // a watch event will requeue the key, or the namespace is terminating
 		}
 		failed = append(failed, err)
 	}
 	for _, o := range s.update {
 		_, err := objects.Update(ctx, o, metav1.UpdateOptions{})
 		if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
-			err = nil // the cache is outdated; an event will follow
+			err = nil // the cache is stale; a watch event will requeue the key
 		}
 		failed = append(failed, err)
 	}

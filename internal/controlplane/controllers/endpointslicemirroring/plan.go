@@ -13,14 +13,14 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
 )
 
-// managedBy is the label value of the slices that this controller manages, as in every Kubernetes cluster.
+// managedBy is the managed-by label value on this controller's slices. It matches upstream.
 const managedBy = "endpointslicemirroring-controller.k8s.io"
 
 // maxAddresses is the number of addresses per subset that are mirrored.
 const maxAddresses = 1000
 
-// maxSubsets returns the number of subsets that are mirrored. Each slice repeats the labels and annotations of the
-// Endpoints, so large ones lower it.
+// maxSubsets returns the maximum number of subsets to mirror. Each slice copies the labels and annotations of the
+// Endpoints, so large metadata lowers the limit.
 func maxSubsets(e *v1.Endpoints) int {
 	const most, metadataBytes = 1000, 16 << 20
 	return min(most, metadataBytes/(&metav1.ObjectMeta{Labels: e.Labels, Annotations: e.Annotations}).Size())
@@ -32,8 +32,8 @@ func isExcluded(e *v1.Endpoints) bool {
 	return e.Labels[discoveryv1.LabelSkipMirror] == "true" || e.Annotations["control-plane.alpha.kubernetes.io/leader"] != ""
 }
 
-// wanted returns the slices for an Endpoints object: one for each combination of ports and IP family. Their names
-// depend only on that combination, so that none is created twice.
+// wanted returns the slices for an Endpoints object: one for each combination of ports and IP family. Slice names are
+// deterministic, which prevents duplicates.
 func wanted(e *v1.Endpoints) map[string]*discoveryv1.EndpointSlice {
 	made := map[string]*discoveryv1.EndpointSlice{}
 	for _, subset := range e.Subsets[:min(len(e.Subsets), maxSubsets(e))] {
@@ -107,7 +107,7 @@ func newSlice(e *v1.Endpoints, id string, family discoveryv1.AddressType, ports 
 	return s
 }
 
-// step is what plan decided to do.
+// step lists the actions that the plan function chose.
 type step struct{ create, update, remove []*discoveryv1.EndpointSlice }
 
 func plan(want map[string]*discoveryv1.EndpointSlice, have []*discoveryv1.EndpointSlice) (s step) {

@@ -32,7 +32,8 @@ type controller struct {
 	recorder record.EventRecorder
 }
 
-// New returns a controller that watches pods, and claims in case one is deleted while its pod exists.
+// New returns a controller that watches pods. It also watches claims, to recreate a claim that is deleted
+// while its pod exists.
 func New(client kubernetes.Interface, factory informer.Factory, recorder record.EventRecorder) (*reconcile.Loop, error) {
 	c := &controller{
 		client: client, recorder: recorder, pods: informer.Pods(factory).Lister(), index: informer.Pods(factory).Informer().GetIndexer(),

@@ -40,7 +40,8 @@ func (c *collector) get(ctx context.Context, id identity) (*metav1.PartialObject
 	return objects.Get(ctx, id.name, metav1.GetOptions{})
 }
 
-// remove deletes an object if its owner references are still those in seen. Otherwise it is evaluated again.
+// remove deletes an object, provided that its owner references have not changed since the seen copy was read. Otherwise
+// the object is evaluated again.
 func (c *collector) remove(ctx context.Context, id identity, seen *metav1.PartialObjectMetadata, policy metav1.DeletionPropagation) error {
 	objects, err := c.resource(id)
 	if err != nil {
@@ -82,8 +83,8 @@ func (c *collector) removeFinalizer(ctx context.Context, id identity, finalizer 
 	})
 }
 
-// patch changes an object's metadata with a merge patch, which all resources support. It fails if the object has
-// changed since it was read.
+// patch changes an object's metadata with a merge patch, which all resources support. On a conflict it rereads
+// the object and retries.
 func (c *collector) patch(ctx context.Context, id identity, change func(*metav1.PartialObjectMetadata) map[string]any) error {
 	objects, err := c.resource(id)
 	if err != nil {

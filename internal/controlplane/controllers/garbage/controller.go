@@ -26,20 +26,20 @@ const (
 	workers = 6
 	// discoverKey is the queue key that triggers API discovery.
 	discoverKey = "kinds"
-	// absentOwners is the size of the cache for owners that don't exist. It saves requests if an owner had many
-	// dependents.
+	// absentOwners is the size of the cache of nonexistent owners. The cache saves requests when a deleted owner
+	// had many dependents.
 	absentOwners = 500
 	// releasedOwners is the size of the cache of owners that were deleted with the orphan policy.
 	releasedOwners = 10_000
-	// unwatchedOwner is the time after which an object is checked again if its owner exists but can't be watched.
+	// unwatchedOwner is the requeue delay for an object whose owner exists but cannot be watched.
 	unwatchedOwner = 30 * time.Second
 	rediscover     = 5 * time.Minute
 	// syncTimeout limits the wait for resources that can't be listed, for example because of a broken webhook.
 	syncTimeout = 30 * time.Second
 )
 
-// afterNewKind are the delays after which the resources are discovered again when a CRD or APIService has changed.
-// The API server needs some time until it serves them.
+// afterNewKind lists the delays for rerunning discovery after a CRD or APIService changes. The API server takes some
+// time to serve new resources.
 var afterNewKind = []time.Duration{100 * time.Millisecond, time.Second, 5 * time.Second}
 
 // kindSources are the resources that add new kinds.
@@ -63,9 +63,9 @@ type Config struct {
 type collector struct {
 	Config
 	graph  *graph
-	absent *lru.Cache // the keys are identities
-	// released holds the UIDs of owners deleted with the orphan policy. Dependents first seen after such an owner is
-	// gone, because a controller was still creating them, are orphaned too.
+	absent *lru.Cache // set of nonexistent owners, keyed by identity
+	// released holds the UIDs of owners deleted with the orphan policy. A controller may still be creating dependents when
+	// such an owner disappears; this cache ensures that they are orphaned too.
 	released *lru.Cache
 	loop     *reconcile.Loop
 	next     time.Time // earliest next discovery; used only by discover, which never runs concurrently
@@ -91,7 +91,7 @@ func New(config Config) (*reconcile.Loop, error) {
 	return c.loop, nil
 }
 
-// run runs the monitors while the loop runs.
+// run triggers the first discovery, and stops all monitors when ctx is canceled.
 func (c *collector) run(ctx context.Context) {
 	c.mu.Lock()
 	c.all, c.since = ctx, time.Now()
@@ -111,14 +111,14 @@ func (c *collector) reconcile(ctx context.Context, key string) error {
 		return c.discover()
 	}
 	if !c.isComplete() {
-		c.loop.AddAfter(key, 20*time.Millisecond) // only during startup
+		c.loop.AddAfter(key, 20*time.Millisecond) // the graph is still being populated at startup
 		return nil
 	}
 	return c.collect(ctx, types.UID(key))
 }
 
-// isComplete reports whether the graph contains all existing objects. Before that, an owner could seem to have no
-// dependents.
+// isComplete reports whether the graph has finished its initial sync. Until then, an owner could wrongly appear
+// to have no dependents.
 func (c *collector) isComplete() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -134,8 +134,8 @@ func (c *collector) isComplete() bool {
 	return c.complete
 }
 
-// discoverShare limits discovery to about 1/discoverShare of the time. With many CRDs the discovery document is large,
-// and every CRD changes it.
+// discoverShare rate-limits discovery: after each run, the collector waits discoverShare times as long as the run took.
+// With many CRDs, the discovery document is large and changes with every CRD.
 const discoverShare = 20
 
 // discover starts and stops monitors, so that there is one for every resource.
@@ -147,7 +147,7 @@ func (c *collector) discover() error {
 	began := time.Now()
 	lists, failure := c.Discovery.ServerPreferredResources()
 	if failure != nil && !discovery.IsGroupDiscoveryFailedError(failure) {
-		return fmt.Errorf("discover the API's kinds: %w", failure)
+		return fmt.Errorf("discover API resources: %w", failure)
 	}
 	now := kindsOf(lists)
 	c.mu.Lock()
@@ -244,7 +244,7 @@ func (c *collector) enqueue(uids []types.UID) {
 	}
 }
 
-// collect evaluates one object.
+// collect runs one garbage collection step for an object.
 func (c *collector) collect(ctx context.Context, uid types.UID) error {
 	v, known := c.graph.view(uid)
 	if !known {
@@ -266,14 +266,14 @@ func (c *collector) collect(ctx context.Context, uid types.UID) error {
 	return c.evaluate(ctx, v)
 }
 
-// evaluate decides what to do with an object based on the state of its owners, and does it.
+// evaluate checks an object's owners, and deletes the object or updates its owner references accordingly.
 func (c *collector) evaluate(ctx context.Context, v view) error {
 	if !c.graph.isUnverified(v.object) {
-		return nil // its owners have been found since
+		return nil // the owners were added to the graph after the object was queued
 	}
 	live, err := c.get(ctx, v.object.identity)
 	if apierrors.IsNotFound(err) || err == nil && live.UID != v.object.uid {
-		return nil // the watch will report it, too
+		return nil // the object is gone; the watch will remove it from the graph
 	}
 	if err != nil {
 		return err
@@ -320,13 +320,13 @@ func (c *collector) owners(ctx context.Context, dependent identity, refs []metav
 	return owners, nil
 }
 
-// stateOf returns the state of an owner from the graph or else from the API server.
+// stateOf looks up the state of an owner in the graph, falling back to the API server.
 func (c *collector) stateOf(ctx context.Context, dependent identity, ref metav1.OwnerReference) (ownerState, error) {
 	if p, known := c.graph.ownerInGraph(ref, dependent.namespace); known {
 		if p == emptying {
 			return waiting, nil
 		}
-		return exists, nil // also if it is being deleted, since an event will follow its deletion
+		return exists, nil // even if terminating: the owner's deletion will requeue the dependent
 	}
 	if _, left := c.released.Get(ref.UID); left {
 		return orphaned, nil
@@ -367,7 +367,7 @@ func (c *collector) reportNamespace(dependent identity, ref metav1.OwnerReferenc
 		ref.APIVersion, ref.Kind, dependent.namespace, ref.Name, ref.UID, dependent.namespace)
 }
 
-// orphan removes the owner references from the dependents of an owner, and then its finalizer.
+// orphan removes the references to an owner from its dependents, and then removes the owner's orphan finalizer.
 func (c *collector) orphan(ctx context.Context, v view) error {
 	c.released.Add(v.object.uid, nil)
 	var failed []error

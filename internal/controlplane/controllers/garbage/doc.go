@@ -6,9 +6,8 @@
 //	foreground             foregroundDeletion     dependents that block the deletion are deleted first
 //	orphan                 orphan                 the dependents lose their owner reference and stay
 //
-// A graph contains the metadata of all objects that can be listed, watched and
-// deleted. For resources with a shared informer it uses that; for all others it has
-// watches that store nothing else. It discovers new resources, such as those of
-// CRDs. The graph decides which objects to check. Before anything is deleted, the
-// collector asks the API server.
+// The collector keeps an ownership graph of all objects that can be listed, watched and deleted. The graph is fed by
+// shared informers where they exist, and otherwise by uncached metadata watches. New resources, such as custom
+// resources, are found through discovery. The graph only selects the objects to check: the collector confirms with the
+// API server before it deletes anything.
 package garbage

@@ -19,8 +19,8 @@ type phase int
 const (
 	alive phase = iota
 	leaving
-	orphaning // waits until its dependents have lost their owner reference
-	emptying  // waits until its blocking dependents are deleted
+	orphaning // orphan deletion: waiting for dependents to lose their owner reference
+	emptying  // foreground deletion: waiting for blocking dependents to be deleted
 )
 
 func phaseOf(o metav1.Object) phase {
@@ -35,7 +35,7 @@ func phaseOf(o metav1.Object) phase {
 	return leaving
 }
 
-// identity identifies an object.
+// identity holds the kind, name and UID of an object.
 type identity struct {
 	kind      schema.GroupVersionKind
 	namespace string
@@ -67,7 +67,7 @@ func isBlocking(ref metav1.OwnerReference) bool {
 	return ref.BlockOwnerDeletion != nil && *ref.BlockOwnerDeletion
 }
 
-// graph has all known objects. Its methods return the objects that have to be checked after a change.
+// graph is the ownership graph of all known objects. Methods that modify it return the UIDs of the objects to recheck.
 type graph struct {
 	mu         sync.Mutex
 	objects    map[types.UID]*object
@@ -126,7 +126,7 @@ func (g *graph) unlink(owner, dependent types.UID) {
 	}
 }
 
-// unblocked returns the owners that wait for their dependents and are no longer blocked by this one.
+// unblocked returns the owners in foreground deletion that an object no longer blocks after an update or deletion.
 func (g *graph) unblocked(before, now *object) (owners []types.UID) {
 	blocked := map[types.UID]bool{}
 	if now != nil {
@@ -142,7 +142,8 @@ func (g *graph) unblocked(before, now *object) (owners []types.UID) {
 	return owners
 }
 
-// misled returns the dependents that refer to a newly added object by a wrong name, kind or namespace.
+// misled returns the dependents whose owner reference has the UID of a newly added object but the wrong
+// name, kind or namespace.
 func (g *graph) misled(owner *object) (look []types.UID) {
 	for uid := range g.dependents[owner.uid] {
 		d := g.objects[uid]
@@ -168,7 +169,7 @@ func (g *graph) isUnverified(o object) bool {
 	return g.hasUnverifiedOwner(&o)
 }
 
-// deleted removes an object. wasOwner reports whether others refer to it.
+// deleted removes an object from the graph. wasOwner reports whether the object had dependents.
 func (g *graph) deleted(uid types.UID) (look []types.UID, wasOwner bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -191,7 +192,7 @@ func (g *graph) dependentsOf(uid types.UID) (dependents []types.UID) {
 	return dependents
 }
 
-// view has one object and its dependents.
+// view is a snapshot of one object and its dependents.
 type view struct {
 	object     object
 	dependents []object
@@ -236,7 +237,7 @@ func (g *graph) ofKind(kind schema.GroupVersionKind) (uids []types.UID) {
 	return uids
 }
 
-// namespaceOf returns "" for a cluster-scoped or unknown object.
+// namespaceOf returns an object's namespace, or "" if the object is cluster-scoped or unknown.
 func (g *graph) namespaceOf(uid types.UID) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// kind is a kind of objects with its resource.
+// kind describes an API kind and the resource that serves it.
 type kind struct {
 	kind       schema.GroupVersionKind
 	resource   schema.GroupVersionResource

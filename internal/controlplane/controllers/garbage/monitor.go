@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// monitorComponent names the monitors in reports of panics.
+// monitorComponent is the component name that monitors use in panic reports.
 const monitorComponent = "garbage_collector_graph_changes"
 
 // monitor adds the objects of one kind to the graph.
@@ -30,7 +30,7 @@ type monitor struct {
 type feed interface {
 	observed(kind kind, o metav1.Object)
 	deleted(uid types.UID)
-	replaced(kind kind, uids map[types.UID]bool) // all existing objects after a list
+	replaced(kind kind, uids map[types.UID]bool) // called after a list with the UIDs of all listed objects
 }
 
 // watchMetadata watches a kind without storing its objects. The watch runs until the monitor is stopped or ctx is
@@ -53,7 +53,7 @@ func watchMetadata(ctx context.Context, client metadata.Interface, k kind, f fee
 	return &monitor{kind: k, synced: s.synced.Load, stop: cancel}
 }
 
-// watchShared uses an existing informer.
+// watchShared returns a monitor that is backed by an existing shared informer.
 func watchShared(informer cache.SharedIndexInformer, k kind, f feed) (*monitor, error) {
 	registration, err := informer.AddEventHandler(contain.Handler(monitorComponent, cache.ResourceEventHandlerFuncs{
 		AddFunc:    func(o any) { f.observed(k, o.(metav1.Object)) },
@@ -74,7 +74,7 @@ func watchShared(informer cache.SharedIndexInformer, k kind, f feed) (*monitor, 
 	return &monitor{kind: k, synced: registration.HasSynced, stop: stop}, nil
 }
 
-// sink implements the store of a reflector without storing anything.
+// sink is a reflector store that forwards changes to a feed instead of storing objects.
 type sink struct {
 	kind   kind
 	feed   feed

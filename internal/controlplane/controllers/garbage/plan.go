@@ -8,14 +8,14 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// ownerState is what is known about an owner.
+// ownerState is the observed state of an owner.
 type ownerState int
 
 const (
-	exists   ownerState = iota // it exists and keeps its dependents
-	absent                     // it does not exist
-	waiting                    // it is being deleted and waits for its dependents
-	orphaned                   // it is gone and was deleted with the orphan policy
+	exists   ownerState = iota // the owner exists, so its dependents are kept
+	absent                     // the owner does not exist
+	waiting                    // the owner is in foreground deletion
+	orphaned                   // the owner was deleted with the orphan policy
 )
 
 // owner is an owner reference with the state of its owner.
@@ -24,15 +24,15 @@ type owner struct {
 	state ownerState
 }
 
-// verdict is what to do with an object that has owners.
+// verdict is the action to take on an object that has owners.
 type verdict struct {
 	drop    []types.UID                 // owner references to remove
 	unblock bool                        // set blockOwnerDeletion to false in all references
 	remove  *metav1.DeletionPropagation // delete the object with this policy
 }
 
-// judge decides about an object. As long as one owner exists, the object stays and only loses the references to
-// the others.
+// judge decides whether to delete an object. If at least one owner exists, the object is kept and only its references
+// to deleted owners are removed.
 func judge(finalizers []string, owners []owner, dependents []object) verdict {
 	var lost, left []types.UID
 	isThere, isDeparted := false, false
@@ -57,8 +57,8 @@ func judge(finalizers []string, owners []owner, dependents []object) verdict {
 	case isThere:
 		return verdict{drop: lost}
 	case isDeparted && len(dependents) > 0:
-		// The owner waits for this object, which therefore has to wait for its own dependents. If a dependent is also
-		// in foreground deletion, the objects may form a cycle and deadlock, so this object must not block its owners.
+		// An owner is in foreground deletion, so this object is deleted in the foreground too. If one of its dependents is
+		// also in foreground deletion, the objects may form a cycle and deadlock, so this object must not block its owners.
 		circle := slices.ContainsFunc(dependents, func(d object) bool { return d.phase == emptying })
 		return verdict{unblock: circle, remove: policy(metav1.DeletePropagationForeground)}
 	case slices.Contains(finalizers, metav1.FinalizerOrphanDependents):
@@ -87,7 +87,7 @@ func awaitDependents(owner object, dependents []object) (look []types.UID, done 
 	return look, done
 }
 
-// without removes the references to some owners.
+// without returns refs with the references to the given owners removed.
 func without(refs []metav1.OwnerReference, owners []types.UID) []metav1.OwnerReference {
 	kept, dropped := []metav1.OwnerReference{}, sets.New(owners...)
 	for _, r := range refs {

@@ -23,7 +23,7 @@ type backoff struct {
 	last     time.Time
 }
 
-// after returns the backoff after more pods have terminated.
+// after returns the backoff, updated for newly succeeded and failed pods.
 func (b backoff) after(succeeded, failed []*v1.Pod) backoff {
 	var lastSuccess time.Time
 	for _, p := range succeeded {
@@ -57,7 +57,7 @@ func (b backoff) wait(now time.Time) time.Duration {
 	return max(0, min(d, maxBackoff)-now.Sub(b.last))
 }
 
-// indexWait returns the delay for one index, given its last failed pod.
+// indexWait returns the remaining backoff of a completion index, given the last pod that failed for that index.
 func indexWait(p *v1.Pod, now time.Time) time.Duration {
 	if p == nil {
 		return 0

@@ -30,7 +30,7 @@ import (
 // Component names the source of the controller's events.
 const Component = "job-controller"
 
-// orphanPrefix marks keys of pods with the tracking finalizer but without a Job that counts them.
+// orphanPrefix marks the queue keys of orphaned pods that still have the Job tracking finalizer.
 const orphanPrefix = "orphan|"
 
 type controller struct {
@@ -45,7 +45,7 @@ type controller struct {
 
 	mu       sync.Mutex
 	backoffs map[types.UID]backoff
-	released map[types.UID]map[types.UID]bool // per Job: pods whose finalizer was removed, until the cache shows it
+	released map[types.UID]map[types.UID]bool // per Job: finalizer removals that the pod cache does not reflect yet
 }
 
 // New returns a controller that watches Jobs and pods.
@@ -94,7 +94,8 @@ func (c *controller) jobChanged(old, current any) []string {
 	return keys
 }
 
-// orphanKey returns the key of a pod that has the tracking finalizer though no Job counts it.
+// orphanKey returns the queue key of a pod that has the tracking finalizer but that no Job will count,
+// and nil for other pods.
 func (c *controller) orphanKey(o any) []string {
 	p, ok := o.(*v1.Pod)
 	if !ok || !isTracked(p) || c.isCounted(p) {
@@ -103,7 +104,8 @@ func (c *controller) orphanKey(o any) []string {
 	return []string{orphanPrefix + reconcile.KeyOf(p)}
 }
 
-// isCounted reports whether a Job will count the pod. Pods with a controller of another kind are left alone.
+// isCounted reports whether a Job will count the pod in its status. It also returns true if the pod's controller is not
+// a Job, so that the finalizer is left alone.
 func (c *controller) isCounted(p *v1.Pod) bool {
 	ref := metav1.GetControllerOfNoCopy(p)
 	if ref == nil {
@@ -232,13 +234,13 @@ func (c *controller) writeStatus(ctx context.Context, before, j *batchv1.Job) (*
 		return j, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("status of job %s/%s: %w", j.Namespace, j.Name, err)
+		return nil, fmt.Errorf("update status of job %s/%s: %w", j.Namespace, j.Name, err)
 	}
 	c.latest.Store(written)
 	return written, nil
 }
 
-// releaseCounted removes the finalizers of pods that the status has recorded.
+// releaseCounted removes the tracking finalizer from pods that are recorded in the Job status.
 func (c *controller) releaseCounted(ctx context.Context, j *batchv1.Job, t tracking) error {
 	var mu sync.Mutex
 	return podcontrol.InParallel(t.release, func(p *v1.Pod) error {
@@ -265,8 +267,8 @@ func (c *controller) release(ctx context.Context, job types.UID, p *v1.Pod) erro
 	return nil
 }
 
-// withCurrentFinalizers corrects the cached pods: it removes finalizers that the controller has removed since, and
-// adds those of adopted pods.
+// withCurrentFinalizers compensates for a stale pod cache. It hides tracking finalizers that were already removed, and
+// adds the finalizer to pods that were just adopted.
 func (c *controller) withCurrentFinalizers(j *batchv1.Job, pods []*v1.Pod) []*v1.Pod {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -22,27 +22,27 @@ type snapshot struct {
 	now     time.Time
 }
 
-// decision is what to do with a Job.
+// decision lists the actions to take for a Job.
 type decision struct {
 	finish       *batchv1.JobCondition // FailureTarget or SuccessCriteriaMet, if the Job is about to finish
 	remove       []*v1.Pod
-	skipCounting bool // deleted pods must not be counted: remove their finalizers first
+	skipCounting bool // remove finalizers before deleting pods, so that they do not count as failed
 	create       []*v1.Pod
 	events       []event
 	recheck      time.Duration
-	backoff      backoff // to store after the status is written
+	backoff      backoff // new backoff state, saved after the status is written
 
 	active   []*v1.Pod
 	done     indexes // succeeded indexes, including those not counted yet
 	counted  indexes // succeeded indexes that the status contains
 	failed   indexes
 	perIndex bool
-	replaced map[int]*v1.Pod // failed pods that wait for their replacement
+	replaced map[int]*v1.Pod // by index: failed pods that have not been replaced yet
 }
 
 type event struct{ kind, reason, message string }
 
-// decide evaluates a Job once.
+// decide determines whether a Job has finished, and which pods to create or delete.
 func decide(s snapshot) decision {
 	j := s.job
 	st := &j.Status
@@ -96,7 +96,8 @@ func uncountedPods(s snapshot, uncounted []types.UID, ended func(*v1.Pod) bool) 
 	})
 }
 
-// earlierVerdict returns the final condition that was decided before, or that the pod failure policy demands.
+// earlierVerdict returns the Job's existing SuccessCriteriaMet or FailureTarget condition, a new FailureTarget if a
+// FailJob rule matches a pod, or nil.
 func earlierVerdict(s snapshot) *batchv1.JobCondition {
 	if c := conditionOf(s.job, batchv1.JobSuccessCriteriaMet); c != nil {
 		return c
@@ -115,7 +116,7 @@ func earlierVerdict(s snapshot) *batchv1.JobCondition {
 	return nil
 }
 
-// checkLimits returns a failure if there were too many failed pods or the Job took too long.
+// checkLimits returns a FailureTarget condition if the Job has exceeded backoffLimit or activeDeadlineSeconds.
 func (d *decision) checkLimits(s snapshot, failed int) *batchv1.JobCondition {
 	spec := &s.job.Spec
 	limit := int32(6)
@@ -136,8 +137,8 @@ func (d *decision) checkLimits(s snapshot, failed int) *batchv1.JobCondition {
 	return nil
 }
 
-// restartedTooOften checks the restarts of containers, which count instead of failed pods if pods are restarted in
-// place.
+// restartedTooOften reports whether container restarts have reached backoffLimit. It applies only with
+// restartPolicy OnFailure.
 func restartedTooOften(s snapshot, limit int32) bool {
 	if s.job.Spec.Template.Spec.RestartPolicy != v1.RestartPolicyOnFailure {
 		return false
@@ -169,8 +170,8 @@ func (d *decision) readIndexes(s snapshot) {
 	d.replaced = findReplaced(j, tracked, d.done.and(d.failed).with(indexesOf(d.active)...))
 }
 
-// findReplaced returns the last failed pod of every index that is neither finished nor has an active pod. This pod is
-// kept until its replacement has inherited its failure count.
+// findReplaced returns the last failed pod of every unfinished index that has no active pod. Such a pod is kept until
+// its replacement inherits the failure count.
 func findReplaced(j *batchv1.Job, tracked []*v1.Pod, settled indexes) map[int]*v1.Pod {
 	last := map[int]*v1.Pod{}
 	for _, p := range tracked {

@@ -9,6 +9,6 @@
 //	track    which pods to count: first status update, then their finalizers are removed
 //	settle   counts the pods without a finalizer: second status update, with the final condition if no pod is left
 //
-// A Job finishes in two steps, too: the condition FailureTarget or SuccessCriteriaMet announces the result. Failed or
-// Complete follows when no pod is left that could change it.
+// A Job also finishes in two steps. The FailureTarget or SuccessCriteriaMet condition is set as soon as the result is
+// known, and Failed or Complete is set once all pods have terminated and been counted.
 package job

@@ -15,7 +15,7 @@ type span struct{ first, last int }
 // indexes is a set of completion indexes as sorted, disjoint ranges. A Job may have 100,000 indexes.
 type indexes []span
 
-// parseIndexes parses a list like "1,3-5" and drops indexes that are not below completions.
+// parseIndexes parses a list like "1,3-5" and drops indexes >= completions.
 func parseIndexes(s string, completions int) indexes {
 	var spans indexes
 	for part := range strings.SplitSeq(s, ",") {
@@ -128,7 +128,8 @@ func isIndexed(j *batchv1.Job) bool {
 	return j.Spec.CompletionMode != nil && *j.Spec.CompletionMode == batchv1.IndexedCompletion
 }
 
-// counts reports whether a pod can complete an index of the Job.
+// counts reports whether a pod counts toward the Job's status. A pod of an Indexed Job must have a
+// valid completion index.
 func counts(j *batchv1.Job, p *v1.Pod) bool {
 	if !isIndexed(j) {
 		return true

@@ -33,7 +33,8 @@ func newPod(j *batchv1.Job) *v1.Pod {
 	return p
 }
 
-// newIndexedPod returns a pod for one index. replaced is the failed pod that it replaces, or nil.
+// newIndexedPod returns a pod for one completion index. The replaced argument is the previous failed pod
+// for that index, or nil.
 func newIndexedPod(j *batchv1.Job, index int, replaced *v1.Pod) *v1.Pod {
 	p := newPod(j)
 	number := strconv.Itoa(index)
@@ -85,18 +86,18 @@ func copyFailureCounts(j *batchv1.Job, p, replaced *v1.Pod) {
 	}
 }
 
-// isTracked reports whether a pod has not been counted yet.
+// isTracked reports whether a pod still has the Job tracking finalizer.
 func isTracked(p *v1.Pod) bool { return slices.Contains(p.Finalizers, batchv1.JobTrackingFinalizer) }
 
-// surplusPods returns active pods to delete: at least n, in the order of podcontrol.SortForDeletion. Of an indexed
-// Job it includes duplicates and pods with an index out of range.
+// surplusPods returns at least n active pods to delete, in the order of podcontrol.SortForDeletion. For an Indexed Job,
+// it always includes pods with a duplicate or out-of-range index.
 func surplusPods(j *batchv1.Job, active []*v1.Pod, n int, now time.Time) []*v1.Pod {
 	left := slices.Clone(active)
 	podcontrol.SortForDeletion(left, nil, now)
 	var remove []*v1.Pod
 	if isIndexed(j) {
 		best := map[int]*v1.Pod{}
-		for _, p := range left { // the last one of each index is kept
+		for _, p := range left { // for each index, keep the pod that is last in deletion order
 			if i, ok := indexOf(p); ok && i < completions(j) {
 				best[i] = p
 			}
@@ -132,7 +133,7 @@ func conditionOf(j *batchv1.Job, t batchv1.JobConditionType) *batchv1.JobConditi
 	return nil
 }
 
-// Finished returns the condition with which a Job finished, if it has.
+// Finished returns a Job's Complete or Failed condition, and reports whether the Job has finished.
 func Finished(j *batchv1.Job) (c *batchv1.JobCondition, yes bool) {
 	if c = conditionOf(j, batchv1.JobComplete); c == nil {
 		c = conditionOf(j, batchv1.JobFailed)
@@ -144,7 +145,7 @@ func condition(t batchv1.JobConditionType, status v1.ConditionStatus, reason, me
 	return &batchv1.JobCondition{Type: t, Status: status, Reason: reason, Message: message, LastProbeTime: metav1.NewTime(now), LastTransitionTime: metav1.NewTime(now)}
 }
 
-// setCondition updates a condition. It does not add one that is false.
+// setCondition adds or updates a condition. A condition with status False is only updated, never added.
 func setCondition(j *batchv1.Job, want *batchv1.JobCondition) (changed bool) {
 	for i := range j.Status.Conditions {
 		c := &j.Status.Conditions[i]

@@ -27,12 +27,12 @@ func replacesOnlyFailed(j *batchv1.Job) bool {
 // policyResult is the outcome of the pod failure policy for one pod.
 type policyResult struct {
 	action  batchv1.PodFailurePolicyAction // "" if no rule matches
-	message string                         // for FailJob
+	message string                         // set only for the FailJob action
 }
 
 func (v policyResult) countsAsFailure() bool { return v.action != batchv1.PodFailurePolicyActionIgnore }
 
-// applyFailurePolicy applies the first matching rule.
+// applyFailurePolicy returns the result of the first podFailurePolicy rule that matches the pod.
 func applyFailurePolicy(j *batchv1.Job, p *v1.Pod) policyResult {
 	if j.Spec.PodFailurePolicy == nil {
 		return policyResult{}
@@ -89,7 +89,7 @@ func matchesConditions(p *v1.Pod, patterns []batchv1.PodFailurePolicyOnPodCondit
 	return nil
 }
 
-// meetsSuccessPolicy reports whether the success policy is met. message names the rule.
+// meetsSuccessPolicy reports whether the success policy is met, with a message that identifies the matching rule.
 func meetsSuccessPolicy(j *batchv1.Job, done indexes) (message string, yes bool) {
 	if j.Spec.SuccessPolicy == nil {
 		return "", false
@@ -108,7 +108,8 @@ func meetsSuccessPolicy(j *batchv1.Job, done indexes) (message string, yes bool)
 	return "", false
 }
 
-// failureCounts returns the failures of an index so far, which each pod's annotations pass on to its replacement.
+// failureCounts returns how often a pod's completion index has failed before. The counts are stored in pod annotations
+// and copied to each replacement pod.
 func failureCounts(p *v1.Pod) (counted, ignored int) {
 	return atoi(p.Annotations[batchv1.JobIndexFailureCountAnnotation]), atoi(p.Annotations[batchv1.JobIndexIgnoredFailureCountAnnotation])
 }

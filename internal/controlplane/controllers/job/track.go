@@ -13,17 +13,18 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// maxUncounted limits the number of UIDs in the status.
+// maxUncounted limits the number of UIDs in status.uncountedTerminatedPods.
 const maxUncounted = 500
 
-// tracking is the result of track.
+// tracking is the result of the track function.
 type tracking struct {
 	release []*v1.Pod // pods whose finalizer is removed after the status is written
 	held    map[types.UID]bool
-	more    bool // more pods wait for the next reconciliation
+	more    bool // maxUncounted was reached, so another reconciliation is needed
 }
 
-// track records in the status which pods are to be counted, and the result of the Job.
+// track records newly terminated pods in the Job status, and adds the FailureTarget or SuccessCriteriaMet
+// condition if one was decided.
 func track(s snapshot, d decision) tracking {
 	j := s.job
 	t := tracking{held: map[types.UID]bool{}}
@@ -86,7 +87,8 @@ func mayRelease(j *batchv1.Job, d decision, p *v1.Pod) bool {
 	return !ok || d.replaced[i] == nil || d.replaced[i].UID != p.UID
 }
 
-// settle counts the pods in status.uncountedTerminatedPods whose finalizers are removed.
+// settle moves pods whose finalizer has been removed from status.uncountedTerminatedPods to the succeeded
+// and failed counters.
 func settle(j *batchv1.Job, held map[types.UID]bool) {
 	u := j.Status.UncountedTerminatedPods
 	count := func(uids []types.UID) (kept []types.UID, counted int32) {
@@ -113,7 +115,7 @@ func (d decision) updateActive(s snapshot, made int, removed []*v1.Pod) {
 	st.Active, st.Ready, st.Terminating = a, &r, &t
 }
 
-// finish sets the final condition if no pods are left to wait for.
+// finish sets the Complete or Failed condition once no pods are terminating or uncounted.
 func finish(j *batchv1.Job, finish *batchv1.JobCondition, now time.Time) (events []event) {
 	u := j.Status.UncountedTerminatedPods
 	if finish == nil || len(u.Succeeded)+len(u.Failed) > 0 || j.Status.Terminating != nil && *j.Status.Terminating > 0 {

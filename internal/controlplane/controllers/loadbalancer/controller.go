@@ -67,7 +67,7 @@ func (c *controller) serviceChanged(old, current any) []string {
 	return nil
 }
 
-// nodeChanged ignores heartbeats.
+// nodeChanged returns the keys of all managed Services when a node is added or deleted, or its usable addresses change.
 func (c *controller) nodeChanged(old, current any) []string {
 	before, _ := old.(*v1.Node)
 	now, _ := current.(*v1.Node)
@@ -77,7 +77,8 @@ func (c *controller) nodeChanged(old, current any) []string {
 	return c.managedKeys()
 }
 
-// serviceOf returns the Service of an EndpointSlice if its addresses depend on where its endpoints are.
+// serviceOf returns the key of an EndpointSlice's Service if that Service has externalTrafficPolicy Local, which makes
+// its addresses depend on endpoint placement.
 func (c *controller) serviceOf(o any) []string {
 	slice := o.(*discoveryv1.EndpointSlice)
 	s, err := c.services.Services(slice.Namespace).Get(slice.Labels[discoveryv1.LabelServiceName])
@@ -141,7 +142,7 @@ func (c *controller) updateStatus(ctx context.Context, s *v1.Service, status v1.
 	updated := s.DeepCopy()
 	updated.Status = status
 	if _, err := c.client.CoreV1().Services(s.Namespace).UpdateStatus(ctx, updated, metav1.UpdateOptions{}); err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("status of service %s: %w", reconcile.KeyOf(s), err)
+		return fmt.Errorf("update status of service %s: %w", reconcile.KeyOf(s), err)
 	}
 	return nil
 }

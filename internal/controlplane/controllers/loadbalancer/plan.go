@@ -13,11 +13,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// assignedCondition is a Service condition whose message lists the addresses that this controller assigned, which
-// distinguishes them from those of another controller.
+// assignedCondition is a Service condition whose message lists the addresses that this controller assigned. It is used
+// to detect addresses set by another controller.
 const assignedCondition = "proa.dev/NodeAddresses"
 
-// Reasons of assignedCondition.
+// Reason values for assignedCondition.
 const (
 	reasonAssigned = "Assigned"
 	reasonConflict = "PortConflict"
@@ -29,7 +29,7 @@ const (
 // foreign addresses every time they reappear.
 const retakeAfter = 5 * time.Minute
 
-// maxNodeAddresses limits the addresses that one node, which writes its own status, can add to every Service.
+// maxNodeAddresses limits how many addresses one node can add to each Service, because nodes control their own status.
 const maxNodeAddresses = 16
 
 // isManaged reports whether this controller is responsible for a Service.
@@ -37,12 +37,12 @@ func isManaged(s *v1.Service) bool {
 	return s.Spec.Type == v1.ServiceTypeLoadBalancer && s.Spec.LoadBalancerClass == nil && s.DeletionTimestamp == nil
 }
 
-// isLocal reports whether only nodes with endpoints accept connections for a Service.
+// isLocal reports whether a Service has externalTrafficPolicy Local.
 func isLocal(s *v1.Service) bool {
 	return s.Spec.ExternalTrafficPolicy == v1.ServiceExternalTrafficPolicyLocal
 }
 
-// isAssignedHere reports whether the Service has no addresses yet, or those that this controller has assigned.
+// isAssignedHere reports whether the Service's load balancer addresses are unset or were assigned by this controller.
 func isAssignedHere(s *v1.Service) bool {
 	if len(s.Status.LoadBalancer.Ingress) == 0 {
 		return true
@@ -51,8 +51,8 @@ func isAssignedHere(s *v1.Service) bool {
 	return c != nil && c.Message == join(s.Status.LoadBalancer.Ingress)
 }
 
-// usesNodeAddresses reports whether a Service has or is waiting for the node addresses, and therefore competes with
-// other Services for ports on them.
+// usesNodeAddresses reports whether a Service uses or is waiting for node addresses, and therefore competes with other
+// Services for host ports.
 func usesNodeAddresses(s *v1.Service) bool { return isManaged(s) && isAssignedHere(s) }
 
 // isRemoved reports whether another controller has removed the addresses that this one had assigned.
@@ -79,8 +79,8 @@ func leftToOthers(s *v1.Service, now metav1.Time) time.Duration {
 	return max(0, c.LastTransitionTime.Add(retakeAfter).Sub(now.Time))
 }
 
-// withEndpoints returns the nodes with ready endpoints, or all nodes if there are none yet, because clients may wait
-// for a Service's address before they create its pods.
+// withEndpoints returns the nodes with ready endpoints. If no node has any, it returns all nodes, because clients may
+// wait for a Service's address before creating its pods.
 func withEndpoints(nodes []*v1.Node, ready map[string]bool) []*v1.Node {
 	chosen := slices.DeleteFunc(slices.Clone(nodes), func(n *v1.Node) bool { return !ready[n.Name] })
 	if len(chosen) == 0 {
@@ -120,8 +120,8 @@ func plan(s *v1.Service, managed []*v1.Service, nodes []*v1.Node, now metav1.Tim
 	return status, ""
 }
 
-// withdrawn returns the Service's status without assignedCondition. It is used when the Service has changed type, in
-// which case the API server has removed the addresses, or another controller has assigned addresses.
+// withdrawn returns the Service's status without assignedCondition. It is used after another controller has assigned
+// addresses, or after the Service has changed type (the API server then clears the addresses).
 func withdrawn(s *v1.Service) v1.ServiceStatus {
 	status := *s.Status.DeepCopy()
 	meta.RemoveStatusCondition(&status.Conditions, assignedCondition)

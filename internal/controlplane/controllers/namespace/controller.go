@@ -61,10 +61,10 @@ func (c *controller) reconcile(ctx context.Context, ns *v1.Namespace) error {
 	return c.updateConditions(ctx, ns, conditions(found))
 }
 
-// deleteContent deletes the namespace's objects and counts what is left. A stage starts after the previous one is
-// empty.
+// deleteContent deletes the namespace's objects and counts the remaining ones. Other resources are deleted only
+// after all pods are gone.
 func (c *controller) deleteContent(ctx context.Context, ns *v1.Namespace) (found content) {
-	// On a partial discovery failure, lists still holds the resources of the other groups.
+	// If discovery fails for some API groups, the result still includes the other groups.
 	lists, err := c.client.Discovery().ServerPreferredResources()
 	found.undiscovered = err
 	for _, stage := range stages(deletableResources(lists)) {
@@ -108,7 +108,7 @@ func (c *controller) deleteAll(ctx context.Context, namespace string, resource s
 		}
 		return err
 	})
-	if len(undeleted) > 0 { // objects without finalizers and grace period are already deleted
+	if len(undeleted) > 0 { // recount, because objects without a finalizer or grace period are already gone
 		if list, err = objects.List(ctx, metav1.ListOptions{}); err == nil {
 			r.count = len(list.Items)
 		}

@@ -55,7 +55,7 @@ type remaining struct {
 // content is what remains in a namespace after a deletion pass.
 type content struct {
 	left         []remaining
-	undiscovered error    // why the resources of some API groups are unknown
+	undiscovered error    // discovery error, if some API groups could not be listed
 	failures     []string // resources whose objects could not be deleted, and why
 }
 

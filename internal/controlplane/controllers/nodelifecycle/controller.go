@@ -30,7 +30,7 @@ type controller struct {
 	known  *registry
 	seen   *heartbeats
 	zones  *zones
-	marked *lru.Cache // the versions of pods that markNotReady has changed
+	marked *lru.Cache // pod versions that markNotReady has already patched
 }
 
 // New returns a controller that watches nodes and their leases.
@@ -99,7 +99,7 @@ func (c *controller) updateTaints(ctx context.Context, node *v1.Node, now time.T
 	return ignoreRace(err)
 }
 
-// ignoreRace ignores conflicts and deleted nodes: the informer's event triggers the next reconciliation.
+// ignoreRace ignores Conflict and NotFound errors, because a watch event will requeue the node.
 func ignoreRace(err error) error {
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return nil

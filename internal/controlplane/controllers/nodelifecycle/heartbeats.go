@@ -23,7 +23,7 @@ type heartbeat struct {
 	seen             time.Time
 }
 
-// observeLease records the renewal of a node's lease. current is nil if the lease was deleted.
+// observeLease is an event handler that records node lease renewals.
 func (h *heartbeats) observeLease(_, current any) []string {
 	if lease, ok := current.(*coordinationv1.Lease); ok && lease.Namespace == v1.NamespaceNodeLease && lease.Spec.RenewTime != nil {
 		h.note(lease.Name, func(b *heartbeat) *time.Time { return &b.renewed }, lease.Spec.RenewTime.Time)
@@ -37,8 +37,8 @@ func (h *heartbeats) lastSeen(node *v1.Node) time.Time {
 	return h.note(node.Name, func(b *heartbeat) *time.Time { return &b.updated }, lastUpdate(node))
 }
 
-// note records a heartbeat if reported differs from the previous timestamp, and returns the local time of the node's
-// last heartbeat.
+// note records a heartbeat if the node-reported timestamp has changed, and returns the local time of the
+// node's last heartbeat.
 func (h *heartbeats) note(node string, field func(*heartbeat) *time.Time, reported time.Time) time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()

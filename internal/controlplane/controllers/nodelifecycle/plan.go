@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// gracePeriod is how long a node may be silent before it counts as unreachable (node-monitor-grace-period).
+// gracePeriod is how long a node may miss heartbeats before it is considered unreachable (node-monitor-grace-period).
 const gracePeriod = 50 * time.Second
 
 // monitorPeriod is the requeue interval for a node that is not ready (node-monitor-period).
@@ -58,7 +58,8 @@ func taintsFor(node *v1.Node, now time.Time) []v1.Taint {
 	return taints
 }
 
-// withTimeAdded preserves the time at which an existing taint was added, because tolerationSeconds count from it.
+// withTimeAdded returns the taint with timeAdded set. An existing taint keeps its original time, because
+// tolerationSeconds is measured from that time.
 func withTimeAdded(node *v1.Node, t v1.Taint, now time.Time) v1.Taint {
 	for i := range node.Spec.Taints {
 		if node.Spec.Taints[i].MatchTaint(&t) {

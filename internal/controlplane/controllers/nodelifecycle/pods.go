@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/podcontrol"
 )
 
-// markedVersions is the size of the cache for marked pods. Without an entry a pod is at worst marked once more.
+// markedVersions is the size of the controller.marked cache. A cache miss only causes a redundant patch.
 const markedVersions = 10_000
 
 // podVersion is a key of controller.marked.
@@ -26,7 +26,7 @@ func (c *controller) markNotReady(ctx context.Context, node string) error {
 	return podcontrol.InParallel(podcontrol.Filter(c.podsOn(node), podcontrol.IsReady), func(p *v1.Pod) error {
 		version := podVersion{p.UID, p.ResourceVersion}
 		if _, isMarked := c.marked.Get(version); isMarked {
-			return nil // the pods' cache does not show the change yet
+			return nil // already patched; the pod cache is stale
 		}
 		patch, err := json.Marshal(map[string]any{
 			"metadata": map[string]any{"uid": p.UID},

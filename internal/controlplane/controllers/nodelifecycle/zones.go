@@ -13,23 +13,23 @@ const (
 	evictionInterval          = 10 * time.Second  // minimum interval between evicting two nodes (node-eviction-rate)
 	secondaryEvictionInterval = 100 * time.Second // the interval in a large, unhealthy zone
 	largeZoneSize             = 50
-	unhealthyZonePercent      = 55 // a zone is unhealthy if this percentage of its nodes is not ready
-	unhealthyZoneNodes        = 3  // and at least this many nodes are not ready
+	unhealthyZonePercent      = 55 // minimum percentage of not-ready nodes in an unhealthy zone
+	unhealthyZoneNodes        = 3  // minimum number of not-ready nodes in an unhealthy zone
 
-	// excludeDisruptionLabel excludes a node from the health of its zone.
+	// excludeDisruptionLabel marks a node that is ignored when zone health is computed.
 	excludeDisruptionLabel = "node.kubernetes.io/exclude-disruption"
 )
 
 // health counts the ready and not-ready nodes of a zone or cluster.
 type health struct{ ready, notReady int }
 
-// intervalIn returns the minimum interval between node evictions in a zone, or paused if evictions are suspended.
+// intervalIn returns the minimum interval between node evictions in a zone, and whether evictions are paused.
 func intervalIn(zone, cluster health) (interval time.Duration, paused bool) {
 	size := zone.ready + zone.notReady
 	switch {
 	case cluster.ready == 0 && cluster.notReady > 0:
 		return 0, true
-	case zone.ready == 0: // the whole zone has failed, and others can take its pods
+	case zone.ready == 0: // the whole zone is down, and other zones can take its pods
 		return evictionInterval, false
 	case zone.notReady >= unhealthyZoneNodes && 100*zone.notReady >= unhealthyZonePercent*size:
 		return secondaryEvictionInterval, size <= largeZoneSize
@@ -42,13 +42,13 @@ type zones struct {
 	mu       sync.Mutex
 	cluster  health
 	byName   map[string]zone
-	notReady map[string]bool // by the name of the node
+	notReady map[string]bool // keyed by node name
 }
 
 type zone struct {
 	health
 	lastEviction time.Time
-	lastNode     string // last node allowed to evict; may retry immediately if its taint update fails
+	lastNode     string // node most recently cleared for eviction; its retries are not rate-limited
 }
 
 func zoneOf(node *v1.Node) string {
@@ -99,7 +99,7 @@ func (z *zones) mayEvict(node *v1.Node, now time.Time) bool {
 		return false
 	case isEvicting(node):
 		return true
-	case !z.notReady[node.Name]: // not counted yet; observe will requeue it
+	case !z.notReady[node.Name]: // zones.observe has not seen this change yet and will requeue the node
 		return false
 	case own.lastNode != node.Name && now.Sub(own.lastEviction) < interval:
 		return false

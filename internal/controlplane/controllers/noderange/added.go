@@ -9,8 +9,9 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// The pod ranges that were added to a cluster are listed, separated by commas, in the AddedAnnotation of the ServiceCIDR
-// RecordName. Every cluster has that object, every node may watch it, and only administrators may change it.
+// Pod CIDRs added to a cluster are stored as a comma-separated list in an annotation (AddedAnnotation) on the
+// default ServiceCIDR (RecordName). Every cluster has that object, every node may watch it, and only
+// administrators may change it.
 const (
 	RecordName      = "kubernetes"
 	AddedAnnotation = "proa.dev/added-pod-cidrs"
@@ -21,10 +22,10 @@ func Records(factory informer.Factory) cache.SharedIndexInformer {
 	return factory.Informer(networkingv1.SchemeGroupVersion.WithResource("servicecidrs"))
 }
 
-// recordKey is the key under which changes of the record are reconciled. It is not a valid node name.
+// recordKey is the queue key for ServiceCIDR changes. It cannot collide with a node name.
 const recordKey = "|ranges"
 
-// ranges returns the family's ranges in the order in which they are used. record may be nil.
+// ranges returns the IP family's cluster CIDRs in allocation order. The ServiceCIDR argument may be nil.
 func (f Family) ranges(record *networkingv1.ServiceCIDR) []Family {
 	if f.Added == nil || record == nil {
 		return []Family{f}
@@ -46,7 +47,7 @@ func firstWithRoom(ranges []Family, pods int, last netip.Prefix, taken []netip.P
 	return netip.Prefix{}, false
 }
 
-// holding returns the range that contains a pod CIDR, or else the first.
+// holding returns the cluster CIDR that contains a node's pod CIDR, falling back to the first cluster CIDR.
 func holding(ranges []Family, share netip.Prefix) Family {
 	for _, f := range ranges {
 		if f.Cluster.Overlaps(share) {
@@ -56,7 +57,7 @@ func holding(ranges []Family, share netip.Prefix) Family {
 	return ranges[0]
 }
 
-// record returns the object that lists the added ranges, or nil.
+// record returns the ServiceCIDR whose annotation lists the added pod CIDRs, or nil.
 func (n *controller) record() *networkingv1.ServiceCIDR {
 	obj, _, _ := n.records.GetByKey(RecordName) // reading from an informer's cache never fails
 	record, _ := obj.(*networkingv1.ServiceCIDR)

@@ -1,8 +1,7 @@
 // Package noderange allocates one pod CIDR per IP family to every node.
 //
-// It sets the node's spec.podCIDRs and an annotation with the cluster CIDRs. A pod CIDR changes only if its node asks
-// for more pods than it has addresses: it then grows in place as far as the adjacent ranges are free, so pods keep
-// their addresses.
+// It sets the node's spec.podCIDRs and an annotation with the cluster CIDRs. A pod CIDR changes only if the node's pod
+// limit outgrows it. The CIDR is then extended in place into adjacent free ranges, so pods keep their addresses.
 //
 // The controller caches the allocations it has seen or made, so adding a node stays cheap with thousands of nodes.
 package noderange
@@ -36,19 +35,19 @@ import (
 // Annotation is the node annotation that holds the first cluster CIDR, or two comma-separated CIDRs for dual-stack.
 const Annotation = "proa.dev/cluster-cidr"
 
-// PodsAnnotation is set by a node on itself to the number of pods it needs addresses for. Nodes without it get a pod
-// CIDR of the default size.
+// PodsAnnotation is the annotation in which a node reports how many pods it needs addresses for. Nodes without it get a
+// pod CIDR of the default size.
 const PodsAnnotation = "proa.dev/max-pods"
 
-// Config has the ranges of each IP family, the primary one first.
+// Config lists the allocation settings for each IP family, primary family first.
 type Config []Family
 
-// Family has the ranges of one IP family.
+// Family configures pod CIDR allocation for one IP family.
 type Family struct {
 	Cluster  netip.Prefix       // the cluster CIDR
-	Bits     func(pods int) int // prefix length for a node with this many pods; 0 gives the default
+	Bits     func(pods int) int // returns the prefix length for a node's pod limit; 0 pods selects the default
 	Reserved netip.Prefix       // the server's own range, which is reserved even if its node does not exist
-	// Added returns the additional CIDRs of the IP family that the record lists. It may be nil.
+	// Added returns this IP family's additional cluster CIDRs, as listed on the ServiceCIDR. It may be nil.
 	Added func(record *networkingv1.ServiceCIDR) []Family
 }
 
@@ -58,19 +57,18 @@ type controller struct {
 	nodes    corelisters.NodeLister
 	records  cache.Store
 	loop     *reconcile.Loop
-	held     map[string]held // by the name of the node; nil before the first reconciliation
-	// taken holds the reserved ranges and those in held. It is kept sorted, which makes the sort in each search for a
-	// free range cheap.
+	held     map[string]held // allocations by node name; nil before the first reconciliation
+	// taken holds all reserved and allocated ranges. It is kept sorted to speed up the search for a free range.
 	taken []netip.Prefix
-	// waiting has the names of the nodes for which no range was left, or only a smaller one than they need.
+	// waiting holds the names of nodes that got no pod CIDR, or a smaller CIDR than they need.
 	waiting sets.Set[string]
 	full    bool // the cluster CIDR is exhausted, and that has been logged
 	// last is the most recent assignment. The search starts after it, so that the range of a deleted node is
 	// reused as late as possible.
-	last []netip.Prefix // by family
+	last []netip.Prefix // one per IP family
 }
 
-// held is a node's allocation. Every node change is reconciled, so every node has one.
+// held records the pod CIDRs allocated to a node. Every node has an entry, because every node change is reconciled.
 type held struct {
 	node   types.UID
 	texts  []string // the node's spec.podCIDRs
@@ -84,7 +82,7 @@ func heldBy(n *v1.Node) held { return held{n.UID, n.Spec.PodCIDRs, RangesOf([]*v
 func New(client kubernetes.Interface, factory informer.Factory, c Config) (*reconcile.Loop, error) {
 	for _, f := range c {
 		if bits := f.Bits(0); bits < f.Cluster.Bits() || bits > 64 || f.Cluster.Addr().Is4() && bits > 30 {
-			return nil, fmt.Errorf("noderange: no shares of %d bits in %s", bits, f.Cluster)
+			return nil, fmt.Errorf("noderange: cannot allocate /%d pod CIDRs from %s", bits, f.Cluster)
 		}
 	}
 	nodes := informer.Nodes(factory)
@@ -202,7 +200,7 @@ func (n *controller) assign(ctx context.Context, node *v1.Node, pods int) error 
 	return nil
 }
 
-// grow gives the node more addresses if it needs them and they are free.
+// grow extends a node's pod CIDRs if they are too small and the adjacent addresses are free.
 func (n *controller) grow(ctx context.Context, node *v1.Node, pods int) error {
 	shares := RangesOf([]*v1.Node{node})
 	if len(shares) != len(n.families) {
@@ -220,7 +218,7 @@ func (n *controller) grow(ctx context.Context, node *v1.Node, pods int) error {
 	return n.patch(ctx, node, shares)
 }
 
-// patch writes the ranges of the node, unless it is gone.
+// patch writes a node's pod CIDRs. It ignores a node that has been deleted.
 func (n *controller) patch(ctx context.Context, node *v1.Node, shares []netip.Prefix) error {
 	clusters := make([]netip.Prefix, len(n.families))
 	for i, f := range n.families {
@@ -233,12 +231,12 @@ func (n *controller) patch(ctx context.Context, node *v1.Node, shares []netip.Pr
 	if err != nil {
 		return err
 	}
-	// A strategic merge patch would add to the list.
+	// Use a JSON merge patch: a strategic merge patch would append to podCIDRs instead of replacing it.
 	if _, err := n.client.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
 		if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 			return nil
 		}
-		return fmt.Errorf("give node %s its pod addresses: %w", node.Name, err)
+		return fmt.Errorf("assign pod CIDRs to node %s: %w", node.Name, err)
 	}
 	n.hold(node.Name, held{node.UID, texts(shares), shares, true})
 	return nil

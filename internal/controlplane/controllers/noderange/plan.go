@@ -9,12 +9,12 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// room is the headroom, in prefix bits, left after a new node's range while large enough free blocks exist. It lets the
-// range later grow to four times the default size.
+// room is the headroom, in prefix bits, left free after a new node's range when space permits. It lets the range later
+// grow to four times the default size.
 const room = 2
 
-// newRange returns a free range for a node with the given number of pods, or a smaller one if none is large enough. The
-// search starts after last.
+// newRange returns a free range for a node with the given number of pods, or a smaller range if none is large enough.
+// The search starts after the last allocated range.
 func (f Family) newRange(pods int, last netip.Prefix, taken []netip.Prefix) (netip.Prefix, bool) {
 	usual, wanted := f.Bits(0), f.Bits(pods)
 	for bits := max(f.Cluster.Bits(), min(usual-room, wanted)); bits <= usual; bits++ {
@@ -25,8 +25,8 @@ func (f Family) newRange(pods int, last netip.Prefix, taken []netip.Prefix) (net
 	return netip.Prefix{}, false
 }
 
-// Grown returns old enlarged to fit the given number of pods, as far as possible. The result starts at the same address
-// and overlaps nothing in taken except old itself. If old cannot grow, it is returned unchanged.
+// Grown enlarges a pod CIDR to fit the given number of pods, as far as possible. The result starts at the same address
+// and overlaps no other taken range. A CIDR that cannot grow is returned unchanged.
 func (f Family) Grown(old netip.Prefix, pods int, taken []netip.Prefix) netip.Prefix {
 	for bits := f.Bits(pods); bits < old.Bits() && f.Cluster.Contains(old.Addr()); bits++ {
 		larger := netip.PrefixFrom(old.Addr(), bits)
@@ -37,8 +37,8 @@ func (f Family) Grown(old netip.Prefix, pods int, taken []netip.Prefix) netip.Pr
 	return old
 }
 
-// nextRange returns the first range with the given prefix length after last that overlaps none of taken. The
-// search wraps around at the end of whole.
+// nextRange returns the next free subnet of the cluster CIDR with the given prefix length. The search starts after the
+// last allocated range and wraps around.
 func nextRange(whole netip.Prefix, bits int, last netip.Prefix, taken []netip.Prefix) (netip.Prefix, bool) {
 	used, count, begin := usedShares(whole, bits, taken), uint64(1)<<(bits-whole.Bits()), uint64(0)
 	if last.IsValid() {
@@ -57,7 +57,7 @@ func nextRange(whole netip.Prefix, bits int, last netip.Prefix, taken []netip.Pr
 // span is an inclusive range of subnet indexes.
 type span struct{ first, last uint64 }
 
-// usedShares returns the subnets of whole that overlap the taken ranges, sorted by their first index.
+// usedShares returns the index spans of the cluster CIDR's subnets that overlap a taken range, in ascending order.
 func usedShares(whole netip.Prefix, bits int, taken []netip.Prefix) []span {
 	used := make([]span, 0, len(taken))
 	for _, t := range taken {
@@ -74,7 +74,7 @@ func usedShares(whole netip.Prefix, bits int, taken []netip.Prefix) []span {
 	return used
 }
 
-// firstFree returns the lowest index at or after from that is in none of the sorted spans.
+// firstFree returns the lowest index >= from that no span covers. The spans must be sorted.
 func firstFree(used []span, from uint64) uint64 {
 	for _, s := range used {
 		if s.first > from {
@@ -96,7 +96,7 @@ func nthRange(whole netip.Prefix, bits int, i uint64) netip.Prefix {
 	return netip.PrefixFrom(addr, bits)
 }
 
-// number returns the first 64 bits of an address, which contain every node's prefix.
+// number returns the first 64 bits of an address as an integer. No node's prefix is longer than 64 bits.
 func number(a netip.Addr) uint64 {
 	b := a.As16()
 	if a.Is4() {
@@ -105,7 +105,7 @@ func number(a netip.Addr) uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// RangesOf returns the ranges of all nodes. Invalid values are ignored.
+// RangesOf returns the pod CIDRs of the given nodes, skipping invalid values.
 func RangesOf(nodes []*v1.Node) (taken []netip.Prefix) {
 	for _, n := range nodes {
 		for _, text := range n.Spec.PodCIDRs {

@@ -12,7 +12,7 @@ import (
 // Annotations for which the Kubernetes libraries have no constants.
 const (
 	yes = "yes"
-	// preResize stores, during a resize, the size that the file system still has.
+	// preResize is the annotation that holds the file system's old size while a volume is being resized.
 	preResize = "volume.alpha.kubernetes.io/pre-resize-capacity"
 )
 
@@ -29,7 +29,7 @@ type outcome struct {
 	volume *v1.PersistentVolume
 	claim  *v1.PersistentVolumeClaim
 	events []event
-	// next has the keys of claims to reconcile next, because the decision about this object depends on them.
+	// next holds the keys of claims to requeue, so that their reconciliation completes the binding.
 	next []string
 }
 
@@ -86,7 +86,7 @@ func copyToClaimStatus(c *v1.PersistentVolumeClaim, v *v1.PersistentVolume) {
 	}
 }
 
-// withoutVolume returns a claim in the given phase without a volume.
+// withoutVolume returns a copy of the claim in the given phase, with the volume-derived status fields cleared.
 func withoutVolume(claim *v1.PersistentVolumeClaim, phase v1.PersistentVolumeClaimPhase) *v1.PersistentVolumeClaim {
 	c := claim.DeepCopy()
 	c.Status.Phase = phase

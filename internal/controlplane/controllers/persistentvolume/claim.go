@@ -20,11 +20,11 @@ type claimView struct {
 	class *storagev1.StorageClass
 	// defaultClass applies to claims without a class. It may be empty.
 	defaultClass string
-	// volume is the volume that the claim names, or nil if it names none or the volume does not exist.
+	// volume is the volume in the claim's spec.volumeName, or nil if that field is empty or the volume does not exist.
 	volume *v1.PersistentVolume
-	// volumes has all existing volumes.
+	// volumes lists the candidate volumes for the claim.
 	volumes []*v1.PersistentVolume
-	// waiting has the pods with this claim that have no node yet.
+	// waiting holds the names of unscheduled pods that use the claim.
 	waiting []string
 }
 
@@ -84,7 +84,7 @@ func planRequested(view claimView) (outcome, error) {
 	return bind(volume, claim)
 }
 
-// satisfies returns an error if the volume that a claim names does not meet its requirements.
+// satisfies returns an error if a volume does not meet the claim's requirements.
 func satisfies(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) error {
 	want, have := claim.Spec.Resources.Requests[v1.ResourceStorage], volume.Spec.Capacity[v1.ResourceStorage]
 	switch {
@@ -131,8 +131,8 @@ func planUnbound(view claimView) (outcome, error) {
 	return o, nil
 }
 
-// bestMatch returns the volume that is reserved for the claim. If there is none, it returns the smallest suitable
-// one among those with the fewest unneeded access modes.
+// bestMatch returns the volume that is pre-bound to the claim, if any. Otherwise it picks a suitable volume, preferring
+// the fewest access modes and then the smallest size.
 func bestMatch(view claimView, waits bool) (*v1.PersistentVolume, error) {
 	byModes := map[int][]*v1.PersistentVolume{}
 	var reserved []*v1.PersistentVolume
@@ -170,7 +170,7 @@ func waitForConsumer(view claimView) outcome {
 	return o
 }
 
-// provision triggers the provisioner of the class by setting the annotations that it watches for.
+// provision requests dynamic provisioning by setting the claim annotations that the external provisioner watches.
 func provision(view claimView) outcome {
 	o := outcome{claim: withoutVolume(view.claim, v1.ClaimPending)}
 	name := storagehelpers.GetPersistentVolumeClaimClass(view.claim)

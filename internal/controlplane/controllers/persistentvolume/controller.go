@@ -28,11 +28,11 @@ import (
 // Component names the source of the controller's events.
 const Component = "persistentvolume-controller"
 
-// volumePrefix marks the keys of volumes. Keys without it are those of claims.
+// volumePrefix marks the queue keys of volumes. All other keys identify claims.
 const volumePrefix = "volume|"
 
-// retryDelay is the requeue delay for a pending claim. It refreshes the event that explains the wait before that event
-// expires.
+// retryDelay is the requeue delay for a pending claim. Each retry re-records the event that explains why the claim is
+// pending, so that the event does not expire.
 const retryDelay = 15 * time.Minute
 
 type controller struct {
@@ -77,14 +77,15 @@ func New(client kubernetes.Interface, factory informer.Factory, recorder record.
 	)
 }
 
-// claimChanged returns the claim and the volumes that refer to it.
+// claimChanged returns the keys of a claim and of the volumes that refer to it.
 func (c *controller) claimChanged(o any) []string {
 	claim := o.(*v1.PersistentVolumeClaim)
 	key := reconcile.KeyOf(claim)
 	return append(c.index.volumesOf(key), key)
 }
 
-// volumeChanged returns the volume, the claims that refer to it, and those that it may satisfy.
+// volumeChanged returns the keys of a volume, of the claims that refer to it, and of the pending claims
+// that it might satisfy.
 func (c *controller) volumeChanged(o any) []string {
 	volume := o.(*v1.PersistentVolume)
 	keys := append(c.index.claimsOf(volume.Name), volumePrefix+volume.Name)
@@ -104,7 +105,7 @@ func (c *controller) classChanged(o any) []string {
 	return keys
 }
 
-// podAdded returns the claims of a new pod without a node: they have their first consumer now.
+// podAdded returns the keys of a new, unscheduled pod's claims, which may be waiting for their first consumer.
 func podAdded(old, current any) []string {
 	p, ok := current.(*v1.Pod)
 	if !ok || old != nil || p.Spec.NodeName != "" {
@@ -167,7 +168,7 @@ func (c *controller) reconcileVolume(ctx context.Context, name string) (next []s
 	return o.next, c.write(ctx, volume, claim, o)
 }
 
-// candidatesFor returns the volume that a claim names, or all volumes if it names none.
+// candidatesFor returns the volume in the claim's spec.volumeName, or all volumes if that field is empty.
 func (c *controller) candidatesFor(claim *v1.PersistentVolumeClaim) ([]*v1.PersistentVolume, error) {
 	if claim.Spec.VolumeName == "" {
 		return c.volumes.List(labels.Everything())
@@ -221,8 +222,8 @@ func find(volumes []*v1.PersistentVolume, name string) *v1.PersistentVolume {
 	return volumes[i]
 }
 
-// claimOf returns the claim that a volume's claimRef refers to. It asks the API server whether a missing claim was
-// deleted, because the caches are independent, and releasing a volume may delete its data.
+// claimOf returns the claim in a volume's claimRef, or nil if it does not exist. A cache miss is confirmed with the API
+// server, because the claim cache may lag and releasing a volume can delete its data.
 func (c *controller) claimOf(ctx context.Context, volume *v1.PersistentVolume) (*v1.PersistentVolumeClaim, error) {
 	ref := volume.Spec.ClaimRef
 	if ref == nil || ref.UID == "" {

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	byVolume  = "binder/volume"  // claims by the volume that they name
+	byVolume  = "binder/volume"  // indexes claims by spec.volumeName
 	byPending = "binder/pending" // claims without a volume, by storage class
-	byClaim   = "binder/claim"   // volumes by the claim that they name
+	byClaim   = "binder/claim"   // indexes volumes by spec.claimRef
 )
 
 // indexes map a changed object to the related objects to reconcile.
@@ -53,7 +53,7 @@ func namedClaim(volume *v1.PersistentVolume) []string {
 // claimsOf returns the keys of the claims that name a volume.
 func (x *indexes) claimsOf(volume string) []string { return keys(x.claims, byVolume, volume, "") }
 
-// pending returns the keys of a class's claims without a volume.
+// pending returns the keys of the unbound claims of a storage class.
 func (x *indexes) pending(class string) []string { return keys(x.claims, byPending, class, "") }
 
 // volumesOf returns the keys of the volumes that name a claim.

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 )
 
-// planVolume computes the desired state of a volume. claim is the one that claimRef refers to by name and UID, or nil
-// if it was deleted.
+// planVolume computes the desired state of a volume. The claim argument is the target of the volume's claimRef, or nil
+// if that claim was deleted.
 func planVolume(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) outcome {
 	ref := volume.Spec.ClaimRef
 	switch {
@@ -44,7 +44,7 @@ func isDynamic(volume *v1.PersistentVolume) bool {
 	return is
 }
 
-// completeBinding leaves the claim's part of a binding to the claim's reconciliation.
+// completeBinding handles a half-finished binding by requeuing the claim, whose reconciliation sets spec.volumeName.
 func completeBinding(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) (o outcome) {
 	if storagehelpers.CheckVolumeModeMismatches(&claim.Spec, &volume.Spec) {
 		o.claim = claim
@@ -59,8 +59,8 @@ func completeBinding(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClai
 	return o
 }
 
-// release applies the reclaim policy to a volume whose claim was deleted. The volume's provisioner deletes the data
-// when it sees the phase.
+// release applies the reclaim policy to a volume whose claim was deleted. With the Delete policy, the provisioner
+// deletes the data once the volume is Released.
 func release(volume *v1.PersistentVolume) outcome {
 	o := outcome{}
 	v := volume

@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// write updates both objects, the volume first, and records the events after that.
+// write updates the volume, then the claim, and then records the events.
 func (c *controller) write(ctx context.Context, volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim, o outcome) error {
 	if o.volume != nil {
 		if err := c.writeVolume(ctx, volume, o.volume); err != nil {

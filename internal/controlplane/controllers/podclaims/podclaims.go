@@ -1,5 +1,5 @@
-// Package podclaims finds the pods that use a PersistentVolumeClaim. Several controllers need that, so they share
-// one index of the pod cache.
+// Package podclaims finds the pods that use a PersistentVolumeClaim, through a pod cache index that
+// several controllers share.
 package podclaims
 
 import (
@@ -14,7 +14,7 @@ import (
 
 const index = "persistentvolumeclaim"
 
-// Index adds the index that Using needs to the pod informer.
+// Index indexes the pod informer by claim. It must be called before [Using].
 func Index(pods cache.SharedIndexInformer) error {
 	_, err := informer.Index(pods, index, Keys)
 	return err
@@ -43,8 +43,7 @@ func Using(pods cache.Indexer, namespace, name string) ([]*v1.Pod, error) {
 	return found, nil
 }
 
-// Ended reports whether no container of the pod runs any more: the pod has terminated, or it is being deleted and
-// all its containers have terminated.
+// Ended reports whether a pod is in a terminal phase, or is being deleted and has no running containers.
 func Ended(p *v1.Pod) bool {
 	if p.Status.Phase == v1.PodSucceeded || p.Status.Phase == v1.PodFailed {
 		return true

@@ -15,7 +15,8 @@ const MaxBurst = 500
 // burstBytes limits the encoded size of the pods that one reconciliation creates.
 const burstBytes = 4 << 20
 
-// Burst returns how many pods of an encoded size one reconciliation may create. The events of these pods trigger the next.
+// Burst returns how many pods of the given encoded size one reconciliation may create. Their watch events trigger the
+// next reconciliation.
 func Burst(podBytes int) int { return min(max(burstBytes/max(podBytes, 1), 1), MaxBurst) }
 
 // backlog limits how many non-running pods one owner may have. Node capacity bounds running pods, but nothing else
@@ -24,15 +25,15 @@ func Burst(podBytes int) int { return min(max(burstBytes/max(podBytes, 1), 1), M
 type backlog struct {
 	pending      int
 	pendingBytes int // encoded size of the pending pods
-	failed       int // 0 means no limit; the pod garbage collector enforces a cluster-wide one
+	failed       int // maximum failed pods; 0 leaves only the pod garbage collector's cluster-wide limit
 	cause        string
 }
 
 // minPending is the number of pending pods that an owner may always have.
 const minPending = 5
 
-// pressureShare is the percentage of the server's heap limit above which backlogs shrink. It is below memory.Short, so
-// that they stop growing before the API server rejects watches.
+// pressureShare is the heap usage, as a percentage of the server's limit, above which the backlog limits are tightened. It
+// is below the memory.Short threshold, so that backlogs stop growing before the API server rejects watches.
 const pressureShare = 50
 
 var (
@@ -51,8 +52,8 @@ func currentBacklog() backlog {
 	return shortBacklog
 }
 
-// room returns how many more pods of size podBytes the owner of existing may create. If none, it returns an error with
-// the reason.
+// room returns how many more pods of size podBytes an owner may create, given its existing pods. It returns an error if
+// the backlog is full.
 func (b backlog) room(existing []*v1.Pod, podBytes int) (int, error) {
 	pending, failed := 0, 0
 	for _, p := range existing {
@@ -76,9 +77,9 @@ func (b backlog) room(existing []*v1.Pod, podBytes int) (int, error) {
 	return limit - pending, nil
 }
 
-// CreateBatch calls create for up to n pods of encoded size podBytes, using SlowStart and limited by Burst and the
-// owner's backlog. If the backlog is full, it records an event and returns an error. existing holds the owner's pods in
-// all phases.
+// CreateBatch creates up to n pods of encoded size podBytes, using SlowStart and limited by Burst and the owner's
+// backlog. If the backlog is full, it records an event and returns an error. The existing slice must include the
+// owner's pods in all phases.
 func (c *Control) CreateBatch(ctx context.Context, owner Owner, existing []*v1.Pod, podBytes, n int, create func(i int) error) (made int, err error) {
 	if n == 0 {
 		return 0, nil

@@ -10,8 +10,8 @@ import (
 // delay other clients.
 const maxBatch = 16
 
-// SlowStart calls do n times, in parallel batches of 1, 2, 4, … maxBatch calls. It stops after a batch with an error,
-// because the remaining calls would probably fail for the same reason, such as an exceeded quota. It returns the
+// SlowStart calls a function n times, in parallel batches of 1, 2, 4, … maxBatch calls. It stops after a batch with an
+// error, because the remaining calls would probably fail for the same reason, such as an exceeded quota. It returns the
 // number of successful calls and the first error.
 func SlowStart(n int, do func(i int) error) (good int, first error) {
 	var mu sync.Mutex
@@ -39,8 +39,8 @@ func SlowStart(n int, do func(i int) error) (good int, first error) {
 	return good, nil
 }
 
-// InParallel calls do for all elements, at most maxBatch at a time, and returns the first error in the order of the
-// elements.
+// InParallel calls a function on every element, with at most maxBatch calls in flight. It returns the first
+// error in slice order.
 func InParallel[T any](all []T, do func(T) error) error {
 	room := make(chan struct{}, maxBatch)
 	errs := make([]error, len(all))

@@ -9,7 +9,7 @@ import (
 type Claims[T metav1.Object] struct {
 	Owned   []T
 	Adopt   []T // orphans that match the owner's selector
-	Release []T // owned objects that no longer match it
+	Release []T // owned objects that no longer match the selector
 }
 
 // Classify groups objects by their relation to an owner. An owner that is being deleted neither adopts nor releases

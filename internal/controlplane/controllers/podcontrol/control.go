@@ -38,8 +38,8 @@ type Control struct {
 	rejected *utilcache.LRUExpireCache // UIDs of owners whose namespace is terminating
 }
 
-// A terminating namespace's pods are deleted before their owners, which would try to recreate all of them after every
-// deletion. A rejected create is therefore cached for rejectionPeriod, for at most maxRejections owners.
+// A terminating namespace's pods are deleted before their owners, and the owners would keep trying to recreate them. A
+// NamespaceTerminating error is therefore cached for rejectionPeriod, for at most maxRejections owners.
 const rejectionPeriod, maxRejections = time.Second, 1024
 
 // New returns a Control for owners of the given kind.
@@ -57,9 +57,8 @@ func New(client kubernetes.Interface, pods cache.SharedIndexInformer, recorder r
 	return control, nil
 }
 
-// PodsOf returns the pods that an owner controls. It takes into account pods that were just created or deleted,
-// even if the cache does not show that yet. With orphans it includes the pods in the owner's namespace that have
-// no controller.
+// PodsOf returns the pods that an owner controls, reflecting recent creations and deletions even if the cache is stale.
+// If orphans is true, it also returns the pods in the owner's namespace that have no controller.
 func (c *Control) PodsOf(owner metav1.Object, orphans bool) ([]*v1.Pod, error) {
 	return c.recent.List(owner.GetUID(), func() ([]*v1.Pod, error) {
 		if orphans {
@@ -69,7 +68,7 @@ func (c *Control) PodsOf(owner metav1.Object, orphans bool) ([]*v1.Pod, error) {
 	})
 }
 
-// Forget removes what is stored about a deleted owner.
+// Forget discards the state kept for a deleted owner.
 func (c *Control) Forget(owner types.UID) { c.recent.Forget(owner) }
 
 // Create creates a pod and records an event about the owner. In a namespace that is being deleted it does nothing
@@ -120,7 +119,7 @@ func (c *Control) Delete(ctx context.Context, owner Owner, pod *v1.Pod) error {
 	return nil
 }
 
-// DeleteWithoutEvent deletes a pod without recording an event. deleted reports whether the pod still existed.
+// DeleteWithoutEvent deletes a pod without recording an event, and reports whether the pod still existed.
 func (c *Control) DeleteWithoutEvent(ctx context.Context, owner Owner, pod *v1.Pod) (deleted bool, err error) {
 	err = c.client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(pod.UID))})
 	gone := apierrors.IsNotFound(err) || apierrors.IsConflict(err) // a conflict means that the name now belongs to another pod
@@ -210,7 +209,7 @@ func ReleasePatch(object metav1.Object, owner types.UID, finalizers ...string) [
 func mustEncode(v any) []byte {
 	body, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // impossible for strings and owner references
+		panic(err) // unreachable: strings and owner references always marshal
 	}
 	return body
 }

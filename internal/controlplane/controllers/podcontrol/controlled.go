@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// byController indexes objects by the UID of their controller, and those without one by their namespace.
+// byController indexes objects by their controller's UID, and orphans by their namespace.
 const byController = "controller"
 
 func controllerOf[T metav1.Object](o T) []string {
@@ -34,8 +34,8 @@ func NewControlled[T metav1.Object](objects cache.SharedIndexInformer) (Controll
 // By returns the objects that an owner controls.
 func (c Controlled[T]) By(owner types.UID) []T { return c.find(string(owner)) }
 
-// ByOrNone returns the objects that an owner controls, plus the orphans in its namespace. It never misses an object
-// that is adopted concurrently, which would make the owner create a duplicate.
+// ByOrNone returns the objects that an owner controls, plus the orphans in its namespace. An object that is adopted
+// concurrently is always included; otherwise the owner would create a duplicate.
 func (c Controlled[T]) ByOrNone(owner metav1.Object) []T {
 	orphans := c.find(orphansOf(owner.GetNamespace())) // read first, because adoption moves objects from orphans to owned
 	own := c.By(owner.GetUID())

@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// Evict sets a pod's DisruptionTarget condition, with transition time at, and then deletes the pod. It returns nil if
-// the pod is already gone.
+// Evict sets a pod's DisruptionTarget condition with the given transition time, and then deletes the pod. It returns
+// nil if the pod is already gone.
 func Evict(ctx context.Context, client kubernetes.Interface, p *v1.Pod, reason, message string, at metav1.Time) error {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"uid": p.UID},

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/reconcile"
 )
 
-// OwnerKeys returns a function for reconcile.Loop.WatchChanges. It maps an object's change to the keys of its
-// controllers before and after the change and, for an orphan, to those of the owners that match it.
+// OwnerKeys returns a handler for reconcile.Loop.WatchChanges. The handler returns the keys of an object's old and new
+// controllers. For an orphan, it also returns the keys of the owners that could adopt it.
 func OwnerKeys[T metav1.Object](kind schema.GroupKind, matching func(T) []string) func(old, current any) []string {
 	return func(old, current any) []string {
 		before, existed := old.(T)
@@ -41,7 +41,7 @@ func orphanChanged(before, now metav1.Object) bool {
 	return !labels.Equals(before.GetLabels(), now.GetLabels()) || metav1.GetControllerOfNoCopy(before) != nil
 }
 
-// ControllerKey returns the key of the object's controller if that has the given kind.
+// ControllerKey returns the key of the object's controller if the controller is of the given kind.
 func ControllerKey(o metav1.Object, kind schema.GroupKind) (string, bool) {
 	ref := metav1.GetControllerOfNoCopy(o)
 	if ref == nil || ref.Kind != kind.Kind || schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind).Group != kind.Group {

@@ -14,10 +14,10 @@ import (
 	"github.com/proa-project/proa/internal/sys/order"
 )
 
-// SortForDeletion sorts pods so that those to delete first come first, in the order that the ReplicaSet
-// documentation defines: not scheduled, pending, not ready, low deletion cost, on a node with many related pods,
-// recently ready, many restarts, recently created. Times are compared on a logarithmic scale, and by UID if they
-// are about equal, so that scaling down does not always remove the newest pods.
+// SortForDeletion sorts pods by deletion preference, in the order that the ReplicaSet documentation defines: not
+// scheduled, pending, not ready, low deletion cost, on a node with many related pods, recently ready, many restarts,
+// recently created. Ages are compared on a logarithmic scale with the UID as a tie-breaker, so that scaling down does
+// not always remove the newest pods.
 func SortForDeletion(pods, related []*v1.Pod, now time.Time) {
 	onNode := map[string]int{}
 	for _, p := range related {

@@ -33,8 +33,8 @@ func IsReady(p *v1.Pod) bool {
 	return c != nil && c.Status == v1.ConditionTrue
 }
 
-// IsAvailable reports whether a pod has been ready for minReadySeconds. If it is ready but not available yet, in
-// is the remaining time.
+// IsAvailable reports whether a pod has been ready for minReadySeconds. For a pod that is ready but not yet available,
+// it also returns the remaining time.
 func IsAvailable(p *v1.Pod, minReadySeconds int32, now time.Time) (yes bool, in time.Duration) {
 	c := FindCondition(p, v1.PodReady)
 	if c == nil || c.Status != v1.ConditionTrue {
@@ -50,7 +50,7 @@ func IsAvailable(p *v1.Pod, minReadySeconds int32, now time.Time) (yes bool, in 
 	return left <= 0, max(left, 0)
 }
 
-// ShorterDelay returns the smaller of two delays, where 0 stands for none.
+// ShorterDelay returns the smaller of two delays, treating 0 as unset.
 func ShorterDelay(a, b time.Duration) time.Duration {
 	if a == 0 || b != 0 && b < a {
 		return b
@@ -58,7 +58,7 @@ func ShorterDelay(a, b time.Duration) time.Duration {
 	return a
 }
 
-// Filter returns the pods for which pass returns true.
+// Filter returns the pods that satisfy the predicate.
 func Filter(pods []*v1.Pod, pass func(*v1.Pod) bool) []*v1.Pod {
 	var kept []*v1.Pod
 	for _, p := range pods {

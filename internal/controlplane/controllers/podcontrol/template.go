@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 )
 
-// NewPod returns a pod of an owner. The API server generates its name.
+// NewPod builds a pod from a template and sets its controller reference. The API server generates its name.
 func NewPod(template *v1.PodTemplateSpec, owner metav1.Object, kind schema.GroupVersionKind) *v1.Pod {
 	return &v1.Pod{
 		ObjectMeta: metav1.ObjectMeta{

@@ -1,5 +1,5 @@
-// Package podgc deletes pods that nobody else deletes: pods on deleted nodes, deleted pods that never had a node
-// or whose node is out of service, and the oldest terminated pods if there are too many.
+// Package podgc garbage-collects pods on deleted nodes, terminating pods that are unscheduled or on an out-of-service
+// node, and the oldest terminated pods if there are too many.
 package podgc
 
 import (
@@ -29,7 +29,7 @@ type collector struct {
 	pods    listers.PodLister
 	nodes   listers.NodeLister
 	clock   clock.PassiveClock
-	missing map[string]time.Time // missing nodes that pods refer to, and since when
+	missing map[string]time.Time // by node name: when a pod's node was first found missing
 }
 
 // New returns a controller that checks all pods periodically, when a node is deleted, and when a node that is out of

@@ -22,7 +22,7 @@ type removal struct {
 	message    string // message of the DisruptionTarget condition; "" keeps the pod's condition
 }
 
-// plan returns the pods to delete. missing maps each nonexistent node to when it was first found missing; nodeNamed
+// plan returns the pods to delete. The missing map records when each nonexistent node was first noticed; nodeNamed
 // returns nil for such nodes.
 func plan(pods []*v1.Pod, missing map[string]time.Time, nodeNamed func(string) *v1.Node, now time.Time) []removal {
 	var removals []removal

@@ -6,13 +6,13 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
-// fairQueue serves namespaces round-robin, and keys within a namespace in FIFO order. The next key of a namespace
-// therefore waits for at most one key of each other namespace, however many those have queued. The work queue
+// fairQueue serves namespaces round-robin, and keys within a namespace in FIFO order. A namespace's next key
+// therefore waits for at most one key from each other namespace, regardless of queue lengths. The work queue
 // serializes all calls.
 type fairQueue struct {
 	namespaceOf func(key string) string
-	keys        map[string][]string // by namespace; never empty
-	turns       []string            // the namespaces in keys, next one first
+	keys        map[string][]string // queued keys by namespace; empty lists are deleted
+	turns       []string            // namespaces with queued keys, in round-robin order
 	length      int
 }
 
@@ -22,7 +22,7 @@ func newFairQueue() *fairQueue {
 	return &fairQueue{namespaceOf: namespaceOf, keys: map[string][]string{}}
 }
 
-// namespaceOf returns "" for the key of a cluster-scoped object.
+// namespaceOf returns the namespace part of a key, or "" for a cluster-scoped object.
 func namespaceOf(key string) string {
 	if namespace, _, ok := strings.Cut(key, "/"); ok {
 		return namespace

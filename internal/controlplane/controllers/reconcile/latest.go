@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 )
 
-// LastWritten remembers the last written version of each object until the cache shows it. Controllers that store
-// counters in an object need it, since they must not count from an outdated version.
+// LastWritten remembers the last written version of each object until the informer cache catches up. It keeps
+// controllers that store counters in an object from incrementing a stale value.
 type LastWritten[T metav1.Object] struct {
 	mu      sync.Mutex
 	written map[types.UID]T

@@ -8,9 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 )
 
-// RecentWrites overlays a controller's latest writes on its informer cache, so that no decision counts an object twice
-// or misses one because the watch lags behind. A created object is added until the cache has reached its resource
-// version. A deleted object counts as terminating until the cache shows its deletion.
+// RecentWrites overlays a controller's latest writes on its informer cache, so that watch lag does not cause objects to
+// be missed or counted twice. A created object is included until the cache reaches its resource version. A deleted
+// object is reported as terminating until the cache reflects the deletion.
 type RecentWrites[T metav1.Object] struct {
 	cacheVersion func() string
 	terminating  func(T) T // returns a copy with a deletion timestamp
@@ -24,8 +24,8 @@ type writes[T metav1.Object] struct {
 	deleted map[types.UID]bool
 }
 
-// NewRecentWrites takes a function that returns the cache's resource version, and one that returns a copy of an
-// object with a deletion timestamp.
+// NewRecentWrites returns an empty overlay. The first callback returns the cache's resource version, and the second
+// returns a copy of an object with a deletion timestamp.
 func NewRecentWrites[T metav1.Object](cacheVersion func() string, terminating func(T) T) *RecentWrites[T] {
 	return &RecentWrites[T]{cacheVersion: cacheVersion, terminating: terminating, owners: map[types.UID]*writes[T]{}}
 }
@@ -51,9 +51,9 @@ func (r *RecentWrites[T]) record(owner types.UID, change func(*writes[T])) {
 	change(w)
 }
 
-// List returns what list finds in the cache for an owner, combined with the recent writes.
+// List reads an owner's cached objects through the list callback, and overlays the owner's recent writes.
 func (r *RecentWrites[T]) List(owner types.UID, list func() ([]T, error)) ([]T, error) {
-	at := r.cacheVersion() // read first: the list contains at least everything up to this version
+	at := r.cacheVersion() // read before listing, so that the list is at least as new as this version
 	objects, err := list()
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (r *RecentWrites[T]) overlay(w *writes[T], at string, cached []T) []T {
 	}
 	for uid, o := range w.created {
 		if older, err := resourceversion.CompareResourceVersion(at, o.GetResourceVersion()); err != nil || older >= 0 {
-			delete(w.created, uid) // the cache has reached the creation, so the object was deleted since
+			delete(w.created, uid) // the cache is past the creation but lacks the object, so it was deleted
 			continue
 		}
 		if w.deleted[uid] {
@@ -104,7 +104,7 @@ func (r *RecentWrites[T]) overlay(w *writes[T], at string, cached []T) []T {
 	return objects
 }
 
-// Forget removes what is stored about a deleted owner.
+// Forget discards the recorded writes of a deleted owner.
 func (r *RecentWrites[T]) Forget(owner types.UID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -29,8 +29,8 @@ const (
 // concurrently for the same key.
 type Func func(ctx context.Context, key string) error
 
-// ForEach returns a Func that looks up the object of each key with get and passes it to do. It ignores the keys of
-// deleted objects.
+// ForEach returns a Func that looks up each key's object and passes it to the do callback. It ignores the
+// keys of deleted objects.
 func ForEach[T any](get func(namespace, name string) (T, error), do func(ctx context.Context, object T) error) Func {
 	return func(ctx context.Context, key string) error {
 		namespace, name, err := cache.SplitMetaNamespaceKey(key)
@@ -65,8 +65,8 @@ type Loop struct {
 	sizes map[string]int // see SetSize
 }
 
-// New returns a loop with the given number of workers. name appears in logs and work queue metrics, and should match
-// kube-controller-manager's queue name.
+// New returns a loop with the given number of workers. The name appears in logs and work queue metrics, and should
+// match kube-controller-manager's queue name.
 func New(name string, workers int, do Func) *Loop {
 	limiter := workqueue.NewTypedItemExponentialFailureRateLimiter[string](minRetryDelay, maxRetryDelay)
 	order := newFairQueue()
@@ -76,8 +76,9 @@ func New(name string, workers int, do Func) *Loop {
 	return &Loop{Name: name, reconcile: do, workers: workers, queue: queue, order: order, sizes: map[string]int{}}
 }
 
-// SetNamespaceFunc is for a loop whose keys are not namespace/name. It must be called before any key is queued.
-// namespaceOf runs under the queue's lock, so it must not queue keys or wait for code that does.
+// SetNamespaceFunc sets how a key is mapped to its namespace, for loops whose keys are not namespace/name. It
+// must be called before any key is queued. namespaceOf runs under the queue's lock, so it must not queue keys
+// or wait for code that does.
 func (l *Loop) SetNamespaceFunc(namespaceOf func(key string) string) {
 	l.order.namespaceOf = namespaceOf
 }
@@ -88,16 +89,16 @@ func (l *Loop) Add(key string) { l.queue.Add(key) }
 // AddAfter queues a key after a delay.
 func (l *Loop) AddAfter(key string, d time.Duration) { l.queue.AddAfter(key, d) }
 
-// Changes are batched for keys with at least largeSize objects, by delayPerObject per object. At most maxSizes such
-// keys are tracked.
+// To batch changes, a key that covers at least largeSize objects is delayed by delayPerObject for each object. At most
+// maxSizes such keys are tracked.
 const (
 	largeSize      = 50
 	delayPerObject = 100 * time.Microsecond
 	maxSizes       = 10_000
 )
 
-// SetSize records how many objects the reconciliation of key examines. When one of them changes, the loop delays the
-// key in proportion to that number, which batches further changes. Otherwise starting n pods would cost O(n²).
+// SetSize records how many objects are examined to reconcile a key. Events for that key are then delayed in proportion
+// to the count, which batches them. Without batching, starting n pods would cost O(n²).
 func (l *Loop) SetSize(key string, objects int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,7 +106,7 @@ func (l *Loop) SetSize(key string, objects int) {
 		delete(l.sizes, key)
 		return
 	}
-	if len(l.sizes) >= maxSizes { // most of them belong to deleted objects
+	if len(l.sizes) >= maxSizes { // most entries belong to deleted objects
 		clear(l.sizes)
 	}
 	l.sizes[key] = objects
@@ -118,8 +119,8 @@ func (l *Loop) addChanged(key string) {
 	l.queue.AddAfter(key, time.Duration(objects)*delayPerObject)
 }
 
-// Watch queues the keys that keys returns for each changed object. If keys is nil, it queues the key of the object
-// itself. Watch must be called before Run.
+// Watch maps each changed object to queue keys with the given function. If the function is nil, it queues the object's
+// own key. Watch must be called before Run.
 func (l *Loop) Watch(informer cache.SharedIndexInformer, keys func(object any) []string) error {
 	if keys == nil {
 		keys = ownKey
@@ -132,8 +133,8 @@ func (l *Loop) Watch(informer cache.SharedIndexInformer, keys func(object any) [
 	})
 }
 
-// WatchChanges is like Watch, for functions that need to know what has changed. old is nil for a new object,
-// current is nil for a deleted one.
+// WatchChanges is like Watch, but passes both the old and the current object. The old object is nil for a creation, and
+// the current object is nil for a deletion.
 func (l *Loop) WatchChanges(informer cache.SharedIndexInformer, keys func(old, current any) []string) error {
 	add := func(old, current any) {
 		for _, k := range keys(old, current) {
@@ -171,12 +172,12 @@ func (l *Loop) WatchOwners(informer cache.SharedIndexInformer, forget ...func(ty
 	})
 }
 
-// WaitFor makes Run wait until an informer that the controller only reads has synced.
+// WaitFor makes Run wait for an informer to sync, without subscribing to its events.
 func (l *Loop) WaitFor(informer cache.SharedIndexInformer) {
 	l.synced = append(l.synced, informer.HasSyncedChecker())
 }
 
-// RunAlongside runs a function while the loop runs. Run returns after the function has returned.
+// RunAlongside registers a function that Run starts in a goroutine and waits for before returning.
 func (l *Loop) RunAlongside(run func(ctx context.Context)) { l.alongside = append(l.alongside, run) }
 
 func ownKey(o any) []string {

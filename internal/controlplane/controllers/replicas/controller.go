@@ -24,9 +24,9 @@ type API interface {
 	// GetLive reads the object from the API server.
 	GetLive(ctx context.Context, namespace, name string) (metav1.Object, error)
 	UpdateStatus(ctx context.Context, s Set, status Status) error
-	// Forget removes what is stored about a deleted object.
+	// Forget discards the state kept for a deleted object.
 	Forget(uid types.UID)
-	// Siblings returns the UIDs of the objects with the same controller, including this one.
+	// Siblings returns the UIDs of all Sets that have the same controller as s, including s.
 	Siblings(s Set) []types.UID
 	// MatchingKeys returns the keys of the objects whose selector matches an orphaned pod.
 	MatchingKeys(pod *v1.Pod) []string
@@ -39,7 +39,7 @@ type controller struct {
 	loop    *reconcile.Loop
 }
 
-// New returns the controller for one kind. sets and pods are its informers.
+// New returns a controller for ReplicaSets or ReplicationControllers, given the informers for that kind and for pods.
 func New(name string, api API, control *podcontrol.Control, sets, pods cache.SharedIndexInformer, clock clock.PassiveClock) (*reconcile.Loop, error) {
 	c := &controller{api: api, control: control, clock: clock}
 	c.loop = reconcile.New(name, 4, reconcile.ForEach(api.Get, c.reconcile))
@@ -78,7 +78,8 @@ func (c *controller) reconcile(ctx context.Context, s Set) error {
 	return failure
 }
 
-// manageReplicas creates or deletes pods. all includes terminated pods, and the orphans of the namespace.
+// manageReplicas creates or deletes pods to match the desired replica count. The all slice includes terminated pods and
+// the namespace's orphans.
 func (c *controller) manageReplicas(ctx context.Context, s Set, all, active []*v1.Pod) error {
 	var related []*v1.Pod
 	if len(active) > int(s.Replicas) {

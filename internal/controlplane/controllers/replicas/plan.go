@@ -38,14 +38,14 @@ type Failure struct {
 	Reason, Message string
 }
 
-// step is what plan decided to do.
+// step lists the actions that the plan function chose.
 type step struct {
 	create int
 	remove []*v1.Pod
 }
 
-// plan compares the desired replicas with the active pods. related are the pods of all Sets that have the same
-// controller.
+// plan compares the desired replica count with the active pods. The related slice holds the pods of all Sets that have
+// the same controller.
 func plan(s Set, active, related []*v1.Pod, now time.Time) step {
 	if s.Object.GetDeletionTimestamp() != nil {
 		return step{}
@@ -62,8 +62,8 @@ func plan(s Set, active, related []*v1.Pod, now time.Time) step {
 	return step{remove: ordered[:surplus]}
 }
 
-// newStatus summarizes the pods as they were before the step. failure is the step's error. recheck is the time
-// until a pod becomes available without any further event.
+// newStatus computes the status from the pods as they were before scaling, and from the scaling error, if any. It also
+// returns the time until the next pod reaches minReadySeconds.
 func newStatus(s Set, active []*v1.Pod, terminating int, failure error, now time.Time) (st Status, recheck time.Duration) {
 	st = Status{Replicas: int32(len(active)), Terminating: int32(terminating), ObservedGeneration: s.Object.GetGeneration()}
 	template := labels.SelectorFromSet(s.Template.Labels)

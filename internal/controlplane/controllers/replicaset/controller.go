@@ -25,7 +25,7 @@ import (
 const Component = "replicaset-controller"
 
 type api struct {
-	reconcile.LastWritten[*appsv1.ReplicaSet] // so that no status is written on top of an outdated version
+	reconcile.LastWritten[*appsv1.ReplicaSet] // avoids status updates based on a stale cached object
 
 	client kubernetes.Interface
 	lister listers.ReplicaSetLister

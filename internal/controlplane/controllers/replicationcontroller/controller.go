@@ -24,7 +24,7 @@ import (
 const Component = "replication-controller"
 
 type api struct {
-	reconcile.LastWritten[*v1.ReplicationController] // so that no status is written on top of an outdated version
+	reconcile.LastWritten[*v1.ReplicationController] // avoids status updates based on a stale cached object
 
 	client kubernetes.Interface
 	lister listers.ReplicationControllerLister

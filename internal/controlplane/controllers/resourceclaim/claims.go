@@ -38,7 +38,7 @@ func Claims(client kubernetes.Interface, factory informer.Factory) (*reconcile.L
 	)
 }
 
-// podEnded returns the claims of a pod that is done or gone.
+// podEnded returns the keys of a pod's claims if the pod has terminated or been deleted.
 func podEnded(old, current any) (keys []string) {
 	p, exists := current.(*v1.Pod)
 	if exists && !isDone(p) {
@@ -120,8 +120,8 @@ func (c *claimController) podDone(ctx context.Context, namespace string, u resou
 	return p.UID != u.UID || isDone(p), nil
 }
 
-// ownerDone reports whether a claim was created for a pod that will not need it any more. When the pod is gone, the
-// garbage collector deletes the claim.
+// ownerDone reports whether the pod that owns a claim has terminated or been replaced. If the pod no longer exists, the
+// claim is left to the garbage collector.
 func (c *claimController) ownerDone(claim *resourceapi.ResourceClaim) bool {
 	of := owner(claim)
 	if of == nil {

@@ -98,7 +98,7 @@ func needsClaims(p *v1.Pod) bool {
 	return len(p.Spec.ResourceClaims) > 0 && p.DeletionTimestamp == nil && !isDone(p)
 }
 
-// isDone reports whether no container of the pod runs or will run.
+// isDone reports whether a pod has terminated, or was deleted before being scheduled.
 func isDone(p *v1.Pod) bool {
 	return p.Status.Phase == v1.PodSucceeded || p.Status.Phase == v1.PodFailed || p.DeletionTimestamp != nil && p.Spec.NodeName == ""
 }
@@ -199,8 +199,8 @@ func claimFor(p *v1.Pod, reference string, template *resourceapi.ResourceClaimTe
 	}
 }
 
-// baseName returns the generateName prefix of a claim. If it is too long, both parts are truncated in proportion to
-// their lengths.
+// baseName returns a claim's generateName prefix. If the prefix is too long, the pod name and the reference name are
+// truncated proportionally.
 func baseName(pod, reference string) string {
 	name := pod + "-" + reference + "-"
 	if len(name) <= maxBaseName {
@@ -234,7 +234,7 @@ func (c *podController) reserve(ctx context.Context, p *v1.Pod) error {
 	for i := range p.Spec.ResourceClaims {
 		name, _, err := library.Name(p, &p.Spec.ResourceClaims[i])
 		if err != nil || name == nil {
-			continue // the pod is requeued once its status has the name
+			continue // the pod is requeued once its status records the claim name
 		}
 		claim, err := c.claims.ResourceClaims(p.Namespace).Get(*name)
 		if err != nil || claim.Status.Allocation == nil || library.IsReservedForPod(p, claim, false) || !library.CanBeReserved(claim) {

@@ -32,8 +32,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/quota"
 )
 
-// Periodic recalculation intervals. The shorter one applies to quotas that count a resource without an informer, which
-// produces no events.
+// Periodic recalculation intervals. resyncUnwatched applies to quotas that count a resource without an informer,
+// because no events arrive for such resources.
 const (
 	resync          = 5 * time.Minute
 	resyncUnwatched = 10 * time.Second
@@ -65,12 +65,12 @@ type controller struct {
 	services listers.ServiceLister
 	claims   listers.PersistentVolumeClaimLister
 	devices  quota.ResourceClaims
-	served   sync.Map // GroupResource to the served version, for resources without an informer
+	served   sync.Map // caches the served version of each GroupResource that has no informer
 	loop     *reconcile.Loop
 
-	limited sync.Map // key of a quota to the time at which its limits last changed
-	risen   sync.Map // key of a quota to the time at which its usage last rose
-	asked   sync.Map // keys of quotas that are to be recalculated even if their usage has just risen
+	limited sync.Map // by quota key: when the limits last changed
+	risen   sync.Map // by quota key: when the usage last increased
+	asked   sync.Map // keys of quotas to recalculate without the settling delay
 }
 
 // New returns a controller that watches quotas and the objects that they count.
@@ -108,7 +108,7 @@ func New(config Config) (*reconcile.Loop, error) {
 	return c.loop, errors.Join(failed...)
 }
 
-// atOnce wraps keys so that the returned quotas are recalculated without the settling delay.
+// atOnce wraps an event handler so that the quotas it returns are recalculated without the settling delay.
 func (c *controller) atOnce(keys func(old, current any) []string) func(old, current any) []string {
 	return func(old, current any) []string { return c.ask(keys(old, current)) }
 }
@@ -145,7 +145,7 @@ func (c *controller) usageRose(old, current any) []string {
 	return nil
 }
 
-// unsettled returns how long a recalculation must wait so that it does not miss objects that are still being stored.
+// unsettled returns how long to delay a recalculation so that objects admitted but not yet stored are counted.
 func (c *controller) unsettled(key string) time.Duration {
 	if _, asked := c.asked.LoadAndDelete(key); asked {
 		return 0
@@ -187,14 +187,14 @@ func (c *controller) createdOrDeleted(old, current any) []string {
 	})
 }
 
-// decreased returns a function that returns the quotas of objects whose usage has decreased.
+// decreased returns an event handler that requeues an object's quotas when the object's usage decreases.
 func decreased[T metav1.Object](c *controller, count func(T) v1.ResourceList) func(old, current any) []string {
 	return func(old, current any) []string {
 		before, had := old.(T)
 		if !had {
 			return nil
 		}
-		quotas := c.quotasOf(before) // first, because most namespaces have none, and counting takes longer
+		quotas := c.quotasOf(before) // fast path: most namespaces have no quota, so usage need not be computed
 		now, has := current.(T)
 		if len(quotas) == 0 || has && !isLower(count(before), count(now)) && before.GetDeletionTimestamp().Equal(now.GetDeletionTimestamp()) {
 			return nil
@@ -210,7 +210,7 @@ func (c *controller) reconcile(ctx context.Context, q *v1.ResourceQuota) error {
 	}
 	used, unwatched, err := c.usage(ctx, q)
 	if err != nil {
-		return fmt.Errorf("sum up for quota %s: %w", reconcile.KeyOf(q), err)
+		return fmt.Errorf("compute usage of quota %s: %w", reconcile.KeyOf(q), err)
 	}
 	after := resync
 	if unwatched {
@@ -233,7 +233,8 @@ func (c *controller) reconcile(ctx context.Context, q *v1.ResourceQuota) error {
 	return err
 }
 
-// usage calculates the usage that a quota limits. unwatched is true if a counted resource has no informer.
+// usage computes the current usage of the resources that a quota limits. It also reports whether any counted
+// resource has no informer.
 func (c *controller) usage(ctx context.Context, q *v1.ResourceQuota) (used v1.ResourceList, unwatched bool, err error) {
 	used = v1.ResourceList{}
 	pods, err := c.pods.Pods(q.Namespace).List(labels.Everything())
@@ -319,7 +320,7 @@ func (c *controller) count(ctx context.Context, namespace string, gr schema.Grou
 	}
 	list, err := c.Metadata.Resource(served).Namespace(namespace).List(ctx, metav1.ListOptions{Limit: 1})
 	if apierrors.IsNotFound(err) {
-		c.served.Delete(gr) // it may be served in another version later
+		c.served.Delete(gr) // the resource may later be served in another version
 		return 0, false, nil
 	}
 	if err != nil {

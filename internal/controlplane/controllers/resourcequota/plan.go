@@ -8,8 +8,8 @@ import (
 
 // quotaChanged returns the key of a quota that is new or whose limits have changed.
 //
-// It ignores changes of the usage, which admission writes before it stores an object. A recalculation at that
-// moment would miss the object and allow a second one in its place.
+// It ignores changes to status.used, which admission writes before the object is stored. Recalculating at that moment
+// would miss the object and allow the quota to be exceeded.
 func quotaChanged(old, current any) []string {
 	q, ok := current.(*v1.ResourceQuota)
 	if !ok || old != nil && equality.Semantic.DeepEqual(q.Spec.Hard, q.Status.Hard) && len(q.Status.Used) == len(q.Spec.Hard) {
@@ -18,7 +18,7 @@ func quotaChanged(old, current any) []string {
 	return []string{cache.MetaObjectToName(q).String()}
 }
 
-// isLower reports whether any amount has decreased.
+// isLower reports whether any quantity in the second list is lower than in the first.
 func isLower(before, now v1.ResourceList) bool {
 	for name, was := range before {
 		is := now[name]

@@ -49,7 +49,7 @@ func Template(r *appsv1.ControllerRevision) (*v1.PodTemplateSpec, error) {
 	return &patch.Spec.Template, nil
 }
 
-// Find returns the newest revision with the given data, and all others, oldest first.
+// Find returns the newest revision with the given data. It also returns the remaining revisions, oldest first.
 func Find(history []*appsv1.ControllerRevision, data []byte) (same *appsv1.ControllerRevision, others []*appsv1.ControllerRevision) {
 	ordered := slices.Clone(history)
 	slices.SortFunc(ordered, func(a, b *appsv1.ControllerRevision) int {
@@ -66,7 +66,7 @@ func Find(history []*appsv1.ControllerRevision, data []byte) (same *appsv1.Contr
 	return same, others
 }
 
-// Next returns the number that follows the highest one in the history.
+// Next returns the highest revision number in the history plus one.
 func Next(history []*appsv1.ControllerRevision) int64 {
 	highest := int64(0)
 	for _, r := range history {
@@ -85,7 +85,7 @@ func Surplus(others []*appsv1.ControllerRevision, limit *int32, isUsed func(*app
 	return dead[:len(dead)-int(*limit)]
 }
 
-// maxPrefixLength limits the owner's part of a revision's name.
+// maxPrefixLength limits the length of the owner name in a revision's name.
 const maxPrefixLength = 223
 
 // newRevision returns a ControllerRevision with the given data.

@@ -59,7 +59,7 @@ func (s *Store) Keys(old, current any) (keys []string) {
 	return keys
 }
 
-// Forget removes what is stored about a deleted owner.
+// Forget discards the state kept for a deleted owner.
 func (s *Store) Forget(owner types.UID) { s.recent.Forget(owner) }
 
 // History adopts and releases revisions, and returns those that belong to the owner.
@@ -98,8 +98,8 @@ func (s *Store) patch(ctx context.Context, r *appsv1.ControllerRevision, body []
 	return err
 }
 
-// Sync returns the revision of a template, and all others, after adopting and releasing revisions as History does.
-// collisions is the new value of the owner's collision count. In a namespace that is being deleted, current is nil.
+// Sync calls History and then Current. It returns the template's revision, the owner's other revisions, and the new
+// collision count. The template's revision is nil if the namespace is terminating.
 func (s *Store) Sync(ctx context.Context, owner metav1.Object, selector labels.Selector, template *v1.PodTemplateSpec, collisionCount *int32, getLive func(context.Context) (metav1.Object, error)) (current *appsv1.ControllerRevision, others []*appsv1.ControllerRevision, collisions int32, err error) {
 	history, err := s.History(ctx, owner, selector, getLive)
 	if err != nil {
@@ -115,8 +115,8 @@ func (s *Store) Sync(ctx context.Context, owner metav1.Object, selector labels.S
 	return current, others, collisions, err
 }
 
-// Current returns the revision of a template, and all others. It creates the revision or gives it the highest
-// number if necessary. collisions is incremented for every name that was taken.
+// Current returns the revision that matches a template, and the remaining revisions. If necessary, it creates the
+// revision or renumbers it as the newest. Each name collision increments *collisions.
 func (s *Store) Current(ctx context.Context, owner metav1.Object, template *v1.PodTemplateSpec, history []*appsv1.ControllerRevision, collisions *int32) (current *appsv1.ControllerRevision, others []*appsv1.ControllerRevision, err error) {
 	data, err := Data(template)
 	if err != nil {
@@ -161,7 +161,7 @@ func (s *Store) create(ctx context.Context, owner metav1.Object, labels map[stri
 		}
 		*collisions++
 	}
-	return nil, errors.New("no free name for a revision of " + owner.GetName())
+	return nil, errors.New("too many hash collisions while naming a revision of " + owner.GetName())
 }
 
 // Remove deletes revisions.

@@ -24,7 +24,7 @@ const description = "Contains a CA bundle that can be used to verify the kube-ap
 type Source interface {
 	// Bundle returns the CAs in PEM.
 	Bundle() []byte
-	// Changed returns a channel that is closed when they may have changed.
+	// Changed returns a channel that is closed when the bundle may have changed.
 	Changed() <-chan struct{}
 }
 

@@ -1,6 +1,6 @@
-// Package statefulset runs pods with stable names and volumes. It creates them in order, deletes them in reverse
-// order, and updates them starting with the highest ordinal. With podManagementPolicy Parallel it creates and
-// deletes them in batches, without waiting for any.
+// Package statefulset runs pods with stable names and volumes. It creates them in ordinal order, deletes them in
+// reverse order, and updates them starting with the highest ordinal. With podManagementPolicy Parallel, it creates and
+// deletes them in batches without waiting for readiness.
 package statefulset
 
 import (
@@ -32,7 +32,7 @@ var Kind = appsv1.SchemeGroupVersion.WithKind("StatefulSet")
 // Component names the source of the controller's events.
 const Component = "statefulset-controller"
 
-// hashLabel is the label of a ControllerRevision. Pods have the revision's name as a label instead.
+// hashLabel holds the hash on a ControllerRevision. Pods are labeled with the revision's name instead.
 const hashLabel = "controller.kubernetes.io/hash"
 
 type controller struct {
@@ -83,8 +83,8 @@ func (c *controller) matchingKeys(p *v1.Pod) (keys []string) {
 	return keys
 }
 
-// claimDeleted returns the StatefulSets with claims in the namespace: one may be waiting for the deletion of a
-// stale claim.
+// claimDeleted returns the keys of all StatefulSets with claim templates in a deleted claim's namespace, because they
+// may be waiting for a stale claim to be removed.
 func (c *controller) claimDeleted(old, current any) (keys []string) {
 	claim, ok := old.(*v1.PersistentVolumeClaim)
 	if !ok || current != nil {
@@ -153,7 +153,7 @@ func (c *controller) reconcile(ctx context.Context, set *appsv1.StatefulSet) err
 	return errors.Join(failed, c.writeStatus(ctx, set, s.status))
 }
 
-// versionNamed returns the named revision, or the update revision if it does not exist.
+// versionNamed returns the named revision, falling back to the update revision if the name is not found.
 func versionNamed(name string, update *appsv1.ControllerRevision, others []*appsv1.ControllerRevision) (version, error) {
 	found := update
 	for _, r := range others {
@@ -175,10 +175,10 @@ func (c *controller) writeStatus(ctx context.Context, set *appsv1.StatefulSet, s
 	if err == nil || apierrors.IsNotFound(err) {
 		return nil
 	}
-	return fmt.Errorf("status of stateful set %s/%s: %w", set.Namespace, set.Name, err)
+	return fmt.Errorf("update status of stateful set %s/%s: %w", set.Namespace, set.Name, err)
 }
 
-// act carries out a step. Claims come first, because pods depend on them.
+// act applies the planned actions. It creates claims first, because pods depend on them.
 func (c *controller) act(ctx context.Context, set *appsv1.StatefulSet, pods []*v1.Pod, s step) error {
 	if s.recheck > 0 {
 		c.loop.AddAfter(set.Namespace+"/"+set.Name, s.recheck)

@@ -20,7 +20,7 @@ func ordinalOf(set *appsv1.StatefulSet, p *v1.Pod) (int, bool) {
 	if i < 0 || p.Name[:i] != set.Name {
 		return 0, false
 	}
-	n, err := strconv.ParseUint(p.Name[i+1:], 10, 32) // start and replicas are int32, but their sum is not
+	n, err := strconv.ParseUint(p.Name[i+1:], 10, 32) // uint32, because ordinals.start + replicas can overflow int32
 	return int(n), err == nil
 }
 
@@ -44,7 +44,7 @@ func inRange(set *appsv1.StatefulSet, ordinal int) bool {
 
 func revisionOf(p *v1.Pod) string { return p.Labels[appsv1.StatefulSetRevisionLabel] }
 
-// newPod returns the pod with an ordinal. template is that of the given revision.
+// newPod builds the pod for an ordinal from the given revision's template.
 func newPod(set *appsv1.StatefulSet, template *v1.PodTemplateSpec, revision string, ordinal int) *v1.Pod {
 	p := podcontrol.NewPod(template, set, Kind)
 	p.GenerateName, p.Name = "", fmt.Sprintf("%s-%d", set.Name, ordinal)
@@ -86,7 +86,7 @@ func replicaBytes(set *appsv1.StatefulSet) int {
 	return size
 }
 
-// newClaims returns the claims of the pod with an ordinal.
+// newClaims builds the PersistentVolumeClaims for a pod ordinal.
 func newClaims(set *appsv1.StatefulSet, ordinal int) (claims []*v1.PersistentVolumeClaim) {
 	for i := range set.Spec.VolumeClaimTemplates {
 		c := set.Spec.VolumeClaimTemplates[i].DeepCopy()
@@ -104,7 +104,7 @@ func newClaims(set *appsv1.StatefulSet, ordinal int) (claims []*v1.PersistentVol
 
 var podKind = v1.SchemeGroupVersion.WithKind("Pod")
 
-// retention reports whether claims are deleted with the StatefulSet, and when it is scaled down.
+// retention reports whether the whenDeleted and whenScaled claim retention policies are set to Delete.
 func retention(set *appsv1.StatefulSet) (withSet, withPod bool) {
 	p := set.Spec.PersistentVolumeClaimRetentionPolicy
 	if p == nil {
@@ -125,11 +125,11 @@ func isStale(claim *v1.PersistentVolumeClaim, kind string, owner metav1.Object) 
 	})
 }
 
-// claimOwners returns the owner references that a claim should have. conflict is true if the claim has a foreign
-// controller.
+// claimOwners returns the owner references that a claim should have. It reports a conflict if another
+// controller owns the claim.
 func claimOwners(set *appsv1.StatefulSet, p *v1.Pod, claim *v1.PersistentVolumeClaim) (refs []metav1.OwnerReference, changed, conflict bool) {
 	if isStale(claim, Kind.Kind, set) || isStale(claim, podKind.Kind, p) {
-		return claim.OwnerReferences, false, false // set by a user or another controller
+		return claim.OwnerReferences, false, false // leave references to an earlier owner of the same name untouched
 	}
 	withSet, withPod := retention(set)
 	for _, r := range claim.OwnerReferences {

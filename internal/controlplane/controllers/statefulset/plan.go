@@ -19,7 +19,7 @@ type version struct {
 	template *v1.PodTemplateSpec
 }
 
-// snapshot is the input of plan.
+// snapshot is the input to the plan function.
 type snapshot struct {
 	set             *appsv1.StatefulSet
 	pods            []*v1.Pod // controlled by the StatefulSet
@@ -28,7 +28,7 @@ type snapshot struct {
 	staleClaims     func(p *v1.Pod) bool // reports whether claims of an earlier pod of that name are being deleted
 }
 
-// step is what plan decided to do.
+// step lists the actions that the plan function chose.
 type step struct {
 	create         []*v1.Pod
 	remove         []*v1.Pod
@@ -38,13 +38,13 @@ type step struct {
 	recheck        time.Duration
 }
 
-// planner holds the state of one call of plan. Its size depends on the pods that exist, never on spec.replicas. A pod's
-// index is its ordinal minus the first ordinal.
+// planner holds the working state of the plan function. Its memory use is proportional to the existing pods, not to
+// spec.replicas. A pod's index is its ordinal minus spec.ordinals.start.
 type planner struct {
 	snapshot
 	replicas map[int]*v1.Pod // by index
 	indexes  []int           // the keys of replicas, in ascending order
-	surplus  []*v1.Pod       // beyond the replicas, highest ordinal first
+	surplus  []*v1.Pod       // pods outside the ordinal range, highest ordinal first
 	removed  map[*v1.Pod]bool
 	step     step
 }
@@ -75,7 +75,7 @@ func plan(s snapshot) step {
 	return w.step
 }
 
-// newVersionedPod returns the pod of an index. Below the partition it has the old template.
+// newVersionedPod builds the pod for an index. Indexes below the rolling update partition use the old template.
 func (w *planner) newVersionedPod(index int) *v1.Pod {
 	v := w.update
 	strategy := w.set.Spec.UpdateStrategy
@@ -142,8 +142,8 @@ func (w *planner) updateStatus() {
 	w.step.status = st
 }
 
-// manage processes the pods in order: first those that should exist, then surplus ones, then those to update. With
-// OrderedReady, the first pod that is not in its desired state ends the reconciliation.
+// manage creates missing pods, then deletes surplus pods, and then updates outdated pods. With OrderedReady, it stops
+// at the first pod that is not in its desired state.
 func (w *planner) manage() {
 	if w.parallel() {
 		w.ensureAll()
@@ -161,7 +161,8 @@ func (w *planner) manage() {
 	}
 }
 
-// ensureInOrder handles the first replica that is missing or not running. It reports whether there is none.
+// ensureInOrder handles the first replica that is missing or not running. It returns true if all replicas are
+// running and available.
 func (w *planner) ensureInOrder() bool {
 	for i := range specReplicas(w.set) {
 		p := w.replicas[i]
@@ -179,7 +180,7 @@ func (w *planner) ensureInOrder() bool {
 	return true
 }
 
-// ensureAll handles all existing replicas, and creates a burst of the missing ones.
+// ensureAll checks all existing replicas and creates missing replicas, up to the burst limit.
 func (w *planner) ensureAll() {
 	for _, i := range w.indexes {
 		w.ensureRunning(w.replicas[i])
@@ -214,10 +215,10 @@ func runsContainer(p *v1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(c v1.ContainerStatus) bool { return c.State.Running != nil })
 }
 
-// ensureRunning replaces or repairs a pod if necessary. ok is false if later pods have to wait for it.
+// ensureRunning replaces or repairs a pod if necessary. It returns false if pods with higher ordinals must wait.
 func (w *planner) ensureRunning(p *v1.Pod) (ok bool) {
 	switch {
-	case podcontrol.IsTerminal(p): // recreated once it is deleted
+	case podcontrol.IsTerminal(p): // a later reconciliation recreates the pod
 		w.remove(p)
 		return false
 	case p.Status.Phase == v1.PodPending && p.DeletionTimestamp == nil:
@@ -232,15 +233,15 @@ func (w *planner) ensureRunning(p *v1.Pod) (ok bool) {
 	return true
 }
 
-// remove deletes a pod, unless it is terminating or the burst is full.
+// remove marks a pod for deletion, unless it is already terminating or MaxBurst has been reached.
 func (w *planner) remove(p *v1.Pod) {
 	if p.DeletionTimestamp == nil && len(w.step.remove) < podcontrol.MaxBurst {
 		w.step.remove, w.removed[p] = append(w.step.remove, p), true
 	}
 }
 
-// scaleDown deletes a surplus pod. With OrderedReady all other pods must be healthy, except that the first
-// unhealthy one may itself be the surplus pod.
+// scaleDown deletes a surplus pod. With OrderedReady, an unhealthy pod is deleted only if it is the unhealthy surplus
+// pod with the lowest ordinal.
 func (w *planner) scaleDown(p, unhealthy *v1.Pod) (ok bool) {
 	if p.DeletionTimestamp != nil {
 		return false
@@ -304,7 +305,7 @@ func (w *planner) deleteOutdated(p *v1.Pod) {
 	}
 }
 
-// completeUpdate makes the update revision the current one after all pods have it.
+// completeUpdate sets status.currentRevision to the update revision once all pods are updated and ready.
 func (w *planner) completeUpdate() {
 	st, n := &w.step.status, int32(specReplicas(w.set))
 	if st.UpdatedReplicas == n && st.ReadyReplicas == n && st.Replicas == n {

@@ -50,7 +50,7 @@ func Claims(client kubernetes.Interface, factory informer.Factory, clock clock.P
 	)
 }
 
-// podChanged returns a pod's claims when it is created, gets a node, terminates or is deleted.
+// podChanged returns the keys of a pod's claims when the pod is created, scheduled, terminated or deleted.
 func podChanged(old, current any) []string {
 	before, had := old.(*v1.Pod)
 	now, has := current.(*v1.Pod)
@@ -79,8 +79,8 @@ func (c *claims) reconcile(ctx context.Context, claim *v1.PersistentVolumeClaim)
 	return c.updateUnused(ctx, claim)
 }
 
-// release removes the finalizer of a claim if no pod with a node uses it. A pod without a node won't be scheduled
-// any more.
+// release removes a terminating claim's finalizer if no scheduled pod uses the claim. Unscheduled pods are ignored,
+// because they cannot be scheduled with a terminating claim.
 func (c *claims) release(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
 	if !slices.Contains(claim.Finalizers, claimFinalizer) {
 		return nil
@@ -95,8 +95,8 @@ func (c *claims) release(ctx context.Context, claim *v1.PersistentVolumeClaim) e
 	return ignoreMissing(err)
 }
 
-// isUsed reports whether by matches any pod. It confirms a negative result with the API server, because the cache may
-// be missing a new pod.
+// isUsed reports whether any pod uses the claim according to the given predicate. It confirms a negative result with
+// the API server, because the cache may be missing a new pod.
 func (c *claims) isUsed(ctx context.Context, claim *v1.PersistentVolumeClaim, by func(*v1.Pod, *v1.PersistentVolumeClaim) bool) (bool, error) {
 	if used, err := c.isUsedInCache(claim, by); used || err != nil {
 		return used, err
@@ -113,7 +113,7 @@ func (c *claims) isUsedInCache(claim *v1.PersistentVolumeClaim, by func(*v1.Pod,
 	return slices.ContainsFunc(cached, func(p *v1.Pod) bool { return by(p, claim) }), err
 }
 
-// holds reports whether the claim has to outlive the pod.
+// holds reports whether the pod blocks deletion of the claim.
 func holds(p *v1.Pod, claim *v1.PersistentVolumeClaim) bool {
 	return p.Spec.NodeName != "" && names(p, claim, !isShutDown(p))
 }
@@ -132,8 +132,8 @@ func names(p *v1.Pod, claim *v1.PersistentVolumeClaim, ephemerals bool) bool {
 	})
 }
 
-// isShutDown reports whether a deleted pod has stopped and awaits only removal. Its finalizers may in turn be waiting
-// for the claim.
+// isShutDown reports whether a deleted pod has stopped and only awaits removal. Such a pod must not block its ephemeral
+// claims, because the pod's finalizers may be waiting for those claims.
 func isShutDown(p *v1.Pod) bool {
 	return p.DeletionTimestamp != nil && p.DeletionGracePeriodSeconds != nil && *p.DeletionGracePeriodSeconds == 0
 }

@@ -69,7 +69,7 @@ func formerClasses(old, current any) []string {
 	return slices.DeleteFunc(classesOf(old), func(name string) bool { return slices.Contains(now, name) })
 }
 
-// classesOf returns all classes that a claim or volume has, had or will get.
+// classesOf returns the requested, current and target VolumeAttributesClasses of a claim or volume.
 func classesOf(o any) (names []string) {
 	add := func(name *string) {
 		if name != nil && *name != "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// Volumes returns a controller that watches volumes. A bound one can't be deleted before its claim.
+// Volumes returns a controller that prevents the deletion of PersistentVolumes while they are bound.
 func Volumes(client kubernetes.Interface, factory informer.Factory) (*reconcile.Loop, error) {
 	volumes := informer.PersistentVolumes(factory)
 	loop := reconcile.New("pvprotection", 1, func(ctx context.Context, name string) error {
@@ -34,7 +34,8 @@ func Volumes(client kubernetes.Interface, factory informer.Factory) (*reconcile.
 	return loop, loop.Watch(volumes.Informer(), nil)
 }
 
-// protectVolume returns the volume with or without the finalizer, or nil if it does not change.
+// protectVolume returns a copy of the volume with the protection finalizer added or removed, or nil if
+// no change is needed.
 func protectVolume(volume *v1.PersistentVolume) *v1.PersistentVolume {
 	has := slices.Contains(volume.Finalizers, volumeFinalizer)
 	want := volume.DeletionTimestamp == nil || has && volume.Status.Phase == v1.VolumeBound

@@ -20,9 +20,9 @@ func noExecuteTaints(node *v1.Node) (taints []v1.Taint) {
 	return taints
 }
 
-// evictIn returns the time until a pod has to be evicted from a node with these taints. It is 0 if the pod does
-// not tolerate one of them. Otherwise it is the shortest tolerationSeconds, counted from when the taint was added
-// or the pod came to the node. stay is true if the pod tolerates all taints without a limit.
+// evictIn returns the time until a pod must be evicted from a node with these taints. The result is 0 if any taint is
+// not tolerated. Otherwise the shortest tolerationSeconds applies, measured from when the taint was added or the pod
+// was scheduled, whichever is later. The boolean is true if all taints are tolerated forever.
 func evictIn(p *v1.Pod, taints []v1.Taint, now time.Time) (in time.Duration, stay bool) {
 	stay = true
 	here := p.CreationTimestamp.Time

@@ -46,7 +46,7 @@ func New(client kubernetes.Interface, factory informer.Factory, clock clock.Pass
 	return loop, loop.Watch(jobs.Informer(), nil)
 }
 
-// remaining returns the time until a Job is deleted. applies is false for Jobs that are not deleted automatically.
+// remaining returns the time until a Job's TTL expires, or false if no TTL applies to the Job.
 func remaining(j *batchv1.Job, now time.Time) (d time.Duration, applies bool) {
 	end, finished := job.Finished(j)
 	if !finished || j.Spec.TTLSecondsAfterFinished == nil || j.DeletionTimestamp != nil {
@@ -55,8 +55,8 @@ func remaining(j *batchv1.Job, now time.Time) (d time.Duration, applies bool) {
 	return end.LastTransitionTime.Add(time.Duration(*j.Spec.TTLSecondsAfterFinished) * time.Second).Sub(now), true
 }
 
-// remove reads the Job from the API server before it deletes it, because ttlSecondsAfterFinished may have been
-// extended.
+// remove deletes an expired Job. It first rereads the Job from the API server, because ttlSecondsAfterFinished
+// may have been extended.
 func remove(ctx context.Context, client kubernetes.Interface, seen *batchv1.Job, now time.Time) error {
 	jobs := client.BatchV1().Jobs(seen.Namespace)
 	j, err := jobs.Get(ctx, seen.Name, metav1.GetOptions{})

@@ -19,7 +19,7 @@ type Objects[T interface {
 	byUID map[types.UID]T
 }
 
-// Latest returns the assumed object until the informer shows a version newer than the one it was made from.
+// Latest returns the assumed version of an object, or the informer's version once that has a newer resource version.
 func (o *Objects[T]) Latest(seen T) T {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -10,13 +10,13 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// allocated tracks the devices allocated to claims. Any goroutine may call set; only the scheduler's goroutine may call
-// devices.
+// allocated tracks the devices allocated to claims. The set method is safe for concurrent use; only the scheduler's
+// goroutine may call the devices method.
 type allocated struct {
 	mu      sync.Mutex
-	changed map[types.UID]*resourceapi.AllocationResult // since the last call to devices; nil if deallocated
+	changed map[types.UID]*resourceapi.AllocationResult // updates not yet applied by devices(); nil means deallocated
 
-	counted map[types.UID]*resourceapi.AllocationResult // the allocations already included in all
+	counted map[types.UID]*resourceapi.AllocationResult // allocations already applied to the AllocatedState
 	claims  map[structured.DeviceID]int                 // number of claims that have the device
 	all     structured.AllocatedState
 }
@@ -56,7 +56,7 @@ func (a *allocated) devices() structured.AllocatedState {
 	return a.all
 }
 
-// count adds the devices of an allocation, or removes them if by is -1. Devices allocated with adminAccess remain
+// count adds (by = 1) or removes (by = -1) the devices of an allocation. Devices allocated with adminAccess remain
 // available to other claims.
 func (a *allocated) count(allocation *resourceapi.AllocationResult, by int) {
 	if allocation == nil {

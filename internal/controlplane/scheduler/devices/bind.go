@@ -19,21 +19,21 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 )
 
-// bindTimeout is how long a pod waits for its devices to get ready before it is scheduled again. It is the default
-// of kube-scheduler.
+// bindTimeout is how long a pod waits for its devices to become ready before it is rescheduled. The value is
+// kube-scheduler's default.
 const bindTimeout = 10 * time.Minute
 
-// reservation holds the devices that a pod is about to get.
+// reservation holds the devices reserved for a pod that is not bound yet.
 type reservation struct {
 	*Binder
 	pod      *v1.Pod
 	bindings []binding
 
-	extended   *extendedClaim                // to be created; nil if there is none
+	extended   *extendedClaim                // extended resource claim to create, or nil
 	allocation *resourceapi.AllocationResult // allocation of the extended resource claim
 }
 
-// binding is a claim that has to be reserved for the pod, and allocated if allocation is not nil.
+// binding is a claim to reserve for the pod, with the allocation to write if the claim is not allocated yet.
 type binding struct {
 	claim      *resourceapi.ResourceClaim
 	allocation *resourceapi.AllocationResult
@@ -84,7 +84,7 @@ func (r *reservation) Bind(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, bindTimeout, errors.New("device binding timeout"))
 	defer cancel()
 	for {
-		change := r.Next() // taken before the check, so that no change in between is missed
+		change := r.Next() // subscribe before checking, so that no change is missed
 		ready, err := r.allReady()
 		if ready || err != nil {
 			return err
@@ -97,7 +97,7 @@ func (r *reservation) Bind(ctx context.Context) error {
 	}
 }
 
-// createExtended creates the claim for the pod's extended resources and names it in the pod's status.
+// createExtended creates the claim for the pod's extended resources and records its name in the pod's status.
 func (r *reservation) createExtended(ctx context.Context) error {
 	wanted := r.extended.DeepCopy()
 	wanted.UID = ""
@@ -111,14 +111,14 @@ func (r *reservation) createExtended(ctx context.Context) error {
 		r.allocated.set(claim.UID, claim.Status.Allocation)
 		err = r.setExtendedClaimStatus(ctx, claim.Name)
 	}
-	r.finishAllocation(r.extended.ResourceClaim) // until now, the in-memory claim held the devices
+	r.finishAllocation(r.extended.ResourceClaim) // release the in-memory placeholder claim that held the devices
 	if err != nil {
 		return errors.Join(err, r.discard(ctx, created))
 	}
 	return nil
 }
 
-// setExtendedClaimStatus names the claim for the pod's extended resources in the pod's status.
+// setExtendedClaimStatus records the name of the extended resource claim in the pod's status.
 func (r *reservation) setExtendedClaimStatus(ctx context.Context, claim string) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"uid": r.pod.UID}, "status": map[string]any{
 		"extendedResourceClaimStatus": v1.PodExtendedResourceClaimStatus{RequestMappings: r.extended.mappings, ResourceClaimName: claim}}})
@@ -129,7 +129,7 @@ func (r *reservation) setExtendedClaimStatus(ctx context.Context, claim string) 
 	return err
 }
 
-// discard frees the devices of a claim that the pod's status does not name, and deletes it.
+// discard deletes and deallocates a newly created claim that could not be recorded in the pod's status.
 func (r *reservation) discard(ctx context.Context, created *resourceapi.ResourceClaim) error {
 	defer r.allocated.set(created.UID, nil)
 	client := r.client.ResourceV1().ResourceClaims(created.Namespace)
@@ -156,11 +156,11 @@ func (r *reservation) write(ctx context.Context, b binding) (*resourceapi.Resour
 		}
 		switch {
 		case claim.UID != b.claim.UID || claim.DeletionTimestamp != nil:
-			return errors.New("it was deleted in the meantime")
+			return errors.New("the claim was deleted during binding")
 		case b.allocation != nil && claim.Status.Allocation != nil:
-			return errors.New("it was allocated elsewhere in the meantime")
+			return errors.New("the claim was allocated elsewhere during binding")
 		case b.allocation == nil && claim.Status.Allocation == nil:
-			return errors.New("it was deallocated in the meantime")
+			return errors.New("the claim was deallocated during binding")
 		}
 		claim, err = r.update(ctx, claim, b.allocation)
 		return err
@@ -176,7 +176,7 @@ func (r *reservation) write(ctx context.Context, b binding) (*resourceapi.Resour
 func (r *reservation) update(ctx context.Context, claim *resourceapi.ResourceClaim, allocation *resourceapi.AllocationResult) (*resourceapi.ResourceClaim, error) {
 	client := r.client.ResourceV1().ResourceClaims(claim.Namespace)
 	if allocation != nil {
-		// The finalizer keeps an allocated claim until its devices are free again.
+		// The finalizer prevents deletion of the claim until its devices are deallocated.
 		if !slices.Contains(claim.Finalizers, resourceapi.Finalizer) {
 			claim.Finalizers = append(claim.Finalizers, resourceapi.Finalizer)
 			var err error

@@ -54,7 +54,8 @@ type Binder struct {
 
 var _ scheduler.Claims = (*Binder)(nil)
 
-// New registers with the informers, so it must be called before they start. The Binder works until ctx is canceled.
+// New returns a Binder that works until ctx is canceled. It registers event handlers, so it must be called before
+// the informers start.
 func New(ctx context.Context, client kubernetes.Interface, factory informer.Factory) (*Binder, error) {
 	slices, err := tracker.StartTracker(ctx, tracker.Options{
 		EnableDeviceTaintRules: true, EnableConsumableCapacity: true, KubeClient: client,
@@ -92,7 +93,7 @@ func New(ctx context.Context, client kubernetes.Interface, factory informer.Fact
 
 func (b *Binder) claimChanged(o any) {
 	claim := o.(*resourceapi.ResourceClaim)
-	defer b.Notify() // after the unlock
+	defer b.Notify() // deferred first, so that it runs after the unlock
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.inFlight[claim.UID] {
@@ -140,7 +141,7 @@ func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
 	return p, "", p.prepare()
 }
 
-// boundExtended returns the claim for extended resources that an earlier attempt to bind the pod has created, or nil.
+// boundExtended returns the extended resource claim created by an earlier binding attempt, or nil.
 func (b *Binder) boundExtended(pod *v1.Pod) *resourceapi.ResourceClaim {
 	if pod.Status.ExtendedResourceClaimStatus == nil {
 		return nil
@@ -152,8 +153,8 @@ func (b *Binder) boundExtended(pod *v1.Pod) *resourceapi.ResourceClaim {
 	return b.written.Latest(claim)
 }
 
-// claimOf resolves one of the pod's claim references. claim is nil if none is needed, or if the pod must wait, in which
-// case allNodes holds the reason.
+// claimOf resolves one of the pod's claim references. It returns a nil claim if no claim is needed or if the pod must
+// wait; in the latter case, allNodes holds the reason.
 func (b *Binder) claimOf(pod *v1.Pod, reference *v1.PodResourceClaim) (claim *resourceapi.ResourceClaim, allNodes string, err error) {
 	name, mustCheckOwner, err := resourceclaim.Name(pod, reference)
 	if errors.Is(err, resourceclaim.ErrClaimNotFound) {
@@ -218,7 +219,8 @@ func (c classes) missingClass(request, class string) string {
 	return ""
 }
 
-// reachableFrom returns a selector for the nodes that can access an allocation's devices, or nil if all can.
+// reachableFrom returns a selector for the nodes that can access an allocation's devices, or nil if
+// every node has access.
 func reachableFrom(allocation *resourceapi.AllocationResult) (*nodeaffinity.NodeSelector, error) {
 	if allocation.NodeSelector == nil {
 		return nil, nil

@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// extendedRequests returns the extended resources that a pod requests and that the devices of a class provide, with the
-// class of each. A class provides deviceclass.resource.kubernetes.io/CLASS, and the resource that its spec names.
+// extendedRequests maps each of a pod's extended resource requests to the DeviceClass that provides it, if any. A class
+// provides deviceclass.resource.kubernetes.io/CLASS and its spec.extendedResourceName.
 func (c classes) extendedRequests(pod *v1.Pod) (map[v1.ResourceName]string, error) {
 	requested := map[v1.ResourceName]bool{}
 	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
@@ -53,14 +53,15 @@ func (c classes) extendedRequests(pod *v1.Pod) (map[v1.ResourceName]string, erro
 	return found, nil
 }
 
-// extendedClaim is the claim for the extended resources that a pod gets as devices on one node. It exists only in memory
-// until the pod is bound.
+// extendedClaim is a generated claim that satisfies a pod's extended resource requests with one node's devices. It
+// exists only in memory until the pod is bound.
 type extendedClaim struct {
 	*resourceapi.ResourceClaim
 	mappings []v1.ContainerExtendedResourceRequest
 }
 
-// extendedClaimFor returns the claim for the resources that the node has no device plugin for, or nil.
+// extendedClaimFor builds a claim for the extended resources that no device plugin on the node provides. It returns
+// nil if there are none.
 func extendedClaimFor(pod *v1.Pod, classOf map[v1.ResourceName]string, node *v1.Node) *extendedClaim {
 	c := &extendedClaim{ResourceClaim: &resourceapi.ResourceClaim{ObjectMeta: metav1.ObjectMeta{
 		GenerateName: pod.Name + "-extended-resources-", Namespace: pod.Namespace, UID: types.UID(uuid.NewUUID()),

@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// allocationTimeout limits the search for devices on one node. It is the default of kube-scheduler. No other pod is
-// scheduled in the meantime, so the first timeout ends the attempt for all nodes.
+// allocationTimeout limits the search for devices on one node. The value is kube-scheduler's default. The search blocks
+// all other scheduling, so after one timeout the remaining nodes are skipped.
 const allocationTimeout = 10 * time.Second
 
 var errTimeout = errors.New("timed out trying to allocate devices")
@@ -33,14 +33,15 @@ type podClaims struct {
 	reachable     map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector // for allocated claims that only some nodes can access
 	unreachable   map[*resourceapi.ResourceClaim]bool                       // allocated claims for which Filter rejected a node
 	free          []*resourceapi.ResourceClaim                              // claims that have to be allocated
-	allocator     structured.Allocator                                      // allocates the claims in free
+	allocator     structured.Allocator                                      // allocates devices for the unallocated claims
 	deviceClassOf map[v1.ResourceName]string                                // the class whose devices provide an extended resource
-	extended      map[v1.ResourceName]string                                // deviceClassOf; nil if the claim for these resources exists already
+	extended      map[v1.ResourceName]string                                // same as deviceClassOf, or nil if the extended resource claim already exists
 	results       map[string]result                                         // by node
-	allocationErr error                                                     // returned by Reserve on any node
+	allocationErr error                                                     // error from Filter that makes Reserve fail for every node
 }
 
-// result is what Filter has found on a node: an allocation for each free claim, and for extended if that is not nil.
+// result holds the allocations that Filter found on a node: one per unallocated claim, followed by one for the extended
+// resource claim, if any.
 type result struct {
 	allocations []resourceapi.AllocationResult
 	extended    *extendedClaim
@@ -60,7 +61,7 @@ func newPodClaims(b *Binder, pod *v1.Pod) *podClaims {
 	}
 }
 
-// add checks whether the pod can use a claim. allNodes is the reason if it has to wait.
+// add registers a claim and checks whether the pod can use it. If the pod must wait, add returns the reason.
 func (p *podClaims) add(claim *resourceapi.ResourceClaim) (allNodes string, err error) {
 	p.claims = append(p.claims, claim)
 	switch allocation := claim.Status.Allocation; {
@@ -111,7 +112,7 @@ func (p *podClaims) Filter(node *v1.Node) []scheduler.Reason {
 	if extended != nil {
 		wanted = append(slices.Clip(wanted), extended.ResourceClaim)
 	}
-	if len(wanted) == 0 { // the node has the extended resources itself
+	if len(wanted) == 0 { // the node provides the extended resources without DRA
 		p.results[node.Name] = result{}
 		return nil
 	}
@@ -140,8 +141,8 @@ func (p *podClaims) Filter(node *v1.Node) []scheduler.Reason {
 	return nil
 }
 
-// exceedsDeviceLimit reports whether a claim needs more devices than an allocation holds. The allocator makes the same
-// check, but with a sum that overflows.
+// exceedsDeviceLimit reports whether a claim requests more devices than one allocation can hold. The allocator has the
+// same check, but its sum can overflow.
 func exceedsDeviceLimit(claim *resourceapi.ResourceClaim) bool {
 	total := int64(0)
 	for _, r := range claim.Spec.Devices.Requests {
@@ -156,12 +157,12 @@ func exceedsDeviceLimit(claim *resourceapi.ResourceClaim) bool {
 	return total > resourceapi.AllocationResultsMaxSize
 }
 
-// ProvidesExtendedResource reports whether a device class names the resource.
+// ProvidesExtendedResource reports whether a DeviceClass provides the extended resource.
 func (p *podClaims) ProvidesExtendedResource(resource v1.ResourceName) bool {
 	return p.deviceClassOf[resource] != ""
 }
 
-// Deallocate deallocates one claim whose devices are inaccessible from some node, unless other pods use it.
+// Deallocate deallocates one claim that caused Filter to reject a node. It skips claims that other pods use.
 func (p *podClaims) Deallocate(ctx context.Context) error {
 	for claim := range p.unreachable {
 		if len(claim.Status.ReservedFor) > 1 || len(claim.Status.ReservedFor) == 1 && claim.Status.ReservedFor[0].UID != p.pod.UID {

@@ -8,7 +8,7 @@ import (
 	"k8s.io/dynamic-resource-allocation/resourceclaim"
 )
 
-// ScoreDevices prefers nodes that have devices for the first alternatives of prioritized lists.
+// ScoreDevices prefers nodes that satisfy earlier entries of the claims' firstAvailable lists.
 func (p *podClaims) ScoreDevices(node *v1.Node) (score int64) {
 	found := p.results[node.Name].allocations // allocations for the unallocated claims, in the same order
 	for _, claim := range p.claims {
@@ -21,7 +21,7 @@ func (p *podClaims) ScoreDevices(node *v1.Node) (score int64) {
 	return score
 }
 
-// scoreAlternatives adds up the chosen alternatives of a claim: the first of a list counts most.
+// scoreAlternatives scores the firstAvailable subrequests that an allocation chose. Earlier subrequests score higher.
 func scoreAlternatives(claim *resourceapi.ResourceClaim, allocation *resourceapi.AllocationResult) (score int64) {
 	if allocation == nil {
 		return 0

@@ -15,13 +15,13 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 )
 
-// reservation holds the volumes that a pod was assumed to get on its node.
+// reservation holds the volumes reserved for a pod on its chosen node.
 type reservation struct {
 	*Binder
 	node        *v1.Node
-	volumes     []*v1.PersistentVolume      // with claimRef set; parallel to matched
+	volumes     []*v1.PersistentVolume      // volumes with claimRef set; volumes[i] is for matched[i]
 	matched     []*v1.PersistentVolumeClaim // claims matched to existing volumes
-	toProvision []*v1.PersistentVolumeClaim // with the selected node set, for the provisioner
+	toProvision []*v1.PersistentVolumeClaim // claims annotated with the selected node, for dynamic provisioning
 }
 
 var _ scheduler.Reservation = (*reservation)(nil)
@@ -47,7 +47,7 @@ func (r *reservation) Bind(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, bindTimeout, errors.New("binding volumes: timed out waiting for the condition"))
 	defer cancel()
 	for {
-		change := r.Next() // taken before the check, so that no change in between is missed
+		change := r.Next() // subscribe before checking, so that no change is missed
 		bound, err := r.allBound()
 		if bound || err != nil {
 			return err
@@ -60,7 +60,8 @@ func (r *reservation) Bind(ctx context.Context) error {
 	}
 }
 
-// selectNode patches only the annotation, because the volume controller may update the claim at the same time.
+// selectNode sets a claim's selected-node annotation. It uses a patch, because the volume controller may update
+// the claim concurrently.
 func (r *reservation) selectNode(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"uid":         claim.UID,
@@ -85,7 +86,7 @@ func (r *reservation) allBound() (bool, error) {
 			return false, fmt.Errorf("volume %s is gone", r.volumes[i].Name)
 		}
 		if v.Spec.ClaimRef == nil && r.assumedVolumes.Latest(v) == v {
-			return false, fmt.Errorf("volume %s was taken from claim %s", v.Name, claim.Name)
+			return false, fmt.Errorf("volume %s is no longer reserved for claim %s", v.Name, claim.Name)
 		}
 		all = all && isFullyBound(now)
 	}

@@ -24,8 +24,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// bindTimeout is how long a pod waits for its volumes before it is scheduled again. It is the default of
-// kube-scheduler.
+// bindTimeout is how long a pod waits for its volumes before it is rescheduled. The value is kube-scheduler's default.
 const bindTimeout = 10 * time.Minute
 
 // Binder implements scheduler.Claims on the shared informers.
@@ -46,7 +45,7 @@ type Binder struct {
 
 var _ scheduler.Claims = (*Binder)(nil)
 
-// New registers with the informers, so it must be called before they start.
+// New returns a Binder. It registers event handlers, so it must be called before the informers start.
 func New(client kubernetes.Interface, factory informer.Factory) (*Binder, error) {
 	attachmentsOf, errAttachments := informer.Index(informer.VolumeAttachments(factory).Informer(), "node", func(a *storagev1.VolumeAttachment) []string { return []string{a.Spec.NodeName} })
 	capacities, errCapacities := informer.SelectingIn(informer.CSIStorageCapacities(factory).Informer(), classOfCapacity, nodesOfCapacity)
@@ -72,7 +71,7 @@ func New(client kubernetes.Interface, factory informer.Factory) (*Binder, error)
 	return b, nil
 }
 
-// PodClaims divides the pod's claims into bound ones and those that wait for their first consumer.
+// PodClaims returns the volume constraints of a pod, separating bound claims from unbound WaitForFirstConsumer claims.
 func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
 	n := &podVolumes{Binder: b, choices: map[string]choice{}}
 	immediate := false
@@ -132,8 +131,8 @@ func (b *Binder) claimOf(pod *v1.Pod, vol *v1.Volume) (claim *v1.PersistentVolum
 	return b.assumedClaims.Latest(claim), "", nil
 }
 
-// addClaim records a claim as bound or as WaitForFirstConsumer. immediate is true for any other unbound claim, for
-// which the pod must wait until the volume controller binds it.
+// addClaim records a bound or WaitForFirstConsumer claim. It returns true for any other unbound claim, which the volume
+// controller must bind before the pod can be scheduled.
 func (n *podVolumes) addClaim(claim *v1.PersistentVolumeClaim) (immediate bool, err error) {
 	if isFullyBound(claim) {
 		volume, err := n.volumes.Get(claim.Spec.VolumeName)
@@ -165,7 +164,8 @@ func isFullyBound(claim *v1.PersistentVolumeClaim) bool {
 	return complete && claim.Spec.VolumeName != ""
 }
 
-// volumesFor returns the volumes of a class that are not bound to another claim. Filter checks each against every node.
+// volumesFor returns the volumes of a class that are not bound to another claim. Filter checks these
+// candidates against every node.
 func (b *Binder) volumesFor(claim *v1.PersistentVolumeClaim, class string) ([]*v1.PersistentVolume, error) {
 	all, err := b.volumes.List(labels.Everything())
 	if err != nil {

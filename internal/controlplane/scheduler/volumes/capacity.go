@@ -13,8 +13,8 @@ type storageCapacity struct {
 	capacities func(class string, node map[string]string) []*storagev1.CSIStorageCapacity // the capacities that a node with these labels can access
 }
 
-// find reports whether the claim's provisioner has enough capacity on a node, and returns where. For drivers that don't
-// publish their capacity it returns nil and true.
+// find returns a CSIStorageCapacity with enough space for the claim on a node, and reports whether the claim fits. For
+// drivers that do not publish their capacity, it returns nil and true.
 func (s storageCapacity) find(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, node *v1.Node) (found *storagev1.CSIStorageCapacity, ok bool) {
 	driver := s.drivers(class.Provisioner)
 	if driver == nil || driver.Spec.StorageCapacity == nil || !*driver.Spec.StorageCapacity {
@@ -38,7 +38,8 @@ func (s storageCapacity) find(claim *v1.PersistentVolumeClaim, class *storagev1.
 
 func classOfCapacity(c *storagev1.CSIStorageCapacity) string { return c.StorageClassName }
 
-// nodesOfCapacity selects the nodes that can access the storage; none if its topology is missing or invalid.
+// nodesOfCapacity returns a selector for the nodes that can access the storage. A missing or invalid
+// nodeTopology matches no nodes.
 func nodesOfCapacity(c *storagev1.CSIStorageCapacity) labels.Selector {
 	selector, err := metav1.LabelSelectorAsSelector(c.NodeTopology)
 	if err != nil {

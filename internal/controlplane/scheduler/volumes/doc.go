@@ -1,10 +1,10 @@
 // Package volumes determines for the scheduler on which nodes a pod's volumes are available, and binds claims that wait
 // for their first consumer.
 //
-// Input: claims, volumes, storage classes and CSI objects from the shared informers. Output: the claimRef of a volume
-// chosen for a claim, or the selected node of a claim that needs a new volume; the volume controller and the
-// provisioners do the rest. State: the objects that were assumed for pods about to be bound, until the informers show
-// them.
+// It reads claims, volumes, storage classes and CSI objects from the shared informers. It sets claimRef on a volume
+// chosen for a claim, or the selected-node annotation on a claim that needs a new volume; the volume controller and the
+// provisioners then complete the binding. The only state is the assumed objects of pods about to be bound, which are
+// kept until the informers catch up.
 //
 //	PodClaims  ──▶ Filter each node ──▶ Reserve (assumed) ──▶ Bind (written, then awaited)
 //	                                        └──Release, or an error──▶ forgotten

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 )
 
-// The reasons, in the wording of kube-scheduler. Preemption can free an attachment slot, but it can't move
-// a volume to another node.
+// Rejection reasons, with kube-scheduler's message text. Only the volume count is resolvable: preemption can free an
+// attachment slot, but cannot move a volume to another node.
 var (
 	reasonNodeAffinity   = scheduler.Reason{Text: "node(s) didn't match PersistentVolume's node affinity", Filter: scheduler.VolumeBinding}
 	reasonNoneToBind     = scheduler.Reason{Text: "node(s) didn't find available persistent volumes to bind", Filter: scheduler.VolumeBinding}
@@ -21,13 +21,13 @@ var (
 	reasonTooManyVolumes = scheduler.Reason{Text: "node(s) exceed max volume count", Resolvable: true, Filter: scheduler.VolumeBinding}
 )
 
-// boundClaim is a claim with its volume, which is nil if it does not exist.
+// boundClaim pairs a claim with its volume. The volume is nil if the PersistentVolume does not exist.
 type boundClaim struct {
 	claim  *v1.PersistentVolumeClaim
 	volume *v1.PersistentVolume
 }
 
-// unboundClaim is a claim that waits for its first consumer, with the volumes that it may get.
+// unboundClaim is a WaitForFirstConsumer claim with its candidate volumes.
 type unboundClaim struct {
 	claim   *v1.PersistentVolumeClaim
 	class   *storagev1.StorageClass
@@ -40,7 +40,7 @@ type claims struct {
 	unbound []unboundClaim // sorted by size: small claims first, so that they don't take the larger volumes
 }
 
-// choice has the volumes that a pod would get on a node.
+// choice lists the volumes to bind or provision if a pod is scheduled to a given node.
 type choice struct {
 	match     []boundClaim // existing volumes for claims
 	provision []newVolume

@@ -22,8 +22,8 @@ func deviceOf(claim *v1.PersistentVolumeClaim, volume *v1.PersistentVolume, clas
 	return device{}, false
 }
 
-// checkLimits returns the reasons why the node's CSI drivers can't attach the devices in want in addition to those
-// in attached.
+// checkLimits returns the reasons why the node's CSI drivers cannot attach the wanted volumes in addition to
+// those already attached.
 func checkLimits(node *storagev1.CSINode, want []device, attached map[device]bool, driver func(string) *storagev1.CSIDriver) []scheduler.Reason {
 	for _, d := range want {
 		if lacksDriver(node, driver(d.driver)) {

@@ -18,7 +18,7 @@ type podVolumes struct {
 	claims    claims
 	exclusive []types.NamespacedName // the claims with access mode ReadWriteOncePod
 	devices   []device
-	choices   map[string]choice // what Filter found for the unbound claims, by node
+	choices   map[string]choice // by node name: the volumes that Filter chose for unbound claims
 }
 
 var (
@@ -75,7 +75,7 @@ func hasLimit(node *storagev1.CSINode) bool {
 	return node != nil && slices.ContainsFunc(node.Spec.Drivers, func(d storagev1.CSINodeDriver) bool { return d.Allocatable != nil && d.Allocatable.Count != nil })
 }
 
-// devicesOn returns the devices of the claims that a node's pods use, and those that are still attached to it.
+// devicesOn returns the CSI volumes that a node's pods use, plus any other volumes that are still attached to the node.
 func (b *Binder) devicesOn(node string, used []types.NamespacedName) map[device]bool {
 	inUse := attachedDevices(b.attachmentsOf(node), b.volumeNamed)
 	for _, name := range used {
@@ -91,7 +91,7 @@ func (b *Binder) devicesOn(node string, used []types.NamespacedName) map[device]
 }
 
 func (b *Binder) deviceFor(claim *v1.PersistentVolumeClaim) (device, bool) {
-	class, _ := b.classes.Get(storagehelpers.GetPersistentVolumeClaimClass(claim)) // nil if there is none
+	class, _ := b.classes.Get(storagehelpers.GetPersistentVolumeClaimClass(claim)) // nil if the class does not exist
 	return deviceOf(claim, b.volumeNamed(claim.Spec.VolumeName), class)
 }
 
@@ -103,7 +103,7 @@ func (b *Binder) volumeNamed(name string) *v1.PersistentVolume {
 	return v
 }
 
-// Reserve assumes the volumes that the pod would get on the node.
+// Reserve chooses the pod's volumes on the node and stores the bindings in the assume caches.
 func (n *podVolumes) Reserve(nodeName string) (scheduler.Reservation, error) {
 	if len(n.claims.unbound) == 0 {
 		return nil, nil

@@ -11,8 +11,9 @@ import (
 // storageUse is the storage that claims request from a class, and the capacity available to them.
 type storageUse struct{ requested, capacity int64 }
 
-// score is the percentage of storage that the claims leave free, averaged over their storage classes. As in
-// kube-scheduler, new volumes count only for a pod without existing ones, and if the driver publishes its capacity.
+// score returns the percentage of storage that the claims leave free, averaged over their storage classes. As
+// in kube-scheduler, volumes to be provisioned count only if no existing volume was matched and the driver
+// publishes its capacity.
 func (c choice) score() int64 {
 	classes := map[string]storageUse{}
 	for _, m := range c.match {

@@ -14,11 +14,11 @@ var zoneLabels = map[string]string{
 	v1.LabelTopologyRegion:          v1.LabelTopologyRegion,
 }
 
-// zoneSeparator separates the zones of a volume that is available in several.
+// zoneSeparator separates the zones in the label value of a multi-zone volume.
 const zoneSeparator = "__"
 
-// inZone compares the labels of bound volumes with those of a node. A node without zone labels matches every
-// volume.
+// inZone reports whether a node matches the zone and region labels of all bound volumes. A node without such labels
+// matches every volume.
 func (c *claims) inZone(node *v1.Node) bool {
 	says := false
 	for label := range zoneLabels {

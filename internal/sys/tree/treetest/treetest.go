@@ -1,4 +1,4 @@
-// Package treetest builds directory trees that path-based code cannot handle.
+// Package treetest builds directory trees that are deeper than PATH_MAX, for tests.
 package treetest
 
 import (
@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Nest creates depth nested directories in dir, with a file of size bytes in the innermost one. It
-// returns that file, which the test closes when it ends. A depth of 500 exceeds PATH_MAX.
+// Nest creates a chain of nested directories of the given depth in dir, with a file of the given size in the innermost
+// directory. It returns the open file, which is closed when the test ends. A depth of 500 exceeds PATH_MAX.
 func Nest(t testing.TB, dir string, depth, size int) *os.File {
 	t.Helper()
 	must := func(err error) {
