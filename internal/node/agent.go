@@ -49,7 +49,7 @@ type Agent struct {
 	loop          *loop.Loop          // set by Run
 	status        *loop.StatusManager // set by Run
 	ready         chan struct{}       // closed once loop is set
-	sourcesSynced atomic.Bool         // every source of pods has delivered its pods
+	sourcesSynced atomic.Bool         // set once all pod sources have synced
 }
 
 // New returns an agent. It does nothing until Run is called.
@@ -166,7 +166,8 @@ func (a *Agent) newLoop(ctx context.Context, runtimeName string, kept map[types.
 	return err
 }
 
-// imageAccess opens the records of pulled images. Pulls are recorded under every policy, since it may become stricter.
+// imageAccess opens the records of pulled images. Pulls are recorded under every policy, because the policy may be
+// tightened later.
 func (a *Agent) imageAccess(ctx context.Context) (execute.ImageAccess, error) {
 	records, err := imageaccess.Open(a.cfg.imagesDir(), func() ([]*runtimeapi.Image, error) {
 		list, err := a.cfg.Images.ListImages(ctx, &runtimeapi.ListImagesRequest{})
@@ -184,7 +185,7 @@ func (a *Agent) imageAccess(ctx context.Context) (execute.ImageAccess, error) {
 func (a *Agent) recursiveReadOnly(ctx context.Context) bool {
 	resp, err := a.cfg.Runtime.Status(ctx, &runtimeapi.StatusRequest{})
 	if err != nil {
-		return false // only used for the pods' status
+		return false // not fatal: the result only appears in pod statuses
 	}
 	for _, h := range resp.GetRuntimeHandlers() {
 		if h.Name == "" {
@@ -202,7 +203,7 @@ func hookClient() *http.Client {
 	}
 }
 
-// serve passes pods and changes to the loop until ctx is canceled or a component fails.
+// serve forwards pod updates, probe results and runtime events to the loop until ctx is canceled or a component fails.
 func (a *Agent) serve(ctx context.Context, seen map[types.UID]observe.Snapshot, kept map[types.UID]journal.Entry) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -249,7 +250,7 @@ func (a *Agent) serve(ctx context.Context, seen map[types.UID]observe.Snapshot, 
 	return nil
 }
 
-var errUnexpectedEnd = errors.New("it should run as long as the agent")
+var errUnexpectedEnd = errors.New("it must keep running until the agent stops")
 
 func waitFor(ctx context.Context, c <-chan struct{}) bool {
 	select {
@@ -260,7 +261,7 @@ func waitFor(ctx context.Context, c <-chan struct{}) bool {
 	}
 }
 
-// nodeFacts returns the current facts about the node that pods depend on.
+// nodeFacts returns the current node properties needed to configure sandboxes and containers.
 func (a *Agent) nodeFacts() container.Node {
 	n := container.Node{
 		Name: a.cfg.NodeName, IPs: a.cfg.HostIPs(), ClusterDomain: a.cfg.ClusterDomain, ClusterDNS: a.cfg.ClusterDNS,
@@ -290,12 +291,12 @@ func (a *Agent) nodeFacts() container.Node {
 
 // thermalFiles returns the thermal_throttle directories of the host's CPUs, see container.Node.Thermal.
 var thermalFiles = sync.OnceValue(func() []string {
-	paths, _ := filepath.Glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle") // the pattern is valid
+	paths, _ := filepath.Glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle") // Glob fails only for a malformed pattern
 	return paths
 })
 
-// deleteObject completes a graceful deletion: it sends the last status and deletes the object, but never another pod
-// with the same name.
+// deleteObject completes a graceful deletion: it sends the final status and deletes the Pod object. A UID precondition
+// protects a newer pod with the same name.
 func (a *Agent) deleteObject(ctx context.Context, pod *v1.Pod) error {
 	if err := a.status.Flush(ctx, pod.UID); err != nil {
 		return fmt.Errorf("send last status: %w", err)
@@ -343,7 +344,7 @@ func (a *Agent) podsInAPI() []*v1.Pod {
 }
 
 // Pods returns the pods of this node, including static pods, with their newest status. The caller must not modify them.
-// Before Run there are none.
+// Pods returns nil before Run has started.
 func (a *Agent) Pods() []*v1.Pod {
 	if !a.running() {
 		return nil
@@ -351,7 +352,7 @@ func (a *Agent) Pods() []*v1.Pod {
 	return a.loop.Pods()
 }
 
-// PodsKnown reports whether Pods returns all pods of this node. An agent that has just started does not know them yet.
+// PodsKnown reports whether Pods returns all pods of this node. It is false until the initial sync completes.
 func (a *Agent) PodsKnown() bool { return a.sourcesSynced.Load() && a.loop.PodsKnown() }
 
 // WatchPods returns the same list as Pods and a watch of subsequent changes; see loop.Loop.Watch. It must only be
@@ -390,8 +391,7 @@ func (a *Agent) Active(uid types.UID) bool {
 	return !a.sourcesSynced.Load() || a.loop.Active(uid)
 }
 
-// Why returns what is known about the pods of that name, including those deleted within the last
-// hour.
+// Why returns an explanation for each pod with the given name, including pods deleted within the last hour.
 func (a *Agent) Why(namespace, name string) []Explanation {
 	if !a.running() {
 		return nil
@@ -406,7 +406,7 @@ func (a *Agent) RetryNow(uid types.UID) {
 	}
 }
 
-// DevicesChanged makes a pod report the health of its devices again.
+// DevicesChanged refreshes the device health in the pod's status.
 func (a *Agent) DevicesChanged(uid types.UID) {
 	if a.running() {
 		a.loop.DevicesChanged(uid)

@@ -22,8 +22,7 @@ import (
 type Config struct {
 	NodeName string
 	Client   kubernetes.Interface
-	// Informers are shared by the whole process. The agent uses those for pods and services
-	// and does not start them.
+	// Informers are shared by the whole process. The agent uses the Pod and Service informers but does not start them.
 	Informers informer.Factory
 
 	Runtime    Runtime
@@ -34,14 +33,14 @@ type Config struct {
 	StaticPods StaticPodSource // nil if there are no static pods
 	MirrorPods MirrorPods      // nil if there are no static pods
 
-	// Node returns the node object, or nil while there is none. Pods are admitted against it; while it is nil, static
-	// pods are admitted against LocalNode.
+	// Node returns the Node object against which pods are admitted, or nil if it is not available yet. Until then,
+	// static pods are admitted against LocalNode.
 	Node      func() *v1.Node
 	LocalNode func() *v1.Node // the node as the agent would register it; may be nil
 	// HostIPs returns the node's addresses, at most one for each IP family, the primary first.
 	HostIPs func() []string
 
-	// ExtraAdmission may reject a pod that fits (node pressure, shutdown, sysctls); may be nil.
+	// ExtraAdmission runs checks other than resource fit: node pressure, shutdown and sysctls. It may be nil.
 	ExtraAdmission func(*v1.Pod) *podlife.Admission
 
 	// DevicePlugins adds devices to containers; may be nil.
@@ -65,7 +64,7 @@ type Config struct {
 	// Metrics records the agent's metrics. If nil, they are not exported.
 	Metrics *metrics.Metrics
 
-	Policy podlife.Policy // zero: podlife.DefaultPolicy
+	Policy podlife.Policy // defaults to podlife.DefaultPolicy
 	Limits container.LimitPolicy
 	// IDsPerPod is the number of UIDs and GIDs in a pod's user namespace. Zero means 65536.
 	IDsPerPod int64

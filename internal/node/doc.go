@@ -4,10 +4,9 @@
 //	     ▲                  ▲                                                        │
 //	     └── podstatus ─────┴──────────────────── observe ◀──────────────────────────┘
 //
-// Package podlife decides what to do with a pod and package podstatus computes its
-// status; both are pure. Package loop has a goroutine for each pod, which calls them.
-// Package journal persists the memory that must survive the agent, always before an
-// action that depends on it starts.
+// Package podlife decides what to do with a pod and package podstatus computes its status; both are pure. Package loop
+// calls both from one goroutine per pod. Package journal persists the per-pod state (podlife.Memory) that must survive
+// an agent restart, before any action that depends on that state starts.
 //
 // An Agent may be killed and started again at any time: the containers belong to the runtime and keep running, and the
 // agent finds them by their labels.

@@ -2,7 +2,8 @@ package node
 
 import "github.com/proa-project/proa/internal/kube/podimages"
 
-// ImageAdded ends the pull backoff of the pods that wait for an image with one of these full names. It does not block.
+// ImageAdded ends the pull backoff of the pods that wait for an image with one of these fully qualified
+// names. It does not block.
 func (a *Agent) ImageAdded(names []string) {
 	for _, pod := range a.Pods() {
 		for _, use := range podimages.Named(pod, names) {

@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// latestNode reads the node object from the API server. It returns nil on error or after a short timeout, since pods
-// wait for it.
+// latestNode reads the node object from the API server. It returns nil on error or after a short timeout, because
+// pod admission blocks on this call.
 func (a *Agent) latestNode() *v1.Node {
 	known := a.cfg.Node()
 	if known == nil {

@@ -35,7 +35,7 @@ func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Dura
 	return ctx.Err()
 }
 
-// minimumGrace is the grace period that a container still gets if its hook or other containers have used up the pod's.
+// minimumGrace is the time that a container gets to exit even if the pod's grace period has been used up.
 const minimumGrace = time.Second
 
 func (a *Agent) stopContainer(ctx context.Context, executor *execute.Executor, pod *v1.Pod, c podlife.Instance, deadline time.Time) {

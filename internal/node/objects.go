@@ -17,8 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/node/execute"
 )
 
-// objects reads the API objects that pods refer to at the time of use, so that a container starts
-// with their current content, and Secrets are not cached.
+// objects fetches the API objects that pods refer to on demand, so that containers start with current data and Secrets are not cached.
 type objects struct {
 	client   kubernetes.Interface
 	services listers.ServiceLister

@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// handler passes the pods of this node from the API to the loop. Mirror pods only represent static
-// pods and are passed as such.
+// handler returns the informer event handler that forwards this node's pods to the loop. Mirror pods are forwarded
+// separately and never run.
 func (a *Agent) handler() cache.ResourceEventHandler {
 	return cache.FilteringResourceEventHandler{
 		FilterFunc: func(obj any) bool {
@@ -32,7 +32,7 @@ func (a *Agent) handler() cache.ResourceEventHandler {
 	}
 }
 
-// updatePod handles an update. If the watch was interrupted, the name may belong to a new pod.
+// updatePod handles an informer update. After an interrupted watch, the update may carry a new pod with the same name.
 func (a *Agent) updatePod(before, now any) {
 	old, pod := podOf(before), podOf(now)
 	if old.UID != pod.UID {
@@ -70,7 +70,7 @@ func podOf(obj any) *v1.Pod {
 	return pod
 }
 
-// runStaticPods passes the static pods to the loop. It closes synced after the first set.
+// runStaticPods passes the static pods to the loop. It closes the synced channel after delivering the first list.
 func (a *Agent) runStaticPods(ctx context.Context, kept map[types.UID]journal.Entry, synced chan<- struct{}) error {
 	first := true
 	return a.cfg.StaticPods.Run(ctx, func(pods []*v1.Pod) {
@@ -150,7 +150,7 @@ func (a *Agent) podsOnDisk() []types.UID {
 	return out
 }
 
-// podFromSnapshot returns a pod with what the runtime knows about it.
+// podFromSnapshot reconstructs a partial Pod from a runtime snapshot.
 func podFromSnapshot(s observe.Snapshot) *v1.Pod {
 	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{UID: s.UID, Namespace: s.Namespace, Name: s.Name}}
 	named := map[string]bool{}
@@ -163,7 +163,8 @@ func podFromSnapshot(s observe.Snapshot) *v1.Pod {
 	return pod
 }
 
-// runtimeChanged handles a change of a pod in the runtime. A pod that is in no source is stopped.
+// runtimeChanged handles a change of a pod in the runtime. A pod that is neither in the API nor a static pod is
+// terminated as an orphan.
 func (a *Agent) runtimeChanged(ctx context.Context, uid types.UID) {
 	if a.loop.RuntimeChanged(uid) || !a.sourcesSynced.Load() {
 		return
@@ -174,7 +175,7 @@ func (a *Agent) runtimeChanged(ctx context.Context, uid types.UID) {
 	}
 	for _, pod := range a.podsInAPI() {
 		if pod.UID == uid {
-			return // the informer will pass it to the loop
+			return // the informer will deliver this pod to the loop
 		}
 	}
 	orphan := podFromSnapshot(s)

@@ -21,8 +21,8 @@ func (a *Agent) Evict(uid types.UID, reason, message string, grace time.Duration
 	}
 }
 
-// EvictOverLimit is like Evict for a pod that has exceeded its own limits. It is not marked as
-// disrupted, so a Job counts the failure.
+// EvictOverLimit is like Evict for a pod that has exceeded its own limits. The pod does not get the
+// DisruptionTarget condition, so a Job counts the failure.
 func (a *Agent) EvictOverLimit(uid types.UID, reason, message string, grace time.Duration) {
 	if a.running() {
 		a.loop.Evict(uid, podlife.Desired{Reason: reason, Message: message, Grace: grace, OverLimit: true})

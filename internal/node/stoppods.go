@@ -9,7 +9,7 @@ import (
 )
 
 // StopPods calls StopContainers for all pods before the host shuts down. Pods stop in order of increasing priority,
-// each with its grace period, capped by that of its step. Without steps, the defaults of a requested shutdown apply.
+// and each pod's grace period is capped by its shutdown step. If steps is empty, shutdown.DefaultSteps is used.
 func (a *Agent) StopPods(ctx context.Context, steps []shutdown.Step) {
 	if len(steps) == 0 {
 		steps = shutdown.DefaultSteps()

@@ -1,5 +1,5 @@
 // Package admission decides whether a node accepts a pod that is bound to it. It checks the state and the features of
-// the node; whether the pod's resources fit is checked earlier.
+// the node. Resource fit is checked separately, by podlife.Fits.
 package admission
 
 import (
@@ -16,7 +16,7 @@ import (
 type Node struct {
 	ShuttingDown bool
 	Sysctls      sysctl.Allowed // the sysctls that pods may set
-	AppArmor     bool           // the kernel supports it
+	AppArmor     bool           // whether the kernel supports AppArmor
 	// Pressure has the node's pressure conditions; nil while they are unknown.
 	Pressure map[v1.NodeConditionType]bool
 }

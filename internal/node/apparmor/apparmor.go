@@ -13,8 +13,8 @@ import (
 // Reason is the status reason of a rejected pod.
 const Reason = "AppArmor"
 
-// Refuse returns why the pod can't run on a host with or without AppArmor (enabled), or "" if it can. Whether a profile
-// is loaded is only detected when the container is created.
+// Refuse returns why the pod cannot run on this host, or "" if it can. The enabled parameter specifies whether the host
+// supports AppArmor. A profile that is not loaded is detected only when the container is created.
 func Refuse(enabled bool, pod *v1.Pod) string {
 	if enabled || !requiresAppArmor(pod) {
 		return ""
@@ -22,8 +22,8 @@ func Refuse(enabled bool, pod *v1.Pod) string {
 	return "Cannot enforce AppArmor: AppArmor is not enabled on the host"
 }
 
-// requiresAppArmor reports whether a container has a profile other than Unconfined, in a field or in
-// one of the old annotations.
+// requiresAppArmor reports whether a container has a profile other than Unconfined, in a field or in a
+// deprecated beta annotation.
 func requiresAppArmor(pod *v1.Pod) bool {
 	confined := func(p *v1.AppArmorProfile) bool { return p != nil && p.Type != v1.AppArmorProfileTypeUnconfined }
 	if sc := pod.Spec.SecurityContext; sc != nil && confined(sc.AppArmorProfile) {

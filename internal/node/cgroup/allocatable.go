@@ -33,7 +33,7 @@ func (t *Tree) AllMemory() (limit, workingSet int64, ok bool) {
 	return t.allMemory, max(usage-inactive, 0), err == nil && statErr == nil
 }
 
-// readNumber returns the number in the first line of a file that starts with prefix.
+// readNumber finds the first line in file that starts with prefix and parses the rest of that line as an integer.
 func readNumber(file, prefix string) (int64, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {

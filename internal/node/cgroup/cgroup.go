@@ -1,6 +1,6 @@
-// Package cgroup manages the cgroups above those of the containers: one for all pods, one for the QoS classes Burstable
-// and BestEffort, one for each pod. The container runtime creates the cgroups of containers below these. Cgroup v1 and
-// v2 are both supported.
+// Package cgroup manages the parent cgroups of containers: one for all pods, one each for the Burstable and BestEffort
+// QoS classes, and one per pod. The container runtime creates the container cgroups below the pod's cgroup. Cgroup v1
+// and v2 are both supported.
 //
 //	BASE                  all pods, like /proa-1a2b3c4d/kubepods
 //	├── podUID            Guaranteed
@@ -29,7 +29,7 @@ import (
 // requiredControllers are the controllers that measure and limit pods.
 var requiredControllers = []string{"cpu", "memory", "pids"}
 
-// delegatedControllers are enabled for the containers in every cgroup above them (v2).
+// delegatedControllers are enabled in cgroup.subtree_control of every ancestor of a container cgroup (v2 only).
 var delegatedControllers = []string{"cpu", "memory", "pids", "cpuset", "io", "hugetlb"}
 
 // Tree is the part of the cgroup hierarchy that holds pods.
@@ -39,9 +39,9 @@ type Tree struct {
 	v2   bool
 	// dirs maps each controller to the mount point of its hierarchy (v1), or "" to the unified hierarchy (v2).
 	dirs       map[string]string
-	pids       int64 // maximum per pod; 0 = no limit
+	pids       int64 // PID limit per pod; 0 means unlimited
 	noCPUQuota bool
-	allMemory  int64 // see LimitAll
+	allMemory  int64 // combined memory limit of all pods, set by LimitAll
 }
 
 // LimitPIDs sets how many processes and threads a pod may have; 0 = no limit. It
@@ -51,8 +51,7 @@ func (t *Tree) LimitPIDs(limit int64) { t.pids = limit }
 // IgnoreCPULimits makes pods run without a CPU quota. It must be called before Ensure.
 func (t *Tree) IgnoreCPULimits() { t.noCPUQuota = true }
 
-// Open finds the hierarchies below root (normally /sys/fs/cgroup) and creates base and the cgroups of the QoS classes
-// in it.
+// Open finds the hierarchies below root (normally /sys/fs/cgroup) and creates the base cgroup and its QoS class cgroups.
 func Open(root, base string) (*Tree, error) {
 	t := &Tree{root: root, base: path.Clean("/" + base), dirs: map[string]string{}}
 	if _, err := os.Stat(filepath.Join(root, "cgroup.controllers")); err == nil {
@@ -130,8 +129,7 @@ func (t *Tree) set(dir string, r *runtimeapi.LinuxContainerResources) error {
 	return errors.Join(err, t.write("memory", dir, memoryLimit(t.v2, r.MemoryLimitInBytes)))
 }
 
-// SetBurstable sets the CPU shares of all Burstable pods together, which is the sum
-// of their requests.
+// SetBurstable sets the CPU shares of the Burstable QoS cgroup. The caller passes the sum of the shares of its pods.
 func (t *Tree) SetBurstable(shares int64) error {
 	return t.write("cpu", t.base+"/burstable", cpuShares(t.v2, shares))
 }
@@ -235,9 +233,8 @@ func (t *Tree) mkdir(dir string) error {
 	return nil
 }
 
-// delegate enables the controllers for the cgroups below dir, from the root down (v2). A
-// controller that the kernel or the parent cgroup does not have is left out, unless it is
-// required.
+// delegate enables the controllers for the cgroups below dir, from the root down (v2). An unavailable controller is an
+// error only if it is in requiredControllers.
 func (t *Tree) delegate(dir string) error {
 	if !t.v2 {
 		return nil

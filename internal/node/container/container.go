@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/expand"
 )
 
-// Input holds what a container's config needs besides the pod.
+// Input holds the values, other than the pod spec, needed to build a container config.
 type Input struct {
 	Attempt   int    // restart count
 	Hash      string // hash of the container's spec, see podlife.HashContainer
@@ -60,7 +60,7 @@ func Config(pod *v1.Pod, c *v1.Container, node Node, in Input) (*runtimeapi.Cont
 }
 
 // withIDMappings sets the ID mappings of the pod's user namespace on the volume mounts, so that
-// root in the pod owns the files of root on the node.
+// root in the pod owns the files that root owns on the host.
 func withIDMappings(mounts []*runtimeapi.Mount, userns *runtimeapi.UserNamespace) []*runtimeapi.Mount {
 	for _, m := range mounts {
 		m.UidMappings, m.GidMappings = userns.GetUids(), userns.GetGids()
@@ -92,8 +92,8 @@ func containerAnnotations(c *v1.Container, in Input) map[string]string {
 	}
 }
 
-// stopSignal returns the signal in the spec; the default leaves the choice to the image and the
-// runtime.
+// stopSignal returns the stop signal from the spec, or SIGNAL_RUNTIME_DEFAULT to let
+// the image and runtime choose.
 func stopSignal(c *v1.Container) runtimeapi.Signal {
 	if c.Lifecycle == nil || c.Lifecycle.StopSignal == nil {
 		return runtimeapi.Signal_SIGNAL_RUNTIME_DEFAULT

@@ -53,7 +53,7 @@ func podResolver(pod *v1.Pod, node Node) (r Resolver, omitted []string) {
 	return untruncatedResolver(pod, node).truncate()
 }
 
-// untruncatedResolver returns what the pod's dnsPolicy and dnsConfig ask for.
+// untruncatedResolver builds the resolver configuration from the pod's dnsPolicy and dnsConfig, ignoring the limits.
 func untruncatedResolver(pod *v1.Pod, node Node) Resolver {
 	r := policyResolver(pod, node)
 	if c := pod.Spec.DNSConfig; c != nil {
@@ -112,9 +112,9 @@ func policyResolver(pod *v1.Pod, node Node) Resolver {
 	}
 }
 
-// nodeResolver returns the node's resolver as the pod can use it. A pod with its own network namespace can't reach
-// servers on the node's loopback addresses, like docker's 127.0.0.11, nor on link-local addresses, like a router's
-// fe80::1%eth0: the cluster's DNS server, which forwards to them, takes their place.
+// nodeResolver returns the node's resolver configuration, adapted for the pod. A pod with its own network namespace
+// cannot reach nameservers on loopback (Docker's 127.0.0.11) or link-local (fe80::1%eth0) addresses. Such
+// nameservers are replaced by the cluster DNS server, which forwards to them.
 func nodeResolver(pod *v1.Pod, node Node) Resolver {
 	r := node.Resolver
 	if pod.Spec.HostNetwork || len(node.ClusterDNS) == 0 || !slices.ContainsFunc(r.Servers, onlyForTheNode) {
@@ -139,11 +139,12 @@ func union(a, b []string) []string {
 	return out
 }
 
-// oneLine keeps an option, which the API does not validate, from adding lines to resolv.conf.
+// oneLine replaces line breaks and NUL with spaces. The API does not validate DNS options, so an option could
+// otherwise inject lines into resolv.conf.
 var oneLine = strings.NewReplacer("\n", " ", "\r", " ", "\x00", " ").Replace
 
-// mergeOptions returns the options of have that the pod does not set, followed by the pod's. If several options have
-// the same name, the last one wins.
+// mergeOptions returns the inherited DNS options that the pod does not override, followed by the pod's options. If
+// several options have the same name, the last one wins.
 func mergeOptions(have []string, own []v1.PodDNSConfigOption) []string {
 	last := map[string]int{}
 	for i, o := range own {

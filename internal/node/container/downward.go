@@ -15,19 +15,19 @@ import (
 type Node struct {
 	Name          string
 	IPs           []string // the primary address first
-	ClusterDomain string   // "cluster.local"
-	ClusterDNS    []string // addresses of the cluster's DNS servers; empty: pods use Resolver
+	ClusterDomain string   // for example "cluster.local"
+	ClusterDNS    []string // cluster DNS server addresses; if empty, pods use Resolver
 	Resolver      Resolver // the node's resolv.conf
 	HostsFile     string   // content of the node's /etc/hosts, for pods with hostNetwork
 	Allocatable   v1.ResourceList
-	MemoryBytes   int64 // capacity, for oom_score_adj
+	MemoryBytes   int64 // memory capacity, used to compute oom_score_adj
 	CgroupV2      bool
-	SwapControl   bool  // the memory controller limits swap too
-	SwapBytes     int64 // capacity
+	SwapControl   bool  // whether the memory controller can limit swap
+	SwapBytes     int64 // swap capacity
 	Limits        LimitPolicy
 
 	LogDir     string // parent of the pods' log directories
-	SeccompDir string // base of Localhost profiles
+	SeccompDir string // directory of Localhost seccomp profiles
 	// Thermal are the thermal_throttle files in sysfs. They are masked like maskedPaths,
 	// since they are a side channel between containers.
 	Thermal []string
@@ -39,8 +39,7 @@ type LimitPolicy struct {
 	// LimitedSwap lets containers of Burstable pods use swap in proportion to their memory request
 	// (memorySwap.swapBehavior).
 	LimitedSwap bool
-	// OneProcessOOM kills only the process that ran out of memory, also with cgroup v2
-	// (singleProcessOOMKill).
+	// OneProcessOOM kills only the process that ran out of memory, even with cgroup v2 (singleProcessOOMKill).
 	OneProcessOOM bool
 	// NoSeccompDefault runs containers unconfined if their spec has no seccomp profile.
 	NoSeccompDefault bool

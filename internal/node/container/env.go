@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/expand"
 )
 
-// Sources reads the values of an environment that are outside the pod. For an absent ConfigMap or
+// Sources reads the objects and volumes that environment variables refer to. For an absent ConfigMap or
 // Secret the error satisfies apierrors.IsNotFound.
 type Sources struct {
 	ConfigMap func(namespace, name string) (*v1.ConfigMap, error)

@@ -16,8 +16,8 @@ import (
 // maxEnvFile is the maximum number of bytes read from the file of a fileKeyRef, which is written by a container.
 const maxEnvFile = 8 << 20
 
-// fileKey resolves a fileKeyRef. As in the kubelet, an empty value counts as a missing key, and optional tolerates a
-// missing key but not a missing file.
+// fileKey resolves a fileKeyRef. As in the kubelet, an empty value counts as a missing key, and "optional: true"
+// tolerates a missing key but not a missing file.
 func (r *envResolver) fileKey(ref *v1.FileKeySelector) (string, bool, error) {
 	dir, err := r.sources.Volume(ref.VolumeName)
 	if err != nil {
@@ -54,8 +54,8 @@ func readEnvFile(volume, path, key string) (string, error) {
 //	NAME='literal text, which may
 //	span lines' # comment
 //
-// Whatever follows the assignment is not checked. A line has at most 64 KiB. Errors never quote the
-// file, which may hold secrets.
+// Text after the matching assignment is not validated. Lines are limited to 64 KiB. Errors never quote the file,
+// which may hold secrets.
 func findEnvValue(file io.Reader, key string) (string, error) {
 	p := envParser{lines: bufio.NewScanner(file)}
 	for p.nextLine() {
@@ -85,7 +85,7 @@ func (p *envParser) nextLine() bool {
 	return p.lines.Scan()
 }
 
-// assignment parses the assignment that begins with line.
+// assignment parses one NAME='value' assignment, given its first line.
 func (p *envParser) assignment(line string) (name, value string, err error) {
 	name, right, found := strings.Cut(line, "=")
 	switch {
@@ -95,7 +95,7 @@ func (p *envParser) assignment(line string) (name, value string, err error) {
 		return "", "", errors.New("the name is missing")
 	case strings.TrimRight(name, blanks) != name:
 		return "", "", errors.New("whitespace between the name and '='")
-	case trimBlanks(right) != right: // for a shell, the assignment ends at the blank
+	case trimBlanks(right) != right: // as in a shell, whitespace after '=' means an empty value
 		return name, "", nil
 	case !strings.HasPrefix(right, "'"):
 		return "", "", errors.New("the value must be in single quotes")
@@ -104,7 +104,7 @@ func (p *envParser) assignment(line string) (name, value string, err error) {
 	return name, value, err
 }
 
-// quoted reads a value up to its closing quote. text is the rest of the line after the opening one.
+// quoted reads a value up to its closing quote. The argument is the rest of the line after the opening quote.
 func (p *envParser) quoted(text string) (string, error) {
 	var value strings.Builder
 	for {

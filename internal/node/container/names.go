@@ -8,8 +8,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Labels of every sandbox and container. The agent finds the pods' containers by them
-// after a restart. They are the kubelet's, since other tools read them too.
+// Labels set on sandboxes and containers. The agent uses them to find each pod's containers after a restart. The names
+// match the kubelet's because other tools read them too.
 const (
 	LabelPodName       = "io.kubernetes.pod.name"
 	LabelPodNamespace  = "io.kubernetes.pod.namespace"
@@ -26,7 +26,7 @@ const (
 	AnnotationPodGrace      = "io.kubernetes.pod.terminationGracePeriod"
 )
 
-// maxHostname is the kernel's limit for host names (64) minus one, as upstream.
+// maxHostname is the kernel's limit for host names (64) minus one, as in the kubelet.
 const maxHostname = 63
 
 // Hostname returns the host name of the pod's sandbox.
@@ -78,7 +78,7 @@ func LogLinkName(pod *v1.Pod, containerName, id string) string {
 // LogLinkPattern returns a glob that matches all of the pod's LogLinkNames. For a long name it may also match those of
 // pods whose names share a prefix.
 func LogLinkPattern(pod *v1.Pod) string {
-	const neverShortened = 50 // namespace, container name and ID leave room for at least this much
+	const neverShortened = 50 // name bytes that always fit next to the namespace, container name and ID
 	name := pod.Name
 	if len(name) > neverShortened {
 		name = name[:neverShortened] + "*"

@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// Values of the kernel's CPU controller.
+// Defaults and bounds of the kernel's CPU controller.
 const (
 	cpuPeriod = 100_000 // microseconds
 	minQuota  = 1_000
@@ -34,7 +34,7 @@ const (
 // systemCritical is the priority of the class system-node-critical.
 const systemCritical = 2_000_001_000
 
-// systemCriticalPods is the priority of the class system-cluster-critical, the lowest critical one.
+// systemCriticalPods is the priority of system-cluster-critical, the lower of the two critical priority classes.
 const systemCriticalPods = 2_000_000_000
 
 // Resources returns the cgroup values of a container.
@@ -55,8 +55,7 @@ func Resources(pod *v1.Pod, c *v1.Container, node Node) *runtimeapi.LinuxContain
 		r.Unified = map[string]string{}
 	}
 	if node.CgroupV2 && !node.Limits.OneProcessOOM {
-		// The OOM killer kills all processes of the container, since a container that has lost some of them rarely
-		// works.
+		// Make the OOM killer kill all processes in the container, because a partially killed container rarely works.
 		r.Unified["memory.oom.group"] = "1"
 	}
 	setSwapLimit(r, node, swapLimit(pod, c, node))
@@ -80,8 +79,8 @@ func effectiveLimits(pod *v1.Pod, c *v1.Container) v1.ResourceList {
 	return limits
 }
 
-// setSwapLimit sets the swap limit in bytes. With cgroup v1 the kernel's limit is for memory and
-// swap together and no swap is allowed.
+// setSwapLimit sets the swap limit in bytes. On cgroup v1, it always disables swap by setting the memory+swap limit
+// to the memory limit.
 func setSwapLimit(r *runtimeapi.LinuxContainerResources, node Node, bytes int64) {
 	switch {
 	case !node.SwapControl:
@@ -104,8 +103,8 @@ func swapLimit(pod *v1.Pod, c *v1.Container, node Node) int64 {
 	return int64(float64(request.Value()) / float64(node.MemoryBytes) * float64(node.SwapBytes))
 }
 
-// PodResources returns the values of the pod's own cgroup: the sum of its containers', with a limit
-// only if every container has one.
+// PodResources returns the settings of the pod-level cgroup, summed over the containers. A resource is limited only
+// if it has a pod-level limit or a limit in every container.
 func PodResources(pod *v1.Pod) *runtimeapi.LinuxContainerResources {
 	requests := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
 	limits := resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{})
@@ -206,12 +205,12 @@ func OOMScore(pod *v1.Pod, c *v1.Container, capacity int64) int64 {
 		}
 		request = max(request, least)
 	}
-	// Burstable pods stay between Guaranteed and BestEffort ones.
+	// Clamp the score so that Burstable pods rank between Guaranteed and BestEffort pods.
 	return min(max(1000-1000*request/capacity, 1000+oomGuaranteed), oomBestEffort-1)
 }
 
-// shareOfPodRequest returns each container's part of the memory that the pod requests in addition
-// to its containers' requests.
+// shareOfPodRequest returns the pod-level memory request minus the containers' requests, divided evenly
+// among the containers.
 func shareOfPodRequest(pod *v1.Pod) int64 {
 	if pod.Spec.Resources == nil {
 		return 0

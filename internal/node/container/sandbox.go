@@ -5,7 +5,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// SandboxInput holds what a sandbox's config needs besides the pod.
+// SandboxInput holds the values, other than the pod spec, needed to build a sandbox config.
 type SandboxInput struct {
 	Attempt      uint32
 	CgroupParent string                    // the pod's cgroup, relative to the root of each controller

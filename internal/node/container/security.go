@@ -74,7 +74,7 @@ func checkNonRoot(pod *v1.Pod, c *v1.Container, sc *v1.SecurityContext, image Im
 		return nil
 	case image.UID != nil && *image.UID == 0:
 		return fmt.Errorf("container has runAsNonRoot and image will run as root %s", where)
-	case image.UID != nil && (*image.UID < 0 || *image.UID > math.MaxInt32): // a runtime might truncate it to 0
+	case image.UID != nil && (*image.UID < 0 || *image.UID > math.MaxInt32): // a runtime might truncate the UID to 0
 		return fmt.Errorf("container has runAsNonRoot and image has an invalid user id (%d) %s", *image.UID, where)
 	case image.UID == nil && image.Name != "":
 		return fmt.Errorf("container has runAsNonRoot and image has non-numeric user (%s), cannot verify user is non-root %s", image.Name, where)
@@ -124,7 +124,7 @@ func setUser(out *runtimeapi.LinuxContainerSecurityContext, sc *v1.SecurityConte
 	}
 	if sc.RunAsGroup != nil {
 		out.RunAsGroup = &runtimeapi.Int64Value{Value: *sc.RunAsGroup}
-		if out.RunAsUser == nil && out.RunAsUsername == "" { // CRI: no group without a user
+		if out.RunAsUser == nil && out.RunAsUsername == "" { // the CRI requires a user when a group is set
 			out.RunAsUser = &runtimeapi.Int64Value{}
 		}
 	}
@@ -184,7 +184,8 @@ func groupsPolicy(pod *v1.Pod) runtimeapi.SupplementalGroupsPolicy {
 	return runtimeapi.SupplementalGroupsPolicy_Merge
 }
 
-// seccompProfile returns the seccomp profile; without one in the spec, the runtime's default.
+// seccompProfile returns the container's seccomp profile. If the spec sets none, the profile is
+// RuntimeDefault, or Unconfined for privileged containers and with NoSeccompDefault.
 func seccompProfile(sc *v1.SecurityContext, node Node) (*runtimeapi.SecurityProfile, error) {
 	p := sc.SeccompProfile
 	switch {

@@ -10,12 +10,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// apiService is the name of the API server's Service in the namespace default. Every pod gets its
-// variables.
+// apiService is the name of the API server's Service in the default namespace. Every pod gets
+// environment variables for this Service.
 const apiService = "kubernetes"
 
-// serviceEnv returns the service environment variables: those of the Services in the pod's
-// namespace, unless enableServiceLinks is false, and always those of the API server.
+// serviceEnv returns the Service environment variables for the API server and, unless
+// enableServiceLinks is false, for the Services in the pod's namespace.
 func serviceEnv(pod *v1.Pod, services []*v1.Service) map[string]string {
 	links := pod.Spec.EnableServiceLinks == nil || *pod.Spec.EnableServiceLinks
 	visible := map[string]*v1.Service{}

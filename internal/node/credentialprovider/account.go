@@ -24,7 +24,7 @@ type ServiceAccounts interface {
 }
 
 // ForPod returns providers that pass a token of the pod's service account to the plugins that have tokenAttributes
-// (KEP-4412). accounts is for the pod's namespace.
+// (KEP-4412). The accounts client must be scoped to the pod's namespace.
 func (p *Providers) ForPod(pod *v1.Pod, accounts ServiceAccounts) *Providers {
 	out := *p
 	out.pod, out.accounts = pod, accounts
@@ -35,7 +35,7 @@ func (p *Providers) ForPod(pod *v1.Pod, accounts ServiceAccounts) *Providers {
 type identity struct {
 	account     types.UID
 	annotations map[string]string
-	scope       string // equal for identities that share cached responses
+	scope       string // identities with the same scope share cached responses
 }
 
 // identify returns the identity for a plugin's tokenAttributes, or nil if the pod does not meet their requirements.
@@ -84,7 +84,8 @@ func (p *Providers) runWithToken(ctx context.Context, plugin provider, id *ident
 		return nil, err
 	}
 	if plugin.TokenAttributes.CacheType == kubelet.TokenServiceAccountTokenCacheType {
-		// The credentials may expire with the token, which the kubelet replaces after 80 % of its lifetime.
+		// The credentials may expire with the token, so cache them for at most 80% of its lifetime, when the kubelet
+		// would rotate it.
 		response.CacheDuration.Duration = min(response.CacheDuration.Duration, time.Until(token.Status.ExpirationTimestamp.Time)/5*4)
 		return response, nil
 	}
@@ -96,7 +97,7 @@ func (p *Providers) runWithToken(ctx context.Context, plugin provider, id *ident
 	return response, nil
 }
 
-// checkTokenAttributes calls reject for each rule, with whether t violates it.
+// checkTokenAttributes validates t by calling reject(violated, message) once per rule.
 func checkTokenAttributes(t *kubelet.ServiceAccountTokenAttributes, reject func(bool, string)) {
 	reject(t.ServiceAccountTokenAudience == "", "tokenAttributes.serviceAccountTokenAudience is required")
 	reject(t.CacheType != kubelet.TokenServiceAccountTokenCacheType && t.CacheType != kubelet.ServiceAccountServiceAccountTokenCacheType,

@@ -13,19 +13,19 @@ import (
 
 type auths map[string]credentialprovider.AuthConfig
 
-// scopeLocks bounds the concurrent runs of a plugin.
+// scopeLocks is the number of hashed locks per plugin, and therefore limits concurrent invocations.
 const scopeLocks = 32
 
 // cache holds the responses of a plugin, separately for each identity's scope.
 type cache struct {
-	running keymutex.KeyMutex // by scope, so that pods that start concurrently trigger only one run
+	running keymutex.KeyMutex // locked per scope, so concurrent pod starts run the plugin only once
 	now     func() time.Time
 
 	mu      sync.Mutex
 	entries map[cacheKey]entry
 }
 
-// cacheKey identifies a response. covers is a repository, a registry, or empty for all images.
+// cacheKey identifies a cached response. The covers field is a repository, a registry, or "" for all images.
 type cacheKey struct{ scope, covers string }
 
 type entry struct {
@@ -37,7 +37,7 @@ func newCache() *cache {
 	return &cache{running: keymutex.NewHashed(scopeLocks), entries: map[cacheKey]entry{}, now: time.Now}
 }
 
-// get returns the credentials for an image from a cached plugin response that covers it, or else from run.
+// get returns the cached credentials for an image. On a cache miss, it calls run and caches the response.
 func (c *cache) get(scope string, image reference.Named, run func() (*credentialprovider.CredentialProviderResponse, error)) (auths, error) {
 	c.running.LockKey(scope)
 	defer c.running.UnlockKey(scope)

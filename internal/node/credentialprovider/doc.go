@@ -1,8 +1,8 @@
 // Package credentialprovider runs exec plugins on the host to get image registry credentials, as the upstream kubelet
 // does (KEP-2133). Cloud registries issue credentials that expire within hours, so a Secret cannot hold them.
 //
-// In: a CredentialProviderConfig and the directory of the plugins; the image that is about to be pulled. Out:
-// credentials by registry.
+// The inputs are a CredentialProviderConfig, the plugin directory and the image to pull. The output is
+// credentials per registry.
 //
 //	config.go    PURE  file → Providers, with all its errors
 //	provider.go        runs a plugin: request on standard input, response on standard output

@@ -9,8 +9,9 @@ import (
 	"github.com/proa-project/proa/internal/kube/dockerconfig"
 )
 
-// WithFiles returns providers that also have the node's own Docker configuration: the first config.json in dirs, or else
-// the first .dockercfg. It is read for every pull. As in the kubelet, its credential helpers are not run. p may be nil.
+// WithFiles returns providers that also use the node's Docker configuration: the first config.json in dirs or, if there
+// is none, the first .dockercfg. The file is reread for every pull. As in the kubelet, Docker credential helpers are not
+// run. The receiver may be nil.
 func (p *Providers) WithFiles(log *slog.Logger, dirs ...string) *Providers {
 	out := &Providers{log: log, dirs: dirs}
 	if p != nil {

@@ -25,7 +25,7 @@ func Matches(pattern, repository string) bool {
 	return wantPath == "" || rest == wantPath || strings.HasPrefix(rest, wantPath+"/")
 }
 
-// splitPort also removes the brackets of an IPv6 address, which a pattern would read as a character class.
+// splitPort splits host[:port] and strips IPv6 brackets, which path.Match would treat as a character class.
 func splitPort(address string) (host, port string) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	credentialprovider "k8s.io/kubelet/pkg/apis/credentialprovider/v1"
 )
 
-// timeout bounds a run of a plugin, like upstream's.
+// timeout limits each plugin invocation. The value matches the kubelet's.
 const timeout = time.Minute
 
 // Providers are the plugins of a CredentialProviderConfig. They are safe for concurrent use.
@@ -45,7 +45,7 @@ type Credential struct {
 	Provider, File                    string // source of the credentials; exactly one is set
 	Registry                          string
 	Username, Password, IdentityToken string
-	// ServiceAccount is the account that they were issued for. If empty, they are valid for all pods.
+	// ServiceAccount is the account for which the credentials were issued. If empty, they are valid for all pods.
 	ServiceAccount types.UID
 }
 
@@ -71,7 +71,8 @@ func (p *Providers) Credentials(ctx context.Context, image string) []Credential 
 	return found
 }
 
-// fromPlugin returns a plugin's credentials for an image. As upstream, the plugin gets the name without a tag or digest.
+// fromPlugin returns a plugin's credentials for an image. As in the kubelet, the plugin receives the image name without
+// a tag or digest.
 func (p *Providers) fromPlugin(ctx context.Context, plugin provider, image reference.Named) (found []Credential, err error) {
 	id, err := p.identify(ctx, plugin.TokenAttributes)
 	if id == nil {
@@ -120,7 +121,7 @@ func (p provider) run(ctx context.Context, request credentialprovider.Credential
 		return nil, fmt.Errorf("%s: its response is not JSON: %w", p.binary, err)
 	}
 	if response.APIVersion != p.APIVersion || response.Kind != "CredentialProviderResponse" {
-		return nil, fmt.Errorf("%s returned a %q of %q, not a CredentialProviderResponse of %s", p.binary, response.Kind, response.APIVersion, p.APIVersion)
+		return nil, fmt.Errorf("%s returned kind %q and apiVersion %q, want a CredentialProviderResponse with apiVersion %s", p.binary, response.Kind, response.APIVersion, p.APIVersion)
 	}
 	if response.CacheDuration == nil {
 		response.CacheDuration = new(*p.DefaultCacheDuration)

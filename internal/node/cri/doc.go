@@ -1,4 +1,4 @@
-// Package cri is the node agent's client of the Container Runtime Interface. The runtime is
-// either a server in this process, which is called directly (InProcess), or one behind a socket,
-// by gRPC (Dial). Both have the same interfaces, Runtime and Images.
+// Package cri is the node agent's client of the Container Runtime Interface. It calls an in-process
+// runtime directly (InProcess) and an external runtime over gRPC (Dial). Both are used through the
+// Runtime and Images interfaces.
 package cri

@@ -28,7 +28,7 @@ func (s *inProcess) ContainerEvents(ctx context.Context, f func(*runtimeapi.Cont
 	return err
 }
 
-// eventSink is a gRPC stream that passes what the server sends to f.
+// eventSink is an in-process gRPC server stream that passes each event to f.
 type eventSink struct {
 	ctx context.Context
 	f   func(*runtimeapi.ContainerEventResponse)

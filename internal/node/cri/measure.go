@@ -7,10 +7,11 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Done is called after every call to the runtime. operation is the name that a kubelet's metrics give it.
+// Done is called after every runtime call, with the operation name that the kubelet's metrics
+// use for that call.
 type Done func(operation string, took time.Duration, err error)
 
-// Measure wraps the services so that done is called after each unary call.
+// Measure wraps the services so that the callback is invoked after each unary call.
 func Measure(r Runtime, i Images, done Done) (Runtime, Images) {
 	runtime := &measuredRuntime{r, done}
 	images := &measuredImages{i, done}
@@ -23,7 +24,7 @@ func Measure(r Runtime, i Images, done Done) (Runtime, Images) {
 	return runtime, images
 }
 
-// measure calls the service, and then done with the result.
+// measure times a CRI call and reports its duration and error to the done callback.
 func measure[Q, R any](ctx context.Context, done Done, operation string, call func(context.Context, Q) (R, error), req Q) (R, error) {
 	began := time.Now()
 	resp, err := call(ctx, req)

@@ -55,7 +55,7 @@ type Images interface {
 	ImageFsInfo(context.Context, *runtimeapi.ImageFsInfoRequest) (*runtimeapi.ImageFsInfoResponse, error)
 }
 
-// The generated servers implement the interfaces as they are.
+// The generated CRI server interfaces satisfy Runtime and Images without an adapter.
 var (
 	_ Runtime = runtimeapi.RuntimeServiceServer(nil)
 	_ Images  = runtimeapi.ImageServiceServer(nil)

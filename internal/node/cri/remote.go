@@ -9,7 +9,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// maxMessage is the limit of upstream's CRI client. gRPC's default of 4 MiB is too small for a list of many containers.
+// maxMessage is the message size limit of upstream's CRI client. gRPC's default of 4 MiB is too small for a list of
+// many containers.
 const maxMessage = 16 << 20
 
 // Dial returns a client for a CRI socket ("unix:///run/containerd/containerd.sock"). It connects on the first call and
@@ -59,7 +60,7 @@ func (r *Remote) ContainerEvents(ctx context.Context, f func(*runtimeapi.Contain
 	}
 }
 
-// The methods below leave out the call options of the generated clients.
+// The methods below wrap the generated gRPC clients to drop their grpc.CallOption parameter.
 
 func (r *Remote) Version(ctx context.Context, req *runtimeapi.VersionRequest) (*runtimeapi.VersionResponse, error) {
 	return r.runtime.Version(ctx, req)

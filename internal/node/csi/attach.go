@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Intervals at which a VolumeAttachment is polled. A node may read them, but not watch them.
+// Polling intervals for a VolumeAttachment. Nodes are authorized to get VolumeAttachments but not to watch them.
 const (
 	firstPoll       = 20 * time.Millisecond
 	maxPollInterval = time.Second

@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// nodeIDs is the Node's annotation with the ID that each driver has for the node.
+// nodeIDs is the key of the Node annotation that maps each driver name to the driver's ID for this node.
 const nodeIDs = "csi.volume.kubernetes.io/nodeid"
 
 // driverInfo is what a driver reports about this node.
@@ -34,12 +34,14 @@ func newCSINode(node *v1.Node) *storagev1.CSINode {
 	}
 }
 
-// ownedBy reports whether the object belongs to this Node, not to an earlier one of the same name.
+// ownedBy reports whether the CSINode is owned by this Node rather than by a deleted
+// Node with the same name.
 func ownedBy(n *storagev1.CSINode, node *v1.Node) bool {
 	return slices.ContainsFunc(n.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == "Node" && r.UID == node.UID })
 }
 
-// withDriver returns the object with this state of the driver, or nil if nothing changes.
+// withDriver returns a copy of the CSINode with the driver's entry added or updated, or nil if
+// nothing changes.
 func withDriver(n *storagev1.CSINode, f driverInfo) *storagev1.CSINode {
 	want := storagev1.CSINodeDriver{Name: f.driver, NodeID: f.nodeID, TopologyKeys: slices.Sorted(maps.Keys(f.topology))}
 	if f.maxVolumes > 0 {
@@ -69,7 +71,7 @@ func limitOf(d storagev1.CSINodeDriver) int32 {
 	return *d.Allocatable.Count
 }
 
-// withoutDriver returns the object without the driver, or nil if nothing changes.
+// withoutDriver returns a copy of the CSINode without the driver, or nil if nothing changes.
 func withoutDriver(n *storagev1.CSINode, name string) *storagev1.CSINode {
 	at := slices.IndexFunc(n.Spec.Drivers, func(d storagev1.CSINodeDriver) bool { return d.Name == name })
 	if at < 0 {
@@ -80,9 +82,9 @@ func withoutDriver(n *storagev1.CSINode, name string) *storagev1.CSINode {
 	return changed
 }
 
-// nodePatch returns a merge patch that adds the driver to the Node's annotation and labels, or
-// removes it (with an empty nodeID); nil if nothing changes. A topology label that has another
-// value already is an error, since the scheduler would place volumes wrongly.
+// nodePatch returns a merge patch that adds the driver to the Node's annotation and labels, or nil
+// if nothing changes. An empty nodeID removes the driver from the annotation. A conflicting
+// topology label is an error, because the scheduler would misplace volumes.
 func nodePatch(node *v1.Node, f driverInfo) ([]byte, error) {
 	ids := map[string]string{}
 	if text := node.Annotations[nodeIDs]; text != "" {
@@ -108,7 +110,7 @@ func nodePatch(node *v1.Node, f driverInfo) ([]byte, error) {
 	if !changed {
 		return nil, nil
 	}
-	var annotation any // null removes it
+	var annotation any // null in a merge patch removes the annotation
 	if len(ids) > 0 {
 		text, err := json.Marshal(ids)
 		if err != nil {

@@ -22,7 +22,7 @@ type driver struct {
 	capabilities map[pb.NodeServiceCapability_RPC_Type]bool
 }
 
-// connect does not block: gRPC connects lazily on the first call.
+// connect creates a client for a driver. It does not block, because gRPC connects lazily on the first call.
 func connect(name, endpoint string) (*driver, error) {
 	conn, err := plugins.Dial(endpoint)
 	if err != nil {
@@ -48,8 +48,8 @@ func (d *driver) supportsStaging() bool {
 	return d.capabilities[pb.NodeServiceCapability_RPC_STAGE_UNSTAGE_VOLUME]
 }
 
-// pathFor returns a path below Plugins or Pods as the driver sees it. The container of a driver that
-// was installed for /var/lib/kubelet has only that directory; the driver's endpoint shows it.
+// pathFor translates a path below Config.Plugins or Config.Pods to the path that the driver sees. A driver whose
+// endpoint is below /var/lib/kubelet has only that directory mounted in its container.
 func (m *Manager) pathFor(d *driver, path string) string {
 	if m.cfg.Kubelet == "" || !strings.HasPrefix(d.endpoint, m.cfg.Kubelet+"/") {
 		return path
@@ -91,7 +91,7 @@ func (s *drivers) add(d *driver) {
 	s.known[d.name] = d
 }
 
-// remove unregisters the driver, unless another endpoint has taken its place. It reports whether it did.
+// remove unregisters the driver unless it has re-registered at another endpoint, and reports whether it was removed.
 func (s *drivers) remove(name, endpoint string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -38,7 +38,7 @@ func (m *Manager) Expand(ctx context.Context, v *Volume, dir string) error {
 			request.StagingTargetPath = m.pathFor(d, filepath.Join(m.stagingDir(volumeID{v.driver(), v.handle()}), globalMount))
 		}
 		if request.Secrets, err = m.secret(ctx, "NodeExpandSecretRef", cmp.Or(volume.Spec.CSI, v.Persistent.Spec.CSI).NodeExpandSecretRef); err != nil {
-			return status.Error(codes.Unavailable, err.Error()) // the driver was not called
+			return status.Error(codes.Unavailable, err.Error()) // retryable, because the driver was not called
 		}
 		_, err := d.node.NodeExpandVolume(ctx, request)
 		return err

@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// reportInUse updates the Node's volumesInUse from the records. The attach/detach controller detaches
-// no volume in that list, so a volume must be in it before the driver is called.
+// reportInUse updates the Node's volumesInUse from the record files. The attach/detach controller
+// never detaches a listed volume, so a volume must be listed before the driver is called.
 func (m *Manager) reportInUse(ctx context.Context) error {
 	m.reporting.Lock()
 	defer m.reporting.Unlock()

@@ -29,15 +29,15 @@ type Config struct {
 	Node    string // name of this node
 	Plugins string // directory in which volumes are staged
 	Pods    string // parent of the pod directories
-	// Kubelet is a directory in which Plugins and Pods are mounted too, as plugins and pods; it may be empty.
+	// Kubelet is an optional directory in which Plugins and Pods are bind-mounted as "plugins" and "pods".
 	Kubelet string
 	Client  kubernetes.Interface
 	Events  events.EventRecorder
 	Log     *slog.Logger
 }
 
-// Manager keeps track of the CSI drivers of this node and has them mount volumes. Its
-// methods may be called concurrently.
+// Manager keeps track of the CSI drivers of this node and calls them to mount volumes. Its methods
+// may be called concurrently.
 type Manager struct {
 	cfg     Config
 	drivers drivers
@@ -100,13 +100,13 @@ func (m *Manager) publishedDirs(v volumeID) ([]string, error) {
 	return dirs, err
 }
 
-// requiresAttachment reports whether volumes of the driver must be attached to the node first.
-// That is the default, also for a driver without an object.
+// requiresAttachment reports whether volumes of the driver must be attached to the node first. The default is
+// true, even if there is no CSIDriver object.
 func requiresAttachment(d *storagev1.CSIDriver) bool {
 	return d == nil || d.Spec.AttachRequired == nil || *d.Spec.AttachRequired
 }
 
-// driverObject returns the CSIDriver object; nil where there is none.
+// driverObject returns the CSIDriver object, or nil if there is none.
 func (m *Manager) driverObject(ctx context.Context, name string) (*storagev1.CSIDriver, error) {
 	d, err := m.cfg.Client.StorageV1().CSIDrivers().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {

@@ -22,13 +22,13 @@ import (
 // or Unmount, picks up the result.
 const callTime = 2 * time.Minute
 
-// appearTime is how long a volume may take to appear after its driver has published it. Some drivers return before the
-// process that mounts it in the background has done so, which a container that starts immediately would miss.
+// appearTime is how long a volume may take to appear after its driver has published it. Some drivers mount asynchronously,
+// so a container started immediately would not see the mount.
 const appearTime = time.Second
 
 // Mounted is the result of Mount.
 type Mounted struct {
-	Path string // directory, or device
+	Path string // mounted directory or block device
 	// Fresh is true if this call has published the volume, and false if it was published already.
 	Fresh bool
 	// ApplyFSGroup is true if the caller must change the group of the files to the pod's fsGroup, because the driver doesn't.
@@ -91,8 +91,8 @@ func (m *Manager) Mount(ctx context.Context, v *Volume, dir string, republish bo
 	return out, awaitPublished(ctx, out.Path, v.block())
 }
 
-// awaitPublished waits until the volume is at the path, for appearTime at most: a driver may also have written files
-// there without a mount.
+// awaitPublished waits up to appearTime for the volume to appear at path. A timeout is not an error, because some drivers
+// write files there without mounting anything.
 func awaitPublished(ctx context.Context, path string, block bool) error {
 	for deadline := time.Now().Add(appearTime); ; {
 		there, err := published(path, block)
@@ -107,7 +107,7 @@ func awaitPublished(ctx context.Context, path string, block bool) error {
 	}
 }
 
-// saveRecord writes the record of a volume, which must be done before the driver is called.
+// saveRecord writes the volume's record file. It must be called before any driver call for the volume.
 func (m *Manager) saveRecord(ctx context.Context, v *Volume, dir string, attached bool) error {
 	r := record{Volume: v.Name, Handle: v.handle(), Driver: v.driver(), Node: m.cfg.Node, Mode: string(v.mode())}
 	if v.Persistent == nil || !attached {
@@ -120,8 +120,8 @@ func (m *Manager) saveRecord(ctx context.Context, v *Volume, dir string, attache
 	return m.reportInUse(ctx)
 }
 
-// addSecrets adds to the request what the driver's CSIDriver object asks for: secrets,
-// the pod's names, its service account tokens.
+// addSecrets adds the publish secret to the request, plus the pod information and service account tokens if the CSIDriver
+// object requests them.
 func (m *Manager) addSecrets(ctx context.Context, v *Volume, object *storagev1.CSIDriver, request *pb.NodePublishVolumeRequest) (err error) {
 	if request.Secrets, err = m.secret(ctx, "NodePublishSecretRef", v.publishSecret()); err != nil || object == nil {
 		return err
@@ -200,8 +200,7 @@ func published(path string, block bool) (bool, error) {
 	return stat.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 || block && stat.Mode&unix.S_IFMT == unix.S_IFBLK, nil
 }
 
-// Unmount removes what Mount created in dir, even if that was before a restart. A directory without a record is left
-// alone.
+// Unmount undoes Mount for dir, even after an agent restart. It does nothing if dir has no record file.
 func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	r, err := readRecord(dir)
 	if err != nil || r == nil {
@@ -223,7 +222,7 @@ func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	if r.Mode == string(storagev1.VolumeLifecycleEphemeral) {
 		return removeRecord(dir)
 	}
-	// The record is removed last: as long as there is one, the volume counts as used and stays staged.
+	// The record is removed last: while it exists, the volume counts as used and stays staged.
 	users, err := m.publishedDirs(r.volumeID())
 	if err != nil {
 		return err
@@ -248,7 +247,7 @@ func (m *Manager) unpublish(ctx context.Context, d *driver, r *record, path stri
 	if _, err := d.node.NodeUnpublishVolume(ctx, &pb.NodeUnpublishVolumeRequest{VolumeId: r.Handle, TargetPath: m.pathFor(d, path)}); err != nil {
 		return err
 	}
-	// The driver should have removed it; some don't.
+	// The driver should have removed the target path, but some drivers do not.
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -11,11 +11,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// recordFile has the same name as upstream's, which backup and audit tools rely on.
+// recordFile is the name of the per-volume metadata file. It matches the kubelet's, because backup and
+// audit tools rely on it.
 const recordFile = "vol_data.json"
 
-// record is what must be known to unmount a volume after a restart. It is written before the
-// driver is called, so that there is no mount without one.
+// record holds the data needed to unmount a volume after a restart. It is written before the driver is called, so
+// every mount has a record.
 type record struct {
 	Volume     string `json:"specVolID,omitempty"`
 	Handle     string `json:"volumeHandle"`
@@ -58,7 +59,7 @@ func readRecord(dir string) (*record, error) {
 }
 
 // records returns the records in all directories that match the pattern, by directory. A record that can't be read is
-// an error, since it may be that of the volume that the caller looks for.
+// an error, since it may belong to the volume that the caller is looking for.
 func records(pattern string) (map[string]*record, error) {
 	files, err := filepath.Glob(filepath.Join(pattern, recordFile))
 	if err != nil {
@@ -78,7 +79,7 @@ func records(pattern string) (map[string]*record, error) {
 	return found, nil
 }
 
-// removeRecord removes the record and its directory, which must be empty otherwise.
+// removeRecord removes the record and its directory, which must contain no other files.
 func removeRecord(dir string) error {
 	if err := os.Remove(filepath.Join(dir, recordFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -24,8 +24,8 @@ const (
 
 var _ plugins.Handler = (*Manager)(nil)
 
-// Register connects to a driver and reports it to the API server. The entry is removed when the driver goes away, but
-// not when the agent stops.
+// Register connects to a driver and adds it to the CSINode. The entry is removed when the driver unregisters, but not
+// when the agent stops.
 func (m *Manager) Register(ctx context.Context, p plugins.Plugin) (release func(context.Context), err error) {
 	if err := supported(p.Versions); err != nil {
 		return nil, err
@@ -120,8 +120,7 @@ func (m *Manager) changeCSINode(ctx context.Context, change func(*storagev1.CSIN
 	}
 }
 
-// csiNode returns the node's CSINode. It creates one where there is none or only that of an earlier node of the same
-// name.
+// csiNode returns the node's CSINode, creating it if it is missing or owned by a deleted Node with the same name.
 func (m *Manager) csiNode(ctx context.Context) (*storagev1.CSINode, error) {
 	node, err := m.cfg.Client.CoreV1().Nodes().Get(ctx, m.cfg.Node, metav1.GetOptions{})
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // Volume is one volume of one pod: a PersistentVolume, or one that the pod defines inline.
 type Volume struct {
 	Pod        *v1.Pod
-	Name       string // name of its directory under the pod directory
+	Name       string // name of the volume's subdirectory in the pod directory
 	Persistent *v1.PersistentVolume
 	Inline     *v1.CSIVolumeSource
 	ReadOnly   bool
@@ -29,8 +29,8 @@ func (v *Volume) driver() string {
 	return v.Persistent.Spec.CSI.Driver
 }
 
-// handle returns the driver's name of the volume. That of an inline volume is derived from the
-// pod, so that it is the same for each attempt.
+// handle returns the CSI volume ID. For an inline volume, the ID is derived from the pod UID and the volume name, so
+// it is stable across retries.
 func (v *Volume) handle() string {
 	if v.Inline != nil {
 		return fmt.Sprintf("csi-%x", sha256.Sum256([]byte(string(v.Pod.UID)+v.Name)))
@@ -49,7 +49,7 @@ func (v *Volume) block() bool {
 	return v.Persistent != nil && v.Persistent.Spec.VolumeMode != nil && *v.Persistent.Spec.VolumeMode == v1.PersistentVolumeBlock
 }
 
-// path returns the volume's path within dir, its directory under the pod directory.
+// path returns the mount point or device file inside the volume's directory.
 func (v *Volume) path(dir string) string {
 	if v.block() {
 		return filepath.Join(dir, deviceFile)
@@ -93,8 +93,8 @@ func (v *Volume) accessMode() v1.PersistentVolumeAccessMode {
 	return v.Persistent.Spec.AccessModes[0]
 }
 
-// capability describes the volume to a driver with these capabilities. group is the pod's fsGroup
-// or nil; a driver that can mount for a group gets it.
+// capability builds the VolumeCapability for a driver request. The group parameter is the pod's fsGroup or nil, and
+// is passed only to drivers that support VOLUME_MOUNT_GROUP.
 func (v *Volume) capability(capabilities map[pb.NodeServiceCapability_RPC_Type]bool, group *int64) *pb.VolumeCapability {
 	c := &pb.VolumeCapability{AccessMode: &pb.VolumeCapability_AccessMode{
 		Mode: accessMode(v.accessMode(), capabilities[pb.NodeServiceCapability_RPC_SINGLE_NODE_MULTI_WRITER]),
@@ -114,8 +114,8 @@ func (v *Volume) capability(capabilities map[pb.NodeServiceCapability_RPC_Type]b
 	return c
 }
 
-// accessMode translates an access mode. Drivers without the capability SINGLE_NODE_MULTI_WRITER
-// (multiWriter) know only one mode for a single node.
+// accessMode converts a Kubernetes access mode to a CSI access mode. Drivers without the SINGLE_NODE_MULTI_WRITER
+// capability (multiWriter) get SINGLE_NODE_WRITER for both single-node modes.
 func accessMode(mode v1.PersistentVolumeAccessMode, multiWriter bool) pb.VolumeCapability_AccessMode_Mode {
 	switch mode {
 	case v1.ReadOnlyMany:
@@ -163,8 +163,7 @@ func (v *Volume) needsFSGroup(d *storagev1.CSIDriver) bool {
 	return v.fsType() != "" && (v.Inline != nil || slices.Contains(v.Persistent.Spec.AccessModes, v1.ReadWriteOnce) || slices.Contains(v.Persistent.Spec.AccessModes, v1.ReadWriteOncePod))
 }
 
-// checkLifecycleMode returns an error if the driver does not support persistent or inline volumes,
-// whichever this is.
+// checkLifecycleMode returns an error if the driver does not support the volume's mode (Persistent or Ephemeral).
 func (v *Volume) checkLifecycleMode(d *storagev1.CSIDriver) error {
 	switch {
 	case d == nil && v.Inline == nil:

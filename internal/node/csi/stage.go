@@ -20,8 +20,8 @@ func (m *Manager) stagingDir(v volumeID) string {
 	return filepath.Join(m.cfg.Plugins, pluginName, v.driver, fmt.Sprintf("%x", sha256.Sum256([]byte(v.handle))))
 }
 
-// stage waits until the volume is attached, if the driver requires that, and stages it, if the
-// driver supports that. path is empty where nothing is staged. The caller has locked the volume.
+// stage waits for the volume to be attached, if required, and stages it. The returned path is empty
+// if the driver does not support staging. The caller must hold the volume's lock.
 func (m *Manager) stage(ctx context.Context, d *driver, object *storagev1.CSIDriver, v *Volume) (publishContext map[string]string, path string, err error) {
 	attached, err := m.awaitAttached(ctx, object, v)
 	if err != nil || !d.supportsStaging() {
@@ -54,7 +54,7 @@ func (m *Manager) stage(ctx context.Context, d *driver, object *storagev1.CSIDri
 		VolumeId: v.handle(), PublishContext: attached, StagingTargetPath: m.pathFor(d, path), VolumeCapability: v.capability(d.capabilities, groupOf(v.Pod)),
 		Secrets: secrets, VolumeContext: v.attributes(),
 	}); err != nil {
-		if before == nil && !expansion.MayBeActive(err) { // there is nothing to unstage
+		if before == nil && !expansion.MayBeActive(err) { // staging definitely failed, so nothing needs to be unstaged
 			err = errors.Join(err, removeStaging(dir))
 		}
 		return nil, "", err
@@ -92,8 +92,8 @@ func removeStaging(dir string) error {
 	return removeRecord(dir)
 }
 
-// unstageUnused unstages the driver's volumes that a crash left staged though no pod has them. It
-// is called before pods can use the driver.
+// unstageUnused unstages the driver's volumes that a crash left staged and that no pod uses. It is
+// called before pods can use the driver.
 func (m *Manager) unstageUnused(ctx context.Context, d *driver) {
 	left, err := records(filepath.Join(m.cfg.Plugins, pluginName, d.name, "*"))
 	if err != nil {

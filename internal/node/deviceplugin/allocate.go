@@ -40,8 +40,8 @@ func (m *Manager) Admit(ctx context.Context, pod *v1.Pod) error {
 	return nil
 }
 
-// Readmit returns an error like Admit's if a device that an earlier run of the agent allocated to the pod is not known
-// to be healthy.
+// Readmit rechecks a pod after an agent restart. It returns an admission error if any of the pod's devices
+// is not known to be healthy.
 func (m *Manager) Readmit(pod types.UID) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -59,7 +59,7 @@ func allocationError(err error) error {
 	return fmt.Errorf("Allocate failed due to %w, which is unexpected", err)
 }
 
-// requestsDevices reports whether a container requests a resource of a plugin.
+// requestsDevices reports whether a container requests a device plugin resource.
 func (m *Manager) requestsDevices(pod *v1.Pod) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -114,8 +114,8 @@ func (m *Manager) allocatePod(ctx context.Context, pod *v1.Pod) (podDevices, err
 	return out, nil
 }
 
-// allocate asks the plugin of a resource for n devices. It returns nil if the resource has no plugin. earlier holds the
-// devices allocated to the pod so far.
+// allocate asks the plugin of a resource for n devices. It returns nil if the resource has no plugin. The earlier
+// parameter holds the devices allocated to the pod so far.
 func (m *Manager) allocate(ctx context.Context, earlier podDevices, resource string, n int, reusable map[string]bool) (*allocation, error) {
 	m.mu.Lock()
 	p := m.plugins[resource]
@@ -148,8 +148,8 @@ func (m *Manager) allocate(ctx context.Context, earlier podDevices, resource str
 	return newAllocation(ids, resp.GetContainerResponses()[0]), nil
 }
 
-// preferred returns the devices that the plugin would choose, or nil if it has no preference or
-// fails: its choice is not binding.
+// preferred returns the plugin's preferred devices, or nil if it has none. Errors are ignored because the
+// preference is only a hint.
 func (e *endpoint) preferred(ctx context.Context, c candidates, n int) []string {
 	if !e.options.GetGetPreferredAllocationAvailable() || len(c.reusable)+len(c.free) < n {
 		return nil

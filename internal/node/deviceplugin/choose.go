@@ -8,12 +8,14 @@ import (
 
 // candidates are the devices that a container may get.
 type candidates struct {
-	// reusable devices belong to init containers of the same pod that have exited by then. They are taken first.
+	// reusable holds the devices of the pod's init containers that exit before this container starts. They are
+	// allocated first.
 	reusable []string
 	free     []string
 }
 
-// newCandidates returns the healthy devices that are free or reusable. used holds the devices allocated to any pod.
+// newCandidates returns the healthy devices that are free or reusable. The used set holds the devices
+// allocated to any pod.
 func newCandidates(devices map[string]bool, reusable, used map[string]bool) candidates {
 	var c candidates
 	for _, id := range slices.Sorted(maps.Keys(devices)) {

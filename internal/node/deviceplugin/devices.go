@@ -15,8 +15,7 @@ import (
 	pb "k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1"
 )
 
-// AddDevices adds to the container's config the settings that the plugins returned for the devices that Admit allocated
-// to it.
+// AddDevices applies the plugins' settings for the container's allocated devices to the container config.
 func (m *Manager) AddDevices(ctx context.Context, pod types.UID, config *runtimeapi.ContainerConfig) error {
 	m.mu.Lock()
 	allocations := m.pods[pod][config.GetMetadata().GetName()]
@@ -39,7 +38,7 @@ func (a *allocation) createHostPaths() error {
 	for _, mount := range a.Mounts {
 		if _, err := os.Stat(mount.HostPath); errors.Is(err, fs.ErrNotExist) {
 			if err := os.MkdirAll(mount.HostPath, 0o755); err != nil {
-				return fmt.Errorf("mount of a device plugin: %w", err)
+				return fmt.Errorf("create host path for device plugin mount: %w", err)
 			}
 		}
 	}
@@ -66,7 +65,7 @@ func (a *allocation) addTo(c *runtimeapi.ContainerConfig) {
 	maps.Copy(c.Annotations, a.Annotations)
 }
 
-// preStart lets a plugin prepare the devices before each start of a container, if it asks for that.
+// preStart calls PreStartContainer before each container start if the plugin requires that call.
 func (m *Manager) preStart(ctx context.Context, resource string, devices []string) error {
 	m.mu.Lock()
 	e := m.plugins[resource].endpoint()
@@ -93,7 +92,7 @@ func (m *Manager) Allocated(pod types.UID, container string) map[string][]string
 	return out
 }
 
-// Health returns the health of the container's devices, as its status shows it. Like upstream, it counts a device as
+// Health returns the health of the container's devices, for the container status. Like upstream, it counts a device as
 // healthy unless its plugin has reported otherwise.
 func (m *Manager) Health(pod *v1.Pod, c *v1.Container) (out []v1.ResourceStatus) {
 	m.mu.Lock()

@@ -5,7 +5,7 @@
 //	plugin ──Register──▶ kubelet.sock ─▶ ListAndWatch ─▶ capacity and allocatable of the node
 //	pod is admitted ─▶ choose devices ─▶ Allocate ─▶ environment, mounts and devices of its containers
 //
-// Plugins may also register through the plugin registry directory. Several may serve one resource during a rollout.
-// Allocations are kept in a file, because containers outlive the agent. Devices are free again once their pod has
-// terminated. Messages are those of the kubelet.
+// Plugins may also register through the plugin registry directory. Several plugin instances may serve one resource
+// during a rollout. Allocations are persisted in a file, because containers outlive the agent. Devices are released
+// when their pod terminates. Error messages match the kubelet's.
 package deviceplugin

@@ -23,8 +23,8 @@ import (
 // Socket is the name of the registration socket in Config.Dir.
 const Socket = "kubelet.sock"
 
-// stoppedCapacityPeriod is how long the devices of a stopped plugin still count as capacity, as
-// upstream. They are not allocatable.
+// stoppedCapacityPeriod is how long the devices of a stopped plugin still count as capacity, as in the kubelet. They
+// are not allocatable.
 const stoppedCapacityPeriod = 5 * time.Minute
 
 // Config holds the dependencies and settings of a Manager.
@@ -47,7 +47,7 @@ type Manager struct {
 	cfg   Config
 	tasks sync.WaitGroup
 
-	admission sync.Mutex // held while a pod is admitted, so that no two get the same device
+	admission sync.Mutex // serializes admission, so no two pods get the same device
 	reporting sync.Mutex // held during Config.Changed, so that an older report cannot overwrite a newer one
 
 	mu      sync.Mutex
@@ -131,7 +131,7 @@ func (m *Manager) removeCapacityLater(name string, p *plugin) {
 		m.mu.Lock()
 		replaced := p.connections != connections
 		if !replaced {
-			p.devices = nil // reported as zero, since the node's status keeps resources that are not reported
+			p.devices = nil // report zero; an omitted resource would keep its old value in the node status
 		}
 		m.mu.Unlock()
 		if !replaced {
@@ -140,7 +140,8 @@ func (m *Manager) removeCapacityLater(name string, p *plugin) {
 	})
 }
 
-// publish runs the steps that propagate a change of a resource's devices. A panic skips its step until the next change.
+// publish runs the steps that propagate a change of a resource's devices. If a step panics, the panic is recovered and
+// the remaining steps still run.
 func (m *Manager) publish(name string, steps ...func()) {
 	for _, step := range steps {
 		contain.Do("deviceplugin", name, step)

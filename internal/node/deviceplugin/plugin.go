@@ -13,18 +13,18 @@ import (
 	"github.com/proa-project/proa/internal/node/plugins"
 )
 
-// dialTimeout is how long a registering plugin may take to serve its socket, as upstream.
+// dialTimeout is how long a registering plugin may take to serve its socket, as in the kubelet.
 const dialTimeout = 10 * time.Second
 
 // callTimeout is the timeout of each call to a plugin, except ListAndWatch.
 const callTimeout = pb.KubeletPreStartContainerRPCTimeoutInSecs * time.Second
 
-// plugin is the state of a resource whose plugin has registered, in this run or in an earlier one. Manager.mu guards it.
+// plugin is the state of a resource whose plugin has registered, possibly before an agent restart. Manager.mu guards it.
 type plugin struct {
-	devices     map[string]bool // whether each can be allocated, by ID; none can without an endpoint
+	devices     map[string]bool // device ID → allocatable; all false while no endpoint is connected
 	unhealthy   map[string]bool // the devices that were last reported as unhealthy
 	endpoints   []*endpoint     // oldest first
-	connections int             // how many endpoints there have been
+	connections int             // total number of endpoints ever connected
 }
 
 // endpoint returns the newest endpoint, or nil. p may be nil.
@@ -35,7 +35,7 @@ func (p *plugin) endpoint() *endpoint {
 	return p.endpoints[len(p.endpoints)-1]
 }
 
-// check returns an error unless the plugin has healthy devices, among them the allocated ones.
+// check returns an error if the plugin has no healthy devices or if any allocated device is unhealthy.
 func (p *plugin) check(resource string, allocated []string) error {
 	switch {
 	case !slices.Contains(slices.Collect(maps.Values(p.devices)), true):
@@ -52,10 +52,10 @@ type endpoint struct {
 	conn    *grpc.ClientConn
 	client  pb.DevicePluginClient
 	options *pb.DevicePluginOptions
-	cancel  context.CancelFunc // stops watch
+	cancel  context.CancelFunc // stops the ListAndWatch stream
 }
 
-// dial waits for a plugin and queries its options, which many plugins omit when they register.
+// dial connects to a plugin and queries its options, because many plugins omit them from the registration request.
 func dial(ctx context.Context, socket string) (*endpoint, error) {
 	conn, err := plugins.Dial(socket)
 	if err != nil {
@@ -71,7 +71,7 @@ func dial(ctx context.Context, socket string) (*endpoint, error) {
 	return e, nil
 }
 
-// watch calls changed with the plugin's devices whenever it reports them, until ctx is canceled or the plugin stops. It
+// watch passes each device list that the plugin sends to the callback, until ctx is canceled or the plugin stops. It
 // always returns an error.
 func (e *endpoint) watch(ctx context.Context, changed func(map[string]bool)) error {
 	stream, err := e.client.ListAndWatch(ctx, &pb.Empty{})

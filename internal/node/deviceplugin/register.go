@@ -36,7 +36,8 @@ func (h handler) Register(ctx context.Context, p plugins.Plugin) (func(context.C
 	return func(context.Context) { cancel() }, err
 }
 
-// add starts to use a plugin, whose name is that of its resource, until it stops or cancel is called.
+// add connects to a plugin and watches its devices until the plugin stops or cancel is called. p.Name
+// is the resource name.
 func (m *Manager) add(ctx context.Context, p plugins.Plugin) (cancel context.CancelFunc, err error) {
 	if !slices.Contains(p.Versions, pb.Version) {
 		return nil, fmt.Errorf("requested API version %q is not supported by kubelet. Supported version is %q", strings.Join(p.Versions, ","), pb.SupportedVersions)
@@ -101,7 +102,7 @@ func (m *Manager) connect(resource string, e *endpoint) *plugin {
 	return p
 }
 
-// disconnect removes an endpoint. Without any, the devices cannot be allocated.
+// disconnect removes an endpoint. If none remains, the resource's devices become unallocatable.
 func (m *Manager) disconnect(resource string, p *plugin, e *endpoint) {
 	m.mu.Lock()
 	p.endpoints = slices.DeleteFunc(p.endpoints, func(other *endpoint) bool { return other == e })

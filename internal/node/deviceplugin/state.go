@@ -64,11 +64,11 @@ type state struct {
 	Pods      map[types.UID]podDevices `json:"pods"`
 }
 
-// load reads the state file. As upstream, a resource has a capacity of zero until its plugin has registered again.
+// load reads the state file. As in the kubelet, a resource has a capacity of zero until its plugin has registered again.
 func (m *Manager) load() error {
 	var s state
 	if err := atomicfile.ReadJSON(m.cfg.State, &s); err != nil {
-		return fmt.Errorf("allocated devices: %w", err)
+		return fmt.Errorf("load device allocations: %w", err)
 	}
 	for resource := range s.Resources {
 		m.plugins[resource] = &plugin{}

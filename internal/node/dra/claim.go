@@ -20,16 +20,16 @@ type claim struct {
 	Pods      []types.UID `json:"pods"`
 	// Allocated lists the devices that the scheduler has allocated, as driver/pool/device.
 	Allocated []string `json:"allocated"`
-	// Drivers has the claim's devices by driver. They are known once they are prepared.
+	// Drivers maps each driver to the claim's devices. A list is empty until its driver has prepared the claim.
 	Drivers  map[string][]device `json:"drivers"`
 	Prepared bool                `json:"prepared,omitempty"` // all drivers have prepared the claim
 
-	releasing bool // no pod may begin to use it: its devices are being unprepared
+	releasing bool // the claim is being unprepared, so no new pod may use it
 }
 
 // device is a prepared device.
 type device struct {
-	Requests []string `json:"requests,omitempty"` // the claim's requests that it serves; empty means all
+	Requests []string `json:"requests,omitempty"` // requests that the device satisfies; empty means all
 	Pool     string   `json:"pool"`
 	Name     string   `json:"name"`
 	ShareID  *string  `json:"shareID,omitempty"`
@@ -41,11 +41,11 @@ func (c *claim) key() string { return c.Namespace + "/" + c.Name }
 // podClaim refers to a claim of a pod.
 type podClaim struct {
 	name      string
-	generated bool // generated for the pod, which must own it
+	generated bool // created from a template; the pod must be the claim's owner
 }
 
-// claimsOf returns the claims of a pod, including the one that the scheduler has created for extended resources. Those
-// that the pod turned out not to need are left out.
+// claimsOf returns the claims of a pod, including the one that the scheduler has created for extended resources. It
+// omits entries for which no ResourceClaim had to be created.
 func claimsOf(pod *v1.Pod) ([]podClaim, error) {
 	var out []podClaim
 	for i := range pod.Spec.ResourceClaims {
@@ -84,8 +84,8 @@ func newClaim(pod *v1.Pod, ref podClaim, c *resourceapi.ResourceClaim) (*claim, 
 	return out, nil
 }
 
-// conflict returns why a pod can't use its claim while c, which has the same name, is still prepared. This happens if
-// the pod that c was prepared for was force-deleted and has not terminated yet.
+// conflict returns an error if the prepared claim c prevents a pod from using a newer claim with the same name. This
+// happens when c's pod was force-deleted but has not terminated yet.
 func (c *claim) conflict(now *claim) error {
 	switch {
 	case c.UID != now.UID:
@@ -98,13 +98,13 @@ func (c *claim) conflict(now *claim) error {
 	return nil
 }
 
-// use is a claim, or a single request of it, that a container uses.
+// use identifies a claim, or one request of a claim, that a container references.
 type use struct {
 	claim, request string
 	reference      string // name in the container's spec; "" for an extended resource
 }
 
-// usesOf returns what a container uses of the pod's claims.
+// usesOf returns the claims and requests that a container references.
 func usesOf(pod *v1.Pod, c *v1.Container) ([]use, error) {
 	var out []use
 	for i := range pod.Spec.ResourceClaims {
@@ -132,8 +132,7 @@ func usesOf(pod *v1.Pod, c *v1.Container) ([]use, error) {
 	return out, nil
 }
 
-// devices calls yield with the devices for a request and their driver, in a stable order. "" stands
-// for all requests.
+// devices calls yield for each device of the request, in a stable order. An empty request selects all devices.
 func (c *claim) devices(request string, yield func(driver string, d device)) {
 	for _, driver := range slices.Sorted(maps.Keys(c.Drivers)) {
 		for _, d := range c.Drivers[driver] {
@@ -144,8 +143,8 @@ func (c *claim) devices(request string, yield func(driver string, d device)) {
 	}
 }
 
-// sameRequest reports whether two references lead to the same request. A reference "request" stands
-// for whichever subrequest "request/subrequest" was allocated.
+// sameRequest reports whether two references name the same request. A parent name ("request") matches any of its
+// subrequests ("request/subrequest").
 func sameRequest(a, b string) bool {
 	return a == b || a == resourceclaim.BaseRequestRef(b) || b == resourceclaim.BaseRequestRef(a)
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/proa-project/proa/internal/node/plugins"
 )
 
-// callTimeout is the timeout of each call to a driver, as upstream.
+// callTimeout is the timeout of each call to a driver, as in the kubelet.
 const callTimeout = 45 * time.Second
 
-// client is the part of a driver's API that this package uses, in its newest version.
+// client is the subset of the v1 DRA plugin API that this package uses.
 type client interface {
 	NodePrepareResources(context.Context, *pb.NodePrepareResourcesRequest, ...grpc.CallOption) (*pb.NodePrepareResourcesResponse, error)
 	NodeUnprepareResources(context.Context, *pb.NodeUnprepareResourcesRequest, ...grpc.CallOption) (*pb.NodeUnprepareResourcesResponse, error)
@@ -29,7 +29,7 @@ type driver struct {
 	plugins.Plugin
 	conn   *grpc.ClientConn
 	client client
-	health healthClient // nil: it does not report health
+	health healthClient // nil if the driver does not report device health
 
 	// Guarded by Manager.mu:
 	connected bool
@@ -55,7 +55,7 @@ func connect(p plugins.Plugin) (*driver, error) {
 	return d, nil
 }
 
-// watch keeps the connection open and calls changed when it is made or lost, until ctx is canceled.
+// watch keeps the connection open and reports connects and disconnects to the callback, until ctx is canceled.
 func (d *driver) watch(ctx context.Context, changed func(connected bool)) {
 	for {
 		state := d.conn.GetState()
@@ -69,7 +69,7 @@ func (d *driver) watch(ctx context.Context, changed func(connected bool)) {
 	}
 }
 
-// prepare has the driver prepare claims. It returns their devices by the claim's UID.
+// prepare calls NodePrepareResources and returns the prepared devices by claim UID.
 func (d *driver) prepare(ctx context.Context, claims []*pb.Claim) (map[string][]device, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -102,7 +102,8 @@ func (d *driver) unprepare(ctx context.Context, claims []*pb.Claim) error {
 	return checkResponse("NodeUnprepareResources", claims, resp.GetClaims())
 }
 
-// callError returns the driver's error message prefixed with the name of the call, which a gRPC error would hide.
+// callError returns a plain error with the RPC name as a prefix. If it wrapped the gRPC error, users would see only
+// the gRPC status message, without the prefix.
 func callError(call string, err error) error {
 	return fmt.Errorf("%s: %s", call, status.Convert(err).Message())
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/node/plugins"
 )
 
-// component is the name under which this package's recovered panics are reported. Their object is the driver.
+// component identifies this package in reports of recovered panics. Each report also names the driver.
 const component = "dra"
 
 var _ plugins.Handler = (*Manager)(nil)
@@ -91,7 +91,8 @@ func (m *Manager) driver(name string, pod types.UID) (*driver, error) {
 	return all[len(all)-1], nil
 }
 
-// updateLost records when a driver lost its last connected instance. The caller holds m.mu.
+// updateLost schedules the deletion of a driver's ResourceSlices if no instance is connected, and cancels the
+// deletion otherwise. The caller holds m.mu.
 func (m *Manager) updateLost(name string) {
 	if slices.ContainsFunc(m.drivers[name], func(d *driver) bool { return d.connected }) {
 		delete(m.lost, name)

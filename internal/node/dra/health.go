@@ -56,7 +56,7 @@ type healthClient interface {
 	NodeWatchResources(context.Context, *healthapi.NodeWatchResourcesRequest, ...grpc.CallOption) (healthapi.DRAResourceHealth_NodeWatchResourcesClient, error)
 }
 
-// newHealthClient returns nil if the driver does not have the service.
+// newHealthClient returns nil if the driver does not implement the health service.
 func newHealthClient(conn *grpc.ClientConn, services []string) healthClient {
 	switch {
 	case slices.Contains(services, healthapi.DRAResourceHealthService):
@@ -133,7 +133,7 @@ func (m *Manager) expireHealth() time.Duration {
 	return next
 }
 
-// healthChanged makes the pods that use devices of the driver report their status again.
+// healthChanged triggers a status update for every pod that uses the driver's devices.
 func (m *Manager) healthChanged(driver string) {
 	m.mu.Lock()
 	var pods []types.UID

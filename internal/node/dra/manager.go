@@ -18,10 +18,9 @@ type Config struct {
 	Node   string // name of this node
 	State  string // file that prepared claims are kept in
 	Client kubernetes.Interface
-	// Retry is called with pods whose Prepare or Unprepare failed, when the driver that was missing has
-	// registered.
+	// Retry is called when a driver registers, for each pod whose Prepare or Unprepare failed for lack of that driver.
 	Retry func(types.UID)
-	// HealthChanged is called with pods when the health of their devices may have changed.
+	// HealthChanged is called for each pod whose device health may have changed.
 	HealthChanged func(types.UID)
 	// SliceRetention is how long the ResourceSlices of a driver that is gone are kept. The default is 30 seconds.
 	SliceRetention time.Duration
@@ -40,7 +39,7 @@ type Manager struct {
 	claims  map[string]*claim      // by namespace/name
 	drivers map[string][]*driver   // by name, the newest instance last
 	waiting map[string][]types.UID // pods that wait for a driver to register
-	lost    map[string]time.Time   // drivers without a connection: when their ResourceSlices are deleted; zero once deleted
+	lost    map[string]time.Time   // when to delete each disconnected driver's ResourceSlices; zero once deleted
 }
 
 var _ execute.Claims = (*Manager)(nil)

@@ -2,7 +2,8 @@ package dra
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// anyDriver labels the number of all claims. A claim may have devices of several drivers.
+// anyDriver is the driver_name label value for the total number of claims. The total is reported
+// separately because a claim may span several drivers.
 const anyDriver = "<any>"
 
 // Collector returns the manager's metrics, which have the kubelet's names.

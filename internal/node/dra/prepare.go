@@ -67,8 +67,8 @@ func (m *Manager) isPrepared(pod *v1.Pod, refs []podClaim) bool {
 	return true
 }
 
-// record notes that the pod uses the claims, before a driver does anything for them. It returns the
-// claims that are not prepared yet, by driver.
+// record persists the pod's use of the claims before any driver is called. It returns the claims that are not
+// prepared yet, by driver.
 func (m *Manager) record(pod types.UID, claims []*claim) (map[string][]*pb.Claim, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -119,7 +119,7 @@ func (m *Manager) setPrepared(claims []*claim) error {
 	return m.save()
 }
 
-// AddDevices adds the CDI devices of the claims, or of single requests, that the container uses.
+// AddDevices adds the CDI devices for the container's resources.claims and extended resources to config.
 func (m *Manager) AddDevices(pod *v1.Pod, c *v1.Container, config *runtimeapi.ContainerConfig) error {
 	return m.eachDevice(pod, c, func(_ use, _ string, d device) {
 		for _, name := range d.CDI {
@@ -128,7 +128,7 @@ func (m *Manager) AddDevices(pod *v1.Pod, c *v1.Container, config *runtimeapi.Co
 	})
 }
 
-// eachDevice calls yield with the devices of a container and their drivers, while it holds m.mu.
+// eachDevice calls yield, with m.mu held, for each device of a container.
 func (m *Manager) eachDevice(pod *v1.Pod, c *v1.Container, yield func(u use, driver string, d device)) error {
 	uses, err := usesOf(pod, c)
 	if err != nil {

@@ -25,7 +25,7 @@ func (m *Manager) DynamicResources(pod *v1.Pod, c *v1.Container) (out []*podreso
 	return out
 }
 
-// Health returns the health of the devices that the container has, as its status shows it.
+// Health returns the health of the container's devices, for the container status.
 func (m *Manager) Health(pod *v1.Pod, c *v1.Container) (out []v1.ResourceStatus) {
 	_ = m.eachDevice(pod, c, func(u use, driver string, d device) {
 		if u.reference == "" {
@@ -49,7 +49,8 @@ func (m *Manager) Health(pod *v1.Pod, c *v1.Container) (out []v1.ResourceStatus)
 	return out
 }
 
-// resourceID returns the device's name in a status: its first CDI device if it has one.
+// resourceID returns the device's ID for the container status: its first CDI name, or
+// driver/pool/name if it has none.
 func (d device) resourceID(driver string) v1.ResourceID {
 	if len(d.CDI) > 0 {
 		return v1.ResourceID(d.CDI[0])

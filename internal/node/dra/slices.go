@@ -11,13 +11,14 @@ import (
 
 // Timing of the cleanup of ResourceSlices whose driver is gone.
 const (
-	// sliceRetention is long enough for a driver to be replaced and, as upstream, short enough that
-	// few pods are scheduled to devices that nothing can prepare.
+	// sliceRetention matches the kubelet's value. It is long enough to replace a driver, but short enough that few pods
+	// are scheduled to devices whose driver is gone.
 	sliceRetention = 30 * time.Second
 	retryInterval  = 5 * time.Second
 )
 
-// findSlices records the drivers that have ResourceSlices from an earlier run of the agent. They may register again.
+// findSlices schedules the deletion of ResourceSlices left from before the agent started. A driver keeps its slices
+// by registering in time.
 func (m *Manager) findSlices(ctx context.Context) (done bool) {
 	found, err := m.cfg.Client.ResourceV1().ResourceSlices().List(ctx, m.slicesOf(""))
 	if err != nil {
@@ -34,7 +35,7 @@ func (m *Manager) findSlices(ctx context.Context) (done bool) {
 	return true
 }
 
-// deleteSlices deletes the slices that are due, and returns the time until the next ones are.
+// deleteSlices deletes the ResourceSlices whose retention has expired and returns the time until the next expiry.
 func (m *Manager) deleteSlices(ctx context.Context) time.Duration {
 	m.mu.Lock()
 	var due []string
@@ -67,7 +68,7 @@ func (m *Manager) deleteSlices(ctx context.Context) time.Duration {
 	return next
 }
 
-// slicesOf selects the ResourceSlices of this node, those of one driver if a name is given.
+// slicesOf returns list options that select this node's ResourceSlices, restricted to driver if it is not empty.
 func (m *Manager) slicesOf(driver string) metav1.ListOptions {
 	set := fields.Set{resourceapi.ResourceSliceSelectorNodeName: m.cfg.Node}
 	if driver != "" {

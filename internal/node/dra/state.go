@@ -13,13 +13,13 @@ import (
 
 // state is the content of the state file.
 type state struct {
-	// Boot identifies the host boot in which the claims were prepared. What drivers set up does not survive a reboot.
+	// Boot identifies the host boot in which the claims were prepared. Device preparation does not survive a reboot.
 	Boot   string   `json:"boot"`
 	Claims []*claim `json:"claims"`
 }
 
 func readBootID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, claims are prepared again
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without a boot ID, claims are prepared again
 	return strings.TrimSpace(string(id))
 }
 
@@ -27,7 +27,7 @@ func readBootID() string {
 func (m *Manager) load() error {
 	var s state
 	if err := atomicfile.ReadJSON(m.cfg.State, &s); err != nil {
-		return fmt.Errorf("prepared resource claims: %w", err)
+		return fmt.Errorf("load prepared resource claims: %w", err)
 	}
 	for _, c := range s.Claims {
 		c.Prepared = c.Prepared && s.Boot != "" && s.Boot == m.boot

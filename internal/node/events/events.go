@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// component is the source of the node's events. It is the kubelet's, since tools filter by it.
+// component is the source of the node's events. The value is "kubelet" because tools filter on that name.
 const component = "kubelet"
 
 // Recorder records events about pods and their containers.
@@ -48,8 +48,8 @@ func Reference(pod *v1.Pod, container string) *v1.ObjectReference {
 	}
 }
 
-// NodeReference returns the involved object of an event about the named node. The UID, by which clients match events to
-// objects, is missing while the node is not registered; node is nil then.
+// NodeReference returns the involved object of an event about the named node. If node is nil (not registered yet), the
+// reference lacks the UID that clients use to match events to objects.
 func NodeReference(name string, node *v1.Node) *v1.ObjectReference {
 	ref := &v1.ObjectReference{Kind: "Node", APIVersion: "v1", Name: name}
 	if node != nil {

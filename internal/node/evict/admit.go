@@ -16,7 +16,7 @@ import (
 const Reason = "Evicted"
 
 // Refuse returns why a node under pressure does not admit a pod, or "" if it does. Under memory pressure alone, it
-// admits pods that have requests, and those that tolerate the taint.
+// admits pods that are not BestEffort or that tolerate the memory-pressure taint.
 func Refuse(pressure map[v1.NodeConditionType]bool, pod *v1.Pod) string {
 	var conditions []v1.NodeConditionType
 	for c, on := range pressure {

@@ -28,7 +28,7 @@ type Input struct {
 	// Pods are the running pods. Measured is true if their usage is known; otherwise no pod is evicted.
 	Pods     []Pod
 	Measured bool
-	// Transition is how long a condition stays true after its signal was last below its threshold.
+	// Transition is how long a pressure condition stays true after its threshold was last met.
 	Transition time.Duration
 	// MaxSoftGrace limits the grace period of a pod that is evicted at a soft threshold.
 	MaxSoftGrace time.Duration
@@ -40,8 +40,8 @@ type Input struct {
 type Output struct {
 	Memory     Memory
 	Conditions map[v1.NodeConditionType]bool
-	// Measure asks for the pods' usage, Reclaim for the removal of unused images and dead containers. The caller must
-	// then call Decide again.
+	// Measure asks the caller to measure pod usage. Reclaim asks the caller to remove unused images and dead
+	// containers. In both cases, the caller must then call Decide again.
 	Measure, Reclaim bool
 	Evict            []Eviction
 	// Resource is the starved resource, or empty if there is none.
@@ -55,7 +55,8 @@ type Eviction struct {
 	UID     types.UID
 	Grace   time.Duration
 	Message string
-	// Annotations of the eviction's event name the resource and the containers that exceed their requests.
+	// Annotations are attached to the eviction event. They identify the starved resource and the containers that
+	// exceed their requests.
 	Annotations map[string]string
 }
 

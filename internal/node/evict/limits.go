@@ -34,7 +34,8 @@ func overLimit(p *Pod) string {
 	return ""
 }
 
-// everyContainerLimited reports whether the sum of the containers' limits is a limit of the pod: it isn't if one container has none.
+// everyContainerLimited reports whether every long-running container has an ephemeral-storage limit. Only then does the sum of
+// the limits apply to the pod.
 func everyContainerLimited(pod *v1.Pod) bool {
 	for _, c := range pods.LongRunning(&pod.Spec) {
 		if _, set := c.Resources.Limits[v1.ResourceEphemeralStorage]; !set {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// interval is how often the signals are read, and the usage of pods that have local-storage limits.
+	// interval is the period for reading the eviction signals and the usage of pods with local-storage limits.
 	interval = 10 * time.Second
 	// stopSlack is how long past its grace period an evicted pod may delay the next eviction.
 	stopSlack = 30 * time.Second
@@ -26,7 +26,7 @@ const (
 
 // Config configures a Manager.
 type Config struct {
-	// Node returns the node's own stats, which is cheap. Summary also measures the pods.
+	// Node returns node-level stats only, and is cheap to call. Summary also includes per-pod stats.
 	Node    func(context.Context) (*statsapi.NodeStats, error)
 	Summary func(context.Context) (*statsapi.Summary, error)
 	// PodsMemory returns the combined memory limit of all pods and how much of it is available. It returns false if
@@ -57,8 +57,8 @@ type Manager struct {
 	cfg      Config
 	memory   Memory
 	reported map[v1.NodeConditionType]bool
-	pressure atomic.Bool             // a condition is reported
-	evicted  map[types.UID]time.Time // evicted pods that are still stopping, and until when they delay further evictions
+	pressure atomic.Bool             // whether any pressure condition is set
+	evicted  map[types.UID]time.Time // evicted pods still stopping; each blocks further evictions until its deadline
 }
 
 // New returns a Manager.
@@ -98,7 +98,7 @@ func (m *Manager) Run(ctx context.Context) error {
 // reconcile reads the signals, decides and acts. Decide may ask for the pods' usage and for a removal of images, so it is called up to
 // three times.
 func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
-	waiting := m.awaitsEvicted(now) // first, so that the signals include what a finished pod has freed
+	waiting := m.awaitsEvicted(now) // check before reading the signals, so they reflect freed resources
 	node, err := m.cfg.Node(ctx)
 	if err != nil {
 		return err
@@ -155,8 +155,8 @@ func (m *Manager) candidates() []*v1.Pod {
 	return slices.DeleteFunc(slices.Clone(m.cfg.Pods()), func(p *v1.Pod) bool { return terminal(p) || !m.evicted[p.UID].IsZero() })
 }
 
-// awaitsEvicted reports whether an evicted pod is still stopping, or its volumes are being removed. The signals do not
-// yet reflect what it frees, so another eviction could be unnecessary.
+// awaitsEvicted reports whether an evicted pod is still stopping, or its volumes are being removed. The signals do not yet
+// reflect the resources that the pod will free, so another eviction could be unnecessary.
 func (m *Manager) awaitsEvicted(now time.Time) (waiting bool) {
 	all := m.cfg.Pods()
 	for uid, until := range m.evicted {

@@ -5,7 +5,7 @@ import (
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 )
 
-// SignalsOf returns the signals that the node's stats hold.
+// SignalsOf extracts the eviction signals from the node stats.
 func SignalsOf(node *statsapi.NodeStats) map[Signal]Observation {
 	out := map[Signal]Observation{}
 	if m := node.Memory; m != nil && m.AvailableBytes != nil && m.WorkingSetBytes != nil {
@@ -34,7 +34,7 @@ func addFS(out map[Signal]Observation, f *statsapi.FsStats, bytes, inodes Signal
 	}
 }
 
-// PodsOf returns the pods with their usage from the summary, without those that the summary lacks.
+// PodsOf pairs each pod with its usage from the summary. Pods missing from the summary are omitted.
 func PodsOf(pods []*v1.Pod, summary *statsapi.Summary) []Pod {
 	stats := map[string]*statsapi.PodStats{}
 	for i := range summary.Pods {

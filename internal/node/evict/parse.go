@@ -17,8 +17,8 @@ import (
 // "10%"}, grace periods as durations.
 type Options struct {
 	Hard, Soft, SoftGrace, MinReclaim map[string]string
-	// KeepDefaults keeps the default hard thresholds of signals that Hard leaves out.
-	// Otherwise a Hard that is not empty replaces them all.
+	// KeepDefaults keeps the default hard thresholds for signals missing from Hard. If false, a non-empty Hard
+	// replaces all defaults.
 	KeepDefaults bool
 	// SeparateImageFS is true if images are on a dedicated file system.
 	SeparateImageFS bool

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Problem returns an error that describes why the node does not accept all pods and how to fix it, or nil. It reads the
-// signals itself, so it is accurate before Run has started, and may be called concurrently with Run.
+// Problem returns an error that describes the node's resource pressure and how to relieve it, or nil if there is none.
+// It reads the signals itself, so it is accurate before Run has started, and may be called concurrently with Run.
 func (m *Manager) Problem(ctx context.Context) error {
 	if node, err := m.cfg.Node(ctx); err == nil { // Run logs the error
 		if err := Shortage(m.cfg.Thresholds, m.signals(node)); err != nil {

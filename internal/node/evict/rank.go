@@ -16,7 +16,8 @@ type Pod struct {
 	Usage Usage
 }
 
-// Usage is in bytes, or the number of inodes and processes. Disk is local ephemeral storage: layers, logs, volumes on the node's disk.
+// Usage is a pod's resource usage: Memory and Disk in bytes, Inodes and Processes as counts. Disk is local ephemeral storage:
+// writable layers, logs and volumes on the node's disk.
 type Usage struct {
 	Memory, Disk, Inodes, Processes int64
 	Containers                      map[string]ContainerUsage
@@ -29,8 +30,8 @@ type ContainerUsage struct {
 	Memory, Disk int64
 }
 
-// rank sorts pods in the order of their eviction for a signal: those above their requests first, then by priority, then by how far they
-// are above their requests. (The QoS class follows from that: Guaranteed pods are never above their requests.)
+// rank sorts pods in the order of their eviction for a signal: those above their requests first, then by priority, then by how
+// far they are above their requests. The QoS class needs no separate rule, because Guaranteed pods never exceed their requests.
 func rank(pods []Pod, signal Signal) []Pod {
 	out := slices.Clone(pods)
 	slices.SortStableFunc(out, func(a, b Pod) int {

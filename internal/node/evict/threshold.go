@@ -15,14 +15,14 @@ import (
 // Signal is a resource that a node can run short of.
 type Signal string
 
-// The signals, with the names of the KubeletConfiguration.
+// Eviction signals, named as in KubeletConfiguration.
 const (
 	MemoryAvailable  Signal = "memory.available"
 	NodeFSAvailable  Signal = "nodefs.available"
 	NodeFSInodesFree Signal = "nodefs.inodesFree"
 	PIDAvailable     Signal = "pid.available"
-	// AllocatableMemoryAvailable is what is left below the limit of all pods together. It is not
-	// configured: it has the hard threshold of MemoryAvailable.
+	// AllocatableMemoryAvailable is the memory still available under the combined limit of all pods. It inherits the hard
+	// threshold of MemoryAvailable.
 	AllocatableMemoryAvailable Signal = "allocatableMemory.available"
 	// Signals of the image file system.
 	ImageFSAvailable  Signal = "imagefs.available"
@@ -34,11 +34,11 @@ type Observation struct {
 	Capacity, Available int64
 }
 
-// Amount is a quantity, or a Fraction of the capacity if that isn't 0.
+// Amount is an absolute Quantity or, if Fraction is nonzero, a fraction of the capacity.
 type Amount struct {
 	Quantity resource.Quantity
 	Fraction float64
-	// MaxCapacity limits the capacity of which the Fraction is taken; 0 = no limit.
+	// MaxCapacity caps the capacity to which Fraction is applied. Zero means no cap.
 	MaxCapacity int64
 }
 
@@ -50,7 +50,7 @@ func (a *Amount) String() string {
 	return a.Quantity.String()
 }
 
-// Of returns the amount for a capacity.
+// Of converts the amount to an absolute value for the given capacity.
 func (a *Amount) Of(capacity int64) int64 {
 	if a.Fraction > 0 {
 		if a.MaxCapacity > 0 {
@@ -68,16 +68,17 @@ type Threshold struct {
 	Amount
 	// Grace is how long the signal must stay below the threshold before pods are evicted; 0 for a hard threshold.
 	Grace time.Duration
-	// MinReclaim is how much must be available above the threshold before it counts as no longer met.
+	// MinReclaim is the hysteresis: once met, the threshold stays met until Amount plus MinReclaim is available.
 	MinReclaim Amount
 }
 
 // LargeDisk is the size from which the default thresholds stop growing with the disk. Upstream's percentages suit a
-// dedicated disk, but would keep pods off a shared one that has a hundred gigabytes free.
+// dedicated disk, but on a large shared disk they would block pods even with 100 GB free.
 const LargeDisk = 40 << 30
 
-// DefaultThresholds returns upstream's defaults, limited by LargeDisk. Those of the image file system are left out if
-// images are on the node's file system, since they would only raise its thresholds.
+// DefaultThresholds returns the kubelet's default thresholds, with disk percentages applied to at most LargeDisk. The
+// imagefs thresholds are omitted if images share the node's file system, where they would only override the lower
+// nodefs thresholds.
 func DefaultThresholds(separateImageFS bool) []Threshold {
 	out := []Threshold{
 		{Signal: MemoryAvailable, Amount: Amount{Quantity: resource.MustParse("100Mi")}},
@@ -90,7 +91,7 @@ func DefaultThresholds(separateImageFS bool) []Threshold {
 	return out
 }
 
-// withAllocatable returns the thresholds with a copy of the hard one for memory, for AllocatableMemoryAvailable.
+// withAllocatable adds an AllocatableMemoryAvailable threshold equal to the hard MemoryAvailable threshold.
 func withAllocatable(thresholds []Threshold) []Threshold {
 	all := slices.Clone(thresholds)
 	for _, t := range thresholds {
@@ -102,8 +103,8 @@ func withAllocatable(thresholds []Threshold) []Threshold {
 	return all
 }
 
-// isMet reports whether the resource is below the threshold. A threshold that was met before stays met until MinReclaim
-// is available above it.
+// isMet reports whether the resource is below the threshold. If the threshold was met in the previous
+// round, MinReclaim is added to it.
 func (t *Threshold) isMet(o Observation, before bool) bool {
 	limit := t.Of(o.Capacity)
 	if before {
@@ -112,7 +113,7 @@ func (t *Threshold) isMet(o Observation, before bool) bool {
 	return o.Available < limit
 }
 
-// signalResource is the resource of a signal, as messages and pod specs name it.
+// signalResource maps each signal to the resource name used in messages and pod specs.
 var signalResource = map[Signal]v1.ResourceName{
 	MemoryAvailable:            v1.ResourceMemory,
 	AllocatableMemoryAvailable: v1.ResourceMemory,
@@ -138,11 +139,12 @@ var signalCondition = map[Signal]v1.NodeConditionType{
 type Memory struct {
 	// MetSince maps the index of a threshold to the time since which it has been met continuously.
 	MetSince map[int]time.Time
-	// LastSeen is when a signal of the condition was last below its threshold.
+	// LastSeen maps each pressure condition to the last time that one of its thresholds was met.
 	LastSeen map[v1.NodeConditionType]time.Time
 }
 
-// applyThresholds returns the indexes of the thresholds that call for action now, and the conditions that are true.
+// applyThresholds returns the indexes of the thresholds that have been met for their whole grace period, and the
+// conditions that are true.
 func applyThresholds(in *Input) (due []int, conditions map[v1.NodeConditionType]bool, next Memory) {
 	next = Memory{MetSince: map[int]time.Time{}, LastSeen: maps.Clone(in.Memory.LastSeen)}
 	if next.LastSeen == nil {

@@ -37,7 +37,7 @@ func (e *Executor) credentials(ctx context.Context, pod *v1.Pod, image string) p
 	return t
 }
 
-// providedCredentials returns what the node's credential providers have for the image.
+// providedCredentials returns the credentials that the node's credential providers supply for the image.
 func (e *Executor) providedCredentials(ctx context.Context, pod *v1.Pod, image string) []credential {
 	if e.CredentialProviders == nil {
 		return nil
@@ -56,13 +56,14 @@ func (e *Executor) providedCredentials(ctx context.Context, pod *v1.Pod, image s
 type credential struct {
 	secret   string    // name of the Secret; "" for credentials from a provider
 	uid      types.UID // UID of the Secret, or of the service account that a provider used
-	provider string    // describes the plugin or the node's file
-	registry string    // host[:port][/path]; "*" matches a part of the host between dots
+	provider string    // source for messages: the plugin's name or the config file's path
+	registry string    // host[:port][/path]; "*" matches within one DNS label
 	auth     *runtimeapi.AuthConfig
 }
 
-// keys identifies a credential from a pull secret in two ways: by its password, and by its Secret, whose password may
-// change. A provider's credential is identified by its service account. Node-wide credentials have no keys.
+// keys returns the identifiers under which pulls with this credential are recorded. A pull secret has two: a hash of
+// the credential, and the Secret's UID, which survives a password change. A provider's credential has its service
+// account UID. Node-wide credentials have no keys.
 func (c credential) keys() []string {
 	if c.secret == "" && c.uid == "" {
 		return nil
@@ -74,7 +75,7 @@ func (c credential) keys() []string {
 	return []string{string(c.uid), hex.EncodeToString(password[:])}
 }
 
-// parseSecret returns the credentials in a pull secret. A malformed one has none.
+// parseSecret returns the credentials in a pull secret. It returns nil for a malformed Secret.
 func parseSecret(s *v1.Secret) []credential {
 	var file dockerconfig.File
 	switch s.Type {

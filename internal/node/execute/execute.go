@@ -37,7 +37,7 @@ type Objects interface {
 	ConfigMap(ctx context.Context, namespace, name string) (*v1.ConfigMap, error)
 	Secret(ctx context.Context, namespace, name string) (*v1.Secret, error)
 	ServiceAccounts(namespace string) credentialprovider.ServiceAccounts
-	// Services returns the Services of all namespaces, and an error while they are not known yet.
+	// Services returns the Services of all namespaces, or an error if the cache has not synced yet.
 	Services(ctx context.Context) ([]*v1.Service, error)
 	// RuntimeHandler returns the handler of a RuntimeClass; "" is the default one.
 	RuntimeHandler(ctx context.Context, class string) (string, error)
@@ -63,7 +63,7 @@ type Config struct {
 	Volumes Volumes
 	Cgroups Cgroups
 	Objects Objects
-	// Node returns the current facts about the node.
+	// Node returns the current node properties.
 	Node func() container.Node
 	// Userns allocates ID ranges to pods with hostUsers: false. If nil, such pods are rejected.
 	Userns *Userns
@@ -79,18 +79,18 @@ type Config struct {
 	LogLinks string
 	// PodsDir has one data directory for each pod, named by its UID.
 	PodsDir string
-	// Event records events that only an action can know, such as the start of a pull.
+	// Event records events that occur during an action, such as the start of a pull.
 	Event func(*v1.Pod, podlife.Event)
 	// Delete deletes the pod's API object after its last status was sent.
 	Delete func(context.Context, *v1.Pod) error
-	HTTP   *http.Client // for hooks
+	HTTP   *http.Client // client for HTTP lifecycle hooks
 	// Finished is called after every action; may be nil.
 	Finished func(r Request, out podlife.Outcome, took time.Duration)
 	Clock    clock.Clock
 	Log      *slog.Logger
 }
 
-// Request is an action with its pod. The pod's status has its current addresses.
+// Request holds an action and the pod that it applies to. Pod.Status contains the current pod IPs.
 type Request struct {
 	Pod      *v1.Pod
 	Action   podlife.Action

@@ -61,8 +61,8 @@ func (e *Executor) hostsMount(pod *v1.Pod, node container.Node) (*runtimeapi.Mou
 	return &runtimeapi.Mount{HostPath: file, ContainerPath: etcHosts, SelinuxRelabel: true}, nil
 }
 
-// messageMount creates the file for the container's termination message. It is writable for all
-// users, since the container may run as any.
+// messageMount creates the file for the container's termination message. It is world-writable, because
+// the container may run as any user.
 func (e *Executor) messageMount(r Request, c *v1.Container) (*runtimeapi.Mount, error) {
 	file := filepath.Join(e.podDir(r.Pod), "containers", c.Name, strconv.Itoa(int(r.Action.Attempt)))
 	if err := writeFile(file, "", 0o666); err != nil {

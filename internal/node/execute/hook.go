@@ -19,7 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// A hook's error ends up in the pod's status, its history and the log. These limits are in bytes.
+// Byte limits for hook errors, which are copied to the pod's status, the pod's history
+// and the agent's log.
 const (
 	maxHookOutput  = 2 << 10 // bytes per output stream of a command
 	maxHookCommand = 1 << 10
@@ -93,7 +94,7 @@ func hookOutput(stream []byte) string {
 	return printable.Truncate(string(stream[:min(len(stream), maxHookOutput+1)]), maxHookOutput)
 }
 
-// httpHook sends the request of an httpGet hook. As upstream, every response counts as success.
+// httpHook sends the request of an httpGet hook. As in the kubelet, any HTTP status counts as success.
 func (e *Executor) httpHook(ctx context.Context, r Request, c *v1.Container, a *v1.HTTPGetAction) error {
 	if err := e.sendHTTPHook(ctx, r.Pod, c, a); err != nil {
 		return fmt.Errorf("HTTP lifecycle hook (%s) for Container %q in Pod %q failed - error: %w", a.Path, c.Name, podName(r.Pod), err)
@@ -113,7 +114,7 @@ func (e *Executor) sendHTTPHook(ctx context.Context, pod *v1.Pod, c *v1.Containe
 	if !isHTTPResponse(err) {
 		return err
 	}
-	// Old kubelets ignored the scheme HTTPS of hooks, and manifests rely on it.
+	// Fall back to HTTP. Old kubelets ignored "scheme: HTTPS" in hooks, and existing manifests rely on that.
 	request = request.Clone(ctx)
 	request.URL.Scheme = "http"
 	request.Header.Del("Authorization")
@@ -127,7 +128,8 @@ func (e *Executor) sendHTTPHook(ctx context.Context, pod *v1.Pod, c *v1.Containe
 	return nil
 }
 
-// send does not reuse connections, but omits "Connection: close" to match the kubelet's hooks.
+// send performs a hook request and closes the connection. Like the kubelet, it does not send a
+// "Connection: close" header.
 func (e *Executor) send(request *http.Request) error {
 	defer e.HTTP.CloseIdleConnections()
 	response, err := e.HTTP.Do(request)
@@ -135,11 +137,11 @@ func (e *Executor) send(request *http.Request) error {
 		return err
 	}
 	defer response.Body.Close()
-	_, _ = io.CopyN(io.Discard, response.Body, 10<<10) // so that the server can finish
+	_, _ = io.CopyN(io.Discard, response.Body, 10<<10) // drain the body so that the server can finish writing
 	return nil
 }
 
-// isHTTPResponse reports whether the server does not use TLS.
+// isHTTPResponse reports whether err means that an HTTPS request received a plain HTTP response.
 func isHTTPResponse(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "server gave HTTP response to HTTPS client")
 }

@@ -48,8 +48,8 @@ func (e *Executor) pullImage(ctx context.Context, r Request) podlife.Outcome {
 	return e.pull(ctx, r, image)
 }
 
-// mayUse reports whether a pod may use an image that is present without contacting its registry. A pod that may not
-// gets the same result as if the image were absent.
+// mayUse reports whether a pod may use a local image without authenticating to its registry. If not, the caller treats
+// the image as absent.
 func (e *Executor) mayUse(ctx context.Context, pod *v1.Pod, name string, image *runtimeapi.Image) bool {
 	return e.ImageAccess == nil || e.ImageAccess.Exempts(name, image.Pinned) || e.ImageAccess.May(name, image.Id, func() (keys []string) {
 		for _, c := range e.credentials(ctx, pod, name).matching {
@@ -95,7 +95,7 @@ func (e *Executor) pull(ctx context.Context, r Request, image *runtimeapi.ImageS
 }
 
 // pullWithAny tries each credential in turn, then an anonymous pull, and returns the credential that succeeded. If all
-// fail, it returns the first error, but prefers an error for credentials that the registry did not deny.
+// fail, it returns the first error, unless that is an access denial and a later credential failed for another reason.
 func (e *Executor) pullWithAny(ctx context.Context, request *runtimeapi.PullImageRequest, credentials []credential) (*runtimeapi.PullImageResponse, credential, error) {
 	var failure error
 	for _, c := range append(credentials, credential{}) {
@@ -124,8 +124,8 @@ func (e *Executor) reportUnreadableSecrets(pod *v1.Pod, secrets []string) {
 	}
 }
 
-// pullFailure returns the outcome of a failed pull. The CRI defines two reasons, which appear as a prefix of the error
-// text.
+// pullFailure returns the outcome of a failed pull. It recognizes the two error prefixes that the CRI defines, and
+// reports anything else as ErrImagePull.
 func pullFailure(image string, err error) podlife.Outcome {
 	text := pullerror.Redact(message(err))
 	for reason, what := range map[string]string{
@@ -155,8 +155,8 @@ func pullPolicy(r Request) (v1.PullPolicy, error) {
 	return c.ImagePullPolicy, nil
 }
 
-// withTag adds the tag latest to a name without tag or digest. Short names stay short: the runtime
-// decides which registry they mean.
+// withTag appends ":latest" to an image name without a tag or digest. It does not qualify short names, because the
+// runtime chooses their registry.
 func withTag(image string) (string, error) {
 	named, err := reference.ParseNormalizedNamed(image)
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/proa-project/proa/internal/node/container"
 )
 
-// linkLog links the log of the container that the action starts into LogLinks. Log collectors read the pod, the
-// namespace, the container and its ID from the link's name. The link is relative, so that it resolves wherever the
-// directories of links and logs are mounted together.
+// linkLog creates a symlink in LogLinks to the log of the container being started. Log collectors read the pod,
+// the namespace, the container and its ID from the link's name. The link is relative, so that it resolves wherever
+// the directories of links and logs are mounted together.
 func (e *Executor) linkLog(r Request, id string) error {
 	if e.LogLinks == "" {
 		return nil

@@ -30,24 +30,24 @@ type Volumes interface {
 	// Path returns the host directory of one volume, for env.valueFrom.fileKeyRef.
 	Path(pod *v1.Pod, volume string) (string, error)
 
-	// TearDown unmounts and deletes everything that Setup and Mounts created. It is called after the pod's last
-	// container has exited. Only the UID is known for certain then.
+	// TearDown unmounts and deletes everything that Setup and Mounts created. It is called after the pod's last container
+	// has exited. It takes a UID because the pod spec may no longer be available.
 	TearDown(ctx context.Context, uid types.UID) error
 
-	// Present returns the UIDs of all pods that have something to tear down, found on disk and in
-	// the mount table, so that leftovers of a crash are found.
+	// Present returns the UIDs of all pods with volumes to tear down. It scans the disk and the mount table, so it also
+	// finds volumes left by a crash.
 	Present() ([]types.UID, error)
 }
 
 // VolumeDevices is an optional interface of Volumes, for block devices.
 type VolumeDevices interface {
-	// Devices returns the devices for the container's volumeDevices; errors as for Mounts.
+	// Devices returns the devices for the container's volumeDevices. Errors are reported like those of Mounts.
 	Devices(ctx context.Context, pod *v1.Pod, c *v1.Container) ([]*runtimeapi.Device, error)
 }
 
-// DevicePlugins knows the devices that were allocated to pods; *deviceplugin.Manager implements it.
+// DevicePlugins tracks the devices that were allocated to pods; *deviceplugin.Manager implements it.
 type DevicePlugins interface {
-	// AddDevices adds to the container's config what its devices need.
+	// AddDevices adds the settings for the container's allocated devices to config.
 	AddDevices(ctx context.Context, pod types.UID, config *runtimeapi.ContainerConfig) error
 }
 
@@ -60,16 +60,16 @@ type Claims interface {
 	// AddDevices adds to the container's config the devices of the claims that it uses. The pod must
 	// be prepared.
 	AddDevices(pod *v1.Pod, c *v1.Container, config *runtimeapi.ContainerConfig) error
-	// Unprepare releases the pod's devices, except those that other pods use too. It is called when no container can
-	// use them anymore. Only the UID is known for certain then.
+	// Unprepare releases the pod's devices, except those that other pods use too. It is called when no container can use
+	// them anymore. It takes a UID because the pod spec may no longer be available.
 	Unprepare(ctx context.Context, uid types.UID) error
-	// Present returns the UIDs of all pods that have something to release.
+	// Present returns the UIDs of all pods that have claims to release.
 	Present() []types.UID
 }
 
 // VolumeChanges is an optional interface of Volumes. It reports that the reason for a failed Setup may be gone (a
 // ConfigMap was created), so that the agent retries immediately.
 type VolumeChanges interface {
-	// Run calls changed with the pod's UID until ctx is canceled.
+	// Run invokes the callback for each pod whose Setup should be retried, until ctx is canceled.
 	Run(ctx context.Context, changed func(types.UID)) error
 }

@@ -16,8 +16,8 @@ import (
 )
 
 // resize applies the pod's allocated resources to its running containers and its cgroup. A cgroup
-// must never have less than its children: the pod's cgroup grows before them and shrinks after
-// them.
+// must never have lower limits than its children, so the pod's cgroup grows before the containers
+// are resized and shrinks afterwards.
 func (e *Executor) resize(ctx context.Context, r Request) error {
 	if err := e.checkMemoryUsage(ctx, r); err != nil {
 		return err
@@ -36,13 +36,13 @@ func (e *Executor) resize(ctx context.Context, r Request) error {
 	return e.Cgroups.Ensure(r.Pod, container.PodResources(r.Pod))
 }
 
-// ensureCgroup creates the pod's cgroup. After a restart of the agent it keeps the size that the
-// running containers need.
+// ensureCgroup creates the pod's cgroup. After a restart of the agent it restores the last applied
+// limits, which the running containers still need.
 func (e *Executor) ensureCgroup(r Request) error {
 	return e.Cgroups.Ensure(r.Pod, container.PodResources(podWithCgroupAllocation(r)))
 }
 
-// podWithCgroupAllocation returns the pod with the resources that its cgroup is set to.
+// podWithCgroupAllocation returns the pod with the resources last applied to its cgroup.
 func podWithCgroupAllocation(r Request) *v1.Pod {
 	if r.Action.CgroupAllocation == nil {
 		return r.Pod
@@ -50,7 +50,8 @@ func podWithCgroupAllocation(r Request) *v1.Pod {
 	return r.Action.CgroupAllocation.ApplyTo(r.Pod)
 }
 
-// largerOfBoth returns values for the pod's cgroup that suffice for the old and the new resources.
+// largerOfBoth returns pod cgroup settings that take the maximum of the old and new
+// value of each resource.
 func largerOfBoth(r Request) *runtimeapi.LinuxContainerResources {
 	was, now := container.PodResources(podWithCgroupAllocation(r)), container.PodResources(r.Pod)
 	return &runtimeapi.LinuxContainerResources{
@@ -68,14 +69,14 @@ func larger(a, b int64) int64 {
 	return max(a, b)
 }
 
-// containerResize is a resize with the container's spec.
+// containerResize pairs a resize request with the container's spec.
 type containerResize struct {
 	podlife.ContainerResize
 	spec *v1.Container
 }
 
-// shrinkingFirst returns the resizes in the order of their memory growth, so that memory that one
-// container gives up is available to the next.
+// shrinkingFirst sorts the resizes by memory limit change, largest decrease first, so that memory
+// is freed before other containers grow.
 func shrinkingFirst(r Request) []containerResize {
 	var out []containerResize
 	for _, c := range r.Action.Resizes {

@@ -14,12 +14,12 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// runContainerError is the reason of a failed start. It is kept if the action is canceled afterwards, which happens
-// when the pod's termination is observed before the runtime responds.
+// runContainerError is the reason of a failed start. It takes precedence over podlife.Cancelled, which would
+// otherwise hide the error when the pod's termination is observed before the runtime responds.
 const runContainerError = "RunContainerError"
 
-// startContainer creates and starts an instance, or starts one that was created before a crash. It can be canceled
-// between the two steps, but not within one.
+// startContainer creates and starts a container. If the container was created before an agent crash, it is only
+// started. Cancellation takes effect between the two CRI calls, never during a call.
 func (e *Executor) startContainer(ctx context.Context, r Request) podlife.Outcome {
 	uncancelled := context.WithoutCancel(ctx)
 	if r.Action.CgroupAllocation != nil { // the pod's cgroup may be too small for this container

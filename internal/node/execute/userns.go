@@ -23,7 +23,7 @@ const IDBlock = 65536
 // lastBlock is the last usable block: the next one contains 4294967295, which the kernel treats as an invalid ID.
 const lastBlock = 1<<32/IDBlock - 2
 
-// idRange is a number of consecutive blocks.
+// idRange is a range of host IDs, in units of IDBlock.
 type idRange struct{ first, blocks uint32 }
 
 func (r idRange) overlaps(other idRange) bool {
@@ -34,7 +34,7 @@ func (r idRange) overlaps(other idRange) bool {
 type Userns struct {
 	dir    string
 	blocks uint32 // number of ID blocks allocated to each new pod
-	// subordinate lists the files, in the format of subuid(5), whose IDs belong to users of the host.
+	// subordinate lists the subuid(5) and subgid(5) files that assign ID ranges to host users.
 	subordinate []string
 
 	mu     sync.Mutex
@@ -55,7 +55,7 @@ func OpenUserns(podsDir string, idsPerPod int64) (*Userns, error) {
 			return nil, fmt.Errorf("read user namespaces: %w", err)
 		}
 		r := idRange{blocks: 1}
-		if n, _ := fmt.Sscan(string(b), &r.first, &r.blocks); n > 0 { // otherwise a crash left the file incomplete before the range was used
+		if n, _ := fmt.Sscan(string(b), &r.first, &r.blocks); n > 0 { // skip a file left empty by a crash; its range was never used
 			u.ranges[types.UID(filepath.Base(filepath.Dir(f)))] = r
 		}
 	}
@@ -67,7 +67,7 @@ func (e *Executor) userns(pod *v1.Pod) (*runtimeapi.UserNamespace, error) {
 		return nil, nil
 	}
 	if e.Userns == nil {
-		return nil, errors.New("this node has no user namespaces for pods")
+		return nil, errors.New("this node does not support user namespaces for pods")
 	}
 	r, err := e.Userns.allocate(pod.UID)
 	if err != nil {
@@ -77,7 +77,7 @@ func (e *Executor) userns(pod *v1.Pod) (*runtimeapi.UserNamespace, error) {
 	return &runtimeapi.UserNamespace{Mode: runtimeapi.NamespaceMode_POD, Uids: mapping, Gids: mapping}, nil
 }
 
-// allocate returns the pod's range, a new one if it has none.
+// allocate returns the pod's ID range, allocating one if necessary.
 func (u *Userns) allocate(uid types.UID) (idRange, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -103,7 +103,7 @@ func (u *Userns) allocate(uid types.UID) (idRange, error) {
 	return r, nil
 }
 
-// free returns the first range that is not reserved and that no pod has.
+// free returns the first ID range that is neither reserved nor allocated to a pod.
 func (u *Userns) free(reserved []idRange) (idRange, bool) {
 	taken := slices.AppendSeq(reserved, maps.Values(u.ranges))
 	for r := (idRange{u.blocks, u.blocks}); r.first+r.blocks <= lastBlock+1; r.first += u.blocks {
@@ -114,8 +114,9 @@ func (u *Userns) free(reserved []idRange) (idRange, bool) {
 	return idRange{}, false
 }
 
-// subordinateRanges returns the blocks in which the files give IDs to a user, who could signal the processes of a pod with
-// the same IDs and read its files. By upstream's convention, the IDs of the user "kubelet" are meant for pods.
+// subordinateRanges returns the ID ranges that the files assign to host users. Pods must avoid these ranges, or such a
+// user could signal their processes and read their files. The ranges of the user "kubelet" are skipped, because upstream
+// reserves them for pods.
 func subordinateRanges(files []string) ([]idRange, error) {
 	var ranges []idRange
 	for _, file := range files {

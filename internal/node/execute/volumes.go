@@ -27,7 +27,7 @@ func (e *Executor) devices(ctx context.Context, pod *v1.Pod, c *v1.Container) ([
 	}
 	volumes, ok := e.Volumes.(VolumeDevices)
 	if !ok {
-		return nil, fmt.Errorf("container %s requests block devices, but this node has none", c.Name)
+		return nil, fmt.Errorf("container %s requests block devices, which this node does not support", c.Name)
 	}
 	return volumes.Devices(ctx, pod, c)
 }

@@ -33,7 +33,7 @@ var resizeConditions = []v1.PersistentVolumeClaimConditionType{
 	v1.PersistentVolumeClaimResizing, v1.PersistentVolumeClaimFileSystemResizePending, v1.PersistentVolumeClaimControllerResizeError, v1.PersistentVolumeClaimNodeResizeError,
 }
 
-// Expand calls enlarge if the PersistentVolume that the pod uses has become larger than its claim reports. It records
+// Expand invokes the callback if the PersistentVolume's capacity exceeds the capacity in its claim's status. It records
 // the result in the claim's status and in events.
 func (c *Claims) Expand(ctx context.Context, pod *v1.Pod, volumeName string, enlarge func(volume *v1.PersistentVolume, size resource.Quantity) error) error {
 	volume, err := c.Client.CoreV1().PersistentVolumes().Get(ctx, volumeName, metav1.GetOptions{})
@@ -58,8 +58,8 @@ func (c *Claims) Expand(ctx context.Context, pod *v1.Pod, volumeName string, enl
 	return c.patchStatus(ctx, claim, expanded(claim, size))
 }
 
-// isForNode reports whether node expansion is pending: the controller has expanded the volume, and no node has given
-// up. Old controllers do not report this state.
+// isForNode reports whether node expansion is pending: the controller has expanded the volume, and no node has marked
+// the expansion infeasible. Old controllers do not report this state.
 func isForNode(claim *v1.PersistentVolumeClaim) bool {
 	switch claim.Status.AllocatedResourceStatuses[v1.ResourceStorage] {
 	case "", v1.PersistentVolumeClaimNodeResizePending, v1.PersistentVolumeClaimNodeResizeInProgress:
@@ -93,7 +93,8 @@ func expanded(claim *v1.PersistentVolumeClaim, size resource.Quantity) map[strin
 	}
 }
 
-// gRPC codes after which the driver's operation may still be in progress, and codes that are permanent for this size.
+// gRPC codes meaning that the operation may still be in progress (unfinished), or that expansion to this size can never
+// succeed (infeasible).
 var (
 	unfinished = []codes.Code{codes.Canceled, codes.DeadlineExceeded, codes.Unavailable, codes.ResourceExhausted, codes.Aborted}
 	infeasible = []codes.Code{codes.InvalidArgument, codes.OutOfRange, codes.NotFound}

@@ -36,7 +36,7 @@ func listen(path string) (net.Listener, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(dir, 0o750); err != nil { // it may have been created for a mount, with other permissions
+	if err := os.Chmod(dir, 0o750); err != nil { // the directory may already exist with other permissions
 		return nil, err
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -32,10 +32,10 @@ type Stored struct {
 	UID             types.UID
 	Namespace, Name string
 	History         History
-	GoneAt          time.Time // zero: the pod existed when the agent exited
+	GoneAt          time.Time // deletion time; zero if the pod still existed when the agent exited
 }
 
-// line is a line of a file; exactly one field is set.
+// line is one JSON record in a history file. Exactly one field is set.
 type line struct {
 	Pod   *podLine          `json:"pod,omitempty"`
 	Entry *podlife.LogEntry `json:"entry,omitempty"`
@@ -101,7 +101,7 @@ func (f *Files) Read(uid types.UID) (Stored, error) {
 	defer file.Close()
 	s, n := Stored{UID: uid}, 0
 	for lines := bufio.NewReaderSize(file, maxLineSize); ; n++ {
-		// An overlong line comes in pieces, none of which parses.
+		// ReadLine splits an overlong line into fragments, which fail to parse and are skipped.
 		text, _, err := lines.ReadLine()
 		if errors.Is(err, io.EOF) {
 			break
@@ -130,8 +130,8 @@ func (f *Files) Read(uid types.UID) (Stored, error) {
 	return s, nil
 }
 
-// Append adds entries and spans to the pod's file. all is the whole history, which is written when
-// the file is new or too long.
+// Append adds entries and spans to the pod's file. If the file is new or exceeds maxLines, it is rewritten from the
+// full history, passed as all.
 func (f *Files) Append(uid types.UID, namespace, name string, entries []podlife.LogEntry, spans []Span, all *History) error {
 	if len(entries)+len(spans) == 0 {
 		return nil
@@ -170,7 +170,7 @@ func (f *Files) Drop(uid types.UID) {
 	f.mu.Lock()
 	delete(f.lines, uid)
 	f.mu.Unlock()
-	_ = os.Remove(f.path(uid)) // Load removes it at the next start if this fails
+	_ = os.Remove(f.path(uid)) // on failure, Load removes the file at the next start
 }
 
 func (f *Files) append(uid types.UID, flags int, data []byte) error {
@@ -179,7 +179,7 @@ func (f *Files) append(uid types.UID, flags int, data []byte) error {
 	}
 	file, err := os.OpenFile(f.path(uid), os.O_CREATE|os.O_WRONLY|flags, 0o600)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the directory was removed, and the cluster with it
+		return nil // the cluster's data directory has been removed
 	}
 	if err != nil {
 		return fmt.Errorf("save history: %w", err)

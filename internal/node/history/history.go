@@ -1,5 +1,5 @@
-// Package history keeps the decisions of a pod and the periods of time that it spent in each state, for `proa why`. The
-// size is limited: a long history keeps only its beginning and its end.
+// Package history records the decisions made for a pod and the time that the pod spent in each state, for `proa why`.
+// The size is limited: a long history keeps only its beginning and its end.
 //
 //	history.go  PURE  what is kept, and how states become spans
 //	files.go    on disk, so that it survives a restart of the agent
@@ -17,15 +17,15 @@ import (
 const (
 	maxEntries = 300
 	maxSpans   = 500
-	// keptFromStart is how many of the pod's earliest entries are kept.
+	// keptFromStart is how many of the pod's earliest entries survive when a long history is trimmed.
 	keptFromStart = 60
-	// maxText limits each text, in bytes. Texts quote hooks, probes, registries and the pod's spec.
+	// maxText is the byte limit for each message. Messages can quote hooks, probes, registries and the pod spec.
 	maxText = 2 << 10
 )
 
 // Span is a period of time that a pod or container spent in a state.
 type Span struct {
-	Lane string    `json:"lane,omitempty"` // container; "": the pod
+	Lane string    `json:"lane,omitempty"` // container name, or "" for the pod itself
 	Kind Kind      `json:"kind"`
 	ID   string    `json:"id"` // identifies the state while the span is open
 	From time.Time `json:"from"`
@@ -59,7 +59,7 @@ const (
 // History is the decision log and timeline of one pod.
 type History struct {
 	Log   []podlife.LogEntry
-	Spans []Span // spans that have ended, in the order of their ends
+	Spans []Span // ended spans, in the order in which they ended
 	Open  []Span // spans that have not ended
 }
 
@@ -81,8 +81,8 @@ func (s Span) bounded() Span {
 	return s
 }
 
-// Observe records the pod's current states: it opens a span for each new one and ends the spans of the others. It
-// returns the opened and ended spans.
+// Observe records the pod's current states: it opens a span for each new state and ends the spans of states that no
+// longer apply. It returns the opened and ended spans.
 func (h *History) Observe(now time.Time, states []Span) []Span {
 	var open, changed []Span
 	for _, old := range h.Open {
@@ -107,8 +107,7 @@ func (h *History) Observe(now time.Time, states []Span) []Span {
 	return changed
 }
 
-// AddEnded adds a span whose end is known. It returns the span, or nothing if the history has it
-// already.
+// AddEnded adds a completed span and returns it. It returns nil if the span is already recorded.
 func (h *History) AddEnded(s Span) []Span {
 	if i := slices.IndexFunc(h.Open, func(o Span) bool { return o.ID == s.ID }); i >= 0 {
 		h.Open = slices.Delete(slices.Clone(h.Open), i, i+1)

@@ -17,8 +17,8 @@ const SubPaths = "volume-subpaths"
 
 // UnmountBinds unmounts the bind mounts at or below path in a pod's directory, and their copies in /var/lib/kubelet.
 //
-// A bind mount is a peer of its source, so unmounting what is mounted below it would also unmount the host's original.
-// The mounts therefore leave their peer groups first.
+// A bind mount shares a peer group with its source, so unmounting a submount would propagate to the host's original
+// mount. UnmountBinds therefore makes the mounts private first.
 func UnmountBinds(podDir, path string) error {
 	mounts, err := mountsInPod(podDir, path)
 	if err != nil {
@@ -36,15 +36,15 @@ func UnmountBinds(podDir, path string) error {
 	return errors.Join(errs...)
 }
 
-// LeavePeerGroups makes each mount that has children in the list private, so that unmounting the children does not
-// propagate to the host's originals.
+// LeavePeerGroups sets private propagation on each listed mount that has children, so that unmounting the children
+// does not propagate to the host's originals.
 func LeavePeerGroups(mounts []*mountinfo.Info) error {
 	hasChildren := map[int]bool{}
 	for _, m := range mounts {
 		hasChildren[m.Parent] = true
 	}
 	for _, m := range mounts {
-		if !hasChildren[m.ID] { // mount(2), unlike umount(2), can block on an unreachable file server
+		if !hasChildren[m.ID] { // skip leaf mounts: mount(2), unlike umount(2), can block on an unreachable file server
 			continue
 		}
 		if err := unix.Mount("", m.Mountpoint, "", unix.MS_PRIVATE|unix.MS_REC, ""); !succeededOrGone(err) {
@@ -54,12 +54,13 @@ func LeavePeerGroups(mounts []*mountinfo.Info) error {
 	return nil
 }
 
-// succeededOrGone also accepts the errors for a mount that is hidden, or was unmounted with its parent or peer.
+// succeededOrGone reports whether err is nil or means that the mount is hidden or was already unmounted
+// with its parent or peer.
 func succeededOrGone(err error) bool {
 	return err == nil || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT)
 }
 
-// mountsInPod returns the mounts at or below path in a pod's directory, wherever that directory is visible.
+// mountsInPod returns the mounts at or below path in a pod's directory, including those under bind mounts of that directory.
 func mountsInPod(podDir, path string) ([]*mountinfo.Info, error) {
 	own, err := os.Stat(podDir)
 	if err != nil {
@@ -76,7 +77,7 @@ func mountsInPod(podDir, path string) ([]*mountinfo.Info, error) {
 	})
 }
 
-// unmountInSubdirs unmounts everything in the subdirectories of dir: those of all pods, or of all plugins.
+// unmountInSubdirs unmounts everything in the subdirectories of dir, which is the pods or plugins directory.
 func unmountInSubdirs(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {

@@ -12,14 +12,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// Paths at which the directories are provided, below Dirs.Root.
+// Well-known paths at which the directories are mounted, relative to Dirs.Root.
 const (
 	Kubelet       = "/var/lib/kubelet"
 	PodLogs       = "/var/log/pods"
 	ContainerLogs = "/var/log/containers"
 )
 
-// Dirs has the directories of a cluster that are provided.
+// Dirs lists the cluster directories to bind-mount at the well-known paths.
 type Dirs struct {
 	Root string // root of the host's file system; "" means "/"
 	// Mounted in /var/lib/kubelet:
@@ -33,7 +33,7 @@ type Dirs struct {
 // ErrTaken means that another process uses one of the paths.
 var ErrTaken = errors.New("belongs to another cluster or to a kubelet")
 
-// bindMount is a directory, source, that is mounted at target.
+// bindMount describes a bind mount of the source directory at target.
 type bindMount struct{ source, target string }
 
 func (d Dirs) mounts() []bindMount {
@@ -90,8 +90,8 @@ func (d Dirs) Provided() bool {
 	return true
 }
 
-// Remove unmounts the pods' subPaths and volumes and the staged volumes, and undoes Share and Provide.
-// It leaves mounts of others alone.
+// Remove unmounts the pods' subPaths and volumes and the staged volumes, and undoes Share and Provide. It does not
+// touch mounts created by other software.
 func (d Dirs) Remove() error {
 	if err := errors.Join(unmountInSubdirs(d.Pods), unmountInSubdirs(d.Plugins)); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (d Dirs) Remove() error {
 	var dirs []string
 	for _, m := range d.mounts() {
 		if !m.mounted() {
-			continue // a kubelet may watch the directory, even an empty one
+			continue // keep the directory: a kubelet may be watching it, even if it is empty
 		}
 		dirs = append(dirs, m.target)
 		if err := unix.Unmount(m.target, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
@@ -116,7 +116,7 @@ func (d Dirs) Remove() error {
 		dirs = append(dirs, filepath.Join(d.Root, Kubelet))
 	}
 	for _, dir := range dirs {
-		err := unix.Rmdir(dir) // only succeeds for an empty directory, and not for a link to one
+		err := unix.Rmdir(dir) // fails for non-empty directories and symlinks, which must be kept
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ENOTEMPTY) && !errors.Is(err, unix.EBUSY) && !errors.Is(err, unix.ENOTDIR) {
 			errs = append(errs, fmt.Errorf("remove %s: %w", dir, err))
 		}
@@ -124,7 +124,7 @@ func (d Dirs) Remove() error {
 	return errors.Join(append(errs, undoShared(d.Pods), undoShared(d.Plugins))...)
 }
 
-// lock waits for other clusters that change the same paths.
+// lock takes the host-wide lock that stops clusters from changing the well-known paths concurrently.
 func (d Dirs) lock() (unlock func(), err error) {
 	if err := os.MkdirAll(d.Lock, 0o711); err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
-// Package hostdirs provides directories of the data directory at the fixed paths where other software, such as upstream
-// manifests, expects them:
+// Package hostdirs exposes subdirectories of the data directory at the fixed paths where other software, such as
+// upstream manifests, expects them:
 //
 //	/var/lib/kubelet/pods              the pods' data; CSI drivers mount volumes there
 //	/var/lib/kubelet/plugins           the sockets of CSI drivers, and their staged volumes
@@ -10,5 +10,5 @@
 //	/var/log/pods                      the containers' logs
 //	/var/log/containers                links to them, whose names have the pod and the container ID
 //
-// They are bind mounts. Paths that a kubelet or another cluster uses are left alone.
+// Each path is a bind mount. Paths that a kubelet or another cluster uses are left alone.
 package hostdirs

@@ -26,8 +26,8 @@ func (m bindMount) mounted() bool {
 	return err == nil && mountErr == nil && isMount && os.SameFile(at, source)
 }
 
-// taken reports whether the target belongs to other software: it is not empty, or something is mounted there. It
-// unmounts what a removed cluster has left behind: the mount of a deleted directory.
+// taken reports whether the target belongs to other software: it is not empty, or something is mounted there. A stale
+// mount of a deleted directory, left by a removed cluster, is unmounted first.
 func (m bindMount) taken() (bool, error) {
 	if m.mounted() {
 		return false, nil
@@ -51,10 +51,9 @@ func (m bindMount) taken() (bool, error) {
 	return len(entries) > 0, err
 }
 
-// mount mounts the source at the target. The mount is shared, so that what a CSI driver mounts there in its container
-// appears on the node and in other containers. Existing submounts of the source are replicated at the target only if
-// unmounts propagate between the two: a mount left at the target would keep its directory in the source from being
-// removed.
+// mount mounts the source at the target. The mount is shared, so that mounts made in a CSI driver's container propagate to
+// the host and to other containers. Existing submounts of the source are replicated at the target only if unmounts
+// propagate between the two: a mount left at the target would keep its directory in the source from being removed.
 func (m bindMount) mount() error {
 	if m.mounted() {
 		return nil
@@ -85,10 +84,9 @@ func setShared(dir string) error {
 	return nil
 }
 
-// makeShared makes sure that the directory is on a shared mount, so that the bind mount in /var/lib/kubelet joins its
-// peer group: what is mounted in one of them appears in the other. If the file system is not shared, the directory
-// becomes a separate mount. That is impossible while volumes are mounted in it, and is then deferred until after the
-// next reboot.
+// makeShared ensures that dir is on a shared mount, so that mounts propagate between dir and its bind mount in
+// /var/lib/kubelet. If the containing mount is not shared, dir is bind-mounted onto itself. That step is impossible
+// while volumes are mounted below dir, and is then deferred until after the next reboot.
 func makeShared(dir string, mode fs.FileMode) error {
 	if err := os.MkdirAll(dir, mode); err != nil {
 		return err
@@ -118,7 +116,7 @@ func undoShared(dir string) error {
 	return nil
 }
 
-// boundToItself reports whether the topmost mount at dir shows the same directory that it covers.
+// boundToItself reports whether the topmost mount at dir is a bind mount of dir onto itself.
 func boundToItself(dir string, table []*mountinfo.Info) bool {
 	for _, m := range slices.Backward(table) {
 		if m.Mountpoint != dir {

@@ -9,7 +9,7 @@ import (
 // Paths holds the paths at which other software sees a node's directories.
 type Paths struct {
 	Kubelet string // /var/lib/kubelet if it belongs to this cluster, else ""
-	// The directories for sockets. They are below Kubelet if possible, because a socket's path must be short.
+	// Socket directories. They are below /var/lib/kubelet if possible, because Unix socket paths have a short length limit.
 	DevicePlugins, PodResources, PodsAPI string
 }
 

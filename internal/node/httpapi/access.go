@@ -17,7 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// User is the client of a request.
+// User identifies the authenticated sender of a request.
 type User struct {
 	Name, UID string
 	Groups    []string
@@ -60,11 +60,11 @@ func (s *Server) authorizeRequest(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// user returns the user of the verified client certificate, else the one that Authenticate finds.
+// user returns the user named in the verified client certificate, falling back to Config.Authenticate.
 func (s *Server) user(r *http.Request) (*User, error) {
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
 		cert := r.TLS.VerifiedChains[0][0]
-		// The handshake checked the dates, but a connection can outlive its certificate.
+		// Recheck the expiry after the TLS handshake, because a connection can outlive its certificate.
 		if cert.Subject.CommonName != "" && time.Now().Before(cert.NotAfter) && slices.ContainsFunc(r.TLS.VerifiedChains, s.isTrusted) {
 			return &User{Name: cert.Subject.CommonName, Groups: append(slices.Clone(cert.Subject.Organization), "system:authenticated")}, nil
 		}
@@ -172,8 +172,8 @@ func SubjectAccessReviews(client kubernetes.Interface) Authorize {
 	}
 }
 
-// reviewCache caches API server responses until they expire. When it is full it is emptied. It keeps hashes of the
-// keys: anyone can send a token of a megabyte, and valid ones should not stay in memory.
+// reviewCache caches API server responses until they expire. When it is full it is emptied. Keys are stored as
+// hashes, because any client can send a megabyte-sized token, and valid tokens should not stay in memory.
 type reviewCache[V any] struct {
 	mu    sync.Mutex
 	items map[[sha256.Size]byte]timed[V]

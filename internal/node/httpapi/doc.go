@@ -1,7 +1,7 @@
-// Package httpapi serves the node's HTTPS endpoint, on which the API server and monitoring reach what runs here: logs, exec,
-// attach, port-forward, pods, stats, metrics. Paths, parameters, status codes and messages are those of upstream's kubelet.
+// Package httpapi serves the node's HTTPS endpoint, which the API server and monitoring tools use for logs, exec, attach,
+// port-forward, pods, stats and metrics. Paths, parameters, status codes and messages are those of upstream's kubelet.
 //
-// In: HTTP requests of clients whose certificate the cluster's CA signed, or whose token the API server knows, each
-// authorized as an access to the node's subresource. Out: streams from the container runtime (which serves them itself
-// if it is in this process, else proxied to the address it names) and from log files. It is stateless.
+// Clients authenticate with a certificate signed by the cluster CA or with a bearer token. Each request is authorized as an
+// access to a node subresource. Logs are read from files. Streams are served directly by an in-process runtime, or proxied
+// to the URL that an external runtime returns. The server has no persistent state.
 package httpapi

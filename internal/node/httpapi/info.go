@@ -19,7 +19,7 @@ func (s *Server) pods(w http.ResponseWriter, _ *http.Request) {
 	s.writePods(w, s.cfg.Pods.Pods())
 }
 
-// runningPods lists what the runtime runs, as pods that have only names and images.
+// runningPods lists the runtime's ready sandboxes and running containers as minimal Pod objects with names and images.
 func (s *Server) runningPods(w http.ResponseWriter, r *http.Request) {
 	sandboxes, err := s.cfg.Runtime.ListPodSandbox(r.Context(), &runtimeapi.ListPodSandboxRequest{Filter: &runtimeapi.PodSandboxFilter{
 		State: &runtimeapi.PodSandboxStateValue{State: runtimeapi.PodSandboxState_SANDBOX_READY}}})
@@ -91,8 +91,8 @@ func (s *Server) writeJSON(w http.ResponseWriter, value any) {
 	_, _ = w.Write(data)
 }
 
-// Health serves /healthz and /healthz/<check>, with ?verbose and ?exclude= as upstream. Its responses contain no
-// secrets, so it may also be served without TLS on loopback.
+// Health serves /healthz and /healthz/<check>, with ?verbose and ?exclude= as in the kubelet. Its responses
+// contain no secrets, so it may also be served without TLS on loopback.
 func (s *Server) Health() http.Handler {
 	checks := []healthz.HealthChecker{healthz.PingHealthz}
 	for _, name := range slices.Sorted(maps.Keys(s.cfg.Checks)) {

@@ -32,7 +32,7 @@ func (s *Server) logFile(ctx context.Context, pod *v1.Pod, name, id string, prev
 }
 
 // lostLogFile finds the log of an exited container in its log directory, where files are named by restart count. It
-// returns the last file or, with previous, the last one before that of the running or terminated container.
+// returns the newest file. If previous is set, it skips the file of the current (running or terminated) instance.
 func lostLogFile(dir string, c *v1.ContainerStatus, previous bool) string {
 	newest := int(c.RestartCount)
 	if previous && (c.State.Running != nil || c.State.Terminated != nil) {

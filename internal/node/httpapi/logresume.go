@@ -6,18 +6,19 @@ import (
 )
 
 // kubectl 1.37 prints the output of `kubectl run --attach` in up to three steps: it reads the log, attaches, and if the
-// container has exited by then, reads the log again from the time of the first read. It sends that time in whole
-// seconds, so that a short command's output would be printed twice. logReads knows the exact time of the first read.
+// container has exited by then, reads the log again from the time of the first read. It truncates that time to whole seconds,
+// which would print a short command's output twice. To avoid this, logReads records the exact time of the first read.
 
 const (
-	// resumeWindow is how long after a log was read an attach and a second read belong to it.
+	// resumeWindow is how long after a log read a second read can count as its continuation.
 	resumeWindow = 10 * time.Second
-	// writeDelay is the maximum delay between a log entry's timestamp and its write. Entries within it are sent again,
-	// since the first read may have missed them.
+	// writeDelay is the maximum delay between a log entry's timestamp and its write. Entries this close to the first read
+	// are sent again, because that read may have missed them.
 	writeDelay = 2 * time.Millisecond
 )
 
-// logReads has the recent log reads that may be resumed. It is safe for concurrent use.
+// logReads tracks each container's last full log read, so that kubectl's follow-up read does not repeat output. It is
+// safe for concurrent use.
 type logReads struct {
 	mu    sync.Mutex
 	reads map[containerKey]logRead
@@ -30,7 +31,7 @@ type logRead struct {
 	attachRejected bool // an attach after the read failed because the container had exited
 }
 
-// started records that a client reads the whole log.
+// started records the time at which a client began reading the whole log.
 func (l *logReads) started(key containerKey, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,8 +56,8 @@ func (l *logReads) attachRejected(key containerKey) {
 	}
 }
 
-// resume returns the exact time of the earlier read if this read, whose since has whole seconds, continues one.
-// Otherwise it returns since.
+// resume returns the time from which to read the log. If the request continues an earlier read, the result is the exact
+// time of that read minus writeDelay. Otherwise it is the since argument.
 func (l *logReads) resume(key containerKey, since, now time.Time) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -69,7 +69,7 @@ func (s *Server) sendLog(ctx context.Context, w http.ResponseWriter, id, file st
 	w.Header().Set("Content-Type", "text/plain")
 	w.WriteHeader(http.StatusOK)
 	out := &flushingWriter{w, http.NewResponseController(w)}
-	// The client must see that it is connected before the first line comes.
+	// Send the response headers now, because the first log line may take a long time.
 	out.Flush()
 	var ended <-chan struct{}
 	if opts.Follow {
@@ -85,7 +85,7 @@ type flushingWriter struct {
 	control *http.ResponseController
 }
 
-// Flush sends what is buffered. A writer that does not support this does not buffer.
+// Flush sends buffered data. The error is ignored because a writer that cannot flush does not buffer.
 func (f *flushingWriter) Flush() { _ = f.control.Flush() }
 
 // ended returns a channel that is closed once the container no longer runs.
@@ -158,7 +158,8 @@ func logOptions(q url.Values, now time.Time) (opts podlog.Options, previous bool
 	return opts, previous, err
 }
 
-// loggedContainer finds the ID of the instance whose log is requested: the running one, else the last that ran.
+// loggedContainer returns the ID of the container instance whose log is requested: the running instance, or
+// otherwise the last terminated one.
 func loggedContainer(pod *v1.Pod, name string, previous bool) (string, error) {
 	status := containerStatus(pod, name)
 	if status == nil {
@@ -177,7 +178,7 @@ func loggedContainer(pod *v1.Pod, name string, previous bool) (string, error) {
 	case state.Terminated != nil && state.Terminated.ContainerID != "":
 		id = state.Terminated.ContainerID
 	case last != nil && last.ContainerID != "":
-		// The next instance didn't start, or waits for its backoff.
+		// The next instance failed to start or is in back-off, so use the previous one.
 		id = last.ContainerID
 	case state.Terminated != nil || last != nil:
 		return "", fmt.Errorf("container %q in pod %q is terminated", name, pod.Name)
@@ -186,7 +187,7 @@ func loggedContainer(pod *v1.Pod, name string, previous bool) (string, error) {
 	default:
 		return "", fmt.Errorf("container %q in pod %q is waiting to start - no logs yet", name, pod.Name)
 	}
-	// In "proa://0123…" the part after the runtime's name is its container ID.
+	// Strip the runtime prefix from an ID such as "proa://0123…".
 	if _, bare, found := strings.Cut(id, "://"); found {
 		id = bare
 	}
@@ -212,7 +213,7 @@ func containerStatus(pod *v1.Pod, name string) *v1.ContainerStatus {
 	return nil
 }
 
-// containerSpec finds a container of any kind; nil if there is none.
+// containerSpec returns the named regular, init or ephemeral container, or nil.
 func containerSpec(pod *v1.Pod, name string) *v1.Container {
 	for _, list := range [][]v1.Container{pod.Spec.Containers, pod.Spec.InitContainers} {
 		if i := slices.IndexFunc(list, func(c v1.Container) bool { return c.Name == name }); i >= 0 {

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	maxLogServices = 4       // in one query, as upstream
-	maxLogTail     = 100_000 // lines, as upstream
+	maxLogServices = 4       // services per query; the kubelet's limit
+	maxLogTail     = 100_000 // lines; the kubelet's limit
 	// kubeletService is the service name by which clients ask for the log of the node agent.
 	kubeletService = "kubelet"
 )
@@ -33,7 +33,7 @@ const (
 // (KEP-2258).
 type logQuery struct {
 	services []string
-	file     string // instead of services: a path in the log directory
+	file     string // path in the log directory; mutually exclusive with services
 	since    time.Time
 	until    time.Time // zero: no limit
 	tail     int       // -1: no limit
@@ -68,7 +68,7 @@ func parseLogQuery(v url.Values) (*logQuery, error) {
 	}
 	switch {
 	case q.file == "" && len(q.services) == 0:
-		errs = append(errs, errors.New("query: Required value: names a service or a file"))
+		errs = append(errs, errors.New("query: Required value: must name a service or a file"))
 	case q.file != "" && (len(v["query"]) > 1 || len(v) > 1):
 		errs = append(errs, fmt.Errorf("query: Invalid value: %q: a file can't be combined with services, other files or options", q.file))
 	case len(q.services) > maxLogServices:
@@ -111,7 +111,7 @@ func (q *logQuery) parseOptions(v url.Values) error {
 func (s *Server) nodeLogs() http.Handler {
 	if s.cfg.NodeLogs == "" {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, "logs endpoint is disabled.", http.StatusMethodNotAllowed) // as upstream
+			http.Error(w, "logs endpoint is disabled.", http.StatusMethodNotAllowed) // matches the kubelet
 		})
 	}
 	files := http.FileServer(logDirectory(s.cfg.NodeLogs))
@@ -121,8 +121,8 @@ func (s *Server) nodeLogs() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.logQueries(files, w, r) })
 }
 
-// logDirectory serves the regular files and directories below it. Unlike http.Dir it follows no symbolic
-// link to the rest of the host, which a pod that mounts a log directory could create.
+// logDirectory is an http.FileSystem that serves only regular files and directories. Unlike http.Dir, it does
+// not follow symlinks out of its root, because a pod that mounts a log directory could create such links.
 type logDirectory string
 
 var _ http.FileSystem = logDirectory("")
@@ -141,7 +141,7 @@ func (d logDirectory) Open(name string) (http.File, error) {
 	return file, nil
 }
 
-// logQueries serves the logs of services to requests with a query, and passes all others to files.
+// logQueries serves service log queries and passes all other requests to the file server.
 func (s *Server) logQueries(files http.Handler, w http.ResponseWriter, r *http.Request) {
 	q, err := parseLogQuery(r.URL.Query())
 	switch {
@@ -164,13 +164,13 @@ func (s *Server) logQueries(files http.Handler, w http.ResponseWriter, r *http.R
 		} else {
 			err = q.copyJournal(r, w, service)
 		}
-		if err != nil { // the status was sent already
+		if err != nil { // the HTTP status is already sent, so report the error in the body
 			fmt.Fprintf(w, "\nerror getting log for %s: %v\n", service, err)
 		}
 	}
 }
 
-// copyJournal writes the service's log in the journal of systemd.
+// copyJournal copies the service's log from the systemd journal to w.
 func (q *logQuery) copyJournal(r *http.Request, w io.Writer, service string) error {
 	const layout = "2006-01-02 15:04:05"
 	args := []string{"--utc", "--no-pager", "--output=short-precise", "--unit=" + service, "--boot=" + strconv.Itoa(q.boot)}
@@ -231,12 +231,13 @@ func (q *logQuery) copyOwnLog(w io.Writer, file, node string) error {
 	return nil
 }
 
-// format returns a line of this process's log in the journal's format; false if the query excludes it.
+// format converts a line of proa's log to journalctl's format. It returns false if the query
+// excludes the line.
 func (q *logQuery) format(line, node string) (string, bool) {
 	stamp, message, _ := strings.Cut(strings.TrimPrefix(line, "time="), " ")
 	at, err := time.Parse(time.RFC3339Nano, stamp)
 	if err != nil {
-		message = line // the output of a crash, for example
+		message = line // no timestamp, as in crash output
 	}
 	if err == nil && (at.Before(q.since) || !q.until.IsZero() && at.After(q.until)) || q.pattern != nil && !q.pattern.MatchString(message) {
 		return "", false

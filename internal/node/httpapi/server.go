@@ -38,7 +38,7 @@ type Runtime interface {
 	PortForward(context.Context, *runtimeapi.PortForwardRequest) (*runtimeapi.PortForwardResponse, error)
 }
 
-// Stats returns the response to /stats/summary; with onlyCPUAndMemory, only that part.
+// Stats returns the response for /stats/summary. If onlyCPUAndMemory is set, all other stats are omitted.
 type Stats func(ctx context.Context, onlyCPUAndMemory bool) (*statsapi.Summary, error)
 
 // component names the server at /flagz and /statusz, as it does in upstream's kubelet.
@@ -47,10 +47,11 @@ const component = "kubelet"
 // Config configures a Server.
 type Config struct {
 	NodeName string
-	// ServingCert returns the server's certificate; ClientCA returns the issuers of clients' certificates. Both may change.
+	// ServingCert returns the serving certificate, and ClientCA returns the trusted client CAs. The results may change
+	// while the server runs.
 	ServingCert func() (*tls.Certificate, error)
 	ClientCA    func() *x509.CertPool
-	// Authenticate finds the user of a request without a client certificate. If nil, such requests are rejected.
+	// Authenticate authenticates requests that have no client certificate. If nil, such requests are rejected.
 	Authenticate Authenticate
 	Authorize    Authorize
 
@@ -59,23 +60,23 @@ type Config struct {
 	// Streams serves the streaming URLs that Runtime returns, if the runtime is in this process. If nil, requests are
 	// proxied to those URLs.
 	Streams http.Handler
-	// Stats may be nil; then /stats/summary is not found.
+	// Stats may be nil, in which case /stats/summary returns 404.
 	Stats Stats
-	// Metrics are handlers by path below /metrics ("", "/resource", "/cadvisor", "/probes").
+	// Metrics holds a handler for each path suffix under /metrics ("", "/resource", "/cadvisor", "/probes").
 	Metrics map[string]http.Handler
-	// Checks are run by /healthz, by name.
+	// Checks holds the named health checks that /healthz runs.
 	Checks map[string]func(context.Context) error
 	// Configz is shown at /configz, as JSON.
 	Configz any
 	// Flags are shown at /flagz; may be nil.
 	Flags flagz.Reader
-	// AddRoutes adds paths that a kubelet does not have. Their users need access to nodes/proxy. May be nil.
+	// AddRoutes registers proa-specific routes, which require the nodes/proxy permission. It may be nil.
 	AddRoutes func(*http.ServeMux)
-	// PodLogs is the directory with the logs of pods, for containers that the runtime has lost; may be empty.
+	// PodLogs is the pod log directory, used to find the logs of containers that the runtime no longer knows. It may be empty.
 	PodLogs string
 	// NodeLogs is the directory served at /logs/; may be empty.
 	NodeLogs string
-	// LogQueries also serves the logs of the host's services at /logs/, to requests with a query.
+	// LogQueries enables queries for the logs of host services (/logs/?query=NAME).
 	LogQueries bool
 	Log        *slog.Logger
 }
@@ -140,7 +141,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Trusted serves requests of an API server in this process, which has authorized them itself.
+// Trusted returns a handler that skips authentication and authorization. It is for an in-process API server that has
+// already authorized the request.
 func (s *Server) Trusted() http.Handler { return s.mux }
 
 // Serve serves HTTPS on the listener until ctx is canceled.
@@ -156,7 +158,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		ErrorLog:    slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		TLSConfig:   &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.tls(), nil }},
-		// Streams need connections that can be upgraded, which HTTP/2 does not have.
+		// Disable HTTP/2, which does not support the connection upgrades that streaming needs.
 		TLSNextProto: map[string]func(*http.Server, *tls.Conn, http.Handler){},
 	}
 	stop := context.AfterFunc(ctx, func() { server.Close() })
@@ -171,7 +173,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 func (s *Server) tls() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
-		// The certificate is renewed while the server runs.
+		// Fetch the certificate for each handshake, because it is renewed while the server runs.
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.cfg.ServingCert() },
 		ClientAuth:     tls.VerifyClientCertIfGiven,
 		ClientCAs:      s.cfg.ClientCA(),

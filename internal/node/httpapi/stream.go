@@ -65,7 +65,7 @@ func (s *Server) attach(w http.ResponseWriter, r *http.Request) {
 		writeStreamError(w, fmt.Errorf("container %s not found in pod %s_%s", name, pod.Name, pod.Namespace))
 		return
 	}
-	// Whether there is a TTY was decided when the container was created.
+	// Use the TTY setting from the container spec, because it cannot change after the container is created.
 	tty := false
 	if spec := containerSpec(pod, name); spec != nil {
 		tty = spec.TTY

@@ -51,8 +51,8 @@ func target(get *v1.HTTPGetAction, host string, port int) string {
 	return u.String()
 }
 
-// setHeaders sets the headers of the spec and the defaults. An empty Accept header removes the
-// default one.
+// setHeaders sets the headers from the spec and adds default User-Agent and Accept headers. An
+// empty Accept value omits that header.
 func setHeaders(request *http.Request, headers []v1.HTTPHeader, userAgent string) {
 	for _, h := range headers {
 		request.Header.Add(h.Name, h.Value)
@@ -87,7 +87,8 @@ func Port(port intstr.IntOrString, c *v1.Container) (int, error) {
 	return number, nil
 }
 
-// TLS returns a config that accepts any certificate: pods use self-signed ones, as upstream allows.
+// TLS returns a config that skips certificate verification, as the kubelet does, because pods use
+// self-signed certificates.
 func TLS() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
 // SameHost is a CheckRedirect function that follows redirects only within the host: another host's

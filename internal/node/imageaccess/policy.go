@@ -13,8 +13,8 @@ import (
 // Policy specifies which images pods may use without credentials. The zero value is NeverVerifyPreloadedImages.
 type Policy struct {
 	Mode kubelet.ImagePullCredentialsVerificationPolicy
-	// Allowlist holds repositories, and prefixes that end in "/*". As upstream, they are compared with image names as
-	// pods spell them, without adding a default registry.
+	// Allowlist holds repositories, and prefixes that end in "/*". As in the kubelet, entries are compared with the
+	// image name as written in the pod spec, without adding a default registry.
 	Allowlist []string
 }
 

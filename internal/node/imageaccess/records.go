@@ -18,7 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// maxKeys is the number of keys kept per repository. Pods with older keys must contact the registry again.
+// maxKeys is the number of credential keys kept per repository. A pod whose key was dropped must authenticate
+// to the registry again.
 const maxKeys = 200
 
 // Records keeps a file for each image that pods have pulled, and one for each pull in progress. It is safe for
@@ -26,39 +27,39 @@ const maxKeys = 200
 type Records struct {
 	Policy // must be set before the first use
 
-	pulled, pulling string // directories
+	pulled, pulling string // directories for completed and in-progress pulls
 
 	mu    sync.Mutex
 	pulls map[string]int // number of pulls in progress, by image name
 }
 
-// record specifies who may use an image, by the repository that it was pulled from.
+// record maps each repository that an image was pulled from to the credentials that may use the image.
 type record map[string]users
 
 type users struct {
-	All  bool     `json:"all,omitempty"`  // the image needs no credentials, or only the node's
+	All  bool     `json:"all,omitempty"`  // all pods may use the image: it was pulled anonymously or with node credentials
 	Keys []string `json:"keys,omitempty"` // keys of the credentials that the registry has accepted
 }
 
-// Open reads the records in a directory, creating it if needed. images lists the images that are present; records of
-// other images are removed. An image whose pull was interrupted by the previous process's exit is denied to all pods
-// until it is pulled again.
+// Open reads the records in a directory, creating it if needed. The images function lists the images that are present;
+// records of other images are removed. An image whose pull was interrupted by the previous process's exit is denied to all
+// pods until it is pulled again.
 func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, error) {
 	r := &Records{pulled: filepath.Join(dir, "pulled"), pulling: filepath.Join(dir, "pulling"), pulls: map[string]int{}}
 	if err := errors.Join(os.MkdirAll(r.pulled, 0o700), os.MkdirAll(r.pulling, 0o700)); err != nil {
-		return nil, fmt.Errorf("records of pulled images: %w", err)
+		return nil, fmt.Errorf("open image pull records: %w", err)
 	}
 	pulled, err := os.ReadDir(r.pulled)
 	pulling, err2 := os.ReadDir(r.pulling)
 	if err := errors.Join(err, err2); err != nil {
-		return nil, fmt.Errorf("records of pulled images: %w", err)
+		return nil, fmt.Errorf("open image pull records: %w", err)
 	}
 	if len(pulled)+len(pulling) == 0 {
 		return r, nil
 	}
 	present, err := images()
 	if err != nil {
-		return nil, fmt.Errorf("records of pulled images: %w", err)
+		return nil, fmt.Errorf("open image pull records: %w", err)
 	}
 	var errs []error
 	known := map[string]bool{}
@@ -71,7 +72,7 @@ func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, err
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return r, err // the next start needs the unfinished pulls
+		return r, err // keep the markers of interrupted pulls for the next start
 	}
 	for _, f := range pulling {
 		errs = append(errs, os.Remove(filepath.Join(r.pulling, f.Name())))
@@ -84,8 +85,8 @@ func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, err
 	return r, errors.Join(errs...)
 }
 
-// Begin records that an image is being pulled, so that it does not become available to all pods before Allow, even if
-// this process exits. The caller must call end after the pull and Allow.
+// Begin records that a pull is in progress, so that the image is not mistaken for a preloaded image before Allow is called,
+// even after a crash. The caller must call the returned function after the pull and Allow have finished.
 func (r *Records) Begin(image string) (end func(), err error) {
 	name, _, err := parse(image)
 	if err != nil {
@@ -95,7 +96,7 @@ func (r *Records) Begin(image string) (end func(), err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		return nil, fmt.Errorf("record of a pull: %w", err)
+		return nil, fmt.Errorf("record image pull: %w", err)
 	}
 	r.pulls[name]++
 	return func() {
@@ -108,8 +109,8 @@ func (r *Records) Begin(image string) (end func(), err error) {
 	}, nil
 }
 
-// Allow records that the registry grants an image to holders of one of the keys or, without keys, to everyone. id is
-// the image's ID in the container runtime.
+// Allow records that pods with any of the credential keys may use the image. If keys is empty, all pods may. The id
+// parameter is the runtime's image ID.
 func (r *Records) Allow(image, id string, keys []string) error {
 	name, repository, err := parse(image)
 	if err != nil {
@@ -118,18 +119,19 @@ func (r *Records) Allow(image, id string, keys []string) error {
 	if err = r.add(id, repository, keys); err != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.pulls[name]++ // as upstream, the pull never ends, or else the image would count as preloaded
+		r.pulls[name]++ // like the kubelet, leave the pull marked in progress so the image does not count as preloaded
 	}
 	return err
 }
 
-// add adds users of a repository to the record of an image; without a repository it only makes sure that there is a record.
+// add grants the keys access to an image from the given repository. If repository is empty, add only ensures
+// that the image has a record.
 func (r *Records) add(id, repository string, keys []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all, err := r.read(id)
 	if err != nil || all == nil {
-		all = record{} // a corrupt record is replaced; its users must contact the registry again
+		all = record{} // replace a missing or corrupt record; pods must authenticate to the registry again
 	}
 	if repository != "" {
 		u := all[repository]
@@ -182,7 +184,7 @@ func (r *Records) read(id string) (record, error) {
 	return all, json.Unmarshal(text, &all)
 }
 
-// parse returns an image's full name as the container runtime lists it, with a tag or a digest, and that of its repository.
+// parse returns an image's full name as the container runtime lists it, with a tag or a digest, and its repository name.
 func parse(image string) (name, repository string, err error) {
 	named, err := reference.ParseNormalizedNamed(image)
 	if err != nil {

@@ -22,12 +22,12 @@ type Images interface {
 	RemoveImage(context.Context, *runtimeapi.RemoveImageRequest) (*runtimeapi.RemoveImageResponse, error)
 }
 
-// Cache is implemented by Images that also keep layers that belong to no image.
+// Cache is an optional interface of Images for pruning cached layers that belong to no image.
 type Cache interface {
 	PruneCache(context.Context) error
 }
 
-// Runtime lists the containers, and so the images that are in use.
+// Runtime lists containers, from which the collector determines the images in use.
 type Runtime interface {
 	ListContainers(context.Context, *runtimeapi.ListContainersRequest) (*runtimeapi.ListContainersResponse, error)
 }
@@ -36,10 +36,10 @@ type Runtime interface {
 type Config struct {
 	Images  Images
 	Runtime Runtime
-	// Dir is on the file system of the images.
+	// Dir is any directory on the image file system.
 	Dir    string
 	Policy Policy
-	// Report records an event on the node when too little could be freed ("FreeDiskSpaceFailed"). May be nil.
+	// Report records an event on the node when too little space could be freed ("FreeDiskSpaceFailed"). May be nil.
 	Report func(reason, message string)
 	// Disk returns the disk usage. If nil, the file system of Dir is measured.
 	Disk func() (Disk, error)
@@ -83,12 +83,12 @@ func New(cfg Config) (*Collector, error) {
 func statfs(dir string) (Disk, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
-		return Disk{}, fmt.Errorf("size of the file system of %s: %w", dir, err)
+		return Disk{}, fmt.Errorf("stat file system of %s: %w", dir, err)
 	}
 	return Disk{Capacity: int64(s.Blocks) * s.Frsize, Available: int64(s.Bavail) * s.Frsize}, nil
 }
 
-// Run collects until ctx is canceled.
+// Run garbage-collects images periodically until ctx is canceled.
 func (c *Collector) Run(ctx context.Context) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -104,8 +104,8 @@ func (c *Collector) Run(ctx context.Context) error {
 	}
 }
 
-// Collect removes images by the policy, and more if that does not free need bytes. It returns the sum of the sizes of the removed
-// images.
+// Collect removes unused images according to the policy. The need parameter is a minimum number of bytes to free. Collect returns
+// the total size of the removed images.
 func (c *Collector) Collect(ctx context.Context, need int64) (int64, error) {
 	freed, missing, err := c.collect(ctx, need)
 	if missing == 0 {
@@ -118,7 +118,7 @@ func (c *Collector) Collect(ctx context.Context, need int64) (int64, error) {
 	return freed, errors.Join(err, errors.New(message))
 }
 
-// shortage returns upstream's message for a disk that is still too full after freed bytes of images were removed.
+// shortage returns upstream's message for a disk that is still too full after garbage collection.
 func (c *Collector) shortage(freed int64) string {
 	disk, _ := c.cfg.Disk()
 	return fmt.Sprintf("Insufficient free disk space on the node's image filesystem (%d%% of %s used). "+
@@ -191,7 +191,7 @@ func (c *Collector) listImages(ctx context.Context, now time.Time) ([]Image, err
 	for _, container := range containers.GetContainers() {
 		used[container.GetImageId()], used[container.GetImageRef()], used[container.GetImage().GetImage()] = true, true, true
 	}
-	// A container without one of the three names must not match images without a name.
+	// Any of the three image references may be empty. An empty reference must not match an unnamed image.
 	delete(used, "")
 	usages := map[string]usage{}
 	var out []Image

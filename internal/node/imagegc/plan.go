@@ -8,13 +8,13 @@ import (
 	"github.com/proa-project/proa/internal/node/evict"
 )
 
-// Image is an image with its usage.
+// Image describes a local image and when it was used.
 type Image struct {
 	ID     string
 	Bytes  int64
 	Pinned bool
 	InUse  bool
-	// Detected is when the image was first seen, LastUsed when a container of it was last seen (zero: never).
+	// Detected is when the image was first seen. LastUsed is when it was last seen in use, or zero if never.
 	Detected, LastUsed time.Time
 }
 
@@ -22,21 +22,21 @@ type Image struct {
 type Policy struct {
 	// A collection starts at HighPercent disk usage and continues down to LowPercent.
 	HighPercent, LowPercent int
-	// MaxCapacity makes a larger disk count as one of this size with the same free space; 0 = no limit.
+	// MaxCapacity caps the disk capacity used to compute the usage percentage; free space is not adjusted. Zero means no cap.
 	MaxCapacity int64
-	// MinAge protects images that were pulled for a pod that is about to start.
+	// MinAge is the age below which an image is never removed. It protects images just pulled for a starting pod.
 	MinAge time.Duration
-	// MaxAge removes images unused for longer, regardless of free space.
+	// MaxAge is how long an image may stay unused before it is removed, regardless of free space.
 	MaxAge time.Duration
 }
 
-// DefaultPolicy returns upstream's defaults, with the same limit as the default eviction thresholds, so that images are
-// removed before pods are evicted.
+// DefaultPolicy returns upstream's defaults, with the same capacity cap as the default eviction thresholds, so that
+// images are removed before pods are evicted.
 func DefaultPolicy() Policy {
 	return Policy{HighPercent: 85, LowPercent: 80, MaxCapacity: evict.LargeDisk, MinAge: 2 * time.Minute}
 }
 
-// Disk is the file system of the images.
+// Disk holds the capacity and free space of the image file system, in bytes.
 type Disk struct {
 	Capacity, Available int64
 }
@@ -48,15 +48,15 @@ func (d Disk) usedPercent() int64 {
 	return 100 - d.Available*100/d.Capacity
 }
 
-// Plan lists what to remove, least recently used first. Images may share layers, whose bytes are counted for each of
-// them, so less may be freed than the plan estimates.
+// Plan lists what to remove, least recently used first. Images may share layers, and shared layers are counted once per
+// image, so less may be freed than the plan estimates.
 type Plan struct {
 	Remove []Image
-	// Need is the number of bytes to free. Missing is the part of it that these removals do not free.
+	// Need is the number of bytes to free. Missing is the shortfall that remains after the removals.
 	Need, Missing int64
 }
 
-// Decide returns the plan. need is the minimum number of bytes to free, regardless of disk usage.
+// Decide selects the images to remove. The need parameter is the minimum number of bytes to free, regardless of disk usage.
 func Decide(images []Image, disk Disk, p Policy, need int64, now time.Time) Plan {
 	plan := Plan{Need: max(need, diskNeed(disk, p))}
 	var candidates []Image
@@ -85,7 +85,7 @@ func Decide(images []Image, disk Disk, p Policy, need int64, now time.Time) Plan
 	return plan
 }
 
-// diskNeed is how many bytes must be freed to bring a disk above HighPercent down to LowPercent.
+// diskNeed returns the bytes to free to reach LowPercent, or 0 if disk usage is below HighPercent.
 func diskNeed(disk Disk, p Policy) int64 {
 	if p.MaxCapacity > 0 {
 		disk.Capacity = min(disk.Capacity, p.MaxCapacity)

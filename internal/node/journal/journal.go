@@ -1,8 +1,8 @@
 // Package journal persists each pod's podlife.Memory in one small file, replaced as a whole, so that it survives the
 // agent being killed at any moment.
 //
-// Writes are not synced: after a power failure the containers that it describes no longer exist either. A file that is
-// empty or incomplete then counts as absent.
+// Writes are not fsynced, because a power failure also destroys the containers that the journal describes. An empty or
+// truncated file is treated as absent.
 package journal
 
 import (
@@ -39,7 +39,7 @@ type Entry struct {
 	Pod *v1.PodSpec `json:"spec,omitempty"`
 }
 
-// Skeleton returns a pod with everything that the entry knows about it.
+// Skeleton reconstructs a partial Pod from the entry.
 func (e Entry) Skeleton() *v1.Pod {
 	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{UID: e.UID, Namespace: e.Namespace, Name: e.Name}}
 	if e.Source != "" {
@@ -68,8 +68,7 @@ func Open(dir string) (*Journal, error) {
 	return &Journal{dir: dir, saved: map[types.UID][]byte{}}, nil
 }
 
-// Load returns all readable entries and an error about the others, whose files are renamed to
-// *.bad.
+// Load returns all readable entries. Unreadable files are renamed to *.bad and reported in the error.
 func (j *Journal) Load() (map[types.UID]Entry, error) {
 	files, err := os.ReadDir(j.dir)
 	if err != nil {
@@ -84,11 +83,11 @@ func (j *Journal) Load() (map[types.UID]Entry, error) {
 		}
 		e, err := j.read(f.Name())
 		if err == nil && string(e.UID) != name {
-			err = fmt.Errorf("is about pod %q", e.UID)
+			err = fmt.Errorf("entry belongs to a different pod, %q", e.UID)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("journal %s: %w", f.Name(), err))
-			// Without the suffix the file is not read again.
+			// Rename the file so that the next Load skips it.
 			_ = os.Rename(j.path(f.Name()), j.path(f.Name()+".bad"))
 			continue
 		}
@@ -146,7 +145,8 @@ func (j *Journal) Remove(uid types.UID) error {
 
 func (j *Journal) path(name string) string { return filepath.Join(j.dir, name) }
 
-// validFileName rejects UIDs that would escape the directory: they come from the API or from labels in the runtime.
+// validFileName rejects UIDs that would escape the directory. UIDs are untrusted, because they come from the API or
+// from runtime labels.
 func validFileName(s string) bool {
 	return s != "" && s != "." && s != ".." && !strings.ContainsAny(s, "/\x00")
 }

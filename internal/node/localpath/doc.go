@@ -1,8 +1,8 @@
 // Package localpath provisions the volumes of the built-in storage class: directories on this node, one for each claim,
 // all below one root.
 //
-// In: claims for this provisioner and this node, and the volumes that it has created. Out: directories,
-// PersistentVolumes with an affinity to this node, events. It keeps no state of its own.
+// The provisioner watches the claims assigned to it on this node and the volumes that it created. It produces
+// directories, PersistentVolumes with affinity to this node, and events. It keeps no state of its own.
 //
 //	claim with this provisioner and this node in its annotations ─▶ directory ─▶ PersistentVolume ─▶ (bound by the binder)
 //	volume Released, policy Delete, no pod here uses it ─▶ directory removed ─▶ finalizer and volume removed

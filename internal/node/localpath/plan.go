@@ -66,9 +66,9 @@ func dirOf(volume *v1.PersistentVolume, node *v1.Node, root string) string {
 	return localpath.Directory(volume, root)
 }
 
-// withFinalizer returns the volume with the finalizer if its reclaim policy is Delete, so that it
-// is not removed before its data, and without it otherwise. An administrator may change the policy at
-// any time. An unchanged volume is returned as it is.
+// withFinalizer adds the finalizer if the reclaim policy is Delete, so that the volume is not removed before
+// its data. Otherwise it removes the finalizer, because an administrator may change the policy at any time.
+// It returns a modified copy, or the same pointer if nothing changes.
 func withFinalizer(volume *v1.PersistentVolume) *v1.PersistentVolume {
 	has := slices.Contains(volume.Finalizers, localpath.Finalizer)
 	want := volume.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimDelete
@@ -90,8 +90,8 @@ func mustDelete(volume *v1.PersistentVolume) bool {
 		(volume.Status.Phase == v1.VolumeReleased || volume.Status.Phase == v1.VolumeFailed || volume.DeletionTimestamp != nil && volume.Status.Phase != v1.VolumeBound)
 }
 
-// resized returns the volume with the capacity that its claim asks for, or nil if it has that
-// already.
+// resized returns a copy of the volume with the capacity that its claim requests, or nil if the
+// volume is large enough.
 func resized(volume *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) *v1.PersistentVolume {
 	want, have := claim.Spec.Resources.Requests[v1.ResourceStorage], volume.Spec.Capacity[v1.ResourceStorage]
 	if want.Cmp(have) <= 0 {

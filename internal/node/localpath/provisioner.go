@@ -33,11 +33,11 @@ const (
 	maxRetry   = time.Minute
 )
 
-// dirMode lets any user in a pod write to its volume. Other users on the host cannot reach it, because the root
-// directory is private.
+// dirMode lets any user in a pod write to its volume. Other users on the host cannot reach the volume, because its
+// parent directory is private.
 const dirMode = 0o777
 
-// volumePrefix marks the keys of volumes in the queue. Those of claims are namespace/name.
+// volumePrefix distinguishes volume keys in the work queue from claim keys, which have the form namespace/name.
 const volumePrefix = "volume|"
 
 // Config configures a Provisioner; Log may be nil.
@@ -76,7 +76,7 @@ func New(c Config) (*Provisioner, error) {
 		queue:   workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](firstRetry, maxRetry)),
 	}
 	for _, informer := range p.informers() {
-		_ = informer.HasSynced() // the factory starts only informers that were asked for
+		_ = informer.HasSynced() // register the informer with the factory so that it gets started
 	}
 	return p, nil
 }
@@ -159,8 +159,8 @@ func (p *Provisioner) reconcile(ctx context.Context, key string) error {
 	return p.resize(ctx, claim)
 }
 
-// provision creates the claim's directory and volume. Both are named after the claim's UID, so it can be retried after
-// a failure.
+// provision creates the claim's directory and volume. Both are named after the claim's UID, so provision can be
+// retried after a failure.
 func (p *Provisioner) provision(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
 	class, err := p.classes.Get(storagehelpers.GetPersistentVolumeClaimClass(claim))
 	if err != nil {
@@ -193,8 +193,8 @@ func (p *Provisioner) provision(ctx context.Context, claim *v1.PersistentVolumeC
 	return nil
 }
 
-// reportFailure records an event, and gives the claim back to the scheduler, which may find
-// another node for it.
+// reportFailure records an event and removes the claim's selected-node annotation, so that the scheduler
+// can pick another node.
 func (p *Provisioner) reportFailure(ctx context.Context, claim *v1.PersistentVolumeClaim, why error) error {
 	p.Recorder.Event(claim, v1.EventTypeWarning, "ProvisioningFailed", why.Error())
 	again := claim.DeepCopy()
@@ -255,7 +255,7 @@ func (p *Provisioner) dir(volume *v1.PersistentVolume) (string, error) {
 	return dirOf(volume, node, p.Root), nil
 }
 
-// errInUse makes next requeue the volume without logging a warning.
+// errInUse causes the volume to be requeued without a warning in the log.
 var errInUse = errors.New("a pod on this node still uses the volume")
 
 // reconcileVolume updates the finalizer, and removes a released volume with its data.

@@ -5,16 +5,17 @@ import (
 	"strings"
 )
 
-// stampLayout is the time in the name of a rotated log. It is in UTC, so that names sort by time even when the clocks go back.
+// stampLayout is the time in the name of a rotated log. It is in UTC, so that names sort by time even across
+// daylight saving changes.
 const stampLayout = "20060102-150405"
 
-// plan lists the old logs to remove and compress before the next one is renamed.
+// plan lists the old logs to remove and compress before the next rotation.
 type plan struct {
 	remove, compress []string
 }
 
-// planFor builds the plan from the file names in the log directory. It removes files that a crash left incomplete and
-// all but the newest keep rotated logs, and compresses the rest.
+// planFor builds the plan from the file names in the log directory. The plan removes incomplete files left by a crash, removes
+// the oldest rotated logs beyond the keep limit, and compresses the rest.
 func planFor(log string, names []string, keep int) plan {
 	var p plan
 	var old []string

@@ -86,7 +86,7 @@ func (r *Rotator) Run(ctx context.Context) error {
 	}
 }
 
-// RotateAll rotates the logs of all running containers that are too large.
+// RotateAll rotates every running container's log that has reached MaxSize.
 func (r *Rotator) RotateAll(ctx context.Context) error {
 	list, err := r.cfg.Runtime.ListContainers(ctx, &runtimeapi.ListContainersRequest{Filter: &runtimeapi.ContainerFilter{
 		State: &runtimeapi.ContainerStateValue{State: runtimeapi.ContainerState_CONTAINER_RUNNING}}})
@@ -160,7 +160,7 @@ func (r *Rotator) removeOldLogs(path string) error {
 
 // compress replaces name by name.gz. A crash may leave name.tmp, or both files: planFor cleans that up.
 func compress(name string) (err error) {
-	// Log collectors mount the directory, so neither name is trusted.
+	// Log collectors mount this directory, so the source or the temporary path could be a planted symlink.
 	in, err := safeopen.Regular(filepath.Dir(name), filepath.Base(name))
 	if err != nil {
 		return err

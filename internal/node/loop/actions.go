@@ -28,7 +28,7 @@ func (w *worker) inFlight() map[string]podlife.Action {
 	return out
 }
 
-// startActions cancels what is no longer needed and starts what was decided.
+// startActions cancels the actions in out.Cancel and starts the actions in out.Actions.
 func (w *worker) startActions(ctx context.Context, out podlife.Output) {
 	for _, id := range out.Cancel {
 		if f := w.running[id]; f != nil {
@@ -42,14 +42,14 @@ func (w *worker) startActions(ctx context.Context, out podlife.Output) {
 	pod.Status = w.status
 	for _, a := range out.Actions {
 		if a.Kind == podlife.DeleteAPIObject {
-			w.loop.updateReservation(w.pod, podlife.Memory{}) // before the scheduler can bind another pod to the resources
+			w.loop.updateReservation(w.pod, podlife.Memory{}) // release first: deletion lets the scheduler reuse the resources
 		}
 		w.startAction(ctx, execute.Request{Pod: &pod, Action: a, Observed: w.observed})
 	}
 }
 
-// startAction runs an action in its own goroutine. The outcome is queued together with an observation made after it:
-// Decide must never learn that an action has finished before it sees the effect, or it would request the action again.
+// startAction runs an action in its own goroutine. The outcome is queued together with a fresh runtime snapshot. If
+// Decide saw the outcome before the action's effect, it would request the action again.
 func (w *worker) startAction(ctx context.Context, r execute.Request) {
 	ctx, cancel := context.WithCancel(ctx)
 	w.running[r.Action.ID] = &runningAction{action: r.Action, since: w.loop.cfg.Clock.Now(), cancel: cancel}
@@ -102,8 +102,8 @@ func changesRuntime(k podlife.Kind) bool {
 	return false
 }
 
-// actionFinished applies the outcome of an action to the worker's state. Runtime queries do not cover cgroups, volumes
-// and devices, so a successful action sets their state.
+// actionFinished applies the outcome of an action to the worker's state. The runtime does not report cgroups, volumes
+// or devices, so their state is inferred from successful actions.
 func (w *worker) actionFinished(e finishedAction) {
 	a := e.outcome.Action
 	if f := w.running[a.ID]; f != nil {
@@ -133,7 +133,7 @@ func (w *worker) actionFinished(e finishedAction) {
 	}
 }
 
-// refreshVolumes updates the volumes when fields that downward API volumes may contain have changed.
+// refreshVolumes rewrites the pod's volumes after a change to any pod field that the downward API exposes.
 func (w *worker) refreshVolumes(ctx context.Context) {
 	now := w.allocatedPod()
 	if w.volumePod == nil || pods.SameForDownwardAPI(w.volumePod, now) {

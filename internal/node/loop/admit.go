@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// admit decides whether the node admits the worker's pod. It returns nil while the node is not
-// known, and while pods that it has preempted are stopping.
+// admit returns the admission decision for the worker's pod. It returns nil (undecided) while the Node object is
+// unavailable or preempted pods are still stopping.
 func (l *Loop) admit(w *worker) *podlife.Admission {
 	pod := w.pod
 	if l.anyAdmitted(w.victims) {
@@ -29,8 +29,8 @@ func (l *Loop) admit(w *worker) *podlife.Admission {
 		}
 	}
 	defer l.notifyAdmitted()
-	// The cached node may be seconds old, and a rejection is final. The cache is only trusted to
-	// admit a pod that the scheduler has checked too, or one that must start without an API server.
+	// The cached Node may be seconds old. Use it only to admit pods that the scheduler has also checked, and static
+	// pods, which must start without an API server. Otherwise fetch the latest Node, because a rejection is final.
 	if isScheduled(pod) || podlife.IsStatic(pod) {
 		if a := l.reserveResources(node, pod); a.Admitted {
 			return &a
@@ -48,8 +48,9 @@ func (l *Loop) admit(w *worker) *podlife.Admission {
 	return &a
 }
 
-// readmit rejects a pod that has lost its sandbox while the agent was down, as in a reboot, unless its device plugins
-// have confirmed its devices since. The devices may have changed meanwhile. It returns nil for any other pod.
+// readmit rechecks a pod that lost its sandbox while the agent was down, as in a reboot, because its
+// devices may have changed. It returns a rejection if the device plugins have not reported those devices
+// healthy since then, and nil otherwise.
 func (l *Loop) readmit(w *worker) *podlife.Desired {
 	ready := slices.ContainsFunc(w.observed.Sandboxes, func(s podlife.Sandbox) bool { return s.Ready })
 	if l.cfg.DevicePlugins == nil || ready || w.memory.Stop != nil {
@@ -81,7 +82,7 @@ func (l *Loop) anyAdmitted(pods []*v1.Pod) bool {
 	return slices.ContainsFunc(pods, func(p *v1.Pod) bool { return l.admitted[p.UID].Pod != nil })
 }
 
-// isScheduled reports whether the pod was bound to the node, rather than created with a node name.
+// isScheduled reports whether the pod was placed by a scheduler, rather than created with spec.nodeName set.
 func isScheduled(pod *v1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool {
 		return c.Type == v1.PodScheduled && c.Status == v1.ConditionTrue

@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// desiredState derives the desired state from the API object and a pending eviction. A pod without an object is stopped
-// within its own grace period.
+// desiredState derives the desired state from the API object and a pending eviction. A pod whose API object is gone
+// still gets its grace period.
 func desiredState(pod *v1.Pod, gone bool, evict *podlife.Desired) podlife.Desired {
 	switch {
 	case gone:
@@ -23,7 +23,7 @@ func desiredState(pod *v1.Pod, gone bool, evict *podlife.Desired) podlife.Desire
 	return podlife.Desired{}
 }
 
-// gracePeriod returns the grace period of the deletion, or else that of the spec.
+// gracePeriod returns deletionGracePeriodSeconds if set, otherwise terminationGracePeriodSeconds.
 func gracePeriod(pod *v1.Pod) time.Duration {
 	seconds := int64(30)
 	switch {

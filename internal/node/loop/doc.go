@@ -8,9 +8,9 @@
 //	timer ─────────────────┘                 ├─▶ status (sent in the background, latest wins)
 //	                                         └─▶ events, decision log, probe workers
 //
-// A pod's goroutine owns the state of the pod; no other goroutine writes it. It exits when nothing of the pod is left.
-// Queuing an update never blocks: updates are merged until the goroutine takes them, so that a burst of them costs one
-// call of Decide. A panic in the goroutine, an action or a query affects only that pod, and is retried with backoff.
+// A pod's goroutine owns the state of the pod; no other goroutine writes it. It exits when the pod is fully cleaned up.
+// Queuing an update never blocks: updates are merged until the goroutine takes them, so that a burst of them costs one call
+// of Decide. A panic in the goroutine, an action or a query affects only that pod, and is retried with backoff.
 //
 //	loop.go           the pods of the node, and which pod gets which update
 //	admit.go          admission, and the resources that admitted pods reserve

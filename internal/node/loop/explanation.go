@@ -28,8 +28,8 @@ type Histories interface {
 	Drop(uid types.UID)
 }
 
-// Explanation is what `proa why` shows about a pod: what it does, what it waits for, and what it
-// did and why.
+// Explanation is what `proa why` shows about a pod: its running actions, the conditions that it waits for,
+// and its decision log.
 type Explanation struct {
 	UID       types.UID          `json:"uid"`
 	Namespace string             `json:"namespace"`
@@ -52,7 +52,7 @@ type InFlight struct {
 	Since     time.Time    `json:"since"`
 }
 
-// Wait is something that the pod waits for, and since when.
+// Wait is a podlife.Wait together with the time at which the wait began.
 type Wait struct {
 	podlife.Wait
 	Since time.Time `json:"since"`
@@ -65,7 +65,7 @@ type Probe struct {
 	podlife.ProbeState
 }
 
-// explanations holds the explanations of all pods. The pods' workers write them, any goroutine may read.
+// explanations stores the `proa why` data of all pods. Only pod workers write it; any goroutine may read it.
 type explanations struct {
 	clock clock.PassiveClock
 	files Histories // nil: nothing is persisted
@@ -84,7 +84,7 @@ type podRecord struct {
 	unsaved []history.Span // spans that ended since the last update
 }
 
-// historyOf returns a copy of the pod's history. It is empty if its file is lost.
+// historyOf returns a copy of the pod's history. The result is empty if the history file is missing.
 func (r *explanations) historyOf(rec *podRecord) history.History {
 	if rec.onDisk {
 		stored, _ := r.files.Read(rec.UID)
@@ -109,7 +109,7 @@ func newExplanations(c clock.PassiveClock, files Histories, stored []history.Sto
 	return r
 }
 
-// update records a pod's current state, new entries of its decision log and the spans that it is in.
+// update records a pod's current state, new entries of its decision log and its open spans.
 func (r *explanations) update(e Explanation, entries []podlife.LogEntry, states []history.Span) error {
 	r.mu.Lock()
 	rec := r.pods[e.UID]
@@ -117,7 +117,7 @@ func (r *explanations) update(e Explanation, entries []podlife.LogEntry, states 
 		rec = &podRecord{}
 		r.pods[e.UID] = rec
 	}
-	if !rec.GoneAt.IsZero() { // a static pod whose manifest came back
+	if !rec.GoneAt.IsZero() { // a static pod whose manifest was removed and then restored
 		r.deleted = slices.DeleteFunc(r.deleted, func(uid types.UID) bool { return uid == e.UID })
 		rec.history, rec.onDisk = r.historyOf(rec), false
 	}
@@ -133,7 +133,7 @@ func (r *explanations) update(e Explanation, entries []podlife.LogEntry, states 
 	return r.append(rec, entries, changed)
 }
 
-// addSpan adds a span whose end is known. The next update saves it, together with what has followed from it.
+// addSpan adds a completed span to the pod's history. The next call of update writes the span to disk.
 func (r *explanations) addSpan(uid types.UID, s history.Span) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,8 +142,8 @@ func (r *explanations) addSpan(uid types.UID, s history.Span) {
 	}
 }
 
-// append writes to the pod's file. Only the pod's worker calls it, which is also the only one to
-// change the history.
+// append writes to the pod's history file. It needs no lock, because only the pod's worker calls it or
+// modifies the history.
 func (r *explanations) append(rec *podRecord, entries []podlife.LogEntry, spans []history.Span) error {
 	if r.files == nil {
 		return nil
@@ -183,7 +183,8 @@ func (r *explanations) podDeleted(uid types.UID) error {
 	return err
 }
 
-// closeUnknown marks pods that are no longer known as deleted: they terminated while the agent was down.
+// closeUnknown marks a pod's history as deleted if the pod is no longer known, which means that it
+// terminated while the agent was down.
 func (r *explanations) closeUnknown(known func(types.UID) bool) error {
 	r.mu.Lock()
 	var left []types.UID
@@ -200,7 +201,7 @@ func (r *explanations) closeUnknown(known func(types.UID) bool) error {
 	return errors.Join(errs...)
 }
 
-// removeExpired drops deleted pods beyond the retention time or number.
+// removeExpired drops the histories of deleted pods that exceed HistoryRetention or maxDeletedPods.
 func (r *explanations) removeExpired(now time.Time) {
 	for len(r.deleted) > 0 {
 		oldest := r.pods[r.deleted[0]]
@@ -215,8 +216,8 @@ func (r *explanations) removeExpired(now time.Time) {
 	}
 }
 
-// find returns copies of the explanations of a name: existing pods first, then deleted ones, the
-// latest first.
+// find returns copies of the explanations for all pods with the given name: existing pods first, then
+// deleted ones, the latest first.
 func (r *explanations) find(namespace, name string) []Explanation {
 	r.mu.Lock()
 	defer r.mu.Unlock()

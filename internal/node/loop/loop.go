@@ -34,9 +34,9 @@ type Observer interface {
 	Pod(ctx context.Context, uid types.UID) (observe.Snapshot, error)
 }
 
-// Journal persists the pods' memories; *journal.Journal implements it.
+// Journal persists each pod's podlife.Memory; *journal.Journal implements it.
 type Journal interface {
-	// Save reports whether the entry differs from the last one saved.
+	// Save persists the entry and reports whether it differs from the previously saved entry.
 	Save(journal.Entry) (changed bool, err error)
 	Remove(types.UID) error
 }
@@ -49,8 +49,8 @@ type Events interface {
 // StatusReporter sends pod statuses to the API server in the background; *StatusManager implements
 // it.
 type StatusReporter interface {
-	// Set sets the newest status of the pod and the API object that it belongs to. A transient status is expected to be
-	// followed by another one within milliseconds.
+	// Set queues the newest status of the given Pod object. The last argument marks the status as transient: another
+	// status is expected within milliseconds.
 	Set(object *v1.Pod, status v1.PodStatus, passes bool)
 	Forget(uid types.UID)
 }
@@ -64,8 +64,8 @@ type Config struct {
 	Status     StatusReporter
 	Probes     Probes
 	MirrorPods MirrorPods // nil: no static pods
-	// Histories persists the pods' histories (if nil, they are kept in memory only); StoredHistories are those of
-	// earlier runs.
+	// Histories persists the pods' histories (if nil, they are kept in memory only). StoredHistories holds the histories
+	// loaded at startup.
 	Histories       Histories
 	StoredHistories []history.Stored
 	// HasDevices is the set of pods whose claims an earlier run of the agent has prepared.
@@ -79,15 +79,15 @@ type Config struct {
 	// LocalNode returns the node as the agent would register it, so that static pods are admitted without an API
 	// server. If nil, they wait for Node.
 	LocalNode func() *v1.Node
-	// LatestNode reads the node object from the API server, for admission decisions that must not
-	// rest on a stale cache. It returns nil if that fails. If LatestNode is nil, the cache decides.
+	// LatestNode reads the node object from the API server, for admission decisions that must not rest on a stale cache.
+	// It returns nil if that fails. If LatestNode is nil, admission uses the cached node.
 	LatestNode func() *v1.Node
 	HostIPs    func() []string
-	// ExtraAdmission may reject a pod that fits (node pressure, shutdown, sysctls). It may be nil.
+	// ExtraAdmission runs checks other than resource fit: node pressure, shutdown and sysctls. It may be nil.
 	ExtraAdmission func(*v1.Pod) *podlife.Admission
 	// AdmittedChanged is called when the set of admitted pods has changed.
 	AdmittedChanged func(admitted []*v1.Pod)
-	// Started is called when a pod runs, with the time since it was first seen; may be nil.
+	// Started is called when a pod first reaches the Running phase, with the time since it was first seen; may be nil.
 	Started func(took time.Duration)
 	// Terminated is called when a container has exited, with the container type used in kubelet metrics; may be nil.
 	Terminated        func(kind string, exitCode int32, reason string)
@@ -117,7 +117,7 @@ type Loop struct {
 	cfg          Config
 	explanations *explanations
 	began        time.Time
-	ctx          context.Context // of all pods' goroutines, canceled by Stop
+	ctx          context.Context // parent context of all pod workers, canceled by Stop
 	stop         context.CancelFunc
 	wg           sync.WaitGroup
 	watchers     watchers
@@ -125,15 +125,15 @@ type Loop struct {
 
 	mu             sync.Mutex
 	workers        map[types.UID]*worker
-	started        int                          // number of workers so far
-	startedAtFirst int                          // number of workers when every source of pods had delivered its pods
-	memories       map[types.UID]podlife.Memory // from the journal, until the pod's goroutine starts
+	started        int                          // total number of workers ever started
+	startedAtFirst int                          // value of started when all pod sources had synced
+	memories       map[types.UID]podlife.Memory // journaled state of pods whose worker has not started yet
 	admitted       map[types.UID]podlife.Reservation
 	manifests      map[types.NamespacedName]*v1.Pod // the desired static pods; nil until their source was read
 	resizes        map[types.UID]*resizeRequest     // resizes that are not completed yet
 }
 
-// New returns a loop for pods with the given memories from the journal.
+// New returns a Loop. The memories map holds the per-pod state restored from the journal.
 func New(cfg Config, memories map[types.UID]podlife.Memory) (*Loop, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func (l *Loop) Stop() {
 	l.wg.Wait()
 }
 
-// SetPod passes the newest version of a pod's API object.
+// SetPod sends the newest version of a Pod object to its worker, starting the worker if necessary.
 func (l *Loop) SetPod(object *v1.Pod) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -168,16 +168,16 @@ func (l *Loop) SetPod(object *v1.Pod) {
 	}
 }
 
-// PodDeleted reports that the object no longer exists; last is its last version. After a forced deletion the containers
-// may still run, but the scheduler considers their resources free, so they are free here too.
+// PodDeleted notifies the loop that a Pod object was deleted; the argument is its final version. After a forced deletion the
+// containers may still run, but the scheduler considers their resources free, so the loop releases them too.
 func (l *Loop) PodDeleted(last *v1.Pod) {
 	if l.enqueue(last.UID, func(u *updates) { u.pod, u.orphaned = last, true }) {
 		l.releaseResources(last)
 	}
 }
 
-// TerminateOrphan stops a pod that exists in the runtime or on disk, but in no source of pods. The
-// skeleton must not carry annotations from the API.
+// TerminateOrphan stops a pod that exists in the runtime or on disk but not in any pod source. The skeleton is a
+// partial Pod rebuilt from local state, and must not carry annotations from the API.
 func (l *Loop) TerminateOrphan(skeleton *v1.Pod) {
 	l.locked(func() {
 		if w := l.ensureWorker(skeleton, podlife.IsStatic(skeleton)); w != nil {
@@ -187,7 +187,7 @@ func (l *Loop) TerminateOrphan(skeleton *v1.Pod) {
 	l.releaseResources(skeleton)
 }
 
-// RuntimeChanged reports that something about the pod changed in the runtime. It reports whether the pod is known.
+// RuntimeChanged makes the pod's worker query the runtime again. It reports whether the pod is known.
 func (l *Loop) RuntimeChanged(uid types.UID) bool {
 	return l.enqueue(uid, func(u *updates) { u.observe = true })
 }
@@ -197,12 +197,12 @@ func (l *Loop) RetryNow(uid types.UID) {
 	l.enqueue(uid, func(u *updates) { u.retryNow = true })
 }
 
-// ImageAdded reports that an image has arrived on the node, by its name in the pod's spec.
+// ImageAdded notifies a pod that an image is now present on the node. The image name must be written as in the pod spec.
 func (l *Loop) ImageAdded(uid types.UID, image string) {
 	l.enqueue(uid, func(u *updates) { u.addedImages = append(u.addedImages, image) })
 }
 
-// DevicesChanged reports that the health of the pod's devices may have changed.
+// DevicesChanged notifies the pod's worker that the health of the pod's devices may have changed.
 func (l *Loop) DevicesChanged(uid types.UID) {
 	l.enqueue(uid, func(u *updates) { u.devices = true })
 }
@@ -212,7 +212,7 @@ func (l *Loop) AddProbeResult(r podlife.ProbeResult) {
 	l.enqueue(r.UID, func(u *updates) { u.probes = append(u.probes, r) })
 }
 
-// Evict stops a pod permanently, with the reason and message of d.
+// Evict stops a pod permanently, using d.Reason and d.Message for its status.
 func (l *Loop) Evict(uid types.UID, d podlife.Desired) {
 	d.Stop = podlife.StopEvicted
 	l.enqueue(uid, func(u *updates) { u.eviction = &d })
@@ -225,8 +225,7 @@ func (l *Loop) locked(f func()) {
 	f()
 }
 
-// enqueue lets f add to the pod's queued updates. It reports whether the pod is known; otherwise the
-// update is dropped.
+// enqueue applies f to the pod's pending updates. If the pod has no worker, it does nothing and returns false.
 func (l *Loop) enqueue(uid types.UID, f func(*updates)) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -259,8 +258,8 @@ func (l *Loop) ensureWorker(pod *v1.Pod, static bool) *worker {
 	return w
 }
 
-// removeWorker removes the worker of a fully cleaned-up pod, and starts the pod that has waited for it: the next
-// version of a static pod, or an API object that has reappeared.
+// removeWorker removes the worker of a fully cleaned-up pod, and starts its successor, if any: the next version of a
+// static pod, or an API object that has reappeared.
 func (l *Loop) removeWorker(w *worker) {
 	l.watchers.mu.Lock()
 	defer l.watchers.mu.Unlock()
@@ -325,8 +324,8 @@ func (l *Loop) Pods() []*v1.Pod {
 	return out
 }
 
-// Pod returns the pod of that name with its newest status, or nil. If a terminating pod is being replaced, it returns
-// the new one. The caller must not modify it.
+// Pod returns the named pod with its newest status, or nil. If a terminating pod and its replacement both exist, Pod
+// returns the replacement. The caller must not modify the result.
 func (l *Loop) Pod(namespace, name string) *v1.Pod {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -340,15 +339,15 @@ func (l *Loop) Pod(namespace, name string) *v1.Pod {
 	return found
 }
 
-// CloseHistories marks pods that terminated while the agent was down as deleted. It must only be called after every
-// source of pods has delivered its pods.
+// CloseHistories marks pods that terminated while the agent was down as deleted. It must only be called after all pod
+// sources have synced.
 func (l *Loop) CloseHistories() {
 	if err := l.explanations.closeUnknown(l.Known); err != nil {
 		l.cfg.Log.Warn("Failed to save pod history", "err", err)
 	}
 }
 
-// Why returns what is known about the pods of that name: the existing one first, then deleted ones.
+// Why returns an explanation for each pod with the given name: the existing pod first, then deleted pods.
 func (l *Loop) Why(namespace, name string) []Explanation {
 	return l.explanations.find(namespace, name)
 }

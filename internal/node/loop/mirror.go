@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// mirrorRecreateDelay is the time between the deletion of a mirror pod and its recreation, and the first backoff.
+	// mirrorRecreateDelay is the delay before a deleted mirror pod is recreated, and also the initial retry backoff.
 	// `kubectl delete` would mistake an immediate successor for the old pod and wait forever.
 	mirrorRecreateDelay = time.Second
 	mirrorRetryMax      = 10 * time.Second
 )
 
-// SetMirror passes the newest version of a mirror pod. Mirror pods are matched to static pods by
-// namespace and name: any user can create one, so its annotations must not select the pod.
+// SetMirror notifies the loop of a new version of a mirror pod. The static pod is looked up by namespace and name,
+// not by annotation, because any user can create a mirror pod with arbitrary annotations.
 func (l *Loop) SetMirror(mirror *v1.Pod) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -32,7 +32,7 @@ func (l *Loop) SetMirror(mirror *v1.Pod) {
 	l.queueMirror(name, 0)
 }
 
-// MirrorDeleted reports that a mirror pod was deleted. It is recreated while its static pod exists.
+// MirrorDeleted notifies the loop that a mirror pod was deleted. It is recreated while its static pod exists.
 func (l *Loop) MirrorDeleted(mirror *v1.Pod) {
 	l.cfg.Status.Forget(mirror.UID)
 	l.mu.Lock()
@@ -98,7 +98,7 @@ func (l *Loop) syncMirror(name types.NamespacedName) (done bool, err error) {
 	case !known:
 		return false, nil
 	case stopping || (w == nil) != (manifest == nil):
-		return true, nil // the mirror pod stays until a worker exits or starts, which queues the name again
+		return true, nil // keep the mirror pod; the name is requeued when a worker exits or starts
 	case w == nil:
 		return true, l.cfg.MirrorPods.Remove(l.ctx, name.Namespace, name.Name)
 	}

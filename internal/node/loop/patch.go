@@ -11,12 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 )
 
-// statusPatch returns the difference between the object's status and the new one as a strategic
-// merge patch tied to the object's UID; nil if there is none.
+// statusPatch returns a strategic merge patch from object.Status to status, with a UID
+// precondition, or nil if the two are equal.
 //
 // The library's differ (strategicpatch.CreateTwoWayMergePatch) encodes both statuses and decodes
-// them again for every change. This one encodes only the changed fields and follows the merge rules
-// in the fields' tags.
+// them again for every change. This function encodes only the changed fields and follows the merge
+// rules in the fields' tags.
 func statusPatch(object *v1.Pod, status v1.PodStatus) ([]byte, error) {
 	changes := map[string]any{}
 	before, after := reflect.ValueOf(&object.Status).Elem(), reflect.ValueOf(&status).Elem()
@@ -42,8 +42,8 @@ func statusPatch(object *v1.Pod, status v1.PodStatus) ([]byte, error) {
 // statusField describes a field of v1.PodStatus.
 type statusField struct {
 	name     string
-	key      int      // for lists merged by key: index of the key field in an element; -1: not merged
-	json     string   // JSON name of the key
+	key      int      // index of the merge key field in a list element; -1 if there is no merge key
+	json     string   // JSON name of the merge key
 	elements []string // for lists merged by key: JSON names of the elements' fields
 }
 
@@ -72,7 +72,7 @@ func jsonName(f reflect.StructField) string {
 	return name
 }
 
-// diff adds what changes the field from was to now.
+// diff adds a changed field to the patch, given its old and new values.
 func (f statusField) diff(changes map[string]any, was, now reflect.Value) error {
 	switch {
 	case now.IsZero() || now.Kind() == reflect.Slice && now.Len() == 0:
@@ -91,14 +91,14 @@ func (f statusField) diff(changes map[string]any, was, now reflect.Value) error 
 	return nil
 }
 
-// isScalar reports whether the value is a single JSON value, as times are.
+// isScalar reports whether v has a custom JSON encoding as a single value, like metav1.Time.
 func isScalar(v reflect.Value) bool {
 	_, ok := v.Interface().(json.Marshaler)
 	return ok
 }
 
-// replaced returns an object with the directive to replace the old one; without it the API server
-// would merge their keys.
+// replaced returns v with a "$patch": "replace" directive, without which the API server would merge
+// the old and new keys.
 func replaced(v any) (map[string]any, error) {
 	data, err := json.Marshal(v)
 	if err != nil {

@@ -25,17 +25,17 @@ type ProbedContainer struct {
 	Name, ID  string
 	PodIP     string // target of httpGet, tcpSocket and grpc probes without a host
 	StartedAt time.Time
-	// Started is true if the startup probe has succeeded, or there is none. Before that only the startup probe runs,
-	// after it only the others.
+	// Started is true if the startup probe has succeeded, or there is none. While it is false, only the startup probe
+	// runs; afterwards, only the liveness and readiness probes run.
 	Started bool
-	// Stopping is true if the pod is terminating. As upstream, only the readiness probe continues, so that endpoints
-	// stay correct while connections drain.
+	// Stopping is true if the pod is terminating. As in the kubelet, only the readiness probe continues, so that
+	// endpoints stay correct while connections drain.
 	Stopping bool
 }
 
 // StaticPodSource delivers static pods.
 type StaticPodSource interface {
-	// Run calls set with all pods of the source each time they have changed, until ctx is canceled. The pods are
+	// Run passes the full list of static pods to the callback after every change, until ctx is canceled. The pods are
 	// complete: defaults applied, named NAME-NODE, with UID, spec.nodeName and the annotations
 	// kubernetes.io/config.{source,hash,seen}.
 	Run(ctx context.Context, set func([]*v1.Pod)) error
@@ -50,15 +50,15 @@ type MirrorPods interface {
 	Remove(ctx context.Context, namespace, name string) error
 }
 
-// DeviceHealth knows the health of the devices of ResourceClaims; *dra.Manager implements it.
+// DeviceHealth reports the health of the devices of ResourceClaims; *dra.Manager implements it.
 type DeviceHealth interface {
-	// Health returns the health of the container's devices, as its status shows it.
+	// Health returns the health of the container's devices, for the container status.
 	Health(pod *v1.Pod, c *v1.Container) []v1.ResourceStatus
 }
 
-// DevicePlugins knows the devices that device plugins have allocated to pods; *deviceplugin.Manager implements it.
+// DevicePlugins tracks the devices that device plugins have allocated to pods; *deviceplugin.Manager implements it.
 type DevicePlugins interface {
 	DeviceHealth
-	// Readmit returns an error if a pod that an earlier run of the agent admitted cannot use its devices.
+	// Readmit returns an error if a pod admitted before an agent restart can no longer use its devices.
 	Readmit(pod types.UID) error
 }

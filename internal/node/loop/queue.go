@@ -9,8 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// updates holds everything that happened to a pod since its worker last took it. The zero value means that nothing
-// happened.
+// updates accumulates the changes to a pod that its worker has not processed yet. The zero value means no changes.
 type updates struct {
 	pod           *v1.Pod // newest version of the object
 	orphaned      bool    // the object no longer exists
@@ -27,13 +26,13 @@ type updates struct {
 	eviction      *podlife.Desired
 }
 
-// finishedAction is the outcome of an action with the state of the pod in the runtime after it.
+// finishedAction pairs an action's outcome with a runtime snapshot taken after the action.
 type finishedAction struct {
 	outcome  podlife.Outcome
 	snapshot *observe.Snapshot // nil: the action changes nothing in the runtime
 }
 
-// updateQueue merges updates until they are taken.
+// updateQueue coalesces a pod's updates until its worker reads them.
 type updateQueue struct {
 	ready chan struct{} // holds a token while there are updates
 
@@ -43,7 +42,7 @@ type updateQueue struct {
 
 func newUpdateQueue() *updateQueue { return &updateQueue{ready: make(chan struct{}, 1)} }
 
-// put lets f add to the updates and wakes the worker. It never blocks.
+// put applies f to the pending updates and wakes the worker. It never blocks.
 func (q *updateQueue) put(f func(*updates)) {
 	q.mu.Lock()
 	f(&q.pending)

@@ -13,18 +13,18 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// resizeRequest is a pod whose spec requests resources that differ from its allocation.
+// resizeRequest tracks a pod whose spec requests resources that differ from its allocation.
 type resizeRequest struct {
 	worker  *worker
-	pod     *v1.Pod // with the requested resources
+	pod     *v1.Pod // the pod with the requested resources
 	grows   bool
 	since   time.Time
 	granted bool // the resources are reserved, and the worker was woken
 	verdict podlife.Admission
 }
 
-// resize returns the decision on the resources that the pod's spec asks for. A request that does
-// not fit waits; the worker is woken when it is granted.
+// resize returns the admission decision for the pod's resize request. A request that does not fit waits; the worker is
+// woken when it is granted.
 func (l *Loop) resize(w *worker) *podlife.Admission {
 	node := l.cfg.Node()
 	if node == nil {
@@ -45,8 +45,8 @@ func (l *Loop) resize(w *worker) *podlife.Admission {
 	return &r.verdict
 }
 
-// settleResizes grants the waiting requests that fit, in the order of resizeOrder. One that does
-// not fit does not block the others. The caller holds l.mu.
+// settleResizes grants the waiting requests that fit, in the order of resizeOrder. A request that does not fit does not
+// block the others. The caller holds l.mu.
 func (l *Loop) settleResizes(node *v1.Node) {
 	open := make([]*resizeRequest, 0, len(l.resizes))
 	for _, r := range l.resizes {
@@ -65,8 +65,8 @@ func (l *Loop) settleResizes(node *v1.Node) {
 	}
 }
 
-// resizeOrder sorts requests: those that need no more than before first, then by priority and QoS
-// class, then the longest waiting.
+// resizeOrder sorts resize requests: those that do not increase CPU or memory requests first, then by priority and QoS
+// class, then oldest first.
 func resizeOrder(a, b *resizeRequest) int {
 	number := func(yes bool) int {
 		if yes {
@@ -98,8 +98,8 @@ func grows(from, to *v1.Pod) bool {
 	return b.Cpu().Cmp(*a.Cpu()) > 0 || b.Memory().Cmp(*a.Memory()) > 0
 }
 
-// reservedPod returns the pod with the resources that are reserved for it, even if its worker has not applied the grant
-// yet. It drops a completed request. The caller holds l.mu.
+// reservedPod returns the pod with its reserved resources, including a granted resize that the worker has not applied
+// yet. It also removes a completed resize request. The caller holds l.mu.
 func (l *Loop) reservedPod(pod *v1.Pod, m podlife.Memory) *v1.Pod {
 	r := l.resizes[pod.UID]
 	switch {
@@ -112,7 +112,7 @@ func (l *Loop) reservedPod(pod *v1.Pod, m podlife.Memory) *v1.Pod {
 	return podlife.AllocatedPod(pod, m)
 }
 
-// otherAdmitted returns the admitted pods except one. The caller holds l.mu.
+// otherAdmitted returns the reservations of all admitted pods except uid. The caller holds l.mu.
 func (l *Loop) otherAdmitted(uid types.UID) []podlife.Reservation {
 	out := make([]podlife.Reservation, 0, len(l.admitted))
 	for other, r := range l.admitted {

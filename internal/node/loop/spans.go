@@ -16,12 +16,12 @@ import (
 var spanKinds = map[podlife.Kind]history.Kind{
 	podlife.EnsureCgroup: history.Cgroup, podlife.MountVolumes: history.Volumes, podlife.PrepareClaims: history.Devices, podlife.CreateSandbox: history.Sandbox,
 	podlife.PullImage: history.Pull, podlife.StartContainer: history.Start, podlife.StopContainer: history.Stop,
-	podlife.ResizePod: history.Resize, podlife.RemoveContainer: "", // not shown
+	podlife.ResizePod: history.Resize, podlife.RemoveContainer: "", // omitted from the timeline
 	podlife.StopSandbox: history.Release, podlife.RemoveSandbox: history.Release, podlife.UnmountVolumes: history.Release, podlife.UnprepareClaims: history.Release,
 	podlife.RemoveCgroup: history.Release, podlife.RemoveData: history.Release, podlife.DeleteAPIObject: history.Release,
 }
 
-// currentSpans returns the spans that the pod is in now, for its timeline.
+// currentSpans returns the currently open spans of the pod's timeline.
 func (w *worker) currentSpans() []history.Span {
 	out := []history.Span{{Kind: history.Phase, ID: "phase " + string(w.memory.Phase), Note: string(w.memory.Phase)}}
 	for _, f := range w.running {
@@ -72,7 +72,7 @@ func (w *worker) recordExits(before, now []podlife.Instance) {
 		if !known {
 			k := w.memory.Containers[inst.Name].Kill
 			w.loop.explanations.addSpan(w.uid, exitSpan(inst, k != nil && k.ID == inst.ID))
-			// Exits from before this run of the agent were already counted, or are irrelevant.
+			// Do not count exits from before the agent started; the previous process reported them, or they are stale.
 			if count := w.loop.cfg.Terminated; count != nil && inst.FinishedAt.After(w.loop.began) {
 				count(ContainerType(w.pod, inst.Name), inst.ExitCode, inst.Reason)
 			}
@@ -80,7 +80,7 @@ func (w *worker) recordExits(before, now []podlife.Instance) {
 	}
 }
 
-// ContainerType returns a container's type in kubelet metrics.
+// ContainerType returns the value of the container_type metric label for the named container.
 func ContainerType(pod *v1.Pod, name string) string {
 	return containerTypes[pods.ContainerField(&pod.Spec, name)]
 }
@@ -98,7 +98,7 @@ func exitSpan(inst *podlife.Instance, killed bool) history.Span {
 	}
 }
 
-// actionSpan returns the span of an action that has ended; false if it is not shown.
+// actionSpan returns the span of a finished action. It returns false if the timeline omits that kind of action.
 func actionSpan(f *runningAction, o podlife.Outcome) (history.Span, bool) {
 	s := history.Span{
 		Lane: lane(f.action), Kind: actionSpanKind(f.action), ID: f.action.ID, From: f.since, To: o.At, Note: actionNote(f.action),

@@ -8,9 +8,9 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// SetStatic passes all static pods of the node. Pods that are no longer among them are stopped. A
-// pod starts only after its predecessor with the same namespace and name is gone, because the two
-// usually share host paths and ports.
+// SetStatic replaces the set of static pods and stops the pods that were removed. A pod starts only
+// after its predecessor with the same namespace and name is gone, because the two usually share
+// host paths and ports.
 func (l *Loop) SetStatic(pods []*v1.Pod) {
 	manifests := make(map[types.NamespacedName]*v1.Pod, len(pods))
 	for _, pod := range pods {
@@ -31,13 +31,14 @@ func (l *Loop) SetStatic(pods []*v1.Pod) {
 			}
 		}
 	})
-	for _, pod := range removed { // first, so that a renamed pod can have the same host ports
+	for _, pod := range removed { // release first, so that a renamed pod can reuse its host ports
 		l.updateReservation(pod, podlife.Memory{})
 	}
 	l.locked(l.startStaticPods)
 }
 
-// startStaticPods starts the static pods whose name and UID are free. The caller holds l.mu.
+// startStaticPods starts the static pods whose name and UID are not in use by a worker.
+// The caller holds l.mu.
 func (l *Loop) startStaticPods() {
 	for name, pod := range l.manifests {
 		if l.workers[pod.UID] != nil || l.staticWorker(name) != nil {

@@ -25,10 +25,9 @@ const (
 	retryMax     = 10 * time.Second
 )
 
-// A status that is not urgent waits for mergeWindow, so that one patch covers several
-// changes: most pods run by then. Such patches of one pod are at least minInterval apart.
-// Pods that start together take longer, so the window grows with the number of other pods
-// whose status waits too.
+// A non-urgent status update is delayed by mergeWindow so that one patch covers several changes; most pods are
+// running by then. Non-urgent patches for one pod are at least minInterval apart. Pods start more slowly in bulk, so
+// the window grows by windowPerPod for each other pod with a pending update.
 const (
 	mergeWindow  = 250 * time.Millisecond
 	windowPerPod = 50 * time.Millisecond
@@ -48,7 +47,7 @@ type StatusManager struct {
 
 	mu      sync.Mutex
 	pods    map[types.UID]*pendingStatus
-	senders int // goroutines that are sending
+	senders int // number of active sender goroutines
 }
 
 // pendingStatus is the state of sending one pod's status. StatusManager.mu guards it.
@@ -60,7 +59,7 @@ type pendingStatus struct {
 	unsentSince time.Time     // when unsent became true
 	lastSent    time.Time     // time of the last successful patch
 	sent        v1.PodStatus  // the last status that was sent
-	sentVersion string        // the resource version that it resulted in
+	sentVersion string        // resource version returned by the last patch
 	final       bool          // the object is about to be deleted: send urgent changes immediately and drop the others
 	sending     bool          // a goroutine is sending
 	changed     chan struct{} // signaled when status or unsent changes
@@ -75,8 +74,8 @@ func NewStatusManager(ctx context.Context, client kubernetes.Interface, clk cloc
 // Wait blocks until no goroutine is sending anymore. Call it after ctx is canceled.
 func (s *StatusManager) Wait() { s.wg.Wait() }
 
-// Set sets the newest status of a pod. A transient one (a container was stopped to be replaced, for example) may wait
-// for the next.
+// Set queues the newest status of a pod. A transient status, such as that of a container being replaced, may be
+// delayed and merged with the next status.
 func (s *StatusManager) Set(object *v1.Pod, status v1.PodStatus, transient bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,7 +99,7 @@ func (s *StatusManager) Set(object *v1.Pod, status v1.PodStatus, transient bool)
 	}
 }
 
-// signal wakes the goroutine that waits for a newer status.
+// signal wakes the pod's sender goroutine if it is delaying an update.
 func (p *pendingStatus) signal() {
 	select {
 	case p.changed <- struct{}{}:
@@ -108,13 +107,14 @@ func (p *pendingStatus) signal() {
 	}
 }
 
-// alreadySent reports whether the object is the result of sending this very status. If the two
-// still differ, the API server has altered the status, and resending it would loop forever.
+// alreadySent reports whether p.status was already sent and p.object is the result. If the object's status still
+// differs, the API server altered it, and resending would loop forever.
 func (p *pendingStatus) alreadySent() bool {
 	return p.sentVersion != "" && p.sentVersion == p.object.ResourceVersion && sameStatus(&p.sent, &p.status)
 }
 
-// delay returns how long the status may wait for a newer one, given the number of other pods with a pending status.
+// delay returns how long to hold the status back to merge it with later changes, given the number of other pods with
+// a pending status.
 func (p *pendingStatus) delay(now time.Time, others int) time.Duration {
 	if !p.transient && isUrgent(&p.object.Status, &p.status) {
 		return 0
@@ -137,8 +137,8 @@ func (s *StatusManager) Forget(uid types.UID) {
 	}
 }
 
-// Flush blocks until the urgent changes of the pod's newest status were sent, or ctx is canceled. It is called before
-// the object is deleted, so other changes are dropped.
+// Flush blocks until the pod's urgent status changes (see isUrgent) have been sent, or ctx is canceled. Other changes
+// are dropped, because the object is about to be deleted.
 func (s *StatusManager) Flush(ctx context.Context, uid types.UID) error {
 	s.mu.Lock()
 	p := s.pods[uid]
@@ -159,7 +159,7 @@ func (s *StatusManager) Flush(ctx context.Context, uid types.UID) error {
 	}
 }
 
-// send sends until the newest status was sent.
+// send patches the pod, with retries, until its newest status has been sent.
 func (s *StatusManager) send(p *pendingStatus) {
 	wait := retryInitial
 	for {
@@ -227,8 +227,7 @@ func (s *StatusManager) waitForNewer(p *pendingStatus, d time.Duration) {
 // UID.
 func isPermanent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsConflict(err) }
 
-// write sends the difference between the object and the status. It returns nil without an error if
-// there is none.
+// write patches the pod's status. It returns nil, nil if the object already has that status.
 func (s *StatusManager) write(object *v1.Pod, status v1.PodStatus) (*v1.Pod, error) {
 	body, err := statusPatch(object, status)
 	if err != nil || body == nil {

@@ -8,10 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// isUrgent reports whether users or controllers may wait for this change of the status: another phase, a condition that
-// is or was True, a container that runs, has exited or can't start. The other changes are intermediate states of a
-// pod's start (ContainerCreating, the pod's address), which most pods leave within milliseconds, so they can be merged
-// with the next change.
+// isUrgent reports whether users or controllers may be waiting for this status change: a phase change, a change to a
+// condition that is or was True, or a container that starts, exits or fails to start. Other changes are intermediate startup
+// states (ContainerCreating, the pod IP) that usually last milliseconds, so they can be merged with the next change.
 func isUrgent(before, after *v1.PodStatus) bool {
 	return !sameStatus(urgentPart(before), urgentPart(after))
 }
@@ -42,8 +41,8 @@ func urgentPart(s *v1.PodStatus) *v1.PodStatus {
 	return &out
 }
 
-// trueConditions returns the conditions with status True. Initialized is left out because the
-// status of the init containers shows it.
+// trueConditions returns the conditions with status True. It omits the intermediate PodReadyToStartContainers, and
+// Initialized, which the init container statuses already imply.
 func trueConditions(all []v1.PodCondition) (out []v1.PodCondition) {
 	for _, c := range all {
 		if c.Status != v1.ConditionTrue || c.Type == v1.PodReadyToStartContainers || c.Type == v1.PodInitialized {
@@ -55,7 +54,7 @@ func trueConditions(all []v1.PodCondition) (out []v1.PodCondition) {
 	return out
 }
 
-// pastFirstStart returns the containers that have started once or can't start.
+// pastFirstStart filters out the containers that are waiting, without an error, for their first start.
 func pastFirstStart(all []v1.ContainerStatus) []v1.ContainerStatus {
 	return slices.DeleteFunc(slices.Clone(all), func(c v1.ContainerStatus) bool {
 		w := c.State.Waiting

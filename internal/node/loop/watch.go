@@ -12,18 +12,17 @@ import (
 // watchQueue is how many events a watcher may lag behind. A slower watcher is dropped.
 const watchQueue = 100
 
-// watchers holds the pod watchers. Its lock serializes pod versions and their events, and must be acquired before
-// Loop.mu.
+// watchers holds the pod watchers. Its lock keeps events in the same order as pod updates, and must be acquired before Loop.mu.
 type watchers struct {
 	mu      sync.Mutex
 	current map[*watcher]bool
-	started int // number of watchers so far
+	started int // total number of watchers ever registered
 }
 
 // watcher implements watch.Interface.
 type watcher struct {
 	all    *watchers
-	number int // in registration order
+	number int // sequence number in registration order
 	events chan watch.Event
 }
 
@@ -46,7 +45,7 @@ func (ws *watchers) drop(w *watcher) {
 	}
 }
 
-// send sends the event to the watchers that were registered after the first `after` ones.
+// send delivers e to every watcher whose sequence number exceeds the given number. A watcher whose queue is full is dropped.
 func (ws *watchers) send(after int, e watch.Event) {
 	for w := range ws.current {
 		if w.number <= after {
@@ -60,9 +59,9 @@ func (ws *watchers) send(after int, e watch.Event) {
 	}
 }
 
-// Watch returns all pods and a watch of subsequent changes. A Deleted event is sent as soon as the node has released
-// everything that the pod held, even if its object stays, like that of a finished Job's pod; it has only the pod's
-// name, namespace and UID, and is the last one about that pod. The caller must not modify the pods.
+// Watch returns all pods and a watch of subsequent changes. A Deleted event is sent as soon as the node has released the
+// pod's resources, even if the API object remains, as for a finished Job. That event carries only the name, namespace and
+// UID, and is the pod's last event. The caller must not modify the pods.
 func (l *Loop) Watch() ([]*v1.Pod, watch.Interface) {
 	l.watchers.mu.Lock()
 	defer l.watchers.mu.Unlock()
@@ -72,15 +71,15 @@ func (l *Loop) Watch() ([]*v1.Pod, watch.Interface) {
 	return l.Pods(), w
 }
 
-// SourcesRead reports that every source of pods has delivered its pods.
+// SourcesRead notifies the loop that all pod sources have synced.
 func (l *Loop) SourcesRead() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.startedAtFirst = l.started
 }
 
-// PodsKnown reports whether Pods returns every pod that the sources had before SourcesRead. A pod is missing until its first
-// status is computed.
+// PodsKnown reports whether Pods includes every pod from the initial sync. A pod appears there only once its
+// first status is computed.
 func (l *Loop) PodsKnown() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -106,15 +105,14 @@ func (l *Loop) setLatest(w *worker, pod *v1.Pod) {
 	}
 }
 
-// podEnded notifies the watchers that the node has released everything that the worker's pod held.
+// podEnded notifies the watchers that all of the pod's node resources have been released.
 func (l *Loop) podEnded(w *worker) {
 	l.watchers.mu.Lock()
 	defer l.watchers.mu.Unlock()
 	l.sendEnded(w)
 }
 
-// sendEnded notifies the watchers that have not yet seen it that the worker's pod has terminated. The caller holds the
-// watchers' lock.
+// sendEnded sends a Deleted event for the worker's pod to each watcher that has not received one. The caller holds l.watchers.mu.
 func (l *Loop) sendEnded(w *worker) {
 	pod := w.latest.Load()
 	if pod == nil {
@@ -127,7 +125,7 @@ func (l *Loop) sendEnded(w *worker) {
 }
 
 // sameContent reports whether two versions of a pod differ at most in the metadata that the API server updates on each
-// write. The response to this node's own status update is such a version.
+// write. This is the case when the node's own status update is echoed back.
 func sameContent(a, b *v1.Pod) bool {
 	x, y := *a, *b
 	for _, p := range []*v1.Pod{&x, &y} {

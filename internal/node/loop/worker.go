@@ -18,46 +18,46 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// worker is the goroutine of a pod with the pod's state. Only that goroutine accesses the fields, except queue and
-// latest, which are safe for concurrent use, and those with a documented lock.
+// worker holds the state of one pod's goroutine. Only that goroutine accesses the fields, except queue and latest,
+// which are safe for concurrent use, and those with a documented lock.
 type worker struct {
 	loop   *Loop
 	uid    types.UID
 	name   types.NamespacedName
 	static bool
-	number int // in the order in which workers were started
+	number int // sequence number in start order
 	queue  *updateQueue
-	latest atomic.Pointer[v1.Pod] // the pod with its newest status, for readers
+	latest atomic.Pointer[v1.Pod] // the pod with its newest status, read by other goroutines
 	// terminal is set before a terminal phase is reported. It is safe for concurrent use.
 	terminal atomic.Bool
 
-	object    *v1.Pod // as its source delivered it
-	pod       *v1.Pod // object with the annotations that the node owns
+	object    *v1.Pod // the unmodified pod from its source
+	pod       *v1.Pod // w.object plus the annotations that the node sets
 	seen      string  // the value of podlife.AnnotationSeen
 	orphaned  bool
-	successor *v1.Pod // the API object if it has reappeared: it runs once this pod is gone
+	successor *v1.Pod // set if the deleted API object reappears; started after this worker exits
 	// released is true once the pod reserves no resources anymore. Guarded by Loop.mu.
 	released bool
-	endedFor int // watchers up to this number know that the pod has terminated. Guarded by watchers.mu.
+	endedFor int // watchers up to this sequence number have received the Deleted event; guarded by watchers.mu
 	mirror   *v1.Pod
 	eviction *podlife.Desired
-	victims  []*v1.Pod // preempted for this pod
+	victims  []*v1.Pod // pods preempted to make room for this pod
 	resumed  bool      // an earlier run of the agent admitted the pod, and Loop.readmit has not checked it yet
 
 	memory           podlife.Memory
 	observed         podlife.Observed
-	seq              uint64 // of the newest snapshot in observed
+	seq              uint64 // sequence number of the last applied snapshot
 	observing        bool   // a query of the runtime is in progress
-	observeAgain     bool   // another query is needed after it
+	observeAgain     bool   // run another query when the current one finishes
 	running          map[string]*runningAction
 	outcomes         []podlife.Outcome     // not yet passed to Decide
 	probes           []podlife.ProbeResult // not yet passed to Decide
-	firstSeen        time.Time             // while the pod has not run yet; zero if it was admitted before this process started
+	firstSeen        time.Time             // for the start latency metric; zero once recorded, or if admitted before an agent restart
 	deviceReports    int                   // number of calls of Loop.DevicesChanged
 	status           v1.PodStatus
 	reported         bool
 	ended            atomic.Bool  // the pod has reached podlife.Done; safe for concurrent use
-	reportedInputs   statusInputs // what status was last computed from
+	reportedInputs   statusInputs // inputs of the last status computation
 	probedContainers []ProbedContainer
 	volumePod        *v1.Pod // the version that downward API volumes were written from
 
@@ -80,10 +80,10 @@ func newWorker(l *Loop, pod *v1.Pod, static bool, m podlife.Memory) *worker {
 	return w
 }
 
-// run is the goroutine: it waits for updates or the timer and calls sync.
+// run is the worker's main loop: it waits for updates or the timer and calls sync.
 func (w *worker) run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // for actions that outlive the pod, such as a hook
+	defer cancel() // cancel actions that are still running, such as hooks
 	w.timer = w.loop.cfg.Clock.NewTimer(time.Hour)
 	defer w.timer.Stop()
 	w.observe(ctx)
@@ -103,15 +103,15 @@ func (w *worker) run(ctx context.Context) {
 			continue
 		}
 		w.setTimer(w.loop.cfg.Clock.Now().Add(backoff))
-		updated, backoff = nil, min(2*backoff, policy.RetryMax) // updates wait for the backoff too
+		updated, backoff = nil, min(2*backoff, policy.RetryMax) // after a panic, leave updates queued until the backoff expires
 	}
 }
 
-// admitRetryInterval is the time between two attempts to admit a pod while there is no decision.
+// admitRetryInterval is how often admission is retried while it is undecided.
 const admitRetryInterval = 100 * time.Millisecond
 
-// sync applies the updates, decides, persists the memory and starts actions. It reports whether the pod is fully
-// cleaned up.
+// sync applies the updates, calls podlife.Decide, persists the resulting state and starts actions. It reports
+// whether the pod is fully cleaned up.
 func (w *worker) sync(ctx context.Context) bool {
 	u := w.queue.take()
 	w.applyUpdates(ctx, u)
@@ -140,7 +140,7 @@ func (w *worker) sync(ctx context.Context) bool {
 		return true
 	}
 	changed := w.saveMemory()
-	if changed || u.pod != nil { // the object's status has resources too, which count for the reservation
+	if changed || u.pod != nil { // the reservation also depends on the resources in the pod's status
 		w.loop.updateReservation(w.pod, w.memory)
 	}
 	w.updateStatus(changed)
@@ -150,7 +150,7 @@ func (w *worker) sync(ctx context.Context) bool {
 	w.startActions(ctx, out)
 	w.refreshVolumes(ctx)
 	w.publish(out)
-	if undecided { // nothing notifies the worker when the cache has the node, or its victims are gone
+	if undecided { // poll: no event signals that the Node is cached or that preempted pods have stopped
 		out.WakeAt = w.loop.cfg.Clock.Now().Add(admitRetryInterval)
 	}
 	w.setTimer(out.WakeAt)
@@ -259,8 +259,7 @@ func (w *worker) observeLater(ctx context.Context) {
 // allocatedPod returns the pod with the resources that are allocated to it.
 func (w *worker) allocatedPod() *v1.Pod { return podlife.AllocatedPod(w.pod, w.memory) }
 
-// apiObject returns the pod as the API server has it: a static pod has the status of its mirror
-// pod.
+// apiObject returns the pod with its status from the API server. For a static pod, that is the mirror pod's status.
 func (w *worker) apiObject() *v1.Pod {
 	if w.mirror == nil {
 		return w.pod
@@ -270,7 +269,7 @@ func (w *worker) apiObject() *v1.Pod {
 	return &p
 }
 
-// saveMemory persists the memory and reports whether it has changed.
+// saveMemory persists w.memory in the journal and reports whether it has changed.
 func (w *worker) saveMemory() bool {
 	entry := journal.Entry{UID: w.uid, Namespace: w.pod.Namespace, Name: w.pod.Name, Memory: w.memory, Pod: terminationSpec(&w.pod.Spec)}
 	if w.static {
@@ -278,8 +277,8 @@ func (w *worker) saveMemory() bool {
 	}
 	changed, err := w.loop.cfg.Journal.Save(entry)
 	if err != nil {
-		// The pod keeps running: the memory is only needed after a restart of the agent.
-		w.loop.cfg.Log.Error("Pod memory not saved", pods.LogAttr(w.pod), "err", err)
+		// Not fatal: the journal is needed only after an agent restart.
+		w.loop.cfg.Log.Error("Failed to save pod state to the journal", pods.LogAttr(w.pod), "err", err)
 	}
 	return changed
 }
@@ -313,7 +312,7 @@ func (w *worker) recordDecision(out podlife.Output) {
 		e.Waits = append(e.Waits, Wait{Wait: wait})
 	}
 	if err := w.loop.explanations.update(e, out.Log, w.currentSpans()); err != nil {
-		w.loop.cfg.Log.Warn("Pod history not saved", pods.LogAttr(w.pod), "err", err)
+		w.loop.cfg.Log.Warn("Failed to save pod history", pods.LogAttr(w.pod), "err", err)
 	}
 }
 
@@ -353,7 +352,7 @@ func (w *worker) startedAt(id string) time.Time {
 
 // setTimer sets the timer to the given time.
 func (w *worker) setTimer(until time.Time) {
-	d := time.Hour // a timer needs some value; a needless call of Decide does no harm
+	d := time.Hour // arbitrary default; an extra Decide call is harmless
 	if !until.IsZero() {
 		d = max(until.Sub(w.loop.cfg.Clock.Now()), 0)
 	}
@@ -369,7 +368,7 @@ func (w *worker) setTimer(until time.Time) {
 // finish removes the state of a pod that is fully cleaned up.
 func (w *worker) finish() {
 	if err := w.loop.cfg.Journal.Remove(w.uid); err != nil {
-		w.loop.cfg.Log.Error("Pod memory not removed", pods.LogAttr(w.pod), "err", err)
+		w.loop.cfg.Log.Error("Failed to remove pod state from the journal", pods.LogAttr(w.pod), "err", err)
 	}
 	w.loop.updateReservation(w.pod, podlife.Memory{})
 	w.loop.cfg.Status.Forget(w.uid)
@@ -377,12 +376,12 @@ func (w *worker) finish() {
 		w.loop.cfg.Probes.Sync(w.pod, nil)
 	}
 	if err := w.loop.explanations.podDeleted(w.uid); err != nil {
-		w.loop.cfg.Log.Warn("Pod history not saved", pods.LogAttr(w.pod), "err", err)
+		w.loop.cfg.Log.Warn("Failed to save pod history", pods.LogAttr(w.pod), "err", err)
 	}
 	w.loop.removeWorker(w)
 }
 
-// outcomes returns the outcomes in the updates in the form that Decide takes.
+// outcomes converts the pending updates to the outcomes that Decide takes as input.
 func outcomes(u updates) []podlife.Outcome {
 	var out []podlife.Outcome
 	for _, e := range u.finished {

@@ -10,7 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podstatus"
 )
 
-// statusInputs identifies what a status is computed from, besides the pod's podlife.Memory.
+// statusInputs holds the inputs of the status computation, other than podlife.Memory,
+// for change detection.
 type statusInputs struct {
 	pod, mirror      *v1.Pod
 	seq              uint64
@@ -78,7 +79,7 @@ func (w *worker) deviceHealth() map[string][]v1.ResourceStatus {
 	return out
 }
 
-// countStart reports the time until the pod ran, once.
+// countStart records the pod's start latency the first time that the pod is Running.
 func (w *worker) countStart() {
 	if w.firstSeen.IsZero() || w.status.Phase != v1.PodRunning {
 		return

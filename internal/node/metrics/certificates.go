@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Certificates returns the gauges of the node's certificates. clientExpires returns the zero time if the node has no
-// client certificate.
+// Certificates returns expiry gauges for the node's certificates. clientExpires returns the zero time if the node
+// has no client certificate.
 func Certificates(serving func() (*tls.Certificate, error), clientExpires func() time.Time) []prometheus.Collector {
 	servingExpires := func() time.Time {
 		cert, err := serving()

@@ -21,7 +21,7 @@ type Metrics struct {
 	runtimeDuration, cgroupDuration, storageDuration prometheus.ObserverVec
 	relistDuration, relistInterval                   prometheus.Observer
 	evictions, terminated                            *prometheus.CounterVec
-	podsRequests                                     map[string]*prometheus.CounterVec // by method of the pods API, and "" for all
+	podsRequests                                     map[string]*prometheus.CounterVec // keyed by pods API method; "" is the total
 	podsWatchesDropped                               prometheus.Counter
 	probes                                           *prometheus.CounterVec
 	probeDuration                                    prometheus.ObserverVec
@@ -29,7 +29,7 @@ type Metrics struct {
 	lastRelist time.Time // only accessed by Relisted
 }
 
-// New returns a new set of metrics. The other collectors are served alongside them.
+// New returns a new set of metrics. The given collectors are added to the Agent registry.
 func New(others ...prometheus.Collector) *Metrics {
 	m := &Metrics{Agent: prometheus.NewRegistry(), Probes: prometheus.NewRegistry()}
 	m.Agent.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -82,14 +82,14 @@ func (m *Metrics) RuntimeCalled(operation string, took time.Duration, err error)
 	}
 }
 
-// PodStarted records a pod's first start; took is the time since the agent first saw it. The agent's loop never blocks
-// on the runtime, so the whole start stands in for the kubelet's pod worker duration.
+// PodStarted records the time from first seeing a pod until it runs. The agent's loop never blocks on the runtime, so
+// the same value is reported as the pod worker duration.
 func (m *Metrics) PodStarted(took time.Duration) {
 	m.podStart.WithLabelValues().Observe(took.Seconds())
 	m.podWorker.WithLabelValues("create").Observe(took.Seconds())
 }
 
-// Relisted counts a periodic list of all containers. It is called by one goroutine.
+// Relisted records the duration of a periodic container relist. It must not be called concurrently.
 func (m *Metrics) Relisted(took time.Duration) {
 	now := time.Now()
 	if !m.lastRelist.IsZero() {

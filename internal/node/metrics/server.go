@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// CertificateTTL returns a gauge of the seconds until a certificate expires. As upstream, it is
-// infinite if there is no certificate, for which expires returns the zero time.
+// CertificateTTL returns a gauge of the seconds until a certificate expires. If the callback
+// returns the zero time (no certificate), the value is +Inf, as in the kubelet.
 func CertificateTTL(name, help string, expires func() time.Time) prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help + " The value is in seconds until certificate expiry (negative if already expired)."}, func() float64 {
 		if at := expires(); !at.IsZero() {

@@ -10,7 +10,7 @@ import (
 type Starts struct {
 	pods, podErrors, userns, usernsErrors prometheus.Counter
 	containers, containerErrors           *prometheus.CounterVec
-	// usernsPods holds the pods with a user namespace whose sandbox has had no error yet. Each counts at most one.
+	// usernsPods holds the user-namespaced pods with no start error yet, so that at most one error is counted per sandbox.
 	usernsPods sync.Map
 }
 

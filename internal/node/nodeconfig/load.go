@@ -34,12 +34,13 @@ func CredentialProviders(c config.Node, l layout.Layout, log *slog.Logger) (exec
 			return nil, err
 		}
 	}
-	// The kubelet also reads $HOME/.docker. Here that would give every pod the login of the user who ran proa up.
+	// Unlike the kubelet, do not read $HOME/.docker: every pod would get the registry credentials of the
+	// user who ran `proa up`.
 	return plugins.WithFiles(log, l.Data, "/etc/proa", "/var/lib/kubelet"), nil
 }
 
-// Load reads the kubelet configuration: the file that a flag names, or else the one in the
-// data directory if it exists, overridden by flags.
+// Load reads the kubelet configuration file and applies the flags on top. Without an explicit path, it uses the file
+// in the data directory, if present.
 func Load(c config.Node, l layout.Layout, log *slog.Logger) (*settings.Settings, error) {
 	path := c.File
 	if path == "" {
@@ -56,7 +57,7 @@ func Load(c config.Node, l layout.Layout, log *slog.Logger) (*settings.Settings,
 		if config, ignored, err = settings.Parse(data); err != nil {
 			return nil, fmt.Errorf("node configuration %s: %w", path, err)
 		}
-		if config.StaticPodPath != "" && !filepath.IsAbs(config.StaticPodPath) { // like the upstream kubelet
+		if config.StaticPodPath != "" && !filepath.IsAbs(config.StaticPodPath) { // relative to the config file, as in the kubelet
 			config.StaticPodPath = filepath.Join(filepath.Dir(path), config.StaticPodPath)
 		}
 		if len(ignored) > 0 {
@@ -97,7 +98,7 @@ func applyFlags(to *kubelet.KubeletConfiguration, c config.Node) error {
 	for _, h := range c.ManifestURLHeaders {
 		name, value, ok := strings.Cut(h, ":")
 		if !ok {
-			errs = append(errs, errors.New("--manifest-url-header: want name:value")) // the value may be a credential
+			errs = append(errs, errors.New("--manifest-url-header: want name:value")) // do not echo the value, which may be a credential
 			continue
 		}
 		if to.StaticPodURLHeader == nil {

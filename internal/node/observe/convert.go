@@ -78,8 +78,8 @@ func attempt(s *runtimeapi.ContainerStatus) int {
 	return int(s.GetMetadata().GetAttempt())
 }
 
-// imageOf returns the image's name. If the runtime only reports an ID, it is the name in the spec,
-// in full as containerd reports it: docker.io/library/busybox:latest.
+// imageOf returns the image's name. If the runtime only reports an ID, imageOf returns the spec's
+// name, fully qualified as containerd would report it (docker.io/library/busybox:latest).
 func imageOf(s *runtimeapi.ContainerStatus) string {
 	image, specified := s.GetImage().GetImage(), s.GetImage().GetUserSpecifiedImage()
 	if specified == "" || image != "" && !strings.HasPrefix(image, "sha256:") {

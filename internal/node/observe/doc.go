@@ -1,9 +1,9 @@
 // Package observe queries the container runtime for the state of pods.
 //
-// In: CRI lists, statuses and events. Out: a Snapshot for each pod, numbered by the start of the query so that an older
-// one never replaces a newer one; and callbacks that report which pods have changed. If the runtime does not respond
-// there is no snapshot: an unknown pod is never reported as absent.
+// The Observer turns CRI lists, statuses and events into per-pod Snapshots and change callbacks. Each snapshot is
+// numbered when its query starts, so an older snapshot never replaces a newer one. A failed query produces no snapshot,
+// so a pod in an unknown state is never reported as absent.
 //
-// CRI events only indicate that a pod should be queried. They may be late, repeated or lost: a relist every few seconds
-// finds what they missed.
+// CRI events only indicate that a pod should be queried. They may be late, repeated or lost, so a relist every few
+// seconds detects missed changes.
 package observe

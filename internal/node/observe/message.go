@@ -24,8 +24,8 @@ const (
 	maxMessageLines = 80
 )
 
-// terminationMessage returns the runtime's message followed by the container's own: the end of its message file or, if
-// it failed and terminationMessagePolicy requests it, the end of its log.
+// terminationMessage returns the runtime's message followed by the tail of the container's termination message file. If that
+// file is empty, the container failed and the policy is FallbackToLogsOnError, the tail of the log is used instead.
 func terminationMessage(s *runtimeapi.ContainerStatus, inst podlife.Instance) string {
 	text := readMessage(s)
 	policy := s.GetAnnotations()[container.AnnotationMessagePolicy]
@@ -87,8 +87,8 @@ func logTail(path string) string {
 	return text[max(0, len(text)-maxLogMessage):]
 }
 
-// readTail reads at most the last n bytes of a regular file. The container controls the path, so it
-// may be something else, such as a FIFO.
+// readTail reads at most the last n bytes of a regular file. The container controls the path, and may have replaced
+// the file with a FIFO or another special file.
 func readTail(path string, n int64) ([]byte, error) {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // reject symlinks, even to a file in the same directory
 		return nil, errors.New("is not a regular file")

@@ -30,7 +30,8 @@ type Snapshot struct {
 
 // Observer queries a container runtime. It is safe for concurrent use.
 type Observer struct {
-	// Relisted is called with the duration of each periodic list; may be nil. It is set before Watch.
+	// Relisted is called with the duration of each periodic list; may be nil. It must be set before
+	// Watch is called.
 	Relisted func(took time.Duration)
 
 	runtime cri.Runtime

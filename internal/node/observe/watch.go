@@ -15,14 +15,14 @@ import (
 	"github.com/proa-project/proa/internal/node/cri"
 )
 
-// Relist intervals. With CRI events, the relist only catches what they missed.
+// Relist intervals. With CRI events, the relist only catches missed events.
 const (
 	relistWithEvents    = 10 * time.Second
 	relistWithoutEvents = time.Second
 	resubscribeDelay    = time.Second
 )
 
-// Watch calls changed with the UID of every pod that has changed in the runtime, until ctx is canceled.
+// Watch invokes the callback with the UID of every pod that has changed in the runtime, until ctx is canceled.
 func (o *Observer) Watch(ctx context.Context, clk clock.WithTicker, log *slog.Logger, changed func(types.UID)) {
 	period := relistWithoutEvents
 	done := make(chan struct{})
@@ -128,8 +128,7 @@ func (o *Observer) list(ctx context.Context) (map[types.UID]*podItems, error) {
 	return out, nil
 }
 
-// fingerprints returns a value for each pod that changes whenever a sandbox or container of it
-// changes its state.
+// fingerprints returns, for each pod, a hash of the IDs and states of its sandboxes and containers.
 func (o *Observer) fingerprints(ctx context.Context) (map[types.UID]uint64, error) {
 	list, err := o.list(ctx)
 	if err != nil {
@@ -149,8 +148,8 @@ func (o *Observer) fingerprints(ctx context.Context) (map[types.UID]uint64, erro
 	return out, nil
 }
 
-// hash writes the state first: FNV mixes the last byte least, and the sum of two containers that change simultaneously
-// might stay the same.
+// hash hashes an ID and a state. The state goes first because FNV barely mixes the last byte, so simultaneous changes
+// to two containers could cancel out in the sum.
 func hash(id string, state int32) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte{byte(state)})

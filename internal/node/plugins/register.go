@@ -24,23 +24,23 @@ const (
 // Plugin is the information that a plugin reports about itself.
 type Plugin struct {
 	Name     string
-	Endpoint string   // socket of its services
-	Versions []string // supported versions of its API or of individual services
+	Endpoint string   // path of the plugin's gRPC socket
+	Versions []string // API versions or gRPC service names that the plugin supports
 	Started  time.Time
 }
 
 // Handler manages the plugins of one type.
 type Handler interface {
-	// Register starts to use a plugin. An error is reported to the plugin, which is registered again later. The release
-	// function is called once, when the plugin is gone or the agent stops; in the latter case its context is already
-	// canceled.
+	// Register activates a plugin. On failure, the error is sent to the plugin and registration is retried later. The
+	// release function is called once, when the plugin is gone or the agent stops; in the latter case its context is
+	// already canceled.
 	Register(ctx context.Context, p Plugin) (release func(context.Context), err error)
 }
 
 // Registry registers the plugins that create sockets in a directory.
 type Registry struct {
 	Dir      string
-	Handlers map[string]Handler // by the type of plugin; others are ignored
+	Handlers map[string]Handler // keyed by plugin type; plugins of other types are ignored
 	Log      *slog.Logger
 }
 

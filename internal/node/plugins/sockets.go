@@ -11,11 +11,11 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// settleTime is how long after the last change the directory is read: a socket file is created before its plugin
-// listens.
+// settleTime is the delay between the last change and rereading the directory. It is needed because a socket file
+// appears before its plugin listens.
 const settleTime = 20 * time.Millisecond
 
-// pollInterval is how often the directory is read where it can't be watched.
+// pollInterval is how often the directory is read when inotify is unavailable.
 const pollInterval = 2 * time.Second
 
 // sockets returns the sockets below dir with their modification times, which distinguish a restarted plugin's socket
@@ -41,8 +41,8 @@ func sockets(dir string) (map[string]time.Time, error) {
 	return found, err
 }
 
-// watchSockets calls seen with the sockets below dir, once immediately and then after each change, until ctx is
-// canceled. If other processes have exhausted the host's inotify instances or watches, the directory is polled.
+// watchSockets passes the sockets below dir to the callback, once immediately and then after each change, until ctx
+// is canceled. If other processes have exhausted the host's inotify instances or watches, the directory is polled.
 func watchSockets(ctx context.Context, dir string, seen func(map[string]time.Time)) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
@@ -55,7 +55,8 @@ func watchSockets(ctx context.Context, dir string, seen func(map[string]time.Tim
 	return followSockets(ctx, dir, watcher, seen)
 }
 
-// followSockets polls the directory while the watcher, which may be its zero value, can't watch it.
+// followSockets is the event loop of watchSockets. It falls back to polling if watcher is the zero value
+// or cannot watch dir.
 func followSockets(ctx context.Context, dir string, watcher *fsnotify.Watcher, seen func(map[string]time.Time)) error {
 	for {
 		var poll <-chan time.Time

@@ -101,8 +101,8 @@ func (a *Allocation) applyToContainers(list []v1.Container) []v1.Container {
 	return out
 }
 
-// updateAllocation applies the node's decision on a resize. The steps after it work with the
-// allocated resources, whatever the spec asks for.
+// updateAllocation applies the node's decision on a resize. All later steps of Decide see the allocated resources
+// instead of those in the spec.
 func (d *decision) updateAllocation() {
 	if d.mem.Admitted && d.mem.Allocated == nil {
 		d.mem.Allocated = AllocationOf(d.in.Pod)
@@ -135,7 +135,8 @@ func (d *decision) decideResize() {
 
 // deferResize records a resize that the node has no room for at the moment.
 func (d *decision) deferResize(verdict *Admission, generation int64) {
-	// The loop wakes the pod when other pods free resources; a node whose capacity grows is only noticed by retrying.
+	// The loop wakes this pod when other pods free resources, but not when the node's capacity grows, so
+	// also retry periodically.
 	d.waitFor("", "node capacity to resize: "+verdict.Message, d.in.Now.Add(d.in.Policy.RetryMax))
 	old := d.mem.ResizePending
 	now := &ResizeCondition{Reason: v1.PodReasonDeferred, Message: verdict.Message, Generation: generation, Since: d.in.Now}

@@ -8,7 +8,7 @@ func HasClaims(pod *v1.Pod) bool {
 	return len(pod.Spec.ResourceClaims) > 0 || pod.Status.ExtendedResourceClaimStatus != nil
 }
 
-// claimsReady reports whether the pod has its devices, or needs none.
+// claimsReady reports whether the pod's resource claims are prepared, or the pod has none.
 func (d *decision) claimsReady() bool {
 	return d.in.Observed.Claims == Present || !HasClaims(d.in.Pod)
 }
@@ -19,7 +19,7 @@ func (d *decision) prepareClaims() {
 	}
 }
 
-// unprepareClaims releases the devices once neither containers nor the network use them.
+// unprepareClaims releases the pod's DRA devices once all of its sandboxes are stopped.
 func (d *decision) unprepareClaims() {
 	if d.in.Observed.Claims != Absent && d.sandboxesStopped() && !d.inProgress(PrepareClaims, "") {
 		d.request(Action{ID: "unprepare-claims", Kind: UnprepareClaims, Why: "no remaining container uses the devices"})

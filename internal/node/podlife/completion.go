@@ -21,7 +21,7 @@ func (d *decision) detectCompletion() {
 		switch {
 		case v.exited() && !d.shouldRestart(v):
 		case v.inst == nil && lost && d.in.Pod.Spec.RestartPolicy == v1.RestartPolicyNever && !d.inProgress(StartContainer, v.spec.Name):
-			// The sandbox is lost, and with restartPolicy Never there is no new one.
+			// This container can never start: the sandbox is lost, and restartPolicy Never forbids recreating it.
 		default:
 			return
 		}
@@ -42,7 +42,7 @@ func (d *decision) failedInitContainer() *containerState {
 	return nil
 }
 
-// mainHasRun reports whether any main container has had an instance.
+// mainHasRun reports whether any main container has ever been created.
 func (d *decision) mainHasRun() bool {
 	for _, v := range d.withRole(Main) {
 		if v.inst != nil {
@@ -53,9 +53,8 @@ func (d *decision) mainHasRun() bool {
 }
 
 // terminalStatus returns the terminal phase of a pod whose processes have all exited: Succeeded if every main container
-// exited with code 0, else Failed. A container that never ran counts as failed, so that a controller that counts pods
-// (Job) never sees a pod that is neither. As under the kubelet, this also holds for an evicted pod, unless it is a
-// static one.
+// exited with code 0, else Failed. A container that never ran counts as failed, so the Job controller always sees one of the
+// two phases. As in the kubelet, the same rule applies to evicted pods, except that an evicted static pod is always Failed.
 func (d *decision) terminalStatus() *TerminalStatus {
 	s := d.mem.Stop
 	failed := &TerminalStatus{Phase: v1.PodFailed, Reason: s.Reason, Message: s.Message}

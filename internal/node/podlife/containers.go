@@ -8,9 +8,9 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// runMainContainers starts and supervises the main containers. As under the kubelet, they start one
-// at a time in the order of the spec, each after the postStart hook of the previous one has
-// returned. Service meshes rely on this order to bring up their proxy first.
+// runMainContainers starts and supervises the main containers. As in the kubelet, they start one at a time in the order
+// of the spec, each after the postStart hook of the previous one has returned. Service meshes rely on this order to
+// bring up their proxy first.
 func (d *decision) runMainContainers() {
 	var starting *containerState
 	for _, v := range d.withRole(Sidecar, Main) {
@@ -42,8 +42,8 @@ func (d *decision) reconcileContainer(v *containerState) {
 	d.startOrRestart(v)
 }
 
-// superviseRunning handles a running container: it runs its postStart hook and kills it if a probe or the hook failed
-// or its spec changed.
+// superviseRunning runs a running container's postStart hook, and kills the container if the hook or a probe failed or
+// if its spec changed.
 func (d *decision) superviseRunning(v *containerState) {
 	if d.inProgress(StartContainer, v.spec.Name) {
 		return // the start action has not finished yet
@@ -82,7 +82,7 @@ func (d *decision) requestPostStart(v *containerState) {
 	})
 }
 
-// containerNoun returns what the kubelet's messages call the container.
+// containerNoun returns "Init container" or "Container", as used in the kubelet's messages.
 func containerNoun(v *containerState) string {
 	if v.role == Sidecar || v.role == Init {
 		return "Init container"
@@ -90,8 +90,8 @@ func containerNoun(v *containerState) string {
 	return "Container"
 }
 
-// restartSuffix ends the message about a main container that will be restarted. The kubelet's messages about sidecars,
-// which are always restarted, omit it.
+// restartSuffix returns the message suffix for a main container that will be restarted. The kubelet's messages about
+// sidecars, which are always restarted, omit it.
 func restartSuffix(v *containerState, again bool) string {
 	if again && v.role == Main {
 		return ", will be restarted"
@@ -114,7 +114,7 @@ func (d *decision) killUnhealthy(v *containerState, kind ProbeKind, p ProbeState
 	again := d.mayRestart(v)
 	message := fmt.Sprintf("%s %s failed %s probe%s", containerNoun(v), v.spec.Name, word, restartSuffix(v, again))
 	if !again && d.isLastMain(v) {
-		message = stoppingMessage(v) // the kubelet stops the whole pod
+		message = stoppingMessage(v) // match the kubelet, which stops the whole pod in this case
 	}
 	d.requestKill(v, killRequest{
 		message: message,
@@ -124,7 +124,7 @@ func (d *decision) killUnhealthy(v *containerState, kind ProbeKind, p ProbeState
 	})
 }
 
-// isLastMain reports whether v is a main container, and no other one keeps running or will start.
+// isLastMain reports whether v is a main container and all other main containers have exited and will not restart.
 func (d *decision) isLastMain(v *containerState) bool {
 	return v.role == Main && !slices.ContainsFunc(d.withRole(Main), func(other *containerState) bool {
 		return other != v && (!other.exited() || d.shouldRestart(other))

@@ -22,18 +22,18 @@ const (
 	Ephemeral Role = "ephemeral container"
 )
 
-// containerState is a container of the spec with everything known about it.
+// containerState combines a container's spec with its observed and persisted state.
 type containerState struct {
 	spec *v1.Container
 	role Role
-	// inst is the newest instance, observed or remembered; nil if there never was one.
+	// inst is the container's newest instance, from the runtime or from Memory. It is nil if none was ever created.
 	inst *Instance
 	// inRuntime is true if the runtime has a record of inst.
 	inRuntime bool
 	mem       *ContainerMemory
 }
 
-// HashContainer identifies the container's mutable fields whose change requires a new instance.
+// HashContainer hashes the container's name and image. A changed hash means that the container must be recreated.
 func HashContainer(c *v1.Container) string {
 	b, _ := json.Marshal([2]string{c.Name, c.Image}) // strings always marshal
 	h := fnv.New32a()
@@ -46,8 +46,7 @@ func EphemeralContainer(e *v1.EphemeralContainer) *v1.Container {
 	return (*v1.Container)(&e.EphemeralContainerCommon)
 }
 
-// loadContainers combines the containers of the spec with what is observed and remembered about
-// them.
+// loadContainers builds a containerState for each container in the spec from the observed and persisted state.
 func (d *decision) loadContainers() {
 	pod := d.in.Pod
 	for i := range pod.Spec.InitContainers {
@@ -93,17 +92,17 @@ func (d *decision) addContainer(c *v1.Container, role Role) {
 
 // lostBeforeStart reports whether a container instance disappeared from the runtime before it ever ran. This happens if
 // the runtime is killed while it prepares the container. That counts as neither a run nor a restart. If the sandbox is
-// lost too, as in a reboot, the instance may have been started after it was last observed.
+// lost too, as in a reboot, the result is false, because the instance may have started after it was last observed.
 func (d *decision) lostBeforeStart(last *Instance) bool {
 	sb := d.sandbox()
 	return last.State == InstanceCreated && sb != nil && sb.ID == last.SandboxID
 }
 
-// reasonLost is the reason of an instance that exited unobserved, as in a reboot of the node.
+// reasonLost is the termination reason of a container whose exit was never observed, as in a reboot of the node.
 const reasonLost = "ContainerStatusUnknown"
 
-// lostInstance returns the record of an instance that the runtime no longer has: its exit if that
-// was observed, else one with reasonLost.
+// lostInstance returns an exit record for an instance that the runtime no longer has. If the exit was never observed,
+// the record has exit code 137 and reasonLost.
 func (d *decision) lostInstance(last *Instance) *Instance {
 	inst := *last
 	if inst.State != InstanceExited {
@@ -174,7 +173,7 @@ func (d *decision) inCurrentSandbox(v *containerState) bool {
 	return v.inst != nil && sb != nil && v.inst.SandboxID == sb.ID
 }
 
-// alive reports whether the container may have a process.
+// alive reports whether the container is running or in an unknown state.
 func (v *containerState) alive() bool { return v.inRuntime && v.inst.Alive() }
 
 // running reports whether the container is known to run.
@@ -225,8 +224,7 @@ func preStop(c *v1.Container) *v1.LifecycleHandler {
 	return c.Lifecycle.PreStop
 }
 
-// untrackedInstances lists the instances that are not the newest one of a container in the spec,
-// newest first.
+// untrackedInstances returns the superseded instances and the instances of containers missing from the spec, newest first.
 func (d *decision) untrackedInstances() []Instance {
 	current := map[string]bool{}
 	for _, v := range d.containers {

@@ -66,7 +66,7 @@ func (d *decision) run() {
 	d.saveContainers()
 }
 
-// phase derives the pod's phase from the observations and the memory.
+// phase derives the pod's phase from the observed and persisted state.
 func (d *decision) phase() Phase {
 	sb := d.sandbox()
 	switch {
@@ -114,8 +114,8 @@ func subject(a Action) string {
 	return a.Volume
 }
 
-// inProgress reports whether an action of this kind is in flight or requested; for one container if
-// a name is given.
+// inProgress reports whether an action of this kind is in flight or requested. If container is not
+// empty, only that container's actions count.
 func (d *decision) inProgress(kind Kind, container string) bool {
 	for _, a := range d.in.InFlight {
 		if a.Kind == kind && (container == "" || a.Container == container) {
@@ -152,13 +152,13 @@ func (d *decision) event(warning bool, container, reason, format string, args ..
 	})
 }
 
-// waitFor records what the pod waits for. If until is set, Decide is called again at that time.
+// waitFor records what the pod waits for. If a nonzero time is given, Decide is called again then.
 func (d *decision) waitFor(subject, what string, until time.Time) {
 	d.out.Waits = append(d.out.Waits, Wait{Subject: subject, For: what, Until: until})
 	d.wakeAt(until)
 }
 
-// hint attaches to the last wait a hint on how to resolve it.
+// hint attaches a suggested remedy to the most recently recorded wait.
 func (d *decision) hint(text string) { d.out.Waits[len(d.out.Waits)-1].Hint = text }
 
 // wakeAt makes sure that Decide is called again at the given time or earlier.

@@ -1,13 +1,13 @@
 // Package podlife decides what the node agent does with a pod. It is pure: Decide takes a value (the pod's spec, its
-// desired state, what was observed, the actions in flight, memory, policy, time) and returns a value (new memory,
-// actions, events, the time of the next call, and a human-readable reason for each action). It has no clock, context,
-// goroutine, file or client.
+// desired state, what was observed, the actions in flight, the persisted state called Memory, policy, time) and returns
+// a value (the new Memory, actions, events, the time of the next call, and a human-readable reason for each action). It
+// has no clock, context, goroutine, file or client.
 //
 //	           ┌───────── Desired, Observed, Outcomes, Now ──────────┐
 //	           ▼                                                     │
 //	Memory ─▶ Decide ─▶ Memory', Actions, Cancel, Events, WakeAt ─▶ package loop acts
 //
-// The rules:
+// Decide follows these rules:
 //
 //   - Sandboxes and containers change by observation only: the fact that an action on them has
 //     finished changes nothing here, the next observation of the runtime does. An Outcome

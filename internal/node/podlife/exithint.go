@@ -7,7 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// shortRun is the longest run after which an exited main process is assumed to have daemonized.
+// shortRun is the run time below which a main process that exits with code 0 is assumed to have daemonized.
 const shortRun = 10 * time.Second
 
 // signals maps exit codes (128 + signal number) to the names of the signals that commonly terminate processes.
@@ -16,7 +16,7 @@ var signals = map[int32]string{
 	137: "KILL", 139: "SEGV", 141: "PIPE", 143: "TERM",
 }
 
-// exitHint explains the container's exit code to users of `proa why`, where it can.
+// exitHint returns an explanation of the container's exit for `proa why`, or "" if there is none.
 func exitHint(v *containerState) string {
 	i := v.inst
 	switch {

@@ -19,7 +19,7 @@ import (
 // Reservation is an admitted pod, whose requests are reserved on the node.
 type Reservation struct {
 	Pod      *v1.Pod
-	requests v1.ResourceList // computed once, since the admission of each later pod needs them
+	requests v1.ResourceList // cached, because every later admission check reads the requests
 }
 
 // Reserve returns the reservation of a pod.
@@ -36,7 +36,7 @@ func (r Reservation) amount(name v1.ResourceName) int64 {
 }
 
 // Fits decides whether the node admits a pod that is bound to it. The scheduler may have used an older state of the
-// node, so the node checks again. existing are the admitted pods that have not terminated.
+// node, so the node checks again. The existing slice holds the admitted pods that have not terminated.
 func Fits(node *v1.Node, existing []Reservation, pod *v1.Pod) Admission {
 	for _, check := range []func(*v1.Node, []Reservation, *v1.Pod) *Admission{fitsOS, fitsResources, fitsAffinity, fitsPorts, fitsTaints} {
 		if rejection := check(node, existing, pod); rejection != nil {
@@ -69,7 +69,7 @@ func fitsResources(node *v1.Node, others []Reservation, pod *v1.Pod) *Admission 
 	return nil
 }
 
-// demand is a pod's request for one resource, compared with what the node has.
+// demand holds a pod's request for one resource, with the node's usage and capacity.
 type demand struct {
 	name                      v1.ResourceName
 	requested, used, capacity int64
@@ -77,7 +77,7 @@ type demand struct {
 
 func (d demand) missing() int64 { return saturate.Sub(saturate.Add(d.requested, d.used), d.capacity) }
 
-// demands returns the pod's requests for the resources that the node manages, starting with a pod slot.
+// demands returns the pod's requests for the resources that the node manages, starting with the "pods" resource.
 func demands(node *v1.Node, others []Reservation, pod *v1.Pod) []demand {
 	own := Reservation{pod, resourcehelper.PodRequests(pods.WithoutClaimed(pod), resourcehelper.PodResourcesOptions{})}
 	var all []demand
@@ -139,8 +139,8 @@ func amount(name v1.ResourceName, q resource.Quantity) int64 {
 	return saturate.Value(q)
 }
 
-// resourceOrder returns the names with cpu and memory first, so that a pod that lacks several
-// resources is always rejected for the same one.
+// resourceOrder returns the names with cpu and memory first, so that the rejection reason is deterministic when
+// several resources are insufficient.
 func resourceOrder(list v1.ResourceList) []v1.ResourceName {
 	names := slices.Sorted(maps.Keys(list))
 	slices.SortStableFunc(names, func(a, b v1.ResourceName) int { return resourceRank(a) - resourceRank(b) })
@@ -158,7 +158,7 @@ func resourceRank(name v1.ResourceName) int {
 }
 
 func tolerates(pod *v1.Pod, taint *v1.Taint) bool {
-	// The logger only reports tolerations that can't be parsed; validation rejects those.
+	// A no-op logger suffices: it would only report unparsable tolerations, which API validation rejects.
 	return schedulinghelper.TolerationsTolerateTaint(klog.Logger{}, pod.Spec.Tolerations, taint, true)
 }
 

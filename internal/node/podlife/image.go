@@ -49,8 +49,8 @@ func (d *decision) requestPull(m *ImageMemory, a Action) {
 	d.event(true, a.Container, "Failed", "Error: ImagePullBackOff")
 }
 
-// hasPullBackOff reports whether a failure with this reason turns into ImagePullBackOff. The others are not pull
-// failures and keep their reason.
+// hasPullBackOff reports whether a failure with this reason turns into ImagePullBackOff. Errors that occur before a
+// pull is attempted keep their own reason.
 func hasPullBackOff(reason string) bool {
 	switch reason {
 	case "ErrImageNeverPull", "InvalidImageName", "ImageInspectError":
@@ -70,8 +70,8 @@ func (m ImageMemory) waiting() *Waiting {
 	}
 }
 
-// ensureImageVolumes makes sure that the images of image volumes are present. It reports whether
-// those that c mounts can be used.
+// ensureImageVolumes makes sure that the images of image volumes are present. It reports whether all image volumes
+// that c mounts are ready.
 func (d *decision) ensureImageVolumes(c *v1.Container) bool {
 	ready := true
 	for i := range d.in.Pod.Spec.Volumes {

@@ -2,8 +2,8 @@ package podlife
 
 import "time"
 
-// imageAdded ends the backoff of the containers and image volumes that wait for an image. A pull that is running may
-// have looked for the image too early, so its failure starts no backoff either.
+// imageAdded ends the backoff of the containers and image volumes that wait for an image. A pull already in progress
+// may have missed the new image, so it is retried immediately if it fails.
 func (d *decision) imageAdded(image string) {
 	for _, v := range d.containers {
 		if v.spec.Image == image {

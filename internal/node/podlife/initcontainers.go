@@ -29,7 +29,7 @@ func (d *decision) runInitContainers() bool {
 		}
 	}
 	if sb == nil {
-		return len(d.withRole(Init, Sidecar)) == 0 // the main containers then report what they wait for
+		return len(d.withRole(Init, Sidecar)) == 0 // let the main containers record why they are waiting
 	}
 	if !done {
 		if n := len(d.withRole(Init, Sidecar)); n > 0 {

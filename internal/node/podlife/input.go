@@ -6,9 +6,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Input is everything that Decide knows.
+// Input holds all inputs of Decide.
 type Input struct {
-	Pod      *v1.Pod // read-only; of its status only the phase and the claim for extended resources are used
+	Pod      *v1.Pod // read-only; Decide takes container state from Observed, not from Pod.Status
 	Desired  Desired
 	Observed Observed
 	// InFlight holds the actions that were started and have no outcome yet, by ID.
@@ -24,14 +24,14 @@ type Input struct {
 // Desired is the desired state of the pod. The zero value means that it should run.
 type Desired struct {
 	Stop StopKind // "" if the pod should keep running
-	// Reason and Message are set in the pod's status by the stop kinds that fail the pod.
+	// Reason and Message are copied to the pod's status if the stop makes the pod fail.
 	Reason, Message string
 	Grace           time.Duration
-	// OverLimit marks an eviction for exceeding the pod's own limits, which is not a disruption.
+	// OverLimit marks an eviction for exceeding the pod's own limits, which does not set the DisruptionTarget condition.
 	OverLimit bool
 	// Admission is the node's decision on a pod that is not admitted yet.
 	Admission *Admission
-	// Resize is the node's decision on new resources, set if NeedsResize.
+	// Resize is the admission decision for a resize. It is set only if NeedsResize returns true.
 	Resize *Admission
 }
 
@@ -47,15 +47,15 @@ type StopKind string
 const (
 	StopDeleted    StopKind = "Deleted"   // deletionTimestamp is set; the object is deleted once the pod's resources are released
 	StopOrphaned   StopKind = "Gone"      // the API object is gone, or never existed
-	StopEvicted    StopKind = "Evicted"   // by the node: pressure, shutdown, preemption
+	StopEvicted    StopKind = "Evicted"   // evicted by the node for pressure, shutdown or preemption
 	StopRejected   StopKind = "Rejected"  // not admitted by the node
-	StopDeadline   StopKind = "Deadline"  // activeDeadlineSeconds
+	StopDeadline   StopKind = "Deadline"  // activeDeadlineSeconds was exceeded
 	StopCompleted  StopKind = "Completed" // all containers have exited and none is restarted
 	StopInitFailed StopKind = "InitFailed"
 	StopTerminal   StopKind = "Terminal" // the API object has phase Succeeded or Failed already
 )
 
-// Presence is the three-valued state of something whose existence can't always be checked.
+// Presence records whether a pod resource, such as its cgroup, is present, absent or in an unknown state.
 type Presence int
 
 // PresenceUnknown is the zero value; it must not be treated as Absent.
@@ -69,10 +69,10 @@ const (
 type Observed struct {
 	Known     bool       // the runtime has been queried successfully at least once
 	Sandboxes []Sandbox  // newest first
-	Instances []Instance // of all containers, newest first
+	Instances []Instance // instances of all containers, newest first
 	Cgroup    Presence
 	Volumes   Presence
-	Claims    Presence // the devices of the pod's claims; Absent for a pod that has no claims
+	Claims    Presence // whether the claims' devices are prepared; Absent if the pod has no claims
 }
 
 // Sandbox is one sandbox of the pod.
@@ -113,10 +113,10 @@ type Instance struct {
 	LogPath    string        `json:"logPath,omitempty"`
 
 	User      *v1.ContainerUser        `json:"user,omitempty"`
-	Resources *v1.ResourceRequirements `json:"resources,omitempty"` // in effect, as reported by the runtime
+	Resources *v1.ResourceRequirements `json:"resources,omitempty"` // resources in effect, as reported by the runtime
 }
 
-// Alive reports whether the instance may have a process.
+// Alive reports whether the instance is running or in an unknown state.
 func (i Instance) Alive() bool { return i.State == InstanceRunning || i.State == InstanceUnknown }
 
 // Policy holds the node's settings for restarts, retries and grace periods.

@@ -8,9 +8,9 @@ import (
 // killRequest specifies how and why to stop an instance.
 type killRequest struct {
 	message  string // message of the Killing event
-	why      string // for the decision log
+	why      string // reason recorded in the decision log
 	deadline time.Time
-	// replace is true if another instance takes its place, regardless of the restart policy.
+	// replace is true if the container must be restarted after the kill, regardless of its restart policy.
 	replace bool
 }
 
@@ -40,9 +40,9 @@ func (d *decision) beingKilled() *containerState {
 	return nil
 }
 
-// continueKill takes the next step of a kill: the preStop hook, then, once mayStop is true, TERM,
-// and KILL when the grace period is over. The grace period includes the hook. A hook that outlasts
-// it keeps running until the container exits.
+// continueKill advances a kill in progress: it runs the preStop hook, sends TERM once mayStop is true, and sends
+// KILL when the grace period expires. The grace period includes the hook. A hook that outlasts the grace period
+// keeps running until the container exits.
 func (d *decision) continueKill(v *containerState, mayStop bool) {
 	k := v.mem.Kill
 	if k == nil || !v.alive() {
@@ -68,8 +68,8 @@ func (d *decision) continueKill(v *containerState, mayStop bool) {
 	d.stopContainer(v, d.in.Now.Add(max(left, d.in.Policy.MinimumGrace)))
 }
 
-// forgetFinishedKills drops the kills whose instance has exited, and cancels their preStop hooks.
-// An exec hook dies with the container and reports that as its failure.
+// forgetFinishedKills clears the kill state of exited containers and cancels their preStop hooks. Exec hooks are
+// not canceled, because they fail on their own when the container exits.
 func (d *decision) forgetFinishedKills() {
 	for _, v := range d.containers {
 		k := v.mem.Kill
@@ -84,11 +84,11 @@ func (d *decision) forgetFinishedKills() {
 	}
 }
 
-// stopContainer asks the runtime to stop the container and to send KILL at the given time. It
-// repeats the request only with an earlier time.
+// stopContainer asks the runtime to stop the container and to send KILL at the given time. It sends a new
+// request only if that time moves earlier.
 func (d *decision) stopContainer(v *containerState, at time.Time) {
 	k := v.mem.Kill
-	const slack = 100 * time.Millisecond // a deadline that moves up by less than this is not worth another request
+	const slack = 100 * time.Millisecond // ignore deadline changes smaller than this
 	if !k.KillAt.IsZero() && at.Before(k.KillAt.Add(-slack)) {
 		k.Attempts++
 		k.KillAt = at

@@ -19,17 +19,17 @@ type Memory struct {
 
 	// InitializedSandbox is the sandbox in which all init containers have completed.
 	InitializedSandbox string `json:"initialized,omitempty"`
-	// StoppedSandboxes were stopped successfully: they hold no network anymore.
+	// StoppedSandboxes lists the sandboxes that were stopped successfully, so their networks are released.
 	StoppedSandboxes []string `json:"stoppedSandboxes,omitempty"`
 	// LostSandbox is the last sandbox for which a SandboxChanged event was recorded.
 	LostSandbox string `json:"lostSandbox,omitempty"`
 
-	// Allocated holds the resources that the node allocated to the pod (nil before its admission), CgroupAllocation
-	// those that its cgroup was last set to (nil before it was created).
+	// Allocated holds the resources allocated to the pod, or nil before admission. CgroupAllocation holds the resources
+	// last applied to the pod's cgroup, or nil before the cgroup exists.
 	Allocated        *Allocation `json:"allocated,omitempty"`
 	CgroupAllocation *Allocation `json:"sized,omitempty"`
-	// ResizePending and ResizeInProgress are the pod conditions of the same names. Pending means that the resources in
-	// the spec are not allocated yet; in progress, that they are allocated but not applied yet.
+	// ResizePending and ResizeInProgress are the pod conditions of the same names. Pending means that the resources in the
+	// spec are not allocated yet. InProgress means that they are allocated but not applied yet.
 	ResizePending    *ResizeCondition `json:"resizePending,omitempty"`
 	ResizeInProgress *ResizeCondition `json:"resizing,omitempty"`
 
@@ -41,16 +41,16 @@ type Memory struct {
 	Retries       map[string]Retry           `json:"retries,omitempty"` // by action ID
 }
 
-// ResizeCondition is one of the two conditions of a pod whose resources change.
+// ResizeCondition holds the state of a PodResizePending or PodResizeInProgress condition.
 type ResizeCondition struct {
 	Reason     string    `json:"reason,omitempty"`
 	Message    string    `json:"message,omitempty"`
-	Generation int64     `json:"generation,omitempty"` // of the spec that asks for it
+	Generation int64     `json:"generation,omitempty"` // pod generation that requested the resize
 	Since      time.Time `json:"since"`
 }
 
-// ResetAfterEviction returns the memory with which a static pod continues after a restart of the agent. A static pod
-// that was evicted, or stopped by the node's shutdown, runs again, since no controller would create a replacement.
+// ResetAfterEviction returns the state with which a static pod resumes after a restart of the agent. A static pod that
+// was evicted, or stopped by the node's shutdown, runs again, since no controller would create a replacement.
 func (m Memory) ResetAfterEviction() Memory {
 	if m.Stop == nil || m.Stop.Kind != StopEvicted {
 		return m
@@ -62,8 +62,7 @@ func (m Memory) ResetAfterEviction() Memory {
 	return fresh
 }
 
-// RestartCounts returns the memory of a pod that starts from scratch, except that its containers
-// continue m's restart counts.
+// RestartCounts returns a fresh Memory that retains only the container restart counts of m.
 func (m Memory) RestartCounts() Memory {
 	fresh := Memory{Containers: map[string]ContainerMemory{}}
 	for name, c := range m.Containers {
@@ -77,10 +76,10 @@ type Stop struct {
 	Kind            StopKind  `json:"kind"`
 	DeleteObject    bool      `json:"delete,omitempty"`    // the API object is to be deleted as well
 	Orphaned        bool      `json:"gone,omitempty"`      // the API object is gone
-	OverLimit       bool      `json:"overLimit,omitempty"` // see Desired
+	OverLimit       bool      `json:"overLimit,omitempty"` // see Desired.OverLimit
 	Reason, Message string    `json:",omitempty"`
 	Since           time.Time `json:"since"`
-	Deadline        time.Time `json:"deadline"` // only moves to an earlier time, except when AwaitsPostStart ends
+	Deadline        time.Time `json:"deadline"` // never extended, except after waiting for a postStart hook
 	AwaitsPostStart bool      `json:"awaitsPostStart,omitempty"`
 }
 
@@ -90,15 +89,14 @@ type TerminalStatus struct {
 	Reason, Message string      `json:",omitempty"`
 }
 
-// RestartAll is a restart of all containers in place, caused by a restart rule of the container
-// Trigger.
+// RestartAll records an in-place restart of all containers. Trigger names the container whose restart rule caused it.
 type RestartAll struct {
 	Trigger string    `json:"trigger"`
 	Code    int32     `json:"code"`
 	Since   time.Time `json:"since"`
 }
 
-// ContainerMemory is what is remembered about one container of the spec.
+// ContainerMemory is the persisted state of one container in the spec.
 type ContainerMemory struct {
 	// Last is the newest observed instance. It keeps the exit record after the runtime has removed
 	// the container.
@@ -118,12 +116,12 @@ type ContainerMemory struct {
 	// Resources are the resources that were last passed to the runtime.
 	Resources *v1.ResourceRequirements `json:"resources,omitempty"`
 	Replaced  ReplacedInstance         `json:"again,omitzero"`
-	// Reset is the last instance before all containers were restarted in place.
+	// Reset is the instance that RestartAllContainers last removed.
 	Reset *Instance `json:"reset,omitempty"`
 }
 
-// ReplacedInstance records an instance that the agent stopped in order to replace it, regardless of the restart policy,
-// and the reason.
+// ReplacedInstance identifies an instance that the agent stopped in order to restart the container regardless of its
+// restart policy. Why holds the reason.
 type ReplacedInstance struct {
 	ID  string `json:"id,omitempty"`
 	Why string `json:"why,omitempty"`
@@ -160,7 +158,7 @@ type BackOff struct {
 	Instance string        `json:"for,omitempty"`   // the exited instance that Due applies to
 	Wait     time.Duration `json:"wait,omitempty"`  // time from the instance's exit to Due
 	Due      time.Time     `json:"due,omitzero"`    // when the container may be restarted
-	Delay    time.Duration `json:"delay,omitempty"` // the next Wait
+	Delay    time.Duration `json:"delay,omitempty"` // value of Wait for the next exit
 	Hash     string        `json:"hash,omitempty"`  // see backOffHash
 }
 
@@ -170,7 +168,7 @@ func (b BackOff) endedAt() time.Time { return b.Due.Add(-b.Wait) }
 // ImageMemory is the state of the image that a container or image volume needs.
 type ImageMemory struct {
 	Ref             string    `json:"ref,omitempty"`     // set once the image is present
-	Attempt         int       `json:"attempt,omitempty"` // the instance that Ref is for: every start applies the pull policy
+	Attempt         int       `json:"attempt,omitempty"` // restart attempt for which Ref is valid; each start reapplies the pull policy
 	Image           string    `json:"image,omitempty"`   // the image's name in the spec
 	Failures        int       `json:"failures,omitempty"`
 	FailedAt        time.Time `json:"failedAt,omitzero"`
@@ -187,16 +185,16 @@ type Hook struct {
 	Failed  bool `json:"failed,omitempty"`
 }
 
-// Kill is the state of stopping one instance.
+// Kill tracks the progress of stopping one container instance.
 type Kill struct {
 	ID       string    `json:"id"`
 	Why      string    `json:"why"`
 	Since    time.Time `json:"since"`
 	Deadline time.Time `json:"deadline"`
 	HookDone bool      `json:"hookDone,omitempty"`
-	// KillAt is when the runtime was asked to send KILL; zero if it was not asked yet.
+	// KillAt is the time at which the runtime will send KILL. It is zero until a stop has been requested.
 	KillAt time.Time `json:"killAt,omitzero"`
-	// Attempts makes the action IDs of repeated stops, each with less grace, distinct.
+	// Attempts counts how often the stop was reissued with a shorter grace period. It keeps the action IDs unique.
 	Attempts int `json:"tries,omitempty"`
 }
 
@@ -217,7 +215,7 @@ type ProbeState struct {
 	At        time.Time `json:"at,omitzero"`
 }
 
-// Retry is when a failed action is tried again.
+// Retry holds the backoff state of a failed action.
 type Retry struct {
 	Failures int       `json:"failures"`
 	At       time.Time `json:"at"`
@@ -261,7 +259,7 @@ func clonePtr[T any](p *T) *T {
 	return &v
 }
 
-// Encode returns the memory in the journal's format.
+// Encode serializes m as JSON, the format used in the journal.
 func (m Memory) Encode() ([]byte, error) {
 	b, err := json.Marshal(m)
 	if err != nil {

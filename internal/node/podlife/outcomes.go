@@ -27,7 +27,7 @@ func (d *decision) applyOutcome(o Outcome) {
 		return
 	}
 	if o.Failed && o.Reason == Cancelled {
-		return // an earlier decision canceled it
+		return // not a failure: an earlier Decide call canceled the action
 	}
 	a := o.Action
 	switch a.Kind {
@@ -198,7 +198,7 @@ func (d *decision) applyHook(o Outcome) {
 	}
 	v.mem.Hook.Done, v.mem.Hook.Failed = true, o.Failed
 	if o.Failed {
-		// As upstream, the event omits the message: it may contain the server's response.
+		// As in the kubelet, the event omits the hook's error, which may contain the server's response.
 		d.event(true, v.spec.Name, "FailedPostStartHook", "PostStartHook failed")
 		v.mem.StartFailure = &Waiting{Reason: "PostStartHookError", Message: o.Message}
 		d.log(v.spec.Name, "postStart hook failed", o.Message)
@@ -208,7 +208,7 @@ func (d *decision) applyHook(o Outcome) {
 func (d *decision) applyProbe(r ProbeResult) {
 	v := d.container(r.Container)
 	if v == nil || v.inst == nil || v.inst.ID != r.ContainerID {
-		return // a result about an older instance
+		return // ignore results for an older instance
 	}
 	p := v.probe()
 	p.ID = v.inst.ID
@@ -254,8 +254,8 @@ func (d *decision) container(name string) *containerState {
 	return nil
 }
 
-// backOff returns the wait after the n-th failure in a row: initial, doubled with each failure up
-// to most.
+// backOff returns the delay after n consecutive failures. The delay doubles with each failure, from
+// the initial value up to the given maximum.
 func backOff(initial, most time.Duration, n int) time.Duration {
 	wait := initial
 	for i := 1; i < n && wait < most; i++ {

@@ -13,14 +13,14 @@ type Output struct {
 	Actions []Action // to be started now, in parallel
 	Cancel  []string // IDs of actions in flight that are no longer needed
 	Events  []Event
-	// WakeAt is when Decide must be called again at the latest. Zero means that only a new
-	// observation, outcome or change of the desired state can change anything.
+	// WakeAt is the latest time at which Decide must be called again. Zero means that no call is needed
+	// until the input changes.
 	WakeAt time.Time
 	// Log has an entry for each action and each change of state, with its reason.
 	Log []LogEntry
-	// Waits is what the pod waits for now, for `proa why`.
+	// Waits lists the conditions that currently block the pod, for `proa why`.
 	Waits []Wait
-	// Forget means that neither the API object nor anything on the node is left.
+	// Forget is true once the API object and all of the pod's resources on the node are gone.
 	Forget bool
 }
 
@@ -28,21 +28,21 @@ type Output struct {
 type LogEntry struct {
 	At      time.Time `json:"at"`
 	Phase   Phase     `json:"phase"`
-	Subject string    `json:"subject,omitempty"` // container or volume; "": the pod
+	Subject string    `json:"subject,omitempty"` // container or volume name; "" for the pod itself
 	What    string    `json:"what"`
 	Why     string    `json:"why"`
 }
 
-// Wait is something that the pod waits for.
+// Wait describes a condition that blocks the pod or one of its containers.
 type Wait struct {
 	Subject string    `json:"subject,omitempty"`
 	For     string    `json:"for"`
 	Until   time.Time `json:"until,omitzero"`
-	// Hint suggests what the user can do about it, where that is not obvious.
+	// Hint optionally suggests how the user can resolve the wait.
 	Hint string `json:"hint,omitempty"`
 }
 
-// Event is recorded in the API about the pod or one of its containers.
+// Event describes a Kubernetes event for the pod or one of its containers.
 type Event struct {
 	Warning   bool
 	Reason    string
@@ -83,29 +83,29 @@ const (
 	PreStop   HookName = "PreStop"
 )
 
-// Action describes something to do, as plain data.
+// Action describes an operation for package execute to perform.
 type Action struct {
 	ID   string // stable, so that an action in flight is not started again
 	Kind Kind
 	Why  string
 
-	Container   string        // name in the spec
-	ContainerID string        // of an instance that exists
-	SandboxID   string        // to start in, stop, or remove
-	Attempt     uint32        // of the sandbox or the instance to create
-	Image       string        // to pull, as in the spec
-	ImageRef    string        // to start, as returned by the pull
+	Container   string        // container name in the spec
+	ContainerID string        // ID of an existing container
+	SandboxID   string        // sandbox to stop, remove or start the container in
+	Attempt     uint32        // attempt number of the new sandbox or container
+	Image       string        // image to pull, as named in the spec
+	ImageRef    string        // image to run, as returned by the pull
 	Volume      string        // image volume that the image is pulled for
-	Hook        HookName      // to run
-	Grace       time.Duration // until KILL, or the hook's timeout (0: none)
+	Hook        HookName      // lifecycle hook to run
+	Grace       time.Duration // time until KILL, or the hook's timeout (0 means none)
 	KeepLogs    bool          // RemoveContainer: keep the log until the pod is deleted
-	// CgroupAllocation is what the pod's cgroup is set to: EnsureCgroup applies it (nil:
-	// the spec's resources), ResizePod changes it to Target.
+	// CgroupAllocation holds the current resources of the pod's cgroup. EnsureCgroup applies them, or the spec's
+	// resources if nil. ResizePod changes them to Target.
 	CgroupAllocation, Target *Allocation
 	Resizes                  []ContainerResize // ResizePod: the containers that change
 }
 
-// ContainerResize is a running container whose resources are changed to those of the spec.
+// ContainerResize identifies a running container to resize to the resources in its spec. From holds its current resources.
 type ContainerResize struct {
 	Container, ContainerID string
 	From                   v1.ResourceRequirements
@@ -115,7 +115,7 @@ type ContainerResize struct {
 const Cancelled = "Cancelled"
 
 // Outcome reports how an action ended. It holds what can't be observed afterwards: errors, durations, and the success
-// of actions whose effect nothing reports (see the package comment).
+// of actions whose effect is not visible in the runtime (see the package comment).
 type Outcome struct {
 	Action Action
 	At     time.Time
@@ -136,9 +136,9 @@ type Outcome struct {
 	// Results of StartContainer.
 	Created, Started bool
 	ContainerID      string
-	// RetryNow marks a message that belongs to no action: failed actions are to be retried immediately, because the
-	// cause of the failure may be gone.
+	// RetryNow marks a synthetic outcome without an action. It requests an immediate retry of all failed actions,
+	// because the cause of the failure may be gone.
 	RetryNow bool
-	// AddedImage also marks such a message: the image with this name in the spec has arrived on the node.
+	// AddedImage marks a synthetic outcome without an action: the image with this spec name is now present on the node.
 	AddedImage string
 }

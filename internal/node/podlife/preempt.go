@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// systemCritical is the lowest priority of the system's priority classes.
+// systemCritical is the priority of system-cluster-critical, the lowest system priority class.
 const systemCritical = 2_000_000_000
 
 // IsCritical reports whether the node must keep the pod running at the expense of others. This holds
@@ -20,9 +20,9 @@ func IsCritical(pod *v1.Pod) bool {
 	return IsStatic(pod) || pod.Spec.Priority != nil && *pod.Spec.Priority >= systemCritical
 }
 
-// Victims returns the pods that the node must preempt in order to admit pod. It returns nil if pod
-// is not critical or if preemption does not help. As under the kubelet, a pod of a higher QoS class
-// is only chosen if all pods of the lower classes do not suffice.
+// Victims returns the pods that the node must preempt in order to admit pod. It returns nil if pod is not critical
+// or if preemption does not help. As in the kubelet, a pod of a higher QoS class is chosen only if preempting all
+// pods of the lower classes would not free enough.
 func Victims(node *v1.Node, admitted []Reservation, pod *v1.Pod) []*v1.Pod {
 	if !IsCritical(pod) || cmp.Or(fitsOS(node, nil, pod), fitsAffinity(node, nil, pod), fitsPorts(node, admitted, pod), fitsTaints(node, nil, pod)) != nil {
 		return nil
@@ -62,7 +62,7 @@ func shortageOf(node *v1.Node, admitted []Reservation, pod *v1.Pod) shortage {
 	return s
 }
 
-// without returns what is still missing once the given pods are gone.
+// without returns the shortage that remains after the given pods are preempted.
 func (s shortage) without(gone ...Reservation) shortage {
 	rest := maps.Clone(s)
 	for name := range s {
@@ -92,10 +92,10 @@ func (s shortage) choose(candidates []Reservation) (chosen []Reservation) {
 	return chosen
 }
 
-// fractionLeft measures how much of the shortage remains without r, as a sum of squared fractions.
+// fractionLeft measures how much of the shortage remains after preempting r, as a sum of squared fractions.
 func (s shortage) fractionLeft(r Reservation) (sum float64) {
 	rest := s.without(r)
-	for _, name := range slices.Sorted(maps.Keys(rest)) { // a fixed order, since floating-point sums depend on it
+	for _, name := range slices.Sorted(maps.Keys(rest)) { // sorted, because floating-point sums depend on the order
 		fraction := float64(rest[name]) / float64(s[name])
 		sum += fraction * fraction
 	}

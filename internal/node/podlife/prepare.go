@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// prepare creates what all containers need: cgroup, volumes and devices in parallel, then the sandbox. As under the
-// kubelet, a pod that waits for a volume has no address.
+// prepare creates the pod's cgroup, volumes and devices in parallel, then the sandbox. As in the kubelet, a pod
+// that waits for a volume has no address.
 func (d *decision) prepare() {
 	o := d.in.Observed
 	if o.Cgroup != Present {

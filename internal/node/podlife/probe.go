@@ -42,8 +42,8 @@ type ProbeResult struct {
 	Warning bool
 	// Output explains the result, such as "HTTP probe failed with statuscode: 503".
 	Output string
-	// Run is the number of consecutive attempts with this result, Threshold the
-	// number that changes the verdict.
+	// Run is the number of consecutive attempts with this result. Threshold is the number needed to
+	// change the verdict.
 	Run, Threshold int
 	At             time.Time
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// release frees what the pod holds on the node: network, volumes, devices and cgroup, in parallel where possible. Exit
-// records and logs of a pod that has terminated stay until the pod is deleted.
+// release frees the pod's resources on the node: network, volumes, devices and cgroup, in parallel where possible.
+// Exit records and logs of a pod that has terminated stay until the pod is deleted.
 func (d *decision) release() {
 	gone := d.mem.Stop.DeleteObject || d.mem.Stop.Orphaned
 	d.stopSandboxes()
@@ -75,7 +75,8 @@ func (d *decision) nothingLeft() bool {
 	return len(d.in.Observed.Sandboxes) == 0 && len(d.in.Observed.Instances) == 0
 }
 
-// released reports whether the pod holds nothing on the node except records and logs.
+// released reports whether all of the pod's node resources are freed. Exit records and logs may remain
+// unless the pod is deleted.
 func (d *decision) released() bool {
 	o := d.in.Observed
 	if !d.sandboxesStopped() || o.Volumes != Absent || o.Claims != Absent {
@@ -87,8 +88,8 @@ func (d *decision) released() bool {
 	return o.Cgroup == Absent
 }
 
-// deleteObject completes the graceful deletion in the API. This can happen as soon as network,
-// volumes and devices are released, while the records on the node are still being removed.
+// deleteObject completes the graceful deletion in the API. This can happen as soon as network, volumes and devices are
+// released, while exited containers and pod data are still being removed.
 func (d *decision) deleteObject() {
 	s, o := d.mem.Stop, d.in.Observed
 	if !s.DeleteObject || s.Orphaned || d.mem.ObjectDeleted || !d.sandboxesStopped() || o.Volumes != Absent || o.Claims != Absent {

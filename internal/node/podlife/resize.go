@@ -6,12 +6,12 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// applyAllocation applies the allocated resources to running containers: in place, or by a restart
-// where the container's resizePolicy requires one. The pod's own cgroup is resized last when limits
-// shrink, so that it never has less than its containers.
+// applyAllocation applies the allocated resources to running containers: in place, or by a restart where the
+// container's resizePolicy requires one. The pod's own cgroup is resized last when limits shrink, so that its
+// limits never fall below those of its containers.
 func (d *decision) applyAllocation() {
 	var changed []ContainerResize
-	late := false // a container gets its new resources later, when it starts
+	late := false // true if some container gets its new resources only at its next start
 	sized := d.outdatedCgroupAllocation() == nil
 	for _, v := range d.withRole(Init, Sidecar, Main) {
 		late = late || d.mem.ResizeInProgress != nil && v.replaced() && d.inProgress(StartContainer, v.spec.Name)

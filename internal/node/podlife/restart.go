@@ -12,18 +12,18 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// shouldRestart reports whether the exited container is restarted: because the agent stopped it to replace it, or by
-// its restartPolicyRules and restart policy.
+// shouldRestart reports whether the exited container must be restarted, either because the agent is replacing it or
+// because its restart rules or policy require it.
 func (d *decision) shouldRestart(v *containerState) bool {
 	return v.replaced() || pods.ShouldRestart(v.spec, d.in.Pod.Spec.RestartPolicy, v.inst.ExitCode)
 }
 
-// mayRestart reports whether the restart policy allows a restart after at least some exit codes.
+// mayRestart reports whether the container's effective restart policy is Always or OnFailure.
 func (d *decision) mayRestart(v *containerState) bool {
 	return pods.RestartPolicy(v.spec, d.in.Pod.Spec.RestartPolicy) != v1.RestartPolicyNever
 }
 
-// restartReason names what determines the restart of an exited container, for the decision log.
+// restartReason describes the rule or policy that decides whether an exited container restarts, for the decision log.
 func (d *decision) restartReason(v *containerState) string {
 	c := v.spec
 	if v.replaced() {
@@ -38,8 +38,8 @@ func (d *decision) restartReason(v *containerState) string {
 	return "restartPolicy " + string(d.in.Pod.Spec.RestartPolicy)
 }
 
-// restartDue reports whether the backoff of an exited container is over, and why it is restarted. During the backoff,
-// it schedules a wakeup for its end.
+// restartDue reports whether an exited container's backoff has expired and, if so, returns the reason for the
+// restart. Otherwise it schedules a wakeup for the end of the backoff.
 func (d *decision) restartDue(v *containerState) (why string, ok bool) {
 	b := d.scheduleRestart(v)
 	why = fmt.Sprintf("%s; %s", exitDescription(v.inst), d.restartReason(v))
@@ -54,8 +54,8 @@ func (d *decision) restartDue(v *containerState) (why string, ok bool) {
 	return why, true
 }
 
-// scheduleRestart computes, once for each exited instance, when the next may start. The first restart is immediate;
-// then the backoff doubles until an instance runs for longer than Policy.RestartReset.
+// scheduleRestart computes, once for each exited instance, when the container may restart. The first restart is
+// immediate; then the backoff doubles until an instance runs for longer than Policy.RestartReset.
 func (d *decision) scheduleRestart(v *containerState) BackOff {
 	b := v.mem.BackOff
 	if b.Instance == v.inst.ID {
@@ -86,33 +86,32 @@ func (d *decision) warnAboutBackgroundProcess(v *containerState) {
 	}
 }
 
-// nextBackOff returns the backoff after this exit of the container and the backoff after its next exit.
+// nextBackOff returns the restart delay for this exit, and the delay to use for the following exit.
 func (d *decision) nextBackOff(v *containerState, end time.Time) (wait, next time.Duration) {
 	b, p := v.mem.BackOff, d.in.Policy
 	byAgent := v.replaced()
 	switch {
 	case v.inst.Reason == reasonLost:
-		return 0, b.Delay // the container did not fail
+		return 0, b.Delay // the container was lost rather than failed, so restart it immediately
 	case byAgent && b.Instance == "":
-		return 0, 0 // the first exit, and the agent caused it
+		return 0, 0 // no backoff: this is the first exit, and the agent caused it
 	case b.Delay == 0 || b.Hash != backOffHash(v.spec) || ranLongerThan(v.inst, p.RestartReset):
 		return 0, min(p.RestartInitial, p.RestartMax)
 	case byAgent && end.Sub(b.endedAt()) >= b.Delay:
-		wait = 0 // the backoff counts from the previous exit, as for a container that exited by itself
+		wait = 0 // the backoff, measured from the previous exit, has already elapsed
 	default:
 		wait = b.Delay
 	}
 	return wait, min(2*b.Delay, p.RestartMax)
 }
 
-// ranLongerThan reports whether the instance ran for longer than reset, so that earlier failures no
-// longer count.
+// ranLongerThan reports whether the instance ran for longer than the backoff reset period, so that earlier failures
+// no longer count.
 func ranLongerThan(i *Instance, reset time.Duration) bool {
 	return !i.StartedAt.IsZero() && i.FinishedAt.Sub(i.StartedAt) > reset
 }
 
-// backOffHash identifies the container's image and resources: when they change, earlier failures no
-// longer count.
+// backOffHash hashes the container's image and resources. A changed hash resets the restart backoff.
 func backOffHash(c *v1.Container) string {
 	b, _ := json.Marshal(c.Resources) // quantities always marshal
 	h := fnv.New32a()

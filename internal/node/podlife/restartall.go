@@ -49,7 +49,8 @@ func (d *decision) restartAll() {
 	d.log("", "All containers restart", "all were removed")
 }
 
-// restartAllRequested reports whether a container has exited in a way that restarts all containers, and records it.
+// restartAllRequested reports whether an exited container matches a RestartAllContainers rule and is due to restart.
+// If so, it sets Memory.RestartAll.
 func (d *decision) restartAllRequested() bool {
 	for _, v := range d.withRole(Init, Sidecar, Main) {
 		if !v.exited() {

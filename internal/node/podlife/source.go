@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Annotations that the node owns.
+// Pod annotations that the node sets.
 const (
 	AnnotationSource = "kubernetes.io/config.source" // where the pod came from: "api", "file" or "http"
 	AnnotationSeen   = "kubernetes.io/config.seen"   // when the node first saw the pod
@@ -26,15 +26,15 @@ func FromAPI(object *v1.Pod, seen string) *v1.Pod {
 	return &pod
 }
 
-// IsStatic reports whether the pod came from a file or URL rather than from the API server. It must
-// not be called with an API object, see FromAPI.
+// IsStatic reports whether the pod came from a file or URL rather than from the API server. A pod from
+// the API must pass through FromAPI first.
 func IsStatic(pod *v1.Pod) bool {
 	source := pod.Annotations[AnnotationSource]
 	return source != "" && source != sourceAPI
 }
 
-// Mirrors reports whether mirror can show the status of a static pod with the same namespace and
-// name. It must mirror this version of the manifest, and it must not have a terminal phase unless
+// Mirrors reports whether mirror can show the status of a static pod with the same namespace and name.
+// The mirror pod must match this version of the manifest, and must not have a terminal phase unless
 // the static pod has one, because a terminal phase cannot be changed.
 func Mirrors(mirror *v1.Pod, static types.UID, terminal bool) bool {
 	phase := mirror.Status.Phase

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// startContainer starts the container's next instance once the volumes, the sandbox and then its image
-// are ready. As under the kubelet, nothing starts while another container of the pod is being killed.
+// startContainer starts the container's next instance once the volumes, the sandbox and then its image are ready. As in
+// the kubelet, nothing starts while another container of the pod is being killed.
 func (d *decision) startContainer(v *containerState, why string) {
 	if d.inProgress(StartContainer, v.spec.Name) || v.alive() {
 		return
@@ -37,8 +37,8 @@ func (d *decision) startContainer(v *containerState, why string) {
 	d.requestStart(v, attempt, "", why)
 }
 
-// requestStart requests the start of an instance: the created one with that ID, or a new one if id
-// is empty.
+// requestStart requests a container start. If id is set, that existing instance is started; otherwise a new
+// instance is created.
 func (d *decision) requestStart(v *containerState, attempt int, id, why string) {
 	before := len(d.out.Actions)
 	d.request(Action{
@@ -78,8 +78,8 @@ func (d *decision) startOrRestart(v *containerState) {
 	}
 }
 
-// startInNewSandbox handles a container whose last instance exited in an earlier sandbox. Only main containers that are
-// finished by their restart policy stay terminated; init containers run again.
+// startInNewSandbox handles a container whose last instance exited in an earlier sandbox. Main containers follow their
+// restart policy, and init containers run again.
 func (d *decision) startInNewSandbox(v *containerState) {
 	if v.role == Main && !d.shouldRestart(v) {
 		return

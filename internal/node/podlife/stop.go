@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// stopContainers stops every container of the pod by one deadline: first the main containers in parallel, then the
-// sidecars in reverse order. Nothing is started anymore.
+// stopContainers stops all containers of the pod under one shared deadline: first the main containers in parallel, then
+// the sidecars in reverse order. It also cancels pending setup and start actions.
 func (d *decision) stopContainers() {
 	s := d.mem.Stop
 	d.cancel(PullImage, MountVolumes, PrepareClaims, CreateSandbox, StartContainer, ResizePod)
@@ -39,7 +39,7 @@ func (d *decision) stopContainers() {
 		}
 	}
 	d.stopUntrackedInstances(s.Deadline, why)
-	// The control plane gives the devices of a pod with a terminal phase to other pods.
+	// Report a terminal phase only after the claims are unprepared, because the control plane then reallocates the devices.
 	if d.allStopped() && d.in.Observed.Claims == Absent && d.mem.Terminal == nil {
 		d.mem.Terminal = d.terminalStatus()
 		if d.mem.Terminal != nil {
@@ -55,9 +55,9 @@ func killPermanently(v *containerState, why string, deadline time.Time) killRequ
 
 func stoppingMessage(v *containerState) string { return "Stopping container " + v.spec.Name }
 
-// awaitPostStart reports whether the stop waits for a postStart hook. As under the kubelet, the hook returns before any
-// container is stopped, and the grace period begins afterwards. Unlike the kubelet, it waits for at most one grace period,
-// and an eviction does not wait.
+// awaitPostStart reports whether stopping the pod must wait for a postStart hook. As in the kubelet, the hook returns
+// before any container is stopped, and the grace period begins afterwards. Unlike the kubelet, it waits for at most one
+// grace period, and an eviction does not wait.
 func (d *decision) awaitPostStart() bool {
 	s := d.mem.Stop
 	starting := slices.IndexFunc(d.containers, func(v *containerState) bool {
@@ -90,8 +90,8 @@ func (d *decision) cancelPostStart() {
 	}
 }
 
-// stopUntrackedInstances stops live instances that are not the newest instance of any container in the spec:
-// duplicates, or those of a pod whose spec is lost.
+// stopUntrackedInstances stops running containers that the spec does not account for: duplicates, or the containers of a
+// pod whose spec is lost.
 func (d *decision) stopUntrackedInstances(deadline time.Time, why string) {
 	for _, inst := range d.untrackedInstances() {
 		if inst.Alive() {

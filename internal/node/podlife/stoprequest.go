@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// minPodGrace is the shortest grace period of a stopping pod. As under the kubelet, preStop hooks
-// start even if the grace period is 0.
+// minPodGrace is the shortest grace period of a stopping pod. As in the kubelet, preStop hooks start even if the
+// grace period is 0.
 const minPodGrace = time.Second
 
 // applyStopRequest records a request to stop the pod. A stop is never revoked: later requests can only shorten the
@@ -31,9 +31,9 @@ func (d *decision) applyStopRequest() {
 	d.mem.Stop.Orphaned = d.mem.Stop.Orphaned || w.Stop == StopOrphaned
 }
 
-// applyTerminalPhase stops a pod whose phase in the API is already Succeeded or Failed: the agent
-// reported that before its memory was lost, or a controller set it. The API has only a mirror of
-// static pods, so their phase there does not count.
+// applyTerminalPhase stops a pod whose phase in the API is already Succeeded or Failed. Either a controller set
+// that phase, or the agent reported it and then lost its journal entry. Static pods are exempt, because the API
+// holds only their mirror pods.
 func (d *decision) applyTerminalPhase() {
 	st := d.in.Pod.Status
 	if d.mem.Stop != nil || IsStatic(d.in.Pod) || (st.Phase != v1.PodSucceeded && st.Phase != v1.PodFailed) {

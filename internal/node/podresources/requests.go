@@ -25,7 +25,7 @@ func limitRate() grpc.UnaryServerInterceptor {
 	}
 }
 
-// metrics counts requests under the kubelet's names.
+// metrics holds the request counters, which use the kubelet's metric names.
 type metrics struct {
 	registry         *prometheus.Registry
 	total            *prometheus.CounterVec

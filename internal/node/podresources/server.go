@@ -69,7 +69,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return grpcsocket.Serve(ctx, s.cfg.Socket, server, s.cfg.Log)
 }
 
-// containPanics turns the panic of a handler into an error for the client. gRPC does not recover from it.
+// containPanics turns the panic of a handler into an error for the client. gRPC does not
+// recover from panics itself.
 func containPanics(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (response any, err error) {
 	if !contain.Do("podresources", info.FullMethod, func() { response, err = handler(ctx, request) }) {
 		return nil, status.Error(codes.Internal, "the request caused a panic; see the node's log")
@@ -127,7 +128,7 @@ func (s *Server) resourcesOf(pod *v1.Pod) *pb.PodResources {
 	return out
 }
 
-// containerDevices returns one entry for each device, as upstream.
+// containerDevices returns one entry for each device, as the kubelet does.
 func containerDevices(byResource map[string][]string) (out []*pb.ContainerDevices) {
 	for _, resource := range slices.Sorted(maps.Keys(byResource)) {
 		for _, id := range byResource[resource] {

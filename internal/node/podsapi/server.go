@@ -27,7 +27,7 @@ const (
 
 // Pods provides the node's pods; *node.Agent implements it. Callers must not modify the pods that it returns.
 type Pods interface {
-	// PodsKnown is false while a node that has just started does not know all of its pods.
+	// PodsKnown reports whether the initial sync of the node's pods is complete.
 	PodsKnown() bool
 	Pods() []*v1.Pod
 	// WatchPods returns the pods and a watch of subsequent changes. The watch is closed if its events are not consumed
@@ -108,7 +108,7 @@ func (s *Server) ListPods(context.Context, *pb.ListPodsRequest) (*pb.ListPodsRes
 	return resp, nil
 }
 
-// GetPod returns the pod with a UID.
+// GetPod returns the pod with the requested UID.
 func (s *Server) GetPod(_ context.Context, r *pb.GetPodRequest) (*pb.GetPodResponse, error) {
 	if err := s.checkReady(); err != nil {
 		return nil, err

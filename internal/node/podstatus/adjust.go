@@ -8,7 +8,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// holdRestarts keeps the status of a container that waited for its restart until the new instance has started or failed.
+// holdRestarts keeps the previous Waiting status of a restarting container until the new instance has started or failed.
 // Upstream reports nothing in between, and clients take a higher restart count to mean that the restart has happened.
 func holdRestarts(in Input, statuses, previous []v1.ContainerStatus) {
 	for i, s := range statuses {
@@ -23,7 +23,8 @@ func holdRestarts(in Input, statuses, previous []v1.ContainerStatus) {
 	}
 }
 
-// noteRemovedInit adds upstream's message to the completed init containers of a static pod that the runtime no longer has.
+// noteRemovedInit sets the kubelet's message on each completed init container of a static pod if the runtime
+// has removed that container.
 func noteRemovedInit(in Input, statuses []v1.ContainerStatus) {
 	if !podlife.IsStatic(in.Pod) || !in.Observed.Known || in.Memory.Stop != nil {
 		return

@@ -39,8 +39,8 @@ func conditions(in Input, s *v1.PodStatus) []v1.PodCondition {
 	return out
 }
 
-// withTransitionTime sets the transition time: the previous one if the status of the condition has
-// not changed, else now.
+// withTransitionTime sets LastTransitionTime to the current time if the condition's status changed,
+// and keeps the old time otherwise.
 func withTransitionTime(in Input, c v1.PodCondition) v1.PodCondition {
 	c.LastTransitionTime = apiTime(in.Now)
 	for _, list := range [][]v1.PodCondition{in.Previous.Conditions, in.Pod.Status.Conditions} {
@@ -71,14 +71,14 @@ func disruptionTarget(in Input, list []v1.PodCondition) []v1.PodCondition {
 	}))
 }
 
-// readyToStartContainers returns the condition PodReadyToStartContainers: the sandbox, which is
-// created after the volumes, is ready.
+// readyToStartContainers returns the PodReadyToStartContainers condition. It is true once the
+// sandbox is ready, which implies that the volumes are mounted.
 func readyToStartContainers(in Input) v1.PodCondition {
 	c := v1.PodCondition{Type: v1.PodReadyToStartContainers, Status: v1.ConditionFalse, Reason: "PodSandboxNotReady"}
 	switch sandboxes := in.Observed.Sandboxes; {
 	case len(sandboxes) == 0:
 		c.Message = "no pod sandbox exists"
-	case !anyReady(sandboxes), in.Memory.Terminal != nil: // the pod may be deleted before the stop of its sandbox is reported
+	case !anyReady(sandboxes), in.Memory.Terminal != nil: // a terminal pod may be deleted before its sandbox is seen to stop
 		c.Message = "pod sandbox is not ready"
 	default:
 		return v1.PodCondition{Type: c.Type, Status: v1.ConditionTrue}

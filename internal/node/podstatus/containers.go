@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// Reasons for the waiting state of containers that have not failed.
+// Waiting reasons that do not indicate a failure.
 const (
 	containerCreating = "ContainerCreating"
 	podInitializing   = "PodInitializing"
@@ -86,14 +86,14 @@ func status(in Input, c *v1.Container, previous []v1.ContainerStatus) v1.Contain
 	return s
 }
 
-// inFirstPostStart reports whether the postStart hook of a container's first instance has not returned yet. As upstream,
-// the status does not show the instance until then.
+// inFirstPostStart reports whether the postStart hook of a container's first instance has not returned yet. As in the
+// kubelet, the status does not show the instance until then.
 func inFirstPostStart(mem podlife.ContainerMemory, inst *podlife.Instance) bool {
 	return inst.Attempt == 0 && inst.State != podlife.InstanceExited && mem.Hook != nil && mem.Hook.Attempt == 0 && !mem.Hook.Done
 }
 
-// setContainerState sets the state from the newest instance. As upstream, a container is waiting until its postStart
-// hook is done. A container that waits for its restart has its exit in the last termination state.
+// setContainerState sets the state from the newest instance. As in the kubelet, a container is Waiting until its
+// postStart hook returns. If the container is waiting to restart, its exit is reported in LastTerminationState.
 func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, inst *podlife.Instance, s *v1.ContainerStatus) {
 	switch inst.State {
 	case podlife.InstanceRunning, podlife.InstanceUnknown:
@@ -103,7 +103,8 @@ func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, i
 		}
 		s.State = v1.ContainerState{Running: &v1.ContainerStateRunning{StartedAt: apiTime(inst.StartedAt)}}
 	case podlife.InstanceExited:
-		// The API server lets a container leave the terminated state only if its restart policy allows it.
+		// Report Waiting instead of Terminated if the agent restarts the container against its restart policy. The API server
+		// would reject the later transition out of Terminated.
 		replacedAgainstPolicy := inst.ID == mem.Replaced.ID && in.Memory.Stop == nil && !pods.ShouldRestart(c, in.Pod.Spec.RestartPolicy, inst.ExitCode)
 		if mem.Waiting != nil || replacedAgainstPolicy {
 			s.LastTerminationState.Terminated = terminated(in, inst)
@@ -113,7 +114,7 @@ func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, i
 	}
 }
 
-// instances returns the newest instance of a container and the one before it if that has exited.
+// instances returns a container's newest instance and its previous instance. The latter is nil unless it has exited.
 func instances(in Input, name string) (newest, before *podlife.Instance) {
 	for i := range in.Observed.Instances {
 		inst := &in.Observed.Instances[i]
@@ -128,7 +129,7 @@ func instances(in Input, name string) (newest, before *podlife.Instance) {
 		}
 	}
 	if last := in.Memory.Containers[name].Last; last != nil && (newest == nil || last.Attempt > newest.Attempt) {
-		newest, before = last, newest // the runtime no longer has it
+		newest, before = last, newest // the runtime no longer has the newest instance
 	}
 	if before != nil && before.State != podlife.InstanceExited {
 		before = nil
@@ -136,8 +137,8 @@ func instances(in Input, name string) (newest, before *podlife.Instance) {
 	return newest, before
 }
 
-// lastTermination returns the last termination state if the runtime has no record of the previous
-// instance: that of a restart of all containers, or the one in the previous status.
+// lastTermination reconstructs LastTerminationState when the runtime has no record of the previous instance. It returns
+// a synthetic state after RestartAllContainers, and otherwise uses the previous status.
 func lastTermination(s v1.ContainerStatus, mem podlife.ContainerMemory, previous []v1.ContainerStatus) v1.ContainerState {
 	if mem.Reset != nil && mem.Reset.Attempt == int(s.RestartCount)-1 {
 		return v1.ContainerState{Terminated: restartedAllTermination()}
@@ -176,8 +177,8 @@ func setRestartingAll(mem podlife.ContainerMemory, s *v1.ContainerStatus) {
 	}
 }
 
-// setInferredCompletion handles an init container without any record: if a main container was
-// created, it must have succeeded.
+// setInferredCompletion marks an init container without an exit record as completed if a main container was created,
+// which implies that initialization succeeded.
 func setInferredCompletion(in Input, c *v1.Container, s *v1.ContainerStatus) {
 	init := slices.ContainsFunc(in.Pod.Spec.InitContainers, func(i v1.Container) bool { return i.Name == c.Name })
 	if !init || pods.IsSidecar(c) || s.RestartCount > 0 {
@@ -231,8 +232,8 @@ func truncateMessage(pod *v1.Pod, message string) string {
 
 func containerID(in Input, i *podlife.Instance) string { return in.Runtime + "://" + i.ID }
 
-// setReady sets started (the container runs and its startup probe has succeeded) and ready (its
-// readiness probe has succeeded too).
+// setReady sets s.Started if the container is running and has passed its startup probe, and s.Ready if it has also
+// passed its readiness probe.
 func setReady(in Input, c *v1.Container, s *v1.ContainerStatus) {
 	probe := in.Memory.Containers[c.Name].Probe
 	if containerID(in, &podlife.Instance{ID: probe.ID}) != s.ContainerID {
@@ -244,8 +245,8 @@ func setReady(in Input, c *v1.Container, s *v1.ContainerStatus) {
 	s.Ready = started && (c.ReadinessProbe == nil || probe.Readiness.Verdict == podlife.Success)
 }
 
-// containerResources returns the resources in effect: as reported by the runtime for a running
-// container, else as last passed to it, else those of the spec.
+// containerResources returns the resources in effect. For a running container, it prefers the values that the runtime
+// reports, then the values last sent to the runtime. It falls back to the spec.
 func containerResources(in Input, c *v1.Container, mem podlife.ContainerMemory, inst *podlife.Instance) *v1.ResourceRequirements {
 	switch {
 	case inst.State != podlife.InstanceRunning:
@@ -282,8 +283,8 @@ func firstOf(a, b string) string {
 	return b
 }
 
-// startTime returns the start time of an exited container. One that never ran has the Unix epoch, as upstream: the
-// CRI's 0 ns converted.
+// startTime returns the start time of an exited container. If the container never ran, the result is the Unix epoch,
+// because that is how the kubelet converts the CRI's zero timestamp.
 func startTime(i *podlife.Instance) time.Time {
 	if i.StartedAt.IsZero() {
 		return time.Unix(0, 0)

@@ -13,7 +13,7 @@ import (
 
 // Input is everything that a status is computed from.
 type Input struct {
-	Pod *v1.Pod // with its status in the API; for a static pod, that of the mirror pod
+	Pod *v1.Pod // carries the status from the API; for a static pod, the mirror pod's status
 	// Previous is the last generated status, or the zero value. Transition times and the
 	// addresses of a stopped pod are taken from it.
 	Previous v1.PodStatus
@@ -23,7 +23,7 @@ type Input struct {
 	Devices map[string][]v1.ResourceStatus
 	// HostIPs are the node's addresses, at most one for each IP family, the primary first.
 	HostIPs []string
-	// Runtime is the runtime's name, the scheme of container IDs (proa://…).
+	// Runtime is the runtime's name, used as the prefix of container IDs (proa://…).
 	Runtime string
 	// RecursiveReadOnly is true if the runtime supports recursive read-only mounts.
 	RecursiveReadOnly bool
@@ -50,7 +50,7 @@ func Generate(in Input) v1.PodStatus {
 	}
 	setPhase(in, &s)
 	if rejected(in.Memory) && !slices.ContainsFunc(s.Conditions, func(c v1.PodCondition) bool { return c.Type == v1.PodReady }) {
-		return s // the pod was never on the node, and has no addresses, resources or readiness to report
+		return s // the pod never ran here, so it has no addresses, resources or readiness
 	}
 	terminateAll(in, &s)
 	setResources(in, &s)
@@ -59,7 +59,8 @@ func Generate(in Input) v1.PodStatus {
 	return s
 }
 
-// rejected reports whether the pod was not admitted. Such a pod shows no containers, as upstream.
+// rejected reports whether the pod was not admitted. As in the kubelet, such a pod has
+// no container statuses.
 func rejected(m podlife.Memory) bool {
 	return m.Stop != nil && m.Stop.Kind == podlife.StopRejected
 }

@@ -23,7 +23,7 @@ func setPhase(in Input, s *v1.PodStatus) {
 		s.Phase = v1.PodPending
 	}
 	if s.Phase != api.Phase {
-		s.Reason, s.Message = "", "" // they belong to the previous phase
+		s.Reason, s.Message = "", "" // clear the previous phase's reason and message
 	}
 }
 

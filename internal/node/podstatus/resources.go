@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// setResources sets the pod-level resources: allocated ones, and those in effect.
+// setResources sets the pod-level status fields allocatedResources and resources.
 func setResources(in Input, s *v1.PodStatus) {
 	s.AllocatedResources = podRequests(in.Pod)
 	s.Resources = in.Pod.Spec.Resources.DeepCopy()
@@ -30,8 +30,8 @@ func setResources(in Input, s *v1.PodStatus) {
 	}
 }
 
-// podRequests and podLimits saturate their sums. The API server would store a different value for a
-// sum beyond int64, and the status would never match the object.
+// podRequests and podLimits clamp their sums to the int64 range. The API server would store a different value for a sum
+// beyond int64, and the status would never match the object.
 func podRequests(pod *v1.Pod) v1.ResourceList {
 	return saturate.Resources(resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{}))
 }
@@ -40,7 +40,7 @@ func podLimits(pod *v1.Pod) v1.ResourceList {
 	return saturate.Resources(resourcehelper.PodLimits(pod, resourcehelper.PodResourcesOptions{}))
 }
 
-// sizedPod returns the pod with the resources that its cgroup has now.
+// sizedPod returns the pod with the resources currently applied to its cgroup.
 func sizedPod(in Input) *v1.Pod {
 	if in.Memory.CgroupAllocation == nil {
 		return in.Pod
@@ -48,8 +48,8 @@ func sizedPod(in Input) *v1.Pod {
 	return in.Memory.CgroupAllocation.ApplyTo(in.Pod)
 }
 
-// setFromCgroup sets the values that the pod's cgroup was sized for. Memory requests are not among them. As upstream, a limit
-// is the sum of the containers' even if some container has none, and the cgroup therefore has none either.
+// setFromCgroup sets the CPU request and the limits last applied to the pod's cgroup. The cgroup has no memory request. As in
+// the kubelet, each limit is the sum of the container limits, even if an unlimited container leaves the cgroup unlimited.
 func setFromCgroup(in Input, r *v1.ResourceRequirements) {
 	sized := sizedPod(in)
 	if container.PodResources(sized).CpuShares > container.MinShares {
@@ -60,8 +60,8 @@ func setFromCgroup(in Input, r *v1.ResourceRequirements) {
 	setQuantity(&r.Limits, v1.ResourceMemory, limits)
 }
 
-// withPodLimits returns a running container's resources with what its cgroup inherits from the pod-level limits. The kubelet
-// reads them back from the cgroup, but only into the lists that the container's spec has.
+// withPodLimits adds the values inherited from pod-level limits to a running container's resources. To match the kubelet, it
+// extends only requests or limits lists that are already non-empty.
 func withPodLimits(in Input, own *v1.ResourceRequirements) *v1.ResourceRequirements {
 	r := own.DeepCopy()
 	if in.Pod.Spec.Resources == nil {

@@ -20,8 +20,8 @@ func terminateAll(in Input, s *v1.PodStatus) {
 	terminateList(s.InitContainerStatuses[:startedInitContainers(s.InitContainerStatuses)], in.Pod.Status.InitContainerStatuses)
 }
 
-// terminateList marks the containers without an exit record as terminated: with the state that was reported to the API
-// while the node still had the record, or else with ContainerStatusUnknown.
+// terminateList marks the containers without an exit record as terminated. It reuses a terminated state already reported
+// to the API, falling back to ContainerStatusUnknown.
 func terminateList(list, reported []v1.ContainerStatus) {
 	for i := range list {
 		if list[i].State.Terminated != nil {
@@ -72,7 +72,7 @@ func startedInitContainers(list []v1.ContainerStatus) int {
 }
 
 // stoppedWhilePending reports whether a pod is Failed only because it was stopped before all its containers had run. The
-// kubelet changes only the phase of such a pod, so its conditions stay those of a pending one.
+// kubelet changes only the phase of such a pod, and leaves its conditions as they were while it was Pending.
 func stoppedWhilePending(in Input, s *v1.PodStatus) bool {
 	if s.Reason != "" { // evicted, or past its deadline
 		return false

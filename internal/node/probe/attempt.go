@@ -35,13 +35,14 @@ type attemptResult struct {
 func success(output string) attemptResult { return attemptResult{verdict: Success, output: output} }
 func failure(output string) attemptResult { return attemptResult{verdict: Failure, output: output} }
 
-// probe makes one attempt and retries it if the prober itself fails, which says nothing about the container.
+// probe runs one probe attempt. It retries internal prober errors, because they do not reflect the
+// container's health.
 func (r *Runner) probe(ctx context.Context, e *probeState, podIP string) attemptResult {
 	var err error
 	for range maxAttempts {
 		var a attemptResult
 		if a, err = r.runHandler(ctx, e, podIP); err == nil {
-			a.output = printable.Truncate(a.output, maxOutput) // it may quote a command, a header or a gRPC status
+			a.output = printable.Truncate(a.output, maxOutput) // the output may quote a long command, header or gRPC status
 			return a
 		}
 		if ctx.Err() != nil {
@@ -81,8 +82,8 @@ func hostOr(host, podIP string) string {
 	return podIP
 }
 
-// expandCommand expands references to the variables in the container's spec. As in the kubelet, their
-// values are taken as written: references in them stay, and a variable with valueFrom is empty.
+// expandCommand expands $(VAR) references using the env list in the container spec. As in the kubelet,
+// nested references are not expanded, and a variable with valueFrom is empty.
 func expandCommand(command []string, env []v1.EnvVar) ([]string, error) {
 	values := make(map[string]string, len(env))
 	for _, v := range env {
@@ -91,8 +92,8 @@ func expandCommand(command []string, env []v1.EnvVar) ([]string, error) {
 	return expand.Command(command, expand.From(values))
 }
 
-// dialer returns a dialer whose connections do not stay in TIME_WAIT for a minute, since probes
-// open many. The linger time is 1 s and not 0, so that data that was sent still arrives.
+// dialer returns a dialer that sets SO_LINGER, so that the many probe connections do not stay in TIME_WAIT
+// for a minute. The linger time is 1 s rather than 0, so that sent data still arrives.
 func dialer(limit time.Duration) *net.Dialer {
 	return &net.Dialer{
 		Timeout: limit,

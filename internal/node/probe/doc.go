@@ -1,7 +1,7 @@
 // Package probe runs the startup, liveness and readiness probes of containers.
 //
-// In: the running containers of each pod (Sync). Out: a Result when the verdict of a probe changes, and for each
-// attempt that did not succeed. The receiver decides how to act on a verdict: a restart, a change of endpoints.
+// Sync supplies the running containers of each pod. The Runner emits a Result when a probe's verdict changes and for
+// each unsuccessful attempt. The caller acts on the verdict by restarting the container or changing its readiness.
 //
 //	schedule.go   PURE  which probe is due when, and attempts → verdicts by the thresholds
 //	runner.go     one goroutine and one timer for all probes; each attempt has its own goroutine
@@ -15,8 +15,7 @@
 //	                     ▼
 //	                  paused: the container will be replaced, or startup is complete
 //
-// The first attempt follows the container's start, after initialDelaySeconds. If a network probe fails then, it is
-// retried after milliseconds (Options.Eager), since most servers listen soon. Such eager attempts count only if they
-// succeed, so that failureThreshold keeps its meaning, and a server that needs 50 ms to listen is ready before
-// periodSeconds are over.
+// The first attempt runs initialDelaySeconds after the container starts. With Options.Eager, a failed network probe
+// is retried within milliseconds, so a server that needs 50 ms to listen does not wait a full periodSeconds to
+// become ready. These extra ("eager") attempts count only if they succeed, so they do not affect failureThreshold.
 package probe

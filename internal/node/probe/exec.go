@@ -12,8 +12,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// execSlack is the time that the runtime has, after the probe's timeout, to kill the command or to
-// collect the output of its children, and respond. It is the kubelet's timeout for runtime requests.
+// execSlack is the extra time, beyond the probe timeout, for the runtime to kill the command,
+// collect its children's output and respond. The value is the kubelet's runtime request timeout.
 const execSlack = 2 * time.Minute
 
 // execProbe runs a command in the container; exit code 0 is success.

@@ -26,7 +26,7 @@ func newHTTPProber() *httpProber {
 			TLSClientConfig:    httpget.TLS(),
 			DisableKeepAlives:  true,
 			DisableCompression: true,
-			ForceAttemptHTTP2:  true, // offer h2 by ALPN, which a custom dialer or TLS config turns off
+			ForceAttemptHTTP2:  true, // net/http disables HTTP/2 by default with a custom dialer or TLS config
 			DialContext:        dialer(0).DialContext,
 		}
 	}

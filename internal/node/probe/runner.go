@@ -67,8 +67,8 @@ func New(cfg Config) (*Runner, error) {
 	return &Runner{cfg: cfg, wake: make(chan struct{}, 1), http: newHTTPProber(), schedule: newSchedule(cfg.Options)}, nil
 }
 
-// Sync makes the pod's probes match the given running containers: missing ones start, those of containers that are not
-// listed stop. An empty list stops them all.
+// Sync starts the probes of the listed running containers and stops the pod's other probes. An empty list stops all of
+// the pod's probes.
 func (r *Runner) Sync(pod *v1.Pod, containers []Container) {
 	r.mu.Lock()
 	sooner := r.schedule.sync(pod, containers, time.Now())
@@ -152,7 +152,7 @@ func (r *Runner) attempt(ctx context.Context, e *probeState, report func(Result)
 		a = r.probe(ctx, e, podIP)
 		return nil
 	}); err != nil {
-		a.output = err.Error() // the verdict is Unknown, and the next period tries again
+		a.output = err.Error() // after a panic, the verdict is Unknown; the probe runs again next period
 	}
 	if ctx.Err() != nil {
 		return

@@ -34,26 +34,26 @@ type Container struct {
 	Name, ID  string
 	PodIP     string
 	StartedAt time.Time
-	// Started is true if the startup probe has succeeded, or there is none. Before that only the startup probe runs,
-	// after it only the others.
+	// Started is true if the startup probe has succeeded, or there is none. While it is false, only the startup probe
+	// runs; afterwards, only the liveness and readiness probes run.
 	Started bool
 	// Stopping is true if the pod is terminating; only the readiness probe continues.
 	Stopping bool
 }
 
-// Result is a result to report: a changed verdict, or an attempt that did not succeed.
+// Result reports a changed verdict or an unsuccessful attempt.
 type Result struct {
 	UID         types.UID
 	Container   string
 	ContainerID string
 	Kind        Kind
-	// Verdict is the probe's result after the thresholds, Attempt that of this attempt.
+	// Verdict is the probe's result after the thresholds are applied. Attempt is the result of this attempt alone.
 	Verdict, Attempt Verdict
 	// Warning marks a success that is reported as a ProbeWarning event.
 	Warning bool
 	// Output explains the result.
 	Output string
-	// Run is the number of consecutive attempts with this result, Threshold the number that changes the verdict.
+	// Run is the number of consecutive attempts with this result. Threshold is the number needed to change the verdict.
 	Run, Threshold int
 	At             time.Time
 }
@@ -64,8 +64,7 @@ type Options struct {
 	Eager bool
 }
 
-// firstEagerDelay is the delay of the first eager attempt after a failed one; it doubles with each
-// further one.
+// firstEagerDelay is the delay before the first early retry (see Options.Eager). The delay doubles with each retry.
 const firstEagerDelay = 25 * time.Millisecond
 
 // key identifies a probe of one instance of a container.
@@ -75,7 +74,7 @@ type key struct {
 	kind Kind
 }
 
-// probeState is a probe with its state.
+// probeState holds the spec, schedule and results of one probe.
 type probeState struct {
 	key
 	name      string
@@ -84,10 +83,9 @@ type probeState struct {
 	probe     *v1.Probe
 	podIP     string
 
-	// due is the time of the next attempt, nextRegular that of the next regular one.
+	// due is the time of the next attempt, which may be an early retry. nextRegular is the time of the next periodic attempt.
 	due, nextRegular time.Time
-	// eagerDelay is the delay before the next eager attempt, which counts only if it succeeds. Zero means no more eager
-	// attempts.
+	// eagerDelay is the delay before the next early retry (see Options.Eager). Zero disables further early retries.
 	eagerDelay time.Duration
 	inFlight   bool
 	paused     bool
@@ -186,7 +184,7 @@ func (s *schedule) remove(k key) {
 	}
 }
 
-// next returns when the next attempt is due; false if there is none.
+// next returns when the next attempt is due, or false if no probe is scheduled.
 func (s *schedule) next() (time.Time, bool) {
 	if len(s.queue) == 0 {
 		return time.Time{}, false
@@ -194,7 +192,7 @@ func (s *schedule) next() (time.Time, bool) {
 	return s.queue[0].due, true
 }
 
-// startDue returns a probe that is due and marks it as in flight; nil if there is none.
+// startDue dequeues a due probe and marks it as in flight. It returns nil if no probe is due.
 func (s *schedule) startDue(now time.Time) *probeState {
 	if len(s.queue) == 0 || s.queue[0].due.After(now) {
 		return nil
@@ -204,9 +202,8 @@ func (s *schedule) startDue(now time.Time) *probeState {
 	return e
 }
 
-// finish records the result of an attempt and returns what to report; false if there is nothing. Attempts are
-// identified by their probeState, so that the result of a removed probe is dropped even if the container was added
-// again.
+// finish records an attempt and returns its Result and whether that Result must be reported. Attempts are identified
+// by their probeState, so that the result of a removed probe is dropped even if the container was added again.
 func (s *schedule) finish(e *probeState, a attemptResult, now time.Time) (Result, bool) {
 	attempt := a.verdict
 	if e.removed || !e.inFlight {
@@ -215,7 +212,8 @@ func (s *schedule) finish(e *probeState, a attemptResult, now time.Time) (Result
 	e.inFlight = false
 	counts := !e.due.Before(e.nextRegular) || attempt == Success
 	if counts {
-		// Like a ticker: after a late attempt the next one is on time, after a very late one it follows immediately.
+		// Like a ticker, schedule from the due time so that delays do not accumulate. If a whole period has passed, probe
+		// again immediately.
 		e.nextRegular = later(e.due.Add(period(e.probe)), now)
 	}
 	result, report := Result{}, false
@@ -240,8 +238,8 @@ func (s *schedule) finish(e *probeState, a attemptResult, now time.Time) (Result
 	return result, report
 }
 
-// applyThresholds updates the verdict. A failure of the prober itself (Unknown) says nothing about
-// the container and does not interrupt a series.
+// applyThresholds updates the verdict. An internal prober error (Unknown) does not reset the count of consecutive
+// successes or failures.
 func (e *probeState) applyThresholds(a attemptResult, now time.Time) (Result, bool) {
 	attempt := a.verdict
 	changed := false
@@ -273,7 +271,7 @@ func thresholdOf(p *v1.Probe, attempt Verdict) int {
 	return n
 }
 
-// period returns periodSeconds, or the API's default for pods without defaults.
+// period returns periodSeconds, or the API default of 10 s if the field is unset.
 func period(p *v1.Probe) time.Duration {
 	if p.PeriodSeconds <= 0 {
 		return 10 * time.Second

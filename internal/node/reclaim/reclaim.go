@@ -43,14 +43,14 @@ type Config struct {
 	Log  *slog.Logger
 }
 
-// Loops are the loops that the caller must run.
+// Loops holds the background components. The caller must call Run on each of them.
 type Loops struct {
 	Images   *imagegc.Collector
 	Logs     *logrotate.Rotator
 	Eviction *evict.Manager
 }
 
-// New limits the pods' cgroup and creates the loops.
+// New applies the node's allocatable limits to the cgroup of all pods and creates the Loops.
 func New(c Config) (l Loops, err error) {
 	l.Images, err = imagegc.New(imagegc.Config{Images: c.Images, Runtime: c.Runtime, Dir: c.ImagesDir, Policy: c.Settings.Images, Report: c.Warn, Log: c.Log})
 	if err != nil {
@@ -87,7 +87,7 @@ func (c Config) eviction(images *imagegc.Collector) evict.Config {
 		return evict.Observation{Capacity: limit, Available: limit - used}, ok
 	}
 	e.Reclaim = func(ctx context.Context) error {
-		containersErr := c.Agent.RemoveDeadContainers(ctx) // first, since they keep their images in use
+		containersErr := c.Agent.RemoveDeadContainers(ctx) // first, because dead containers keep their images in use
 		_, err := images.RemoveUnused(ctx)
 		return errors.Join(containersErr, err)
 	}

@@ -1,8 +1,9 @@
 // Package register maintains the Node object of this host: capacity, addresses, conditions, images. It also renews the
 // node's lease.
 //
-// In: facts of the host (/proc, /sys, statfs), the container runtime's status, and what others report through
-// SetProblem, SetPressure and SetAddresses. Out: one Node and one Lease in the API.
+// The inputs are host properties (/proc, /sys, statfs), the container runtime's status, and the values passed to
+// SetProblem, SetPressure and SetAddresses. The outputs are one Node and one Lease in the API.
 //
-// Until the node is Ready, checks follow one another within milliseconds, so that no pod waits for a timer.
+// Until the node is Ready, checks are retried with a backoff that starts at milliseconds, so pods need not wait for
+// the regular check interval.
 package register

@@ -29,8 +29,8 @@ type Machine struct {
 	Nested bool
 }
 
-// ReadMachine reads the facts below root (the file system of the host) and of the file system that holds dataDir.
-// Identity files that are missing are left empty: containers and small systems lack some.
+// ReadMachine reads the host's properties from its root file system, and the size of the file system that holds
+// dataDir. An ID is left empty if its file is missing, as happens in containers and on minimal systems.
 func ReadMachine(root fs.FS, dataDir string) (Machine, error) {
 	m := Machine{
 		CPUs:       runtime.NumCPU(),
@@ -54,7 +54,7 @@ func ReadMachine(root fs.FS, dataDir string) (Machine, error) {
 	m.MemoryBytes, m.SwapBytes = memory["MemTotal"], memory["SwapTotal"]
 	var disk unix.Statfs_t
 	if err := unix.Statfs(dataDir, &disk); err != nil {
-		return Machine{}, fmt.Errorf("size of the file system of %s: %w", dataDir, err)
+		return Machine{}, fmt.Errorf("stat file system of %s: %w", dataDir, err)
 	}
 	m.DiskBytes = int64(disk.Blocks) * disk.Frsize
 	return m, nil
@@ -92,11 +92,11 @@ func prettyName(root fs.FS) string {
 	return "Linux"
 }
 
-// meminfo returns the sizes of proc_meminfo(5) in bytes.
+// meminfo parses /proc/meminfo and returns its sizes in bytes.
 func meminfo(root fs.FS) (map[string]int64, error) {
 	data, err := fs.ReadFile(root, "proc/meminfo")
 	if err != nil {
-		return nil, fmt.Errorf("size of the memory: %w", err)
+		return nil, fmt.Errorf("read memory size: %w", err)
 	}
 	out := map[string]int64{}
 	for scan := bufio.NewScanner(bytes.NewReader(data)); scan.Scan(); {
@@ -107,12 +107,12 @@ func meminfo(root fs.FS) (map[string]int64, error) {
 		}
 	}
 	if out["MemTotal"] == 0 {
-		return nil, fmt.Errorf("size of the memory: no MemTotal in /proc/meminfo")
+		return nil, fmt.Errorf("read memory size: no MemTotal in /proc/meminfo")
 	}
 	return out, nil
 }
 
-// hugePages reads the pools that the kernel has (sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages).
+// hugePages reads the kernel's huge page pools (sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages).
 func hugePages(root fs.FS) map[int64]int64 {
 	out := map[int64]int64{}
 	pools, err := fs.Glob(root, "sys/kernel/mm/hugepages/hugepages-*kB")

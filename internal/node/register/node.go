@@ -26,13 +26,13 @@ type Pods struct {
 	CIDRs []string
 }
 
-// State is what changes while the node runs.
+// State holds the node properties that change at run time.
 type State struct {
 	Addresses []v1.NodeAddress
 	Pods      Pods
 	// Annotations are added to those of the Config.
 	Annotations map[string]string
-	// Problems keep the node from being Ready, keyed by reporter.
+	// Problems holds the errors that keep the node from being Ready, keyed by the reporting component.
 	Problems map[string]error
 	Pressure Pressure
 
@@ -45,9 +45,9 @@ type State struct {
 	Images                      []v1.ContainerImage
 }
 
-// Reserve is the part of the host that pods may not use.
+// Reserve specifies the host resources that pods may not use.
 type Reserve struct {
-	// Resources are for the system and this agent.
+	// Resources are reserved for the system and this agent.
 	Resources v1.ResourceList
 	// EvictionMemory and EvictionDisk are the eviction thresholds, which must remain free.
 	EvictionMemory, EvictionDisk evict.Amount
@@ -94,7 +94,7 @@ func Desired(cfg Config, m Machine, s State) *v1.Node {
 	return node
 }
 
-// declaredFeatures lists the features that newer nodes have and older ones lack, sorted and with upstream's names.
+// declaredFeatures lists the values of the Node's status.declaredFeatures, sorted and with upstream's names.
 // Schedulers place pods that need one of them only on nodes that declare it.
 var declaredFeatures = []string{
 	"ExtendWebSocketsToKubelet", "InPlacePodLevelResourcesVerticalScaling", "InPlacePodVerticalScalingInitContainers", "RestartAllContainersOnContainerExits",
@@ -158,7 +158,7 @@ func allocatableOf(capacity v1.ResourceList, reserve Reserve) v1.ResourceList {
 	return out
 }
 
-// withResources returns the list with the resources in more added.
+// withResources returns a copy of the first list with the entries of the second list added.
 func withResources(list, more v1.ResourceList) v1.ResourceList {
 	out := list.DeepCopy()
 	maps.Copy(out, more)
@@ -201,9 +201,9 @@ func readyCondition(s State) v1.NodeCondition {
 	return v1.NodeCondition{Type: v1.NodeReady, Status: v1.ConditionTrue, Reason: "KubeletReady", Message: "kubelet is posting ready status"}
 }
 
-// Merge returns the existing object with the desired one's fields. It keeps what others have written: other labels,
-// annotations, taints and conditions. It sets heartbeat times to now, and also the transition time of each condition
-// whose status changed.
+// Merge applies the desired fields to a copy of the existing Node. It preserves the labels, annotations,
+// taints and conditions of other writers. It sets heartbeat times to now, and also the transition time
+// of each condition whose status changed.
 func Merge(existing, desired *v1.Node, now time.Time) *v1.Node {
 	out := existing.DeepCopy()
 	out.Labels = merged(out.Labels, desired.Labels)
@@ -299,7 +299,7 @@ func isTrue(node *v1.Node, kind v1.NodeConditionType) bool {
 	return false
 }
 
-// conditionEvents are the reasons of the events for a condition that becomes false or true.
+// conditionEvents lists, for each node condition, the event reasons for a transition to False (off) and True (on).
 var conditionEvents = []struct {
 	kind    v1.NodeConditionType
 	off, on string
@@ -310,8 +310,8 @@ var conditionEvents = []struct {
 	{v1.NodeReady, "NodeNotReady", "NodeReady"},
 }
 
-// transitions returns the event reasons for conditions whose status changed. If before is nil, all count as changed,
-// except a Ready condition that is not true.
+// transitions returns the event reasons for conditions whose status changed. If there is no previous Node, all
+// conditions count as changed, except a Ready condition that is not true.
 func transitions(before, now *v1.Node) (reasons []string) {
 	for _, t := range conditionEvents {
 		on := isTrue(now, t.kind)

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 )
 
-// sync updates the object in the API.
+// sync creates or updates the Node object.
 func (r *Registrar) sync(ctx context.Context) error {
 	now := r.cfg.Now()
 	r.refreshMachine(now)
@@ -33,8 +33,8 @@ func (r *Registrar) sync(ctx context.Context) error {
 	return nil
 }
 
-// getOrCreate returns the Node object from the API. The first time, it tries Create without a Get, which takes one
-// request on a new cluster.
+// getOrCreate returns the Node object from the API. The first time, it tries Create without a Get, which saves a request
+// on a new cluster.
 func (r *Registrar) getOrCreate(ctx context.Context, desired *v1.Node, now time.Time) (*v1.Node, error) {
 	nodes := r.cfg.Client.CoreV1().Nodes()
 	if r.Node() != nil {
@@ -44,7 +44,7 @@ func (r *Registrar) getOrCreate(ctx context.Context, desired *v1.Node, now time.
 		}
 	}
 	blank := desired.DeepCopy()
-	blank.Status.Conditions = nil // so that all transition times are now
+	blank.Status.Conditions = nil // makes Merge set all transition times to now
 	created, err := nodes.Create(ctx, Merge(blank, desired, now), metav1.CreateOptions{})
 	switch {
 	case err == nil:
@@ -59,7 +59,7 @@ func (r *Registrar) getOrCreate(ctx context.Context, desired *v1.Node, now time.
 	return nil, fmt.Errorf("create node %s: %w", r.cfg.Name, err)
 }
 
-// patch sends what differs: metadata and spec first, then status; an unchanged status is sent every five minutes.
+// patch writes the changes to the Node: metadata and spec first, then status. An unchanged status is resent every five minutes.
 func (r *Registrar) patch(ctx context.Context, existing, merged *v1.Node, now time.Time) (*v1.Node, error) {
 	current := existing
 	if !equality.Semantic.DeepEqual(existing.ObjectMeta, merged.ObjectMeta) || !equality.Semantic.DeepEqual(existing.Spec, merged.Spec) {
@@ -96,7 +96,7 @@ func (r *Registrar) send(ctx context.Context, from, to *v1.Node, subresource ...
 		patch, err = replaceAddresses(patch, to.Status.Addresses)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("patch of node %s: %w", r.cfg.Name, err)
+		return nil, fmt.Errorf("create patch for node %s: %w", r.cfg.Name, err)
 	}
 	node, err := r.cfg.Client.CoreV1().Nodes().Patch(ctx, r.cfg.Name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, subresource...)
 	if err != nil {
@@ -105,8 +105,8 @@ func (r *Registrar) send(ctx context.Context, from, to *v1.Node, subresource ...
 	return node, nil
 }
 
-// replaceAddresses makes a patch that touches addresses replace them all: the list is merged by type, and a node may have
-// several addresses of one type.
+// replaceAddresses rewrites a patch that changes addresses so that it replaces the whole list. A strategic merge would
+// key the list by type, but a node may have several addresses of one type.
 func replaceAddresses(patch []byte, addresses []v1.NodeAddress) ([]byte, error) {
 	var whole map[string]any
 	if err := json.Unmarshal(patch, &whole); err != nil {

@@ -9,16 +9,16 @@ import (
 )
 
 // rejectionGracePeriod is how long the API server may reject the node's status updates before the failure counts as
-// persistent. A webhook whose server is a pod of this node needs a few seconds after a restart.
+// persistent. The delay lets an admission webhook that runs on this node come up after a restart.
 const rejectionGracePeriod = 15 * time.Second
 
-// rejection is an error with which the API server has rejected every status update since a given time.
+// rejection tracks consecutive rejected status updates: the latest error and the time of the first rejection.
 type rejection struct {
 	err   error
 	since time.Time
 }
 
-// next returns the rejection after a status update returned err.
+// next returns the new rejection state, given the result of the latest status update.
 func (f rejection) next(err error, now time.Time) rejection {
 	if !apierrors.IsInternalError(err) && !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) || etcdTimedOut(err) {
 		return rejection{}
@@ -49,8 +49,8 @@ func (r *Registrar) noteRejection(err error) {
 	r.rejection = r.rejection.next(err, r.cfg.Now())
 }
 
-// Rejected returns why the API server has been rejecting the node's status updates for a while, as with an admission
-// webhook that does not respond. It returns nil if they are accepted.
+// Rejected returns an error if the API server has rejected the node's status updates for at least
+// rejectionGracePeriod, for example because an admission webhook is down.
 func (r *Registrar) Rejected() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

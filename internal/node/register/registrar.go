@@ -20,7 +20,7 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Upstream's intervals.
+// Intervals for status updates, lease renewal and retries. The status and lease intervals match the kubelet's.
 const (
 	checkEvery   = 10 * time.Second
 	reportEvery  = 5 * time.Minute
@@ -42,19 +42,19 @@ type Images interface {
 	ListImages(context.Context, *runtimeapi.ListImagesRequest) (*runtimeapi.ListImagesResponse, error)
 }
 
-// Events records what happened to the node: reason ("NodeReady") and message.
+// Events records an event for the node, with a reason such as "NodeReady".
 type Events func(node *v1.Node, reason, message string)
 
 // Config configures a Registrar.
 type Config struct {
 	Name     string
 	Hostname string
-	// Addresses are reported before the Hostname; SetAddresses changes them.
+	// Addresses are the initial node addresses, listed ahead of Hostname in the status. SetAddresses replaces them.
 	Addresses []v1.NodeAddress
 	// Port is where the agent's HTTPS server listens.
 	Port        int32
 	Version     string
-	Pods        Pods // SetPods changes it
+	Pods        Pods // initial value; see SetPods
 	Labels      map[string]string
 	Annotations map[string]string
 	Taints      []v1.Taint
@@ -132,7 +132,7 @@ func New(cfg Config) (*Registrar, error) {
 	}, nil
 }
 
-// Ready is closed once the node has first been reported Ready to the API server.
+// Ready returns a channel that is closed once the node has first been reported Ready to the API server.
 func (r *Registrar) Ready() <-chan struct{} { return r.ready }
 
 // Node returns the object as last seen in the API, or nil if none was seen yet. The caller must not modify it.
@@ -155,9 +155,9 @@ func (r *Registrar) Allocatable() v1.ResourceList {
 	return allocatableOf(capacityOf(r.state, r.machine), r.cfg.Reserve)
 }
 
-// PodsLimit returns what all pods together may use: the capacity minus the reserved resources. It
-// includes the eviction threshold, so that pods are evicted before they reach the limit. memory is
-// 0 if none is reserved, or if the reserve leaves none.
+// PodsLimit returns the combined limit for all pods: capacity minus reserved resources. The eviction
+// threshold is not subtracted, so pods are evicted before they reach the limit. The memory limit is 0 if no
+// memory is reserved or if all of it is.
 func (r *Registrar) PodsLimit() (milliCPU, memory int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -190,8 +190,8 @@ func (r *Registrar) SetProblem(reporter string, err error) {
 // SetPressure reports which resources are under pressure.
 func (r *Registrar) SetPressure(p Pressure) { r.updateState(func(s *State) { s.Pressure = p }) }
 
-// SetExtendedResources replaces the resources of device plugins. The node keeps those that were
-// reported before and are missing now, so a resource that is gone must be reported as zero.
+// SetExtendedResources replaces the resources of device plugins. An omitted resource keeps its old value on the Node,
+// so a removed resource must be reported as zero.
 func (r *Registrar) SetExtendedResources(capacity, allocatable v1.ResourceList) {
 	r.updateState(func(s *State) { s.Capacity, s.Allocatable = capacity, allocatable })
 }
@@ -201,7 +201,8 @@ func (r *Registrar) SetAddresses(addresses []v1.NodeAddress) {
 	r.updateState(func(s *State) { s.Addresses = addresses })
 }
 
-// SetPods replaces the node's pod capacity and pod address ranges. A Node that has pod CIDRs keeps them.
+// SetPods replaces the node's pod capacity and pod address ranges. Pod CIDRs that are already set on the
+// Node are not changed.
 func (r *Registrar) SetPods(p Pods) { r.updateState(func(s *State) { s.Pods = p }) }
 
 // Annotate sets an annotation of the node.
@@ -266,7 +267,7 @@ func (r *Registrar) checkRuntime(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		// A different runtime may respond next time.
+		// Query the version again next time, because the runtime may have been replaced.
 		r.runtimeVersionKnown = false
 	}
 	images := r.listImages(ctx)

@@ -48,7 +48,7 @@ func describe(kind string, c *runtimeapi.RuntimeCondition) string {
 	return fmt.Sprintf("%s=%t reason:%s message:%s", kind, c.GetStatus(), c.GetReason(), c.GetMessage())
 }
 
-// joinProblems puts several problems on one line, as conditions show them: [a, b].
+// joinProblems formats several errors as "[a, b]" for a condition message.
 func joinProblems(problems []error) error {
 	switch len(problems) {
 	case 0:

@@ -9,8 +9,8 @@ import (
 )
 
 // showDefaults sets the unset fields of c to the values in effect, so that a client can read c from /configz, edit it
-// and write it back. staticPodPath, port and maxPods stay unset, because their defaults depend on the host.
-// The disk percentages are shown without their limit for large disks, which the format cannot express.
+// and write it back. staticPodPath, port and maxPods stay unset, because their defaults depend on the host. The disk
+// percentages are shown without the evict.LargeDisk cap, which the format cannot express.
 func (s *Settings) showDefaults(c *kubelet.KubeletConfiguration) {
 	duration := func(d *metav1.Duration, value time.Duration) { d.Duration = cmp.Or(d.Duration, value) }
 	duration(&c.FileCheckFrequency, 20*time.Second)
@@ -41,7 +41,7 @@ func (s *Settings) showDefaults(c *kubelet.KubeletConfiguration) {
 	showFixed(c)
 }
 
-// showFixed sets the fields that cannot be configured to the node's actual behavior.
+// showFixed fills in the non-configurable fields, so that /configz reflects the node's actual behavior.
 func showFixed(c *kubelet.KubeletConfiguration) {
 	c.Authentication.Anonymous.Enabled, c.Authentication.Webhook.Enabled = new(false), new(true)
 	c.Authorization.Mode = kubelet.KubeletAuthorizationModeWebhook

@@ -1,9 +1,8 @@
-// Package settings reads the configuration of a node, a KubeletConfiguration
-// (kubelet.config.k8s.io/v1beta1) as for upstream's kubelet.
+// Package settings reads the node's configuration in the kubelet's KubeletConfiguration format
+// (kubelet.config.k8s.io/v1beta1).
 //
-// In: the bytes of the file, overridden by flags. Out: Settings, which hold the configurations of the node's components
-// as far as users set them; every validation error with its field; and the fields that have no effect here, so that
-// users can be warned.
+// The input is the configuration file, overridden by flags. The outputs are the Settings for each node component, the
+// validation errors with their field paths, and a list of unsupported fields to warn about.
 //
 //	file.go       PURE: bytes → the configuration, strictly decoded, and ignored fields
 //	settings.go   PURE: the configuration → Settings, defaults filled in, or errors

@@ -30,8 +30,7 @@ var supportedFields = []string{
 	"staticPodURL", "staticPodURLHeader", "systemCgroups", "systemReserved", "userNamespaces",
 }
 
-// Parse reads a configuration in YAML or JSON. ignored lists the fields that are set and have no
-// effect.
+// Parse reads a configuration in YAML or JSON. It also returns the names of the fields that are set but unsupported.
 func Parse(data []byte) (c *kubelet.KubeletConfiguration, ignored []string, err error) {
 	raw, err := yaml.YAMLToJSONStrict(data)
 	if err != nil {
@@ -61,7 +60,8 @@ func Parse(data []byte) (c *kubelet.KubeletConfiguration, ignored []string, err 
 	return c, ignored, nil
 }
 
-// isEmpty reports whether a value is the same as an unset field. Generated configuration files list all fields.
+// isEmpty reports whether a value is the same as an unset field. Such values cause no warning, because
+// generated configuration files list every field.
 func isEmpty(value any) bool {
 	if value == nil || value == "0s" {
 		return true

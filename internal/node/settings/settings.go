@@ -46,7 +46,7 @@ type Settings struct {
 
 	Port          int32 // port of the node's HTTPS server; 0 = 10250, or a free port if that is in use
 	PodPIDs       int64 // limit of processes and threads in a pod; 0 = no limit
-	IDsPerPod     int64 // users and groups in a pod's own user namespace; 0 = the default
+	IDsPerPod     int64 // number of UIDs and GIDs per pod user namespace; 0 selects the default
 	Sysctls       sysctl.Allowed
 	ClusterDomain string
 	ClusterDNS    []string
@@ -55,7 +55,7 @@ type Settings struct {
 	LogFiles      bool   // serve the node's log directory
 	LogQueries    bool   // also serve the logs of the host's services
 	ImagePolicy   imageaccess.Policy
-	// EnforceAllocatable limits all pods together to what is not reserved for the system.
+	// EnforceAllocatable caps the combined usage of all pods at the node's capacity minus the reserved resources.
 	EnforceAllocatable bool
 	// Configuration is the source of these settings, with the defaults filled in.
 	Configuration *kubelet.KubeletConfiguration
@@ -64,7 +64,7 @@ type Settings struct {
 // New builds settings from a configuration. Fields that are not set have their defaults. separateImageFS specifies that
 // images are on a dedicated file system.
 func New(c kubelet.KubeletConfiguration, separateImageFS bool) (*Settings, error) {
-	c.APIVersion, c.Kind = apiVersion, kind // for /configz, also without a file
+	c.APIVersion, c.Kind = apiVersion, kind // /configz shows these even if there is no config file
 	s := &Settings{Configuration: &c, Policy: podlife.DefaultPolicy()}
 	var errs field.ErrorList
 	for _, part := range []func(*kubelet.KubeletConfiguration) field.ErrorList{
@@ -118,7 +118,7 @@ func (s *Settings) eviction(c *kubelet.KubeletConfiguration, separateImageFS boo
 		KeepDefaults: c.MergeDefaultEvictionSettings != nil && *c.MergeDefaultEvictionSettings, SeparateImageFS: separateImageFS,
 	})
 	if thresholds == nil {
-		thresholds = []evict.Threshold{} // all are switched off; nil would mean the defaults
+		thresholds = []evict.Threshold{} // all thresholds are disabled; nil would select the defaults
 	}
 	s.Eviction = evict.Config{
 		Thresholds: thresholds, Transition: c.EvictionPressureTransitionPeriod.Duration,
@@ -190,7 +190,7 @@ func (s *Settings) logs(c *kubelet.KubeletConfiguration) (errs field.ErrorList) 
 	return errs
 }
 
-// restarts reads the backoff of containers. The initial delay is never longer than the maximum.
+// restarts applies the crashLoopBackOff settings. The initial delay is never longer than the maximum.
 func (s *Settings) restarts(c *kubelet.KubeletConfiguration) (errs field.ErrorList) {
 	d := c.CrashLoopBackOff.MaxContainerRestartPeriod
 	if d == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/godbus/dbus/v5"
 )
 
-// systemd-logind's names: org.freedesktop.login1(5).
+// D-Bus names of systemd-logind; see org.freedesktop.login1(5).
 const (
 	login1        = "org.freedesktop.login1"
 	login1Path    = "/org/freedesktop/login1"
@@ -34,7 +34,7 @@ type Logind struct {
 	Log      *slog.Logger
 }
 
-// Run waits for shutdowns until ctx is canceled. Without a message bus it only logs that.
+// Run waits for shutdowns until ctx is canceled. If the host has no D-Bus, Run logs a notice and waits for ctx.
 func (l Logind) Run(ctx context.Context) error {
 	if l.Dial == nil {
 		l.Dial = func(ctx context.Context) (*dbus.Conn, error) { return dbus.ConnectSystemBus(dbus.WithContext(ctx)) }
@@ -68,7 +68,7 @@ func (l Logind) watch(ctx context.Context) error {
 	if err := conn.AddMatchSignalContext(ctx, dbus.WithMatchInterface(login1Manager), dbus.WithMatchMember("PrepareForShutdown"), dbus.WithMatchObjectPath(login1Path)); err != nil {
 		return fmt.Errorf("subscribe to PrepareForShutdown: %w", err)
 	}
-	signals := make(chan *dbus.Signal, 4) // the library drops signals that are not received
+	signals := make(chan *dbus.Signal, 4) // buffered, because the library drops signals that it cannot deliver
 	conn.Signal(signals)
 	l.checkDelay(manager)
 	lock, err := inhibit(ctx, manager)
@@ -103,7 +103,8 @@ func (l Logind) watch(ctx context.Context) error {
 	}
 }
 
-// shutdownBegins reads the signal PrepareForShutdown: true before a shutdown, false when it was canceled.
+// shutdownBegins decodes a PrepareForShutdown signal. The first result is true if a shutdown is starting
+// and false if it was canceled.
 func shutdownBegins(s *dbus.Signal) (begins, ok bool) {
 	if s.Name != login1Manager+".PrepareForShutdown" || len(s.Body) != 1 {
 		return false, false
@@ -122,7 +123,7 @@ func inhibit(ctx context.Context, manager dbus.BusObject) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "shutdown lock"), nil
 }
 
-// checkDelay logs a warning if logind waits for less time than the pods may take.
+// checkDelay logs a warning if logind's InhibitDelayMaxSec is shorter than MaxDuration.
 func (l Logind) checkDelay(manager dbus.BusObject) {
 	value, err := manager.GetProperty(login1Manager + ".InhibitDelayMaxUSec")
 	most, ok := value.Value().(uint64)

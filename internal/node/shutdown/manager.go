@@ -25,7 +25,7 @@ const (
 	RejectedMessage = "Pod was rejected as the node is shutting down."
 )
 
-// errShuttingDown is why the node is not Ready.
+// errShuttingDown is the message of the node's Ready condition during a shutdown.
 var errShuttingDown = errors.New("node is shutting down")
 
 // pollInterval is the interval between checks whether pods have terminated.
@@ -57,7 +57,7 @@ type Manager struct {
 // New returns a Manager.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Pods == nil || cfg.Evict == nil || cfg.SetProblem == nil {
-		return nil, errors.New("node shutdown: Pods, End and Problem are needed")
+		return nil, errors.New("node shutdown: Pods, Evict and SetProblem are required")
 	}
 	if cfg.Clock == nil {
 		cfg.Clock = clock.RealClock{}
@@ -68,7 +68,7 @@ func New(cfg Config) (*Manager, error) {
 	return &Manager{cfg: cfg}, nil
 }
 
-// Active reports whether a shutdown has begun: then no pods are admitted.
+// Active reports whether a shutdown has begun. No pods are admitted during a shutdown.
 func (m *Manager) Active() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

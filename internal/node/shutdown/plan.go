@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// critical is the lowest priority of the system's priority classes.
+// critical is the priority of system-cluster-critical, the lowest system priority class.
 const critical int32 = 2_000_000_000
 
 // Step is the grace period for pods with at least a given priority, up to the priority of the next step.
@@ -20,8 +20,8 @@ type Step struct {
 	Grace    time.Duration
 }
 
-// Steps returns the steps for the settings shutdownGracePeriod (total) and
-// shutdownGracePeriodCriticalPods (forCritical, a part of total); none if total is zero.
+// Steps converts shutdownGracePeriod (total) and shutdownGracePeriodCriticalPods (forCritical, included in total) to
+// shutdown steps. It returns nil if total is zero.
 func Steps(total, forCritical time.Duration) ([]Step, field.ErrorList) {
 	var errs field.ErrorList
 	checkSeconds := func(name string, d time.Duration) {
@@ -49,7 +49,7 @@ func Total(steps []Step) time.Duration {
 	return sum
 }
 
-// Group is the pods that are terminated concurrently.
+// Group is a set of pods that are terminated concurrently.
 type Group struct {
 	Step
 	Pods []*v1.Pod
@@ -78,7 +78,7 @@ func Plan(pods []*v1.Pod, steps []Step) []Group {
 	return groups
 }
 
-// GraceOf returns the grace period of a pod: that of the group, or its own if that is shorter.
+// GraceOf returns the shorter of the group's grace period and the pod's terminationGracePeriodSeconds.
 func (g *Group) GraceOf(pod *v1.Pod) time.Duration {
 	own := pod.Spec.TerminationGracePeriodSeconds
 	if own == nil {

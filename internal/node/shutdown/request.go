@@ -8,8 +8,8 @@ import (
 // DefaultSteps returns the steps of a shutdown for which neither the settings nor the user specify grace periods.
 func DefaultSteps() []Step { return []Step{{0, 20 * time.Second}, {critical, 10 * time.Second}} }
 
-// Request is Shutdown with the grace periods of a user's request, as for Steps. If total is zero, the configured steps
-// apply, or else the default ones.
+// Request runs Shutdown with user-supplied grace periods (see Steps). If total is zero, it uses the configured steps,
+// falling back to DefaultSteps.
 func (m *Manager) Request(ctx context.Context, total, forCritical time.Duration) error {
 	if total == 0 && Total(m.cfg.Steps) == 0 {
 		return m.Shutdown(ctx, DefaultSteps()...)

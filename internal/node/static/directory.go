@@ -26,8 +26,7 @@ const (
 	maxManifestBytes = 10 << 20
 )
 
-// directory reads the manifests in a directory (without subdirectories and files whose name starts
-// with a dot), or a single file.
+// directory reads static pod manifests from a directory or a single file. It skips subdirectories and dotfiles.
 type directory struct {
 	path, node string
 	rules      Rules
@@ -39,7 +38,7 @@ type directory struct {
 	reported  map[string]string
 }
 
-// run calls set with all pods, once immediately and then whenever the directory has changed, until ctx is canceled.
+// run passes all pods to the callback, once immediately and then whenever the directory has changed, until ctx is canceled.
 func (f *directory) run(ctx context.Context, set func([]*v1.Pod)) {
 	watcher, err := fsnotify.NewWatcher()
 	if err != nil {
@@ -81,11 +80,11 @@ func (f *directory) watch(watcher *fsnotify.Watcher) {
 	}
 }
 
-// settle handles events until there was none for settleTime. It returns false if ctx is canceled. As under the kubelet,
-// removing a manifest stops its pods even if the file comes back immediately.
+// settle debounces file events: it returns once no event has arrived for settleTime. It returns false if ctx is canceled. As in
+// the kubelet, removing a manifest stops its pods even if the file comes back immediately.
 func (f *directory) settle(ctx context.Context, watcher *fsnotify.Watcher, event fsnotify.Event, set func([]*v1.Pod)) bool {
 	for {
-		// A single manifest that is watched directly also gets a Remove event when it is replaced atomically.
+		// Ignore removals of f.path itself: a directly watched manifest file also gets a Remove event when it is replaced atomically.
 		if event.Has(fsnotify.Remove|fsnotify.Rename) && event.Name != f.path {
 			delete(f.lastValid, event.Name)
 			set(sortedPods(f.lastValid))

@@ -7,6 +7,6 @@
 //	source.go      both sources as one list
 //	mirror.go      mirror pods
 //
-// A manifest with an error is reported in the log and as an event. It affects no other pod, and the pod of the file's
-// last valid content keeps running. Removing the file stops its pod.
+// A manifest with an error is reported in the log and as an event. Other pods are unaffected, and the pod from the
+// file's last valid version keeps running. Removing the file stops its pod.
 package static

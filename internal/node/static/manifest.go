@@ -21,7 +21,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// Annotations of static pods. Clients know them: kubectl drain recognizes mirror pods by AnnotationMirror.
+// Annotations of static pods. Clients depend on these names; for example, kubectl drain recognizes mirror
+// pods by AnnotationMirror.
 const (
 	AnnotationSource = podlife.AnnotationSource
 	AnnotationHash   = "kubernetes.io/config.hash"
@@ -29,20 +30,20 @@ const (
 	AnnotationMirror = podlife.AnnotationMirror
 )
 
-// Rules are the API's rules for pods, which apply to static pods too.
+// Rules holds the API server's pod defaulting and validation, which also apply to static pods.
 type Rules struct {
 	// Default sets default values, Validate returns errors. Both may be nil.
 	Default  func(*v1.Pod)
 	Validate func(*v1.Pod) field.ErrorList
 }
 
-// origin is where a manifest comes from: kind is "file" or "http", location the path or URL.
+// origin identifies a manifest's source: its kind ("file" or "http") and its path or URL.
 type origin struct {
 	kind, location string
 }
 
-// parse reads manifests (YAML or JSON; Pod or PodList; several documents) and completes the pods
-// for the node.
+// parse reads manifests (YAML or JSON; Pod or PodList; several documents) and returns defaulted, validated
+// pods bound to the node.
 func parse(data []byte, from origin, node string, rules Rules) ([]*v1.Pod, error) {
 	pods, err := decode(data)
 	if err != nil {
@@ -114,8 +115,7 @@ func decodeDocument(raw []byte) ([]*v1.Pod, error) {
 	return nil, fmt.Errorf("invalid manifest: a Pod of apiVersion v1 is needed, not %q of %q", kind.Kind, kind.APIVersion)
 }
 
-// complete sets the fields that the API server and scheduler set for other pods, and validates the
-// pod.
+// complete sets the fields that the API server and scheduler would set on a regular pod, and validates the pod.
 func complete(pod *v1.Pod, from origin, node string, rules Rules) error {
 	if pod.Name == "" {
 		return errors.New("invalid pod: name is needed for the pod")
@@ -156,8 +156,8 @@ func complete(pod *v1.Pod, from origin, node string, rules Rules) error {
 	return nil
 }
 
-// contentUID returns a UID that depends on the content of the manifest, its location and the node,
-// so that it survives restarts and changes with the manifest.
+// contentUID returns a UID that depends on the content of the manifest, its location and the node, so that
+// the UID is stable across restarts but changes when the manifest does.
 func contentUID(pod *v1.Pod, from origin, node string) (types.UID, error) {
 	content, err := json.Marshal(pod)
 	if err != nil {

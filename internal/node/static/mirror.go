@@ -19,13 +19,14 @@ import (
 // MirrorPods creates and deletes the mirror pods of static pods in the API server. It is stateless.
 type MirrorPods struct {
 	Client kubernetes.Interface
-	// Node returns the node object, or nil while it does not exist. It owns the mirror pods, which are deleted with it.
+	// Node returns the node object, or nil while it does not exist. The Node owns the mirror pods, so they are
+	// garbage-collected with it.
 	Node func() *v1.Node
 }
 
-// Ensure creates the mirror pod or replaces an outdated one, and returns it. terminal specifies whether the static pod
-// has a terminal phase. Ensure returns nil without an error if the mirror pod cannot be created yet: there is no API
-// server or node object, or the old mirror pod is being deleted.
+// Ensure creates the mirror pod or replaces an outdated one, and returns it. The terminal parameter specifies whether
+// the static pod has a terminal phase. Ensure returns nil without an error if the mirror pod cannot be created yet:
+// there is no API server or node object, or the old mirror pod is being deleted.
 func (m *MirrorPods) Ensure(ctx context.Context, static *v1.Pod, terminal bool) (*v1.Pod, error) {
 	node := m.Node()
 	if node == nil {
@@ -48,7 +49,7 @@ func (m *MirrorPods) ensure(ctx context.Context, static *v1.Pod, terminal bool, 
 	case err == nil && !isMirrorOn(existing, node):
 		return nil, errors.New("another pod has this name")
 	case err == nil && existing.DeletionTimestamp != nil:
-		return nil, m.delete(ctx, existing) // the new one is created after the deletion was observed
+		return nil, m.delete(ctx, existing) // the replacement is created once the deletion is observed
 	case err == nil && podlife.Mirrors(existing, static.UID, terminal):
 		return existing, nil
 	case err == nil:
@@ -65,7 +66,7 @@ func (m *MirrorPods) ensure(ctx context.Context, static *v1.Pod, terminal bool, 
 // node authorizer responds with Forbidden.
 func isAbsent(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsForbidden(err) }
 
-// isMirrorOn reports whether the pod is a mirror pod of the node. The node deletes no other pod.
+// isMirrorOn reports whether the pod is a mirror pod of the node. MirrorPods must never delete any other pod.
 func isMirrorOn(pod *v1.Pod, node *v1.Node) bool {
 	_, mirror := pod.Annotations[AnnotationMirror]
 	return mirror && pod.Spec.NodeName == node.Name

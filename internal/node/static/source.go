@@ -26,8 +26,8 @@ type Config struct {
 	Rules  Rules
 	// Cache is the file for the URL's last valid response. If empty, there is no cache.
 	Cache string
-	// FileInterval is how often the directory is read in addition to file system events, URLInterval how often the URL
-	// is requested. Zero means 20 s.
+	// FileInterval is how often the directory is rescanned even without file system events. URLInterval is how often the
+	// URL is polled. Zero means 20 s.
 	FileInterval, URLInterval time.Duration
 	// Event records an event about a manifest that can't be used (InvalidManifest); may be nil.
 	Event func(reason, message string)
@@ -54,8 +54,8 @@ func NewSource(cfg Config) *Source {
 	return &Source{cfg}
 }
 
-// Run calls set with all pods, once immediately and then each time they have changed, until ctx is canceled. Calls do
-// not overlap.
+// Run passes all static pods to the callback, once immediately and then each time they have changed, until ctx is
+// canceled. Calls do not overlap.
 func (s *Source) Run(ctx context.Context, set func([]*v1.Pod)) error {
 	all := &mergedSources{set: set, parts: map[string][]*v1.Pod{}}
 	for _, place := range []string{s.cfg.Path, s.cfg.URL} {
@@ -80,8 +80,8 @@ func (s *Source) Run(ctx context.Context, set func([]*v1.Pod)) error {
 	return ctx.Err()
 }
 
-// mergedSources merges the pods of both sources. It waits for the first list of each: an incomplete list would stop the
-// other source's pods.
+// mergedSources merges the pods from the directory and the URL. It delivers nothing until every source has reported
+// once, because an incomplete list would stop the missing pods.
 type mergedSources struct {
 	set      func([]*v1.Pod)
 	expected int
@@ -89,7 +89,8 @@ type mergedSources struct {
 	mu    sync.Mutex
 	parts map[string][]*v1.Pod
 	seen  map[types.UID]string
-	// last is the last list, nil before the first. The UIDs alone would hide edits to a manifest that sets its UID.
+	// last is the most recently delivered list, or nil. Whole pods are compared, because a manifest with an explicit UID
+	// can change while its UID stays the same.
 	last []*v1.Pod
 }
 
@@ -112,7 +113,7 @@ func (m *mergedSources) update(part string, pods []*v1.Pod) {
 	m.set(list)
 }
 
-// sortedPods returns the pods of all locations, in the order of the locations' names.
+// sortedPods concatenates the pod lists in the order of their map keys.
 func sortedPods(places map[string][]*v1.Pod) []*v1.Pod {
 	var out []*v1.Pod
 	for _, place := range slices.Sorted(maps.Keys(places)) {

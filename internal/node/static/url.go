@@ -22,16 +22,16 @@ type urlSource struct {
 	event     func(reason, message string)
 	client    *http.Client
 	every     time.Duration
-	// cache is a file with the last valid response, so that a restart of the agent while the URL does not respond does
-	// not stop the pods. If empty, there is no cache.
+	// cache is a file with the last valid response, so that the pods keep running if the agent restarts while the URL
+	// is unreachable. If empty, there is no cache.
 	cache string
 
 	lastBody []byte
 	reported string
 }
 
-// run calls set with all pods whenever the response has changed. While there is no valid response
-// the last pods are kept.
+// run passes all pods to the callback whenever the response has changed. While there is no valid
+// response the last pods are kept.
 func (p *urlSource) run(ctx context.Context, set func([]*v1.Pod)) {
 	tick := time.NewTicker(p.every)
 	defer tick.Stop()

@@ -17,7 +17,8 @@ type ContainerMetrics interface {
 	ListPodSandboxMetrics(context.Context, *runtimeapi.ListPodSandboxMetricsRequest) (*runtimeapi.ListPodSandboxMetricsResponse, error)
 }
 
-// cpuUsage is always taken from the summary: the CRI's metrics have whole seconds only.
+// cpuUsage names the CPU time metric. Its value comes from the stats summary, because CRI metrics
+// have only whole seconds.
 const cpuUsage = "container_cpu_usage_seconds_total"
 
 // runtimeMetrics are the metrics of a runtime, with their descriptors by name.
@@ -26,7 +27,8 @@ type runtimeMetrics struct {
 	pods        []*runtimeapi.PodSandboxMetrics
 }
 
-// containerMetrics queries the runtime. It returns nil if it reports none.
+// containerMetrics returns the runtime's container metrics, or nil if they are
+// unsupported or unavailable.
 func (p *Provider) containerMetrics(ctx context.Context) *runtimeMetrics {
 	runtime, ok := p.cfg.Runtime.(ContainerMetrics)
 	if !ok {
@@ -81,7 +83,7 @@ func containerKey(namespace, pod, container string) string {
 	return namespace + "/" + pod + "/" + container
 }
 
-// add adds metrics of the runtime; cpus has the exact CPU usage by container.
+// add converts runtime metrics to samples. CPU usage is taken from cpus, which has sub-second precision.
 func (r *runtimeMetrics) add(s *samples, metrics []*runtimeapi.Metric, cpus map[string]*statsapi.CPUStats) {
 	for _, m := range metrics {
 		d := r.descriptors[m.GetName()]

@@ -70,7 +70,7 @@ func (c *claimSampler) read(path string, v *claimVolume) {
 func readVolume(path string) (FileSystem, error) {
 	var file unix.Stat_t
 	if err := unix.Stat(path, &file); err != nil {
-		return FileSystem{}, fmt.Errorf("sample of volume %s: %w", path, err)
+		return FileSystem{}, fmt.Errorf("stat volume %s: %w", path, err)
 	}
 	if file.Mode&unix.S_IFMT != unix.S_IFBLK {
 		return ReadFileSystem(path)
@@ -86,7 +86,7 @@ func readVolume(path string) (FileSystem, error) {
 // sectorSize is the unit of sizes in sysfs, regardless of the device's sector size.
 const sectorSize = 512
 
-// keepOnly forgets the volumes at other paths.
+// keepOnly drops the cached statistics of volumes that are not in paths.
 func (c *claimSampler) keepOnly(paths map[string]bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,15 +14,15 @@ import (
 // Usage is the disk space and the inodes of a directory tree.
 type Usage = tree.Usage
 
-// mountedFiles are the names in a pod's directory that containers can write to besides volumes:
-// /etc/hosts and the termination messages.
+// mountedFiles lists the entries of a pod directory, other than volumes, that containers can write to: /etc/hosts
+// and the termination messages.
 var mountedFiles = []string{"etc-hosts", "containers"}
 
 // MeasurePod walks a pod's volumes, logs and mounted files.
 func MeasurePod(podsDir, logsDir string, pod *v1.Pod) PodDisk {
 	podDir := filepath.Join(podsDir, string(pod.UID))
 	out := PodDisk{Volumes: map[string]Usage{}, Logs: map[string]Usage{}}
-	plugins, _ := os.ReadDir(filepath.Join(podDir, "volumes")) // a pod may have none
+	plugins, _ := os.ReadDir(filepath.Join(podDir, "volumes")) // the pod may have no volumes
 	for _, plugin := range plugins {
 		measureEach(filepath.Join(podDir, "volumes", plugin.Name()), out.Volumes)
 	}
@@ -41,7 +41,8 @@ func measureEach(dir string, into map[string]Usage) {
 	}
 }
 
-// measure returns the usage, which may be partial. Discarding it after an error would let the pod exceed its limits.
+// measure returns the disk usage of path. After an error it returns the partial result, because discarding that
+// result would let a pod evade its limits.
 func measure(path string) Usage {
 	used, _ := tree.Measure(context.Background(), path)
 	return used

@@ -17,7 +17,7 @@ var diskColumns = map[string]int{
 	"io_current": 11, "io_time_seconds_total": 12, "io_time_weighted_seconds_total": 13,
 }
 
-// diskMetrics adds the I/O counters of the data directory's block device, if it has one, as those of the root cgroup.
+// diskMetrics adds the I/O counters of the data directory's block device, if any, labeled as the root cgroup (id="/").
 func (p *Provider) diskMetrics(s *samples) {
 	var dir unix.Stat_t
 	data, err := fs.ReadFile(p.cfg.Root, "proc/diskstats")
@@ -31,7 +31,7 @@ func (p *Provider) diskMetrics(s *samples) {
 		}
 		l := labels{"id": "/", "container": "", "pod": "", "namespace": "", "device": "/dev/" + words[2]}
 		for name, column := range diskColumns {
-			value, _ := strconv.ParseFloat(words[column], 64) // the kernel writes numbers
+			value, _ := strconv.ParseFloat(words[column], 64) // these columns are always numeric
 			if strings.Contains(name, "seconds") {
 				value /= 1000
 			}

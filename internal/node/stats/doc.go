@@ -1,7 +1,7 @@
 // Package stats reports the resource usage of the node and its pods: as the summary of the node's HTTP API, and as
 // metrics in Prometheus' text format, both under the names that standard monitoring tools expect.
 //
-// In: the runtime's ListPodSandboxStats, /proc, statfs, the pods' directories. Out: statsapi.Summary.
+// It builds a statsapi.Summary from the runtime's ListPodSandboxStats, /proc, statfs and the pod directories.
 //
 //	host.go      /proc and statfs → Host
 //	system.go    the cgroups of the agent, the runtime and all pods

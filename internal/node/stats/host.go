@@ -14,17 +14,16 @@ import (
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 )
 
-// userHZ is the unit of CPU times in /proc/stat; it is 100 in all values that Linux exposes to user space.
+// userHZ is the number of clock ticks per second in /proc/stat (USER_HZ).
 const userHZ = 100
 
-// Host is a sample of the host.
+// Host is a snapshot of the host's resource usage.
 type Host struct {
 	At   time.Time
 	Boot time.Time
 	// CPU is the time that all CPUs together were busy since boot.
 	CPU time.Duration
-	// Memory sizes in bytes. The working set is what can't be reclaimed without loss: everything except free memory and
-	// inactive file cache.
+	// Memory sizes in bytes. The working set is all memory except free memory and inactive file cache.
 	Total, Used, WorkingSet, RSS uint64
 	Swap, SwapFree               uint64
 	PageFaults, MajorFaults      uint64
@@ -99,7 +98,8 @@ func table(root fs.FS, name, separator string) (map[string]uint64, error) {
 	return out, nil
 }
 
-// readStat reads the CPU's times (user, nice, system, irq, softirq, steal; neither idle nor waiting) and the time of boot.
+// readStat reads the boot time and the busy CPU time (user, nice, system, irq, softirq and steal, but not idle or iowait)
+// from /proc/stat.
 func (h *Host) readStat(root fs.FS) error {
 	data, err := fs.ReadFile(root, "proc/stat")
 	if err != nil {
@@ -163,7 +163,7 @@ func number(root fs.FS, name string) int64 {
 	return n
 }
 
-// processes returns the number of threads, each of which uses a PID: the second number of loadavg's "1/234".
+// processes returns the number of threads, each of which uses a PID. It reads the "running/total" field of /proc/loadavg.
 func processes(root fs.FS) int64 {
 	data, err := fs.ReadFile(root, "proc/loadavg")
 	words := strings.Fields(string(data))
@@ -178,7 +178,7 @@ func processes(root fs.FS) int64 {
 	return n
 }
 
-// FileSystem is a sample of a file system.
+// FileSystem is a snapshot of a file system's space and inode usage.
 type FileSystem struct {
 	Capacity, Available, Used      uint64
 	Inodes, InodesFree, InodesUsed uint64
@@ -188,7 +188,7 @@ type FileSystem struct {
 func ReadFileSystem(path string) (FileSystem, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(path, &s); err != nil {
-		return FileSystem{}, fmt.Errorf("sample of the file system of %s: %w", path, err)
+		return FileSystem{}, fmt.Errorf("stat file system of %s: %w", path, err)
 	}
 	unit := uint64(s.Frsize)
 	return FileSystem{

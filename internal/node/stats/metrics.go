@@ -67,7 +67,7 @@ func (s *samples) gauge(name, help string, l labels, value *uint64, at metav1.Ti
 	}
 }
 
-// page serves the samples that write adds, and the metrics of the gatherers.
+// page returns a metrics handler that serves the samples from the write callback together with the gatherers' metrics.
 func page(log *slog.Logger, write func(context.Context, *samples), also ...prometheus.Gatherer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s, registry := &samples{}, prometheus.NewRegistry()
@@ -115,7 +115,7 @@ func (p *Provider) summaryOrNil(ctx context.Context, onlyCPUAndMemory bool) *sta
 	return summary
 }
 
-// agentMetrics adds those metrics of a kubelet's /metrics that describe the node and what runs on it.
+// agentMetrics adds the kubelet metrics for the node name, running pods and containers, and volume usage.
 func agentMetrics(s *samples, summary *statsapi.Summary) {
 	if summary == nil {
 		return
@@ -157,7 +157,7 @@ func claimMetrics(s *samples, pods []statsapi.PodStats) {
 	}
 }
 
-// volumeMetrics adds how many volumes of each type the pods want, and how many of them are mounted.
+// volumeMetrics adds the desired and actual (mounted) volume counts for each volume plugin.
 func (p *Provider) volumeMetrics(s *samples) {
 	if p.cfg.VolumePlugin == nil {
 		return

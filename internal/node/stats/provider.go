@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// minRateInterval is the minimum time between the samples of a rate.
+	// minRateInterval is the minimum time between two samples used to compute a CPU usage rate.
 	minRateInterval = 5 * time.Second
-	// A pod's disk usage is cached for diskShare times as long as the walk took, within bounds.
+	// A pod's disk usage is cached for diskShare times the duration of the directory walk, clamped to [diskLeast, diskMost].
 	diskShare           = 20
 	diskLeast, diskMost = 5 * time.Second, time.Minute
 )
@@ -54,21 +54,21 @@ type Config struct {
 	// ImagesDir holds images and containers' layers, possibly on a dedicated file system. If empty, they are in
 	// DataDir.
 	ImagesDir string
-	// DataDir is on the node's file system; PodsDir holds the pods' directories by UID, LogsDir their logs as
-	// <namespace>_<name>_<uid>/<container>.
+	// DataDir is any directory on the node's file system. PodsDir holds the pod directories, named by UID. LogsDir holds the
+	// pod logs as <namespace>_<name>_<uid>/<container>.
 	DataDir, PodsDir, LogsDir string
 	// Root is the host's root file system; nil means "/".
 	Root fs.FS
 	Log  *slog.Logger
 }
 
-// Provider samples the node.
+// Provider collects resource usage statistics for the node and its pods.
 type Provider struct {
 	cfg     Config
 	started time.Time
 
 	mu           sync.Mutex
-	host, system window // system has only the samples with system containers
+	host, system window // the system window holds only samples that include system containers
 
 	measuring sync.Mutex // held while directories are walked
 	disks     map[string]measuredPod
@@ -96,7 +96,7 @@ func New(cfg Config) (*Provider, error) {
 	return &Provider{cfg: cfg, started: time.Now()}, nil
 }
 
-// Summary samples everything, or CPU and memory only.
+// Summary returns the stats summary of the node and its pods. If onlyCPUAndMemory is set, it skips the disk measurements.
 func (p *Provider) Summary(ctx context.Context, onlyCPUAndMemory bool) (*statsapi.Summary, error) {
 	host, before, err := p.sample(true)
 	if err != nil {
@@ -167,7 +167,7 @@ func (p *Provider) sample(system bool) (now, before Host, err error) {
 // window holds two samples that are at least minRateInterval apart.
 type window struct{ older, newer Host }
 
-// add offers a new sample, and returns the one to compute rates from.
+// add stores the sample if minRateInterval has passed, and returns the older sample to use as the baseline for rates.
 func (w *window) add(now Host) Host {
 	if w.newer.At.IsZero() || now.At.Sub(w.newer.At) >= minRateInterval {
 		w.older, w.newer = w.newer, now

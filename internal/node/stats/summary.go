@@ -16,7 +16,7 @@ const (
 	labelContainerName = "io.kubernetes.container.name"
 )
 
-// defaultInterface is the only interface that upstream also reports outside the list.
+// defaultInterface is the interface whose stats the kubelet also reports in the top-level fields of NetworkStats.
 const defaultInterface = "eth0"
 
 // Input holds the inputs of a summary. The disk fields are nil if only CPU and memory were requested.
@@ -45,7 +45,7 @@ type PodDisk struct {
 	Volumes map[string]Usage
 	// Logs is the disk usage of logs, by container.
 	Logs map[string]Usage
-	// Files are /etc/hosts and the termination messages.
+	// Files is the disk usage of /etc/hosts and the termination message files.
 	Files Usage
 }
 
@@ -116,7 +116,7 @@ func fileSystem(at metav1.Time, s *FileSystem) *statsapi.FsStats {
 		InodesFree: &s.InodesFree, Inodes: &s.Inodes, InodesUsed: &s.InodesUsed}
 }
 
-// usage returns the stats for a part of the node's file system.
+// usage returns the file system's stats, with the used bytes and inodes replaced by the given values.
 func usage(at metav1.Time, s *FileSystem, used Usage) *statsapi.FsStats {
 	out := fileSystem(at, s)
 	out.UsedBytes, out.InodesUsed = &used.Bytes, &used.Inodes
@@ -211,7 +211,7 @@ func containerStats(in Input, c *runtimeapi.ContainerStats, pod *v1.Pod, disk Po
 	return out, used
 }
 
-// cgroupStats converts the usage that a cgroup accounts for.
+// cgroupStats converts CRI CPU, memory, I/O and swap stats to the summary API format.
 func cgroupStats(name string, started metav1.Time, c *runtimeapi.ContainerStats) statsapi.ContainerStats {
 	out := statsapi.ContainerStats{Name: name, StartTime: started, CPU: cpu(c.GetCpu()), Memory: memory(c.GetMemory()), IO: ioStats(c.GetIo())}
 	if swap := c.GetSwap(); swap != nil {

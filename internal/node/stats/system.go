@@ -12,12 +12,12 @@ import (
 	statsapi "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
 )
 
-// Cgroups are the paths of the cgroups that the summary lists as system containers, besides the agent's own. Those that
-// are empty or missing are left out.
+// Cgroups are the paths of the cgroups that the summary lists as system containers, besides the agent's own. Empty
+// paths and nonexistent cgroups are skipped.
 type Cgroups struct{ Pods, Runtime, Misc string }
 
-// addRootCgroup takes the node's memory usage from the root cgroup, like upstream, so that a node in a container
-// reports the container's usage. The real root of cgroup v2 has no such counters.
+// addRootCgroup takes the node's memory usage from the root cgroup, like upstream, so that a node in a container reports the
+// container's usage. The host's cgroup v2 root has no memory counters, so the values from /proc are kept in that case.
 func (p *Provider) addRootCgroup(h *Host) {
 	if p.cfg.ReadCgroup == nil {
 		return
@@ -69,7 +69,7 @@ func systemContainers(in Input) (out []statsapi.ContainerStats) {
 		if c.CPU != nil {
 			c.CPU.UsageNanoCores = rate(cpuSample(in.Before.System[name]), cpuSample(in.Host.System[name]))
 		}
-		// Pods without a common limit can use all of the host's memory.
+		// If the pods cgroup has no memory limit, compute its available memory from the host's total.
 		if m := c.Memory; name == statsapi.SystemContainerPods && m != nil && m.AvailableBytes == nil && m.WorkingSetBytes != nil {
 			m.AvailableBytes = new(in.Host.Total - min(*m.WorkingSetBytes, in.Host.Total))
 		}
@@ -78,7 +78,7 @@ func systemContainers(in Input) (out []statsapi.ContainerStats) {
 	return out
 }
 
-// cpuSample returns a cgroup's CPU time in the form that rate takes.
+// cpuSample wraps a cgroup's CPU time in a Host value, so that it can be passed to the rate function.
 func cpuSample(c *runtimeapi.ContainerStats) Host {
 	if c.GetCpu() == nil {
 		return Host{}

@@ -47,7 +47,7 @@ func New(unsafe []string) (Allowed, field.ErrorList) {
 		name := Normalize(strings.TrimSuffix(pattern, "*"))
 		if namespace(name) == "" {
 			errs = append(errs, field.Invalid(field.NewPath("allowedUnsafeSysctls").Index(i), pattern,
-				"is not known to be kept apart for each pod; there are kernel.shm*, kernel.msg*, kernel.sem, fs.mqueue.*, net.* and user.*"))
+				"is not a known namespaced sysctl; supported sysctls are kernel.shm*, kernel.msg*, kernel.sem, fs.mqueue.*, net.* and user.*"))
 			continue
 		}
 		if strings.HasSuffix(pattern, "*") {

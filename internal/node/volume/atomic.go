@@ -21,17 +21,17 @@ const (
 	stampLayout = "..2006_01_02_15_04_05."
 )
 
-// writeAtomic makes dir show exactly the payload. Readers see the old files or the new ones, never a mix: files go into
-// a new directory "..<time>", and one rename moves the link "..data" over to it; what users open (dir/key) is a link to
-// ..data/key. The "own" callback is called on the new directory before it becomes visible. It returns whether anything
-// changed.
+// writeAtomic replaces the contents of dir with the payload and reports whether anything changed. Readers see either
+// the old or the new files, never a mix: the files are written to a new "..<time>" directory, and one rename points the
+// "..data" symlink at it. Each visible path (dir/key) is a symlink to ..data/key. The "own" callback sets the ownership
+// of the new directory before it becomes visible.
 //
 //	dir/key      -> ..data/key
 //	dir/sub      -> ..data/sub
 //	dir/..data   -> ..2026_11_22_22_52_43.123456789
 //	dir/..2026_11_22_22_52_43.123456789/{key,sub/file}
 //
-// A crash at any point leaves a directory that the next call completes or cleans.
+// If a crash interrupts writeAtomic, the next call completes the update or cleans up.
 func writeAtomic(dir string, payload Payload, own func(directory string) error) (changed bool, err error) {
 	if err := payload.validate(); err != nil {
 		return false, err
@@ -56,14 +56,14 @@ func writeAtomic(dir string, payload Payload, own func(directory string) error) 
 	return true, errors.Join(linkNames(dir, payload), removeOldDirs(dir, fresh))
 }
 
-// written reports whether a payload was ever completed in dir.
+// written reports whether writeAtomic has ever published a payload in dir.
 func written(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, dataLink))
 	return err == nil
 }
 
-// holds reports whether the directory has the files of the payload. Modes are not compared: fsGroup changes them after
-// the writing.
+// holds reports whether the directory contains exactly the payload's files. Modes are not compared, because fsGroup
+// changes them after the files are written.
 func holds(directory string, payload Payload) bool {
 	files := 0
 	err := filepath.WalkDir(directory, func(name string, entry fs.DirEntry, err error) error {
@@ -78,7 +78,7 @@ func holds(directory string, payload Payload) bool {
 		if !ok {
 			return fs.ErrNotExist
 		}
-		have, err := os.ReadFile(name) // no container can write to these volumes
+		have, err := os.ReadFile(name) // safe to open by path: containers cannot write to these volumes
 		if err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func writeDir(dir string, payload Payload) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// MkdirTemp makes it 0700; users other than root read these files too.
+	// MkdirTemp uses mode 0700, but non-root users must be able to read these files.
 	if err := os.Chmod(directory, 0o755); err != nil {
 		return "", errors.Join(err, tree.Remove(directory))
 	}
@@ -136,8 +136,8 @@ func swapLink(dir, directory string) error {
 	return os.Rename(temporary, filepath.Join(dir, dataLink))
 }
 
-// linkNames creates the top-level links that the payload needs and removes those that it no longer needs. Other files
-// and directories are mount points of volumes inside this one, and stay.
+// linkNames creates the top-level links that the payload needs and removes those that it no longer needs. Entries that
+// are not symlinks are mount points of nested volumes and are kept.
 func linkNames(dir string, payload Payload) error {
 	want := map[string]bool{}
 	for name := range payload {
@@ -163,7 +163,7 @@ func linkNames(dir string, payload Payload) error {
 	return errors.Join(errs...)
 }
 
-// removeOldDirs removes all data directories but one, also those that a crash left incomplete.
+// removeOldDirs removes all timestamped data directories except the given one, including incomplete ones left by a crash.
 func removeOldDirs(dir, keep string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -31,7 +31,7 @@ const (
 
 var errNotIssued = errors.New("credential bundle is not issued yet")
 
-// credential is a pod's certificate, from the first request on:
+// credential tracks the lifecycle of one pod certificate:
 //
 //	(none) ──request──▶ pending ──issued──▶ current ──refreshAt──▶ current and pending ──issued──▶ current
 //	                       └──denied or failed──▶ refused, for good
@@ -54,8 +54,8 @@ type pendingRequest struct {
 }
 
 // currentCredential returns the credential that a pod should have now. It requests a certificate when one is due and
-// picks up the signer's response to an earlier request. A certificate in use is kept when that fails: only a credential
-// without one returns the error.
+// picks up the signer's response to an earlier request. If renewal fails, the current certificate is kept, and an error
+// is returned only if the signer rejected the request or no certificate exists yet.
 func (m *Manager) currentCredential(ctx context.Context, pod *v1.Pod, want *v1.PodCertificateProjection, c credential) (credential, error) {
 	switch {
 	case c.rejected != nil:
@@ -122,7 +122,7 @@ func (c *credential) update(request *certificatesv1.PodCertificateRequest) (resp
 	return false, nil
 }
 
-// createRequest creates a key and a PodCertificateRequest for it, which proves that the requester has the key.
+// createRequest generates a private key and creates a PodCertificateRequest that includes proof of possession of the key.
 func (m *Manager) createRequest(ctx context.Context, pod *v1.Pod, want *v1.PodCertificateProjection) (*pendingRequest, error) {
 	if m.cfg.Node == nil || m.cfg.Node() == nil {
 		return nil, errors.New("a pod certificate requires a registered node")

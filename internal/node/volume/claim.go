@@ -14,7 +14,7 @@ import (
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 )
 
-// claimProtection is the finalizer that keeps a claim that is being deleted until its pods are gone.
+// claimProtection is the finalizer that delays a claim's deletion until no pod uses the claim.
 const claimProtection = "kubernetes.io/pvc-protection"
 
 // ProcessError reports why a volume's source could not be resolved. Its text is the message of a FailedMount event.
@@ -29,7 +29,7 @@ func (e *ProcessError) Error() string {
 
 func (e *ProcessError) Unwrap() error { return e.Err }
 
-// claimedVolume returns the PersistentVolume that the claim is bound to, if the pod may have it here.
+// claimedVolume returns the PersistentVolume that the claim is bound to, after checking its node affinity and volume mode.
 func (m *Manager) claimedVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume, name string) (*v1.PersistentVolume, error) {
 	volume, err := m.boundVolume(ctx, pod, vol, name)
 	if err == nil {
@@ -81,7 +81,7 @@ func (m *Manager) checkNode(volume *v1.PersistentVolume) error {
 	}
 	node := m.cfg.Node()
 	if node == nil {
-		return nil // not registered yet
+		return nil // the node is not registered yet
 	}
 	if err := storagehelpers.CheckNodeAffinity(volume, node.Labels); err != nil {
 		return fmt.Errorf("MapVolume.NodeAffinity check failed for volume %q : %w", volume.Name, err)
@@ -89,7 +89,7 @@ func (m *Manager) checkNode(volume *v1.PersistentVolume) error {
 	return nil
 }
 
-// checkMode verifies that the pod mounts a file system volume and uses a block volume as a device.
+// checkMode verifies that the pod uses a Filesystem volume only in volumeMounts and a Block volume only in volumeDevices.
 func checkMode(pod *v1.Pod, name string, volume *v1.PersistentVolume) error {
 	mode := v1.PersistentVolumeFilesystem
 	if volume.Spec.VolumeMode != nil {
@@ -119,7 +119,7 @@ func (m *Manager) reserve(v *podVolume) error {
 	return makeVolumeDir(v.dir)
 }
 
-// errInUse has upstream's wording.
+// The text of errInUse matches the kubelet's error.
 var errInUse = errors.New("volume uses the ReadWriteOncePod access mode and is already in use by another pod")
 
 // InUse reports whether a pod on this node uses the local PersistentVolume, even a pod already deleted from the API.

@@ -13,23 +13,24 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// apiContents are the contents of a volume that come from the API.
+// apiContents generates a volume's files from API objects.
 type apiContents interface {
 	plugin() string
 	// objects lists the API objects that the contents depend on, other than the pod.
 	objects(namespace string) []Ref
-	// payload builds the files. allocatable is the default for limits that containers don't set.
+	// payload builds the volume's files. Unset container limits default to the node's allocatable resources.
 	payload(pod *v1.Pod, in *inputs, allocatable v1.ResourceList) (Payload, error)
 }
 
-// Storage media of a contentVolume. ConfigMaps are not secret, so they are stored on disk to save memory. Everything
-// else never touches a disk.
+// Storage media of a contentVolume. ConfigMaps are not secret, so they are stored on disk to save memory. Secret, downward API
+// and projected volumes use tmpfs.
 const (
 	onDisk   = false
 	inMemory = true
 )
 
-// contentVolume is a volume with contents from the API. It is written again when these change, and no container may write to it.
+// contentVolume is a ConfigMap, Secret, downward API or projected volume. It is rewritten when its API objects change, and is
+// read-only for containers.
 type contentVolume struct {
 	apiContents
 	tmpfs bool
@@ -185,7 +186,7 @@ func (p projectedContents) source(i int, pod *v1.Pod, in *inputs, allocatable v1
 	case s.ClusterTrustBundle != nil:
 		return trustBundleFile(in, s.ClusterTrustBundle, mode, user, own)
 	}
-	return nil, errors.New("projected source of a kind that is not supported on this node")
+	return nil, errors.New("this projected volume source type is not supported on this node")
 }
 
 func configMapFiles(in *inputs, namespace, name string, items []v1.KeyToPath, mode *int32, user *int64, optional bool) (Payload, error) {

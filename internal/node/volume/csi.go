@@ -13,16 +13,16 @@ import (
 	"github.com/proa-project/proa/internal/node/csi"
 )
 
-// republishEvery is how often a driver that asks for it (CSIDriver requiresRepublish) publishes a volume again, mostly to get new tokens.
+// republishEvery is how often volumes are republished for drivers that set requiresRepublish, mainly to refresh their tokens.
 const republishEvery = time.Minute
 
 // CSI mounts volumes through CSI drivers.
 type CSI interface {
-	// Mount publishes the volume in dir. If again is set, it republishes a volume that is already published.
+	// Mount publishes the volume in dir. If the last argument is true, it republishes a volume that is already published.
 	Mount(ctx context.Context, v *csi.Volume, dir string, again bool) (csi.Mounted, error)
-	// Unmount removes what Mount created in dir, even if that was before a restart.
+	// Unmount undoes Mount for dir, even after an agent restart.
 	Unmount(ctx context.Context, dir string) error
-	// Expand has the driver expand the volume in dir, if its PersistentVolume has become larger.
+	// Expand asks the driver to expand the volume in dir, if its PersistentVolume has become larger.
 	Expand(ctx context.Context, v *csi.Volume, dir string) error
 }
 
@@ -32,7 +32,7 @@ var errNoCSI = errors.New("this node has no CSI drivers")
 
 // csiVolume is a volume that a CSI driver mounts.
 type csiVolume struct {
-	// inline is set for a volume with the pod's lifetime, and nil for a PersistentVolume.
+	// inline is set for an ephemeral inline volume, and nil for a PersistentVolume.
 	inline  *v1.CSIVolumeSource
 	mounted csi.Mounted
 }
@@ -61,7 +61,7 @@ func (c *csiVolume) setUp(ctx context.Context, m *Manager, v *podVolume, _ *inpu
 		return err
 	}
 	if c.mounted.Fresh && c.inline != nil {
-		// An inline volume starts empty each time it is published, including after a reboot.
+		// An inline volume starts empty each time it is published, including after a reboot, so fsGroup must be applied again.
 		if err := markFirstMount(v.dir); err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func (c *csiVolume) setUp(ctx context.Context, m *Manager, v *podVolume, _ *inpu
 		return setGroup(c.mounted.Path, fsGroup(v.pod), false, changePolicy(v.pod))
 	})
 	if err != nil {
-		// The next attempt publishes the volume again.
+		// Unmount, so that the next attempt publishes the volume again.
 		return errors.Join(fmt.Errorf("applyFSGroup failed for vol %s: %w", v.name, err), m.cfg.CSI.Unmount(ctx, v.dir))
 	}
 	return nil
@@ -106,8 +106,8 @@ func (t *republishTask) stop() {
 	}
 }
 
-// republish republishes the pod's volumes whose drivers require it, unless the previous republish is still running. It
-// does not wait for them. The caller holds the state's lock.
+// republish republishes the pod's volumes whose drivers require it, unless the previous republish is still running. The work runs
+// in the background. The caller holds the state's lock.
 func (m *Manager) republish(ctx context.Context, state *podState) {
 	if t := state.republishing; t != nil {
 		select {

@@ -14,7 +14,7 @@ func (m *Manager) Devices(ctx context.Context, pod *v1.Pod, c *v1.Container) ([]
 	for _, want := range c.VolumeDevices {
 		vol := findVolume(pod, want.Name)
 		if vol == nil {
-			return nil, fmt.Errorf("volume %q of container %q is not among the pod's", want.Name, c.Name)
+			return nil, fmt.Errorf("volume %q of container %q is not defined in the pod spec", want.Name, c.Name)
 		}
 		v, err := m.readyVolume(ctx, pod, vol)
 		if err != nil {

@@ -1,8 +1,8 @@
 // Package volume sets up the volumes of pods on this node, keeps their contents current, and tears them down.
 //
-// In: pods; ConfigMaps, Secrets, tokens and trust bundles through the client. Out: directories and mounts below
-// <Root>/<uid>/volumes/<plugin>/<volume>, CRI mounts for a container, and a call of Run's function when a pod whose
-// Setup failed may succeed now.
+// The inputs are pods and the ConfigMaps, Secrets, tokens and trust bundles that they reference. The outputs are
+// directories and mounts below <Root>/<uid>/volumes/<plugin>/<volume>, and CRI mounts for containers. The callback
+// passed to Run signals when a failed Setup is worth retrying.
 //
 //	manager.go      Manager: Setup, TearDown and the refreshing of contents; one lock per pod
 //	types.go        volumeType, and the two lists of the types that there are; each type has a file of its own:
@@ -21,6 +21,6 @@
 //	mounts.go, devices.go, subpath.go  what a container gets of the volumes
 //	teardown.go     unmounts first, then removes, never across a mount
 //
-// The directories are the only persistent state: after a restart Setup finds what is there and resumes, and TearDown
-// needs nothing but the pod's UID, so that pods deleted while the agent was down are found (Present) and cleaned up.
+// The directories are the only persistent state. After a restart, Setup reuses the existing directories. TearDown
+// needs only the pod's UID, so pods deleted while the agent was down can be found with Present and cleaned up.
 package volume

@@ -12,8 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// downwardPayload builds files from the pod's fields. allocatable is the default for limits that a container doesn't
-// set.
+// downwardPayload builds files from the pod's fields. Unset container limits default to the node's allocatable resources.
 func downwardPayload(pod *v1.Pod, items []v1.DownwardAPIVolumeFile, mode *int32, user *int64, allocatable v1.ResourceList) (Payload, error) {
 	out := Payload{}
 	var errs []error

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// tmpfsMode is the mode that the kernel gives a tmpfs, and so that of upstream's volumes in memory.
+// tmpfsMode is the kernel's default mode for a tmpfs, and therefore the mode of the kubelet's memory-backed volumes.
 const tmpfsMode = 0o777 | fs.ModeSticky
 
 // emptyDir is an empty directory on the node's disk or in memory, which lives as long as the pod.
@@ -36,8 +36,8 @@ func (e emptyDir) setUp(_ context.Context, m *Manager, v *podVolume, _ *inputs) 
 	return setupEmptyDir(v.pod, e.EmptyDirVolumeSource, v.dir, memory.Value())
 }
 
-// setupEmptyDir makes dir an empty directory of the source's medium. A directory that is there keeps its contents and
-// its mode: it lives as long as the pod. memoryBytes is the node's memory, 0 if that is not known.
+// setupEmptyDir creates dir on the source's medium. An existing directory keeps its contents and mode, because an
+// emptyDir lives as long as the pod. memoryBytes is the node's memory, or 0 if unknown.
 func setupEmptyDir(pod *v1.Pod, source *v1.EmptyDirVolumeSource, dir string, memoryBytes int64) error {
 	mode := fs.FileMode(0o777)
 	if source.Medium == v1.StorageMediumMemory {
@@ -77,7 +77,7 @@ func setupEmptyDir(pod *v1.Pod, source *v1.EmptyDirVolumeSource, dir string, mem
 	return setGroup(dir, fsGroup(pod), false, nil)
 }
 
-// unixMode turns API mode bits, sticky and set-id included, into Go's.
+// unixMode converts Unix mode bits, including sticky, setuid and setgid, to an fs.FileMode.
 func unixMode(bits int32) fs.FileMode {
 	mode := fs.FileMode(bits) & fs.ModePerm
 	for bit, flag := range map[int32]fs.FileMode{0o1000: fs.ModeSticky, 0o2000: fs.ModeSetgid, 0o4000: fs.ModeSetuid} {
@@ -100,8 +100,8 @@ func makeDir(dir string, mode fs.FileMode) (isNew bool, err error) {
 	return true, os.Chmod(dir, mode)
 }
 
-// memorySize is the size of a volume in memory: the smallest of its own limit, the pod's memory limit and the node's
-// memory. With 0 the kernel's default applies, which is half of the memory.
+// memorySize returns the size of a memory-backed volume: the smallest of its sizeLimit, the pod's memory limit and
+// the node's memory. A result of 0 selects the kernel's default, half of RAM.
 func memorySize(pod *v1.Pod, limit *resource.Quantity, memoryBytes int64) int64 {
 	size := memoryBytes
 	for _, candidate := range []int64{podMemoryLimit(pod), quantityOrZero(limit)} {
@@ -119,7 +119,8 @@ func quantityOrZero(q *resource.Quantity) int64 {
 	return saturate.Value(*q)
 }
 
-// podMemoryLimit is the pod's own memory limit, or the sum of its containers'; 0 when one of them has none.
+// podMemoryLimit returns the pod-level memory limit if set. Otherwise it returns the sum of the container limits, or
+// 0 if any container is unlimited.
 func podMemoryLimit(pod *v1.Pod) int64 {
 	if pod.Spec.Resources != nil {
 		if q, ok := pod.Spec.Resources.Limits[v1.ResourceMemory]; ok {
@@ -142,7 +143,7 @@ func mountTmpfs(dir string, mode fs.FileMode, size int64) error {
 	if size > 0 {
 		options += fmt.Sprintf(",size=%d", size)
 	}
-	// Secrets must not be swapped out. Kernels before 6.3 don't know the option.
+	// Secrets must not be swapped out. Kernels before 6.3 reject noswap, so retry without it.
 	err := unix.Mount("tmpfs", dir, "tmpfs", 0, options+",noswap")
 	if errors.Is(err, unix.EINVAL) {
 		err = unix.Mount("tmpfs", dir, "tmpfs", 0, options)

@@ -40,7 +40,7 @@ func (m *Manager) expandVolumes(ctx context.Context) {
 	}
 }
 
-// expand does not wait until the volumes are expanded. The caller holds the state's lock.
+// expand starts expanding the pod's volumes in the background. The caller holds the state's lock.
 func (m *Manager) expand(ctx context.Context, state *podState) {
 	for _, v := range state.volumes {
 		kind, is := v.kind.(expandable)

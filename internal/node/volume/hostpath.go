@@ -11,7 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// hostPath is a file or directory of the node.
+// hostPath is the volume type for a file or directory on the host.
 type hostPath struct{ *v1.HostPathVolumeSource }
 
 var _ volumeType = hostPath{}
@@ -22,8 +22,8 @@ func (h hostPath) setUp(context.Context, *Manager, *podVolume, *inputs) error {
 	return checkHostPath(h.HostPathVolumeSource)
 }
 
-// hostPath creates a missing directory, as the runtimes used with the kubelet do. If the source has a type, setUp has
-// already verified that the path exists.
+// hostPath returns the path and creates a directory there if it is missing, as other CRI runtimes do. If the source has
+// a type, setUp has already verified that the path exists.
 func (h hostPath) hostPath(*podVolume) (string, error) {
 	if _, err := os.Lstat(h.Path); errors.Is(err, fs.ErrNotExist) {
 		return h.Path, os.MkdirAll(h.Path, 0o755)

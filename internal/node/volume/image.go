@@ -6,8 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// image is a volume that shows an image or OCI artifact. The agent pulls it as it pulls containers' images and the runtime mounts
-// it, so there is nothing to set up.
+// image is the volume type for an image or OCI artifact. It needs no setup: the agent pulls the image like a container image, and
+// the runtime mounts it.
 type image struct{ *v1.ImageVolumeSource }
 
 var _ volumeType = image{}

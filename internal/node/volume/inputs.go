@@ -33,8 +33,8 @@ type issuedCertificate struct {
 	err        error
 }
 
-// readInputs reads all that the pod's volumes need, in parallel. The first time it reads directly from the API server,
-// because the watches may be stale. The caller holds the state's lock.
+// readInputs reads the objects, tokens and certificates for the pod's volumes, in parallel. The first time it reads
+// directly from the API server, because the watches may be stale. The caller holds the state's lock.
 func (m *Manager) readInputs(ctx context.Context, state *podState, first bool) *inputs {
 	out := &inputs{objects: map[Ref]readObjects{}, tokens: map[projection]issuedToken{}, certificates: map[projection]issuedCertificate{}}
 	read := m.objects.latest
@@ -89,7 +89,7 @@ type projection struct {
 	source int
 }
 
-// projections returns what pick finds in the sources of the pod's projected volumes.
+// projections applies the pick function to each source of the pod's projected volumes and returns the non-nil results.
 func projections[T any](pod *v1.Pod, pick func(*v1.VolumeProjection) *T) map[projection]*T {
 	out := map[projection]*T{}
 	for _, vol := range usedVolumes(pod) {
@@ -113,7 +113,7 @@ func certificatesOf(pod *v1.Pod) map[projection]*v1.PodCertificateProjection {
 	return projections(pod, func(s *v1.VolumeProjection) *v1.PodCertificateProjection { return s.PodCertificate })
 }
 
-// object returns the one object of ref, or nil where it is optional and missing.
+// object returns the object that ref names, or nil if it is optional and missing.
 func object[T runtime.Object](in *inputs, ref Ref, optional bool) (T, error) {
 	var none T
 	got := in.objects[ref]

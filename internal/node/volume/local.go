@@ -19,11 +19,11 @@ import (
 
 const localPlugin = "kubernetes.io~local-volume"
 
-// local is a directory or a block device of this node, as a PersistentVolume. A device is either given to containers as
-// it is, or it holds a file system.
+// local is the volume type for a local PersistentVolume: a directory or block device on this node. A device is either
+// passed to containers as a raw device or mounted as a file system.
 type local struct {
 	path string
-	// fsType of a device; "" is ext4.
+	// fsType is the device's file system type. Empty means ext4.
 	fsType string
 }
 
@@ -41,8 +41,8 @@ func (l local) hostPath(v *podVolume) (string, error) {
 	return l.path, nil
 }
 
-// mountPoint is where the file system of a device is mounted for a pod. It lies below the volume's directory, whose
-// mode onFirstMount needs.
+// mountPoint returns where a device's file system is mounted for a pod. It is a subdirectory, because a mount on v.dir
+// would hide the mode bit that onFirstMount checks.
 func (local) mountPoint(v *podVolume) string { return filepath.Join(v.dir, "mount") }
 
 // setUp checks the directory or device, and mounts a device with a file system. It applies fsGroup when the pod first
@@ -78,11 +78,10 @@ func (l local) setUp(_ context.Context, _ *Manager, v *podVolume, _ *inputs) err
 	})
 }
 
-// formatting is held while a device is mounted: two pods that start concurrently must not both find it empty and format
-// it.
+// formatting serializes mountDevice, so that two pods starting concurrently cannot both find a device empty and format it.
 var formatting sync.Mutex
 
-// mountDevice mounts the device's file system at target, and creates one first if the device is empty. Each pod has a
+// mountDevice mounts the device's file system at target, formatting the device first if it is empty. Each pod has a
 // mount of its own; the kernel shares the file system between them.
 func (l local) mountDevice(v *podVolume, target string) error {
 	formatting.Lock()
@@ -97,8 +96,8 @@ func (l local) mountDevice(v *podVolume, target string) error {
 	return mounter.FormatAndMount(l.path, target, l.fsType, v.persistent.Spec.MountOptions)
 }
 
-// expander expands the file system on a device that has grown. Directories and raw devices need no resizing, but their
-// claims also wait for node expansion.
+// expander returns a function that expands the file system on a device that has grown. Directories and raw devices need
+// no resizing, but their claims also wait for node expansion.
 func (l local) expander(m *Manager, v *podVolume) func(context.Context) error {
 	if m.cfg.Claims == nil || v.readOnly || localpath.Directory(v.persistent, m.cfg.Storage) != "" {
 		return nil

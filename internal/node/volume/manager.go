@@ -33,7 +33,8 @@ const (
 	retryToken = 10 * time.Second
 	// retryBusy is the requeue delay for refreshing a pod whose volumes are being set up or torn down.
 	retryBusy = time.Second
-	// refreshWorkers is how many pods are refreshed at the same time: a signer of certificates may take seconds for each.
+	// refreshWorkers is the number of pods refreshed concurrently. Several are needed because a certificate signer may
+	// take seconds per pod.
 	refreshWorkers = 4
 )
 
@@ -43,9 +44,9 @@ type Config struct {
 	Root string
 	// Storage is the provisioner's root directory for volumes of the built-in storage class.
 	Storage string
-	// Client reads the objects that volumes are made of.
+	// Client reads the API objects that volumes reference.
 	Client kubernetes.Interface
-	// Allocatable is what the node offers to pods: it is the default for limits that are not set. May be nil.
+	// Allocatable returns the node's allocatable resources, which are the default for unset limits. It may be nil.
 	Allocatable func() v1.ResourceList
 	// RecursiveReadOnly reports whether a runtime handler can mount recursively read-only; nil means false.
 	RecursiveReadOnly func(handler string) bool
@@ -70,7 +71,7 @@ type Manager struct {
 	mu    sync.Mutex
 	pods  map[types.UID]*podState
 	users map[Ref]map[types.UID]bool
-	// unblocked is called with pods whose Setup failed and may work now.
+	// unblocked is called for each pod whose failed Setup is worth retrying.
 	unblocked func(types.UID)
 }
 
@@ -85,7 +86,7 @@ type podState struct {
 	credentials map[projection]credential
 	// volumes holds the volumes that are set up, by their names in the pod.
 	volumes map[string]*podVolume
-	// republishing is the task that has drivers publish the pod's volumes again; nil if there is none.
+	// republishing is the most recent CSI republish task for the pod, or nil.
 	republishing *republishTask
 	// ready is set once Setup has succeeded. gone is set once TearDown has begun; a caller that waited for the lock
 	// must then start over.
@@ -125,8 +126,8 @@ func New(cfg Config) (*Manager, error) {
 	return m, nil
 }
 
-// Run refreshes volumes as objects change and tokens age, until ctx is done. changed is called for pods whose Setup
-// failed and may work now, since something that they wait for has changed.
+// Run refreshes volumes as objects change and tokens age, until ctx is done. It invokes the callback for a pod whose
+// Setup failed when an object that the pod needs has changed.
 func (m *Manager) Run(ctx context.Context, changed func(types.UID)) error {
 	m.mu.Lock()
 	m.unblocked = changed
@@ -155,7 +156,7 @@ func (m *Manager) refreshNext(ctx context.Context) bool {
 	}
 	defer m.queue.Done(uid)
 	if err := m.refresh(ctx, uid); err != nil {
-		m.cfg.Log.Warn("Volumes not refreshed, will be tried again", "podUID", uid, "err", err)
+		m.cfg.Log.Warn("Failed to refresh volumes, will retry", "podUID", uid, "err", err)
 		m.queue.AddRateLimited(uid)
 		return true
 	}
@@ -186,7 +187,8 @@ func (m *Manager) Setup(ctx context.Context, pod *v1.Pod) error {
 	return nil
 }
 
-// lockState returns the pod's state with its lock held; a state that TearDown finished with meanwhile is replaced.
+// lockState returns the pod's state, locked. If TearDown discarded the state while lockState was waiting,
+// it creates a new one.
 func (m *Manager) lockState(uid types.UID) *podState {
 	for {
 		m.mu.Lock()
@@ -267,7 +269,7 @@ func (m *Manager) refresh(ctx context.Context, uid types.UID) error {
 	case state.gone || state.pod == nil:
 		return nil
 	case !state.ready:
-		// The caller repeats Setup, which also reports what is still missing.
+		// Setup has not succeeded yet. Ask the agent to retry it, so that any remaining errors are reported.
 		if unblocked != nil {
 			unblocked(uid)
 		}
@@ -343,7 +345,7 @@ func (m *Manager) forget(uid types.UID, state *podState) {
 	delete(m.pods, uid)
 }
 
-// Present lists the pods that have something to tear down, by what is on disk and in the mount table.
+// Present lists the pods with volumes to tear down, by scanning the disk and the mount table.
 func (m *Manager) Present() ([]types.UID, error) {
 	found := map[types.UID]bool{}
 	for _, directory := range []string{volumesDir, subPathsDir} {
@@ -377,8 +379,8 @@ func (m *Manager) Path(pod *v1.Pod, volume string) (string, error) {
 	return v.kind.hostPath(v)
 }
 
-// readyVolume returns a volume that is set up. Setup has normally done that, except for an ephemeral container that
-// mounts what none of the other containers does.
+// readyVolume returns the volume, calling Setup first if necessary. That happens when an ephemeral container mounts a
+// volume that no other container uses.
 func (m *Manager) readyVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume) (*podVolume, error) {
 	if v := m.volumeOf(pod.UID, vol.Name); v != nil {
 		return v, nil

@@ -37,9 +37,9 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 	want := &c.VolumeMounts[index]
 	vol := findVolume(pod, want.Name)
 	if vol == nil {
-		return nil, fmt.Errorf("volume %q of container %q is not among the pod's", want.Name, c.Name)
+		return nil, fmt.Errorf("volume %q of container %q is not defined in the pod spec", want.Name, c.Name)
 	}
-	if len(want.MountPath) > maxPathLength { // every component may become a directory
+	if len(want.MountPath) > maxPathLength { // bounded, because a directory may be created for each path component
 		return nil, fmt.Errorf("mountPath of volume %q of container %q must not be longer than %d bytes", want.Name, c.Name, maxPathLength)
 	}
 	subPath, err := expandSubPath(want, c.Name, env)
@@ -84,7 +84,7 @@ func (m *Manager) mount(ctx context.Context, pod *v1.Pod, c *v1.Container, index
 	return out, nil
 }
 
-// pinSubPath mounts what subPath names in the volume at target in podDir, where no later change of links can redirect it.
+// pinSubPath bind-mounts the volume's subPath at target in podDir, so that later symlink changes cannot redirect it.
 func pinSubPath(hostPath, subPath, podDir, target string, propagation runtimeapi.MountPropagation) error {
 	source, err := openSubPath(hostPath, subPath)
 	if err != nil {
@@ -102,8 +102,8 @@ func findVolume(pod *v1.Pod, name string) *v1.Volume {
 	return &pod.Spec.Volumes[i]
 }
 
-// relabels reports whether the runtime gives the volume's files the pod's SELinux label. Files of the host and of other
-// hosts keep theirs, as with upstream's kubelet.
+// relabels reports whether the runtime gives the volume's files the pod's SELinux label. As in the kubelet, host paths
+// and network volumes keep their labels.
 func relabels(kind volumeType) bool {
 	switch kind.(type) {
 	case emptyDir, contentVolume, local:
@@ -154,8 +154,8 @@ func (m *Manager) recursiveReadOnly(pod *v1.Pod, want *v1.VolumeMount) (bool, er
 	return false, fmt.Errorf("unknown recursive read-only mode %q", *want.RecursiveReadOnly)
 }
 
-// expandSubPath returns subPath, or subPathExpr with the values of its variables. An unset or empty variable is an
-// error, since another directory would be mounted silently.
+// expandSubPath returns subPath, or subPathExpr with its variables expanded. An unset or empty variable is an error,
+// because it would silently select the wrong directory.
 func expandSubPath(want *v1.VolumeMount, container string, env map[string]string) (string, error) {
 	if want.SubPathExpr == "" {
 		return want.SubPath, nil

@@ -15,7 +15,7 @@ import (
 
 // makeNestedMountPoints creates the mount points of volumes that a container mounts inside a ConfigMap, Secret,
 // downward API or projected volume. The runtime can't make them, because these volumes are read-only in the container.
-// mounts are those of c.VolumeMounts, in the same order.
+// The mounts slice must be in the same order as c.VolumeMounts.
 func makeNestedMountPoints(pod *v1.Pod, c *v1.Container, mounts []*runtimeapi.Mount) error {
 	type place struct {
 		dir   string // the clean path in the container, with a trailing slash
@@ -25,7 +25,7 @@ func makeNestedMountPoints(pod *v1.Pod, c *v1.Container, mounts []*runtimeapi.Mo
 	for i, m := range mounts {
 		places[i] = place{strings.TrimSuffix(filepath.Clean(m.ContainerPath), "/") + "/", i}
 	}
-	// In this order every mount is directly followed by those below it.
+	// Sort so that each mount is immediately followed by the mounts nested in it.
 	slices.SortStableFunc(places, func(a, b place) int { return strings.Compare(a.dir, b.dir) })
 	var enclosing []place
 	for _, inner := range places {

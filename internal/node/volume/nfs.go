@@ -11,8 +11,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// nfs is a directory that an NFS server exports. mount(8) mounts it: its helper mount.nfs, which must be installed on
-// the node, negotiates the protocol version.
+// nfs is the volume type for an NFS export. It is mounted with mount(8), whose mount.nfs helper negotiates the
+// protocol version and must be installed on the node.
 type nfs struct{ *v1.NFSVolumeSource }
 
 var _ volumeType = nfs{}

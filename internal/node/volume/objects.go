@@ -53,8 +53,8 @@ func (o *objects) acquire(ref Ref) {
 	o.tasks.Go(func() { o.watch(ctx, s) })
 }
 
-// linger is how long a ConfigMap is watched after its last user. Every pod uses its namespace's kube-root-ca.crt, so that a
-// node which starts one pod after the other would otherwise begin a watch for each of them.
+// linger is how long a ConfigMap stays watched after its last pod is gone. Every pod uses kube-root-ca.crt, so without this
+// delay, consecutive pods would each restart the same watch.
 const linger = 30 * time.Second
 
 // release decrements the reference count of ref. The last release stops the watch: immediately, or after linger for a
@@ -157,7 +157,7 @@ func (o *objects) read(ctx context.Context, ref Ref) ([]runtime.Object, error) {
 		}
 		return pointers(list.Items), nil
 	}
-	return nil, fmt.Errorf("volumes are not made of objects of kind %q", ref.Kind)
+	return nil, fmt.Errorf("unsupported volume source object kind %q", ref.Kind)
 }
 
 func pointers(items []certificatesv1.ClusterTrustBundle) []runtime.Object {
@@ -203,7 +203,8 @@ type lister[L runtime.Object] interface {
 	Watch(context.Context, metav1.ListOptions) (watch.Interface, error)
 }
 
-// listWatch also takes the clientset, through which fakes report that they do not support streaming lists.
+// listWatch returns a ListerWatcher restricted by selectRef. It needs the clientset to detect fake clients that do not
+// support streaming lists.
 func listWatch[L runtime.Object](set kubernetes.Interface, client lister[L], selectRef func(*metav1.ListOptions)) cache.ListerWatcher {
 	return cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, opts metav1.ListOptions) (runtime.Object, error) {
@@ -217,7 +218,7 @@ func listWatch[L runtime.Object](set kubernetes.Interface, client lister[L], sel
 	}, set)
 }
 
-// objectStore is the store of the reflector that watches one Ref: one object, or those of one signer.
+// objectStore is the reflector store for one Ref. It holds a single object, or all ClusterTrustBundles of one signer.
 type objectStore struct {
 	ref         Ref
 	users       int
@@ -248,7 +249,8 @@ func (s *objectStore) sorted() []runtime.Object {
 	return out
 }
 
-// merge adds objects read directly from the API server, and returns for each the newer of the read and the cached version.
+// merge stores objects that were read directly from the API server, unless the cached version is newer. It returns the
+// newest version of each.
 func (s *objectStore) merge(found []runtime.Object) []runtime.Object {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -267,7 +269,8 @@ func (s *objectStore) Add(obj any) error    { return s.put(obj) }
 func (s *objectStore) Update(obj any) error { return s.put(obj) }
 func (s *objectStore) Resync() error        { return nil }
 
-// accepts reports whether an object belongs to the Ref: fakes, and some servers, ignore field selectors.
+// accepts reports whether an object belongs to the Ref. The check is needed because fake clients and some servers ignore
+// field selectors.
 func (s *objectStore) accepts(obj any) (runtime.Object, bool) {
 	object, ok := obj.(runtime.Object)
 	return object, ok && (s.ref.Kind == SignerBundles || nameOf(object) == s.ref.Name)

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// Permissions granted to the group: on files, and additionally on directories.
+// Permission bits added when fsGroup is applied. Directories also get groupSearch.
 const (
 	groupReadWrite = 0o660
 	groupRead      = 0o440
@@ -28,9 +28,10 @@ func fsGroup(pod *v1.Pod) *int64 {
 	return pod.Spec.SecurityContext.FSGroup
 }
 
-// setGroup recursively changes the group of root, grants it permission to read (and write), and sets the set-group-ID
-// bit of directories, so that new files get the group too. A nil group changes nothing. Symbolic links are changed, not
-// followed. With policy OnRootMismatch nothing is changed if root has the group and its permissions already.
+// setGroup recursively changes the group of the tree at root, grants the group read access (and write access unless
+// readOnly), and sets the set-group-ID bit of directories, so that new files get the group too. A nil group changes
+// nothing. Symbolic links are changed, not followed. With policy OnRootMismatch nothing is changed if root has the
+// group and its permissions already.
 func setGroup(root string, group *int64, readOnly bool, policy *v1.PodFSGroupChangePolicy) error {
 	if group == nil {
 		return nil
@@ -42,7 +43,7 @@ func setGroup(root string, group *int64, readOnly bool, policy *v1.PodFSGroupCha
 	if readOnly {
 		bits = groupRead
 	}
-	// The root comes last, so that OnRootMismatch repeats a walk that a crash interrupted.
+	// Walk visits the root last, so after a crash OnRootMismatch sees a mismatch and repeats the walk.
 	return tree.Walk(context.Background(), root, func(e tree.Entry) error {
 		handle, err := e.Handle()
 		if err != nil {
@@ -53,8 +54,8 @@ func setGroup(root string, group *int64, readOnly bool, policy *v1.PodFSGroupCha
 	})
 }
 
-// giveToGroup changes the file that handle refers to. It takes no path: a container that shares the
-// volume could replace the file by a link to one of the host between two system calls.
+// giveToGroup sets the group of an open file and adds the permission bits. It takes a handle rather than a path,
+// because a container sharing the volume could swap the file for a symlink to a host file between system calls.
 func giveToGroup(handle *os.File, group int, bits fs.FileMode) error {
 	info, err := handle.Stat()
 	if err != nil {
@@ -78,8 +79,8 @@ func giveToGroup(handle *os.File, group int, bits fs.FileMode) error {
 
 // For a volume that outlives its pods, fsGroup is applied once, when the pod first mounts it. After that the pod
 // controls ownership and modes, across agent restarts, label changes and reboots. The sticky bit on the volume's
-// directory under the pod directory means that this step is pending. Directories created by earlier versions lack the
-// bit, and their pods have already run.
+// directory under the pod directory means that fsGroup has not been applied yet. Directories created by earlier
+// versions lack the bit, and their pods have already run.
 const (
 	volumeDirMode     = 0o750
 	firstMountPending = fs.ModeSticky
@@ -96,7 +97,7 @@ func makeVolumeDir(dir string) error {
 	return nil
 }
 
-// markFirstMount makes the next onFirstMount call its function once more.
+// markFirstMount marks dir so that the next onFirstMount call applies fsGroup again.
 func markFirstMount(dir string) error { return os.Chmod(dir, volumeDirMode|firstMountPending) }
 
 // onFirstMount calls apply if no earlier call for the same directory has succeeded.
@@ -111,7 +112,7 @@ func onFirstMount(dir string, apply func() error) error {
 	return os.Chmod(dir, volumeDirMode)
 }
 
-// groupFits reports whether the root already has the group and its permissions.
+// groupFits reports whether the volume's root directory already has the fsGroup ownership and permission bits.
 func groupFits(root string, group int64, readOnly bool) bool {
 	info, err := os.Stat(root)
 	if err != nil || !info.IsDir() {

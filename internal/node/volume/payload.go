@@ -13,11 +13,11 @@ import (
 type File struct {
 	Data []byte
 	Mode int32
-	// User owns the file; nil is root.
+	// User is the UID of the file's owner. Nil means root.
 	User *int64
 }
 
-// Payload is the contents of a volume: files by their paths, relative and with slashes.
+// Payload holds the files of a volume, keyed by relative, slash-separated path.
 type Payload map[string]File
 
 // Limits of Linux paths (limits.h), checked before anything is written.
@@ -26,8 +26,8 @@ const (
 	maxPathLength = 4096
 )
 
-// maxPayloadSize limits the files of one volume, in bytes. An object has at most 1 MiB, but a volume may
-// repeat a key under thousands of paths, and the node agent's memory would pay for it.
+// maxPayloadSize limits the total size of one volume's files, in bytes. An API object is at most 1 MiB, but a volume could
+// exhaust the agent's memory by mapping one key to thousands of paths.
 const maxPayloadSize = 64 << 20
 
 var errPayloadTooLarge = fmt.Errorf("the volume's files exceed %d MiB", maxPayloadSize>>20)
@@ -63,7 +63,7 @@ func secretPayload(secret *v1.Secret, items []v1.KeyToPath, mode *int32, user *i
 	return keysPayload(secret.Data, items, mode, user, optional, "references non-existent secret key: %s")
 }
 
-// keysPayload creates a file of each key or, if there are items, of the keys that they name, at their paths.
+// keysPayload creates one file per key. If items is not empty, it includes only the listed keys, at their specified paths.
 func keysPayload(values map[string][]byte, items []v1.KeyToPath, mode *int32, user *int64, optional bool, missing string) (Payload, error) {
 	out := Payload{}
 	if len(items) == 0 {
@@ -112,7 +112,8 @@ func credentialFile(data []byte, mode *int32, user *int64, own ownership) File {
 	return file
 }
 
-// commonUser returns the user that every container of the pod runs as, or nil when they differ or one leaves it to its image.
+// commonUser returns the user that every container of the pod runs as, or nil if the users differ or any
+// container has no runAsUser.
 func commonUser(pod *v1.Pod) *int64 {
 	var common *int64
 	for _, c := range allContainers(pod) {
@@ -186,7 +187,7 @@ func validatePath(name string) error {
 	return nil
 }
 
-// validateTree rejects a path that is both a file and the directory of another.
+// validateTree rejects a path that is both a file and a parent directory of another file.
 func (p Payload) validateTree() error {
 	for name := range p {
 		for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {

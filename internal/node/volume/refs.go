@@ -6,15 +6,15 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Kind is a kind of API object that contents of volumes come from.
+// Kind is the kind of an API object that a volume references.
 type Kind string
 
-// The kinds of objects.
+// Kinds of API objects that volumes can reference.
 const (
 	ConfigMap          Kind = "configmap"
 	Secret             Kind = "secret"
 	ClusterTrustBundle Kind = "clustertrustbundle"
-	// SignerBundles stands for all ClusterTrustBundles of the signer that Ref.Name names.
+	// SignerBundles selects all ClusterTrustBundles whose signer name is Ref.Name.
 	SignerBundles Kind = "signer"
 )
 
@@ -24,8 +24,8 @@ type Ref struct {
 	Namespace, Name string
 }
 
-// usedVolumes returns the volumes that a container mounts. Others are not set up, as in upstream: the pod starts although a ConfigMap
-// that nobody mounts is missing.
+// usedVolumes returns the volumes that some container uses. As in the kubelet, unused volumes are not set up, so a missing
+// ConfigMap for an unused volume does not block the pod.
 func usedVolumes(pod *v1.Pod) []*v1.Volume {
 	used := map[string]bool{}
 	for _, c := range allContainers(pod) {

@@ -13,12 +13,12 @@ import (
 	"github.com/proa-project/proa/internal/node/hostdirs"
 )
 
-// openSubPath opens what subPath names in the volume's directory, as a path descriptor (O_PATH) that no later change of
-// symbolic links can redirect. Missing directories are created. Links are followed within the volume; one that leads
-// out of it is an error, since containers write to volumes.
+// openSubPath opens subPath within the volume as an O_PATH descriptor, which later symlink changes cannot redirect. It creates
+// missing directories. Symlinks are followed within the volume, but a symlink that escapes the volume is an error, because
+// containers control the volume's contents.
 //
-// The links are resolved by name first. The kernel then opens the result with links forbidden, so that a link that a
-// container made in between is an error too.
+// Symlinks are first resolved in user space. The result is then opened with RESOLVE_NO_SYMLINKS, so a symlink that a container
+// creates between the two steps causes an error.
 func openSubPath(volume, subPath string) (*os.File, error) {
 	if filepath.IsAbs(subPath) {
 		return nil, fmt.Errorf("error SubPath `%s` must not be an absolute path", subPath)
@@ -52,7 +52,7 @@ func openSubPath(volume, subPath string) (*os.File, error) {
 	return openBeneath(root, filepath.Join(append([]string{exists}, missing...)...))
 }
 
-// resolveWithin splits subPath into what exists, resolved and relative to base, and the names that are still missing.
+// resolveWithin splits subPath into its longest existing prefix (resolved, and relative to base) and the missing path components.
 func resolveWithin(base, subPath string) (exists string, missing []string, err error) {
 	for rest := subPath; ; rest = filepath.Dir(rest) {
 		full := filepath.Join(base, rest)
@@ -68,7 +68,7 @@ func resolveWithin(base, subPath string) (exists string, missing []string, err e
 			return "", nil, err
 		}
 		if _, err := os.Lstat(full); err == nil {
-			return "", nil, fmt.Errorf("subpath %q is a link to what does not exist", full)
+			return "", nil, fmt.Errorf("subpath %q is a dangling symlink", full)
 		}
 		missing = append([]string{filepath.Base(rest)}, missing...)
 	}
@@ -109,7 +109,7 @@ func makeDirs(root *os.File, exists string, missing []string) error {
 		parent.Close()
 		parent = child
 		if err == nil {
-			// mkdirat is subject to the umask; chmod reaches a path descriptor through /proc.
+			// Set the mode again, because mkdirat applies the umask. An O_PATH descriptor must be chmodded through /proc.
 			if err := os.Chmod(fdPath(child), info.Mode()); err != nil {
 				return err
 			}
@@ -120,8 +120,8 @@ func makeDirs(root *os.File, exists string, missing []string) error {
 
 func fdPath(file *os.File) string { return fmt.Sprintf("/proc/self/fd/%d", file.Fd()) }
 
-// pin bind mounts source at path in podDir, unless it is mounted there already. Another mount there is replaced: it is what an earlier
-// container got, such as the old file of an updated ConfigMap.
+// pin bind mounts source at path in podDir, unless it is mounted there already. It replaces a stale mount left for an earlier
+// container, such as the old file of an updated ConfigMap.
 func pin(source *os.File, podDir, path string, bidirectional bool) error {
 	target := filepath.Join(podDir, path)
 	same, isMount, err := isMountOf(target, source)
@@ -143,7 +143,8 @@ func pin(source *os.File, podDir, path string, bidirectional bool) error {
 	if bidirectional {
 		bind = bindAsPeer
 	}
-	// As with the kubelet, mounts below the source are left out. A user namespace may not uncover what they hide.
+	// Like the kubelet, use a non-recursive bind mount. In a user namespace, the kernel rejects that with EINVAL if it would expose
+	// files hidden by submounts, so fall back to a recursive mount.
 	err = bind(source, target, false)
 	if errors.Is(err, unix.EINVAL) {
 		err = bind(source, target, true)
@@ -154,7 +155,7 @@ func pin(source *os.File, podDir, path string, bidirectional bool) error {
 	return nil
 }
 
-// bindAsPeer creates a bind mount through which mounts and unmounts propagate to the source, if that is shared.
+// bindAsPeer creates a bind mount through which mounts and unmounts propagate to the source, provided that the source mount is shared.
 func bindAsPeer(source *os.File, target string, recursive bool) error {
 	flags := uintptr(unix.MS_BIND)
 	if recursive {
@@ -163,9 +164,9 @@ func bindAsPeer(source *os.File, target string, recursive bool) error {
 	return unix.Mount(fdPath(source), target, "", flags, "")
 }
 
-// bindAsSlave creates a bind mount that receives the source's mounts and propagates nothing back. It becomes a slave
-// before it is attached, since attaching copies it to /var/lib/kubelet. Kernels before 5.12 cannot do that, and get a
-// peer.
+// bindAsSlave creates a bind mount that receives the source's mounts and propagates nothing back. The mount is made a slave
+// before it is attached, because attaching propagates a copy to /var/lib/kubelet. Kernels before 5.12 lack mount_setattr and fall
+// back to bindAsPeer.
 func bindAsSlave(source *os.File, target string, recursive bool) error {
 	flags := uint(unix.AT_EMPTY_PATH)
 	if recursive {

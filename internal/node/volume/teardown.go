@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// removeVolumes unmounts and removes the volumes in a pod's directory. It reads the mount table, which grows with the
-// pods of the node, only if there are subPaths or mounts within volumes: tree.Remove stops at them.
+// removeVolumes unmounts and removes the volumes in a pod's directory. Reading the mount table is slow on a full
+// node, so it does that only if there are subPaths or if tree.Remove stops at a mount point.
 func removeVolumes(podDir string) error {
 	if _, err := os.Stat(filepath.Join(podDir, subPathsDir)); err == nil {
 		if err := hostdirs.UnmountBinds(podDir, subPathsDir); err != nil {
@@ -25,8 +25,8 @@ func removeVolumes(podDir string) error {
 		return err
 	}
 	for _, v := range volumes {
-		// Most volumes are not mounts, and a busy one is detached below. MNT_DETACH here would propagate unmounts of
-		// its submounts.
+		// Ignore errors: most volumes are not mounts, and unmountBelow detaches busy ones later. Using MNT_DETACH here
+		// would propagate the unmounts of submounts.
 		_ = unix.Unmount(v, unix.UMOUNT_NOFOLLOW)
 	}
 	remove := func() error {
@@ -42,7 +42,7 @@ func removeVolumes(podDir string) error {
 	return remove()
 }
 
-// unmountBelow detaches every mount at or below dir, and none of the host's mounts of which they are copies.
+// unmountBelow detaches every mount at or below dir, without propagating the unmounts to the host's original mounts.
 func unmountBelow(dir string) error {
 	return hostdirs.UnmountBinds(filepath.Dir(dir), filepath.Base(dir))
 }

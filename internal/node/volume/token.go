@@ -12,8 +12,7 @@ import (
 )
 
 const (
-	// maxTokenAge is how long a token is used at most, however long it is valid: a day, as documented for projected
-	// volumes.
+	// maxTokenAge is the age at which a token is rotated regardless of its expiry, as documented for projected volumes.
 	maxTokenAge = 24 * time.Hour
 	// clockTolerance is the clock skew that the API server tolerates.
 	clockTolerance = time.Minute
@@ -34,7 +33,7 @@ func (t token) due(now time.Time) bool {
 	return now.Before(t.issued.Add(-clockTolerance)) || !now.Before(t.rotateAt())
 }
 
-// rotateAt is when the next token is due: after 80 % of its life, and at the latest a day after its issue.
+// rotateAt returns when the token must be rotated: after 80% of its lifetime or after maxTokenAge, whichever comes first.
 func (t token) rotateAt() time.Time {
 	due := t.issued.Add(t.expires.Sub(t.issued) / 5 * 4)
 	if latest := t.issued.Add(maxTokenAge); due.After(latest) {
@@ -43,8 +42,8 @@ func (t token) rotateAt() time.Time {
 	return due
 }
 
-// currentToken returns the token that a pod should have now: the one in use until its rotation is due, then a new one.
-// If requesting one fails, the current token is used until it expires. inUse is nil for a pod that has none yet.
+// currentToken returns inUse until it is due for rotation, and then requests a new token. If the request fails, it
+// keeps returning inUse until that token expires. inUse is nil if the pod has no token yet.
 func currentToken(ctx context.Context, client kubernetes.Interface, pod *v1.Pod, want *v1.ServiceAccountTokenProjection, inUse *token, now time.Time) (token, error) {
 	if inUse != nil && !inUse.due(now) {
 		return *inUse, nil

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// trustAnchors returns the certificates of the bundles that the projection selects as PEM, each once, in a stable order.
+// trustAnchors returns the PEM-encoded certificates of the selected bundles, deduplicated and sorted.
 func trustAnchors(found []runtime.Object, want *v1.ClusterTrustBundleProjection) ([]byte, error) {
 	selector := labels.Everything()
 	if want.Name == nil {

@@ -19,11 +19,11 @@ import (
 // volumeType is the interface between the manager and a type of volume. To add a type, implement it in a new file and
 // list it in podVolumeType (inline volumes) or persistentVolumeType (PersistentVolumes).
 type volumeType interface {
-	// plugin names the directory of such volumes in a pod's volumes directory, as upstream's kubelet does: backup and
-	// audit tools look there.
+	// plugin returns this type's subdirectory in a pod's volumes directory. The name matches the kubelet's, because backup and
+	// audit tools rely on it.
 	plugin() string
-	// setUp makes the volume v ready. It is called until it succeeds, and again after a restart of the agent: what is there must
-	// stay as it is. Types with contents from the API (see contentVolume) are also set up again when those change.
+	// setUp prepares the volume. It must be idempotent and preserve existing data, because it is retried until it succeeds and
+	// is called again after an agent restart. For a contentVolume, it is also called when the API objects change.
 	setUp(ctx context.Context, m *Manager, v *podVolume, in *inputs) error
 	// hostPath returns the host path that containers mount. It is called for each container that is created.
 	hostPath(v *podVolume) (string, error)
@@ -35,20 +35,20 @@ type podVolume struct {
 	pod  *v1.Pod
 	// name is the name of the volume's directory: the PersistentVolume's name, or the volume's name in the pod.
 	name string
-	// dir is the volume's directory. Types whose contents are elsewhere leave the directory empty, as a marker that the
-	// pod uses the volume.
+	// dir is the volume's directory. If the data lives elsewhere, as for a local PersistentVolume, the directory serves as a
+	// marker that the pod uses the volume.
 	dir string
-	// persistent is what the pod's claim is bound to; nil for volumes that the pod defines itself.
+	// persistent is the PersistentVolume bound to the pod's claim, or nil for an inline volume.
 	persistent *v1.PersistentVolume
 	readOnly   bool
-	// shared is true if another pod on this node was using the PersistentVolume when this pod got it.
+	// shared is true if another pod on this node was using the PersistentVolume when it was set up for this pod.
 	shared bool
 	// ready is true if setUp has succeeded since the agent started.
 	ready bool
 	growth
 }
 
-// growth is the state of a volume that may be expanded while a pod uses it.
+// growth tracks the online expansion of a volume.
 type growth struct {
 	// expanding is true while the volume is being expanded, which may take long.
 	expanding atomic.Bool
@@ -58,8 +58,7 @@ type growth struct {
 
 // expandable is a volumeType whose volumes may be expanded while pods use them.
 type expandable interface {
-	// expander returns the function that expands the volume if its PersistentVolume has become larger; nil if it never
-	// will.
+	// expander returns a function that expands the volume if its PersistentVolume has grown, or nil if the volume cannot be expanded.
 	expander(m *Manager, v *podVolume) func(context.Context) error
 }
 
@@ -88,8 +87,8 @@ func podVolumeType(vol *v1.Volume) (kind volumeType, readOnly bool, err error) {
 	return nil, false, fmt.Errorf("volumes of type %s are not supported on this node", sourceField(vol.VolumeSource))
 }
 
-// persistentVolumeType returns the type of a PersistentVolume. storage is the directory of the volumes of the built-in
-// storage class.
+// persistentVolumeType returns the type of a PersistentVolume. The storage parameter is the root directory of the
+// built-in storage class.
 func persistentVolumeType(volume *v1.PersistentVolume, storage string) (kind volumeType, readOnly bool, err error) {
 	switch s := &volume.Spec.PersistentVolumeSource; {
 	case s.HostPath != nil:
@@ -140,8 +139,7 @@ func (v *podVolume) block() bool {
 }
 
 // Plugin names the type of one of the pod's volumes as upstream's metrics do: kubernetes.io/empty-dir, or
-// kubernetes.io/csi:DRIVER. ready reports whether Setup has created it. Before that, the type of a claim's volume is
-// "N/A".
+// kubernetes.io/csi:DRIVER. It also reports whether the volume is set up. Until then, the type of a claim's volume is "N/A".
 func (m *Manager) Plugin(pod *v1.Pod, volume string) (name string, ready bool) {
 	if v := m.volumeOf(pod.UID, volume); v != nil {
 		return pluginName(v.kind, v.persistent), true

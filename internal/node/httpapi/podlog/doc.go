@@ -9,5 +9,6 @@
 //	read.go     reads the files, passes the entries to the formatter, and waits for more
 //	watch.go    waits for changes in the directory of a log
 //
-// A line that the runtime split ("P" entries) comes out whole; bytes come out as they went in, newline or not.
+// Lines that the runtime split into partial ("P") entries are rejoined. The output matches what the container wrote
+// byte for byte, even without a trailing newline.
 package podlog

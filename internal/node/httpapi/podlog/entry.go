@@ -7,7 +7,7 @@ import (
 
 // Entry is one line of a CRI log file: a line of output, or a part of a long one.
 type Entry struct {
-	// Time as the runtime wrote it (RFC 3339 with nanoseconds).
+	// Time is the runtime's timestamp for the entry (RFC 3339 with nanoseconds).
 	Time   time.Time
 	Stderr bool
 	// Partial is true if the line continues in the next entry of the same stream.
@@ -30,7 +30,7 @@ func parseEntry(line []byte) (Entry, bool) {
 	if !ok || (string(stream) != "stdout" && string(stream) != "stderr") {
 		return Entry{}, false
 	}
-	// An empty line may have lost the space before its text. More tags may follow after a colon.
+	// The space after the tags may be missing if the text is empty. Multiple tags are separated by colons.
 	tags, text, _ := bytes.Cut(rest, []byte{' '})
 	tag, _, _ := bytes.Cut(tags, []byte{':'})
 	if string(tag) != "F" && string(tag) != "P" {
@@ -39,7 +39,7 @@ func parseEntry(line []byte) (Entry, bool) {
 	return Entry{Time: at, Stderr: string(stream) == "stderr", Partial: string(tag) == "P", Text: text}, true
 }
 
-// stream numbers the streams: stdout is 0, stderr 1.
+// stream returns 0 for stdout and 1 for stderr.
 func (e *Entry) stream() int {
 	if e.Stderr {
 		return 1

@@ -20,7 +20,7 @@ import (
 const maxLine = 1 << 20
 
 // rotated lists the rotated files of the log at path, the oldest first: path.20261122-225243, and the same with .gz. Unfinished
-// files (.tmp) are left out. If a crash has left a file and its complete compressed copy, only the file is listed.
+// files (.tmp) are left out. If a crash has left a file and its complete compressed copy, only the uncompressed file is listed.
 func rotated(path string) ([]string, error) {
 	names, err := filepath.Glob(globQuote(path) + ".*")
 	if err != nil {
@@ -65,13 +65,13 @@ type logFile struct {
 	in     *bufio.Reader
 	// rest is the beginning of a line that isn't complete yet.
 	rest []byte
-	// offset is the byte up to which lines were read.
+	// offset is the current read position in bytes.
 	offset     int64
 	compressed bool
 }
 
-// openFile opens a regular file in the directory of a log. Log collectors mount that directory, and must
-// not be able to point a log at a file of the host.
+// openFile opens a regular file in the directory of a log. Log collectors mount that directory, and must not be able to expose a
+// host file through a symlink.
 func openFile(name string) (*os.File, error) {
 	return safeopen.Regular(filepath.Dir(name), filepath.Base(name))
 }
@@ -98,7 +98,7 @@ func openLog(name string) (*logFile, error) {
 	return l, nil
 }
 
-// pause returns the buffer to the pool after next has returned io.EOF, when it is empty.
+// pause returns the read buffer to the pool. Call it only when the buffer is empty, that is, after l.next returned io.EOF.
 func (l *logFile) pause() {
 	if l.in != nil {
 		l.in.Reset(nil)
@@ -114,7 +114,7 @@ func (l *logFile) resume() {
 	}
 }
 
-// seek makes next return the line at the offset, where a line must begin. A compressed file must be at its beginning.
+// seek moves the read position to offset, which must be the start of a line. For a compressed file, seek must precede the first read.
 func (l *logFile) seek(offset int64) error {
 	l.resume()
 	l.rest, l.offset = nil, offset
@@ -143,7 +143,7 @@ func (l *logFile) close() {
 }
 
 // next returns the next complete line without its newline, valid until the next call, or io.EOF. After io.EOF it may be called
-// again, for what was written since.
+// againto read newly appended data.
 func (l *logFile) next() ([]byte, error) {
 	l.resume()
 	for {
@@ -169,12 +169,12 @@ func (l *logFile) next() ([]byte, error) {
 	}
 }
 
-// fileList has the files of a log in order: the rotated ones, and the current one, which the runtime writes. That one is opened
-// before the others are listed, so that no file is missed if the log is rotated in between.
+// fileList holds a log's rotated files in order, and the current file, which the runtime writes. The current file is opened
+// before the rotated files are listed, so a concurrent rotation cannot cause a file to be missed.
 type fileList struct {
 	rotated []string
 	current *logFile // nil if there is no current file
-	// lastSegment is the size of a file's last segment in bytes; each one before it is twice as large.
+	// lastSegment is the size of a file's last segment in bytes; segment sizes double toward the start of the file.
 	lastSegment int64
 }
 
@@ -188,14 +188,15 @@ func openFileList(path string, lastSegment int64) (fileList, error) {
 		return p, err
 	}
 	if last := len(p.rotated) - 1; p.current == nil && last >= 0 && !strings.HasSuffix(p.rotated[last], ".gz") {
-		// In the middle of a rotation the runtime still writes the file that was moved away.
+		// During a rotation, the runtime keeps writing to the renamed file.
 		if p.current, err = openLog(p.rotated[last]); err != nil {
 			return p, err
 		}
 		p.rotated = p.rotated[:last]
 	}
 	if p.current != nil {
-		// If the current file has been moved away since it was opened, it and all later ones are left to a follower.
+		// If the current file was rotated after it was opened, drop it and all newer files from the rotated list. The newer files are
+		// read only in follow mode.
 		if i := slices.IndexFunc(p.rotated, p.current.hasName); i >= 0 {
 			p.rotated = p.rotated[:i]
 		}
@@ -211,7 +212,8 @@ func (p *fileList) close() {
 
 func (p *fileList) len() int { return len(p.rotated) + 1 }
 
-// open opens the i-th file at an offset. log is nil if the file has been deleted, as the oldest may be at any time. done closes it.
+// open opens the i-th file at offset and returns it with a function that closes it. The returned file is nil if it was deleted,
+// which can happen to the oldest file at any time.
 func (p *fileList) open(i int, offset int64) (log *logFile, done func(), err error) {
 	if i == len(p.rotated) {
 		if p.current == nil {

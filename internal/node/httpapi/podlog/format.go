@@ -14,7 +14,7 @@ type Options struct {
 	Tail *int64
 	// Limit is the maximum number of bytes; nil means no limit.
 	Limit *int64
-	// Since drops older entries.
+	// Since omits entries older than this time.
 	Since time.Time
 	// Timestamps puts the time before each line.
 	Timestamps bool
@@ -33,7 +33,7 @@ func (o *Options) wants(e *Entry) bool {
 	return !o.NoStdout
 }
 
-// stampLayout has nanoseconds of fixed width, as upstream clients show them.
+// stampLayout is RFC 3339 with fixed-width nanoseconds, matching upstream's log timestamps.
 const stampLayout = "2006-01-02T15:04:05.000000000Z07:00"
 
 // errLimit stops reading when Options.Limit bytes have been written.

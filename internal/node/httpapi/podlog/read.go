@@ -11,12 +11,12 @@ import (
 	"slices"
 )
 
-// Flusher is implemented by writers that can flush buffered data. A follower flushes whenever it waits.
+// Flusher is implemented by writers that can flush buffered data. In follow mode, Read flushes before it waits for more data.
 type Flusher interface{ Flush() }
 
-// Read writes the log at path (the file that the runtime writes now; rotated ones are in the same directory) to out.
-// With Follow it continues until ended is closed, after which everything that was written has been read, or until ctx
-// is canceled. A log that doesn't exist (yet) is empty.
+// Read copies a container log to out. The path names the current file; rotated files are in the same directory. With Follow, Read
+// continues until ctx is canceled, or until the ended channel is closed and the remaining entries are copied. A missing log is
+// treated as empty.
 func Read(ctx context.Context, path string, opts Options, out io.Writer, ended <-chan struct{}) error {
 	r := &reader{path: path, opts: &opts, format: newFormatter(out, &opts), out: out}
 	defer r.close()
@@ -35,9 +35,9 @@ type reader struct {
 	opts   *Options
 	format *formatter
 	out    io.Writer
-	// current is the file that is being read: the one that the runtime writes, or wrote when it was opened; nil while there is none.
+	// current is the file being read, or nil if there is none. It may have been rotated since it was opened.
 	current *logFile
-	// rotatedDone has the stamps (see stampOf) of rotated files that have been read, or that are before the start.
+	// rotatedDone holds the timestamps (see stampOf) of the rotated files that were already read or skipped.
 	rotatedDone map[string]bool
 	// started is true if the file that was opened last is not in rotatedDone yet.
 	started bool
@@ -129,7 +129,7 @@ func (r *reader) follow(ctx context.Context, ended <-chan struct{}) error {
 	defer stop()
 	last := false
 	for {
-		// Reading after the watch has started, and once more after the container has exited, misses nothing.
+		// To miss no entries, read after the watch has started and once more after the container has exited.
 		if err := r.catchUp(ctx); err != nil {
 			return err
 		}
@@ -179,7 +179,7 @@ func (r *reader) catchUp(ctx context.Context) error {
 	}
 }
 
-// next opens the file after the one that was just read to its end. It returns nil if there is none yet.
+// next opens the next newer log file, or returns nil if there is none yet.
 func (r *reader) next() (*logFile, error) {
 	p, err := openFileList(r.path, 0)
 	if err != nil {

@@ -13,13 +13,13 @@ import (
 // defaultLastSegment is small, so that finding the last lines of a large log reads little more than those lines.
 const defaultLastSegment = 256 << 10
 
-// segment is a part of a file that begins at the beginning of a line.
+// segment is a byte range of a log file that starts at a line boundary.
 type segment struct {
 	file     int   // index for fileList.open
-	from, to int64 // bytes; to < 0: up to the file's end
+	from, to int64 // byte offsets; a negative end means the end of the file
 }
 
-// segments lists the segments of all files, the oldest first. Compressed files have one.
+// segments lists the segments of all files, the oldest first. A compressed file is a single segment.
 func (p *fileList) segments() ([]segment, error) {
 	var all []segment
 	for i := range p.len() {
@@ -77,8 +77,8 @@ func (p *fileList) segmentStarts(i int) ([]int64, error) {
 	return starts, nil
 }
 
-// nextLine returns the offset of the first line that begins after the given one, if there is one in the next maxLine bytes. It doesn't
-// move the file's own position.
+// nextLine returns the offset of the first line that starts after the given offset, searching at most maxLine bytes. It does not
+// change the file's read position.
 func nextLine(file *os.File, after int64) (start int64, found bool, err error) {
 	in := bufio.NewReader(io.NewSectionReader(file, after, maxLine))
 	for {
@@ -99,13 +99,13 @@ func nextLine(file *os.File, after int64) (start int64, found bool, err error) {
 type startPoint struct {
 	file   int   // index for fileList.open
 	offset int64 // in bytes
-	skip   int64 // lines to skip from there
+	skip   int64 // lines to skip after offset
 }
 
-// streamDelay is how much the entries of stdout and stderr may be out of order in a log, at most.
+// streamDelay is the maximum time by which stdout and stderr entries can be out of order in a log.
 const streamDelay = 10 * time.Second
 
-// findSince returns a point before which all entries are older than since. Some after it may be older too.
+// findSince returns a position that skips only entries older than the given time. Some entries after that position may be older too.
 func findSince(p *fileList, since time.Time) (startPoint, error) {
 	segments, err := p.segments()
 	if err != nil {

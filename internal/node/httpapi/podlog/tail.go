@@ -6,18 +6,18 @@ import (
 	"slices"
 )
 
-// maxTail is more lines than any log has, and small enough to avoid overflow.
+// maxTail caps Options.Tail to prevent integer overflow. No real log has this many lines.
 const maxTail = 1 << 40
 
 // lineStart is where a line of output begins.
 type lineStart struct {
 	segment int   // index in fileList.segments
-	skip    int64 // number of the segment's entries before it
+	skip    int64 // number of entries in the segment before this line
 }
 
-// findTail returns where the last n lines of the streams in opts begin. It scans segments from the newest on until it has found
-// them. A line may begin in one segment and end in the next: whether the first entry of a stream in a segment begins a line is known
-// only when the segment before it has been scanned.
+// findTail returns where the last n lines of the streams in opts begin. It scans segments from newest to oldest until it has
+// found n lines. A line may begin in one segment and end in the next: whether the first entry of a stream in a segment begins a
+// line is known only when the segment before it has been scanned.
 func findTail(p *fileList, opts *Options, n int64) (startPoint, error) {
 	segments, err := p.segments()
 	if err != nil {
@@ -45,8 +45,8 @@ func findTail(p *fileList, opts *Options, n int64) (startPoint, error) {
 	return startPoint{}, nil
 }
 
-// lineStarts lists where lines begin in the scanned segments, of which the oldest has the index offset. The starts before the
-// index certain may turn out to be continuations of lines of an older segment.
+// lineStarts returns the line starts in the scanned segments; offset is the segment index of scans[0]. Entries in
+// starts[:certain] are unconfirmed: they may continue a line from an older, unscanned segment.
 func lineStarts(scans []segmentScan, offset int) (starts []lineStart, certain int64) {
 	partial, known := [2]bool{}, [2]bool{offset == 0, offset == 0}
 	for j := range scans {
@@ -73,11 +73,10 @@ func lineStarts(scans []segmentScan, offset int) (starts []lineStart, certain in
 	return starts, certain
 }
 
-// segmentScan is the result of scanning one segment, without the end of the segment before it. The arrays have one element for
-// stdout and one for stderr.
+// segmentScan is the result of scanning one segment in isolation. The arrays have one element for stdout and one for stderr.
 type segmentScan struct {
 	entries int64 // number of entries
-	// starts has the indices of the entries that begin a line, as far as the tail may need them.
+	// starts holds the indexes of the entries that begin a line. Indexes too old to be in the tail may be dropped.
 	starts []int64
 	// first is the index of the first entry of a stream, or -1.
 	first [2]int64
@@ -117,7 +116,7 @@ func (s *segmentScan) add(e *Entry, n int64) {
 		s.starts = append(s.starts, s.entries)
 	}
 	s.partial[stream] = e.Partial
-	// Two more than requested: the first one of each stream may turn out to be a continuation.
+	// Keep two extra starts, because the first start of each stream may turn out to be a continuation.
 	if keep := n + 2; int64(len(s.starts)) > 2*keep+1024 {
 		s.starts = slices.Clone(s.starts[int64(len(s.starts))-keep:])
 	}

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollInterval is how often a follower looks for changes where no inotify watch is possible.
+// pollInterval is how often a followed log is checked for changes when inotify is unavailable.
 const pollInterval = 250 * time.Millisecond
 
 // watchDir signals changes in a directory. If it cannot be watched (it does not exist yet, or the inotify limit is
@@ -49,7 +49,7 @@ func watchDir(dir string) (changes <-chan struct{}, stop func()) {
 	return out, func() { events.Close() }
 }
 
-// watchEvents returns a file with inotify events of the directory. Close interrupts a Read.
+// watchEvents returns an inotify descriptor that watches dir. Closing it interrupts a blocked Read.
 func watchEvents(dir string) (*os.File, error) {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
