@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	// defaultAppArmorProfile is the name of the profile that RuntimeDefault means. It never changes: administrators
+	// defaultAppArmorProfile is the name of the profile used for RuntimeDefault. It must not change: administrators
 	// find it in /proc/PID/attr/current, and running containers refer to it.
 	defaultAppArmorProfile = "proa-default"
 	// appArmorProfiles lists the loaded profiles, one per line: "name (enforce)".
 	appArmorProfiles = "/sys/kernel/security/apparmor/profiles"
-	// appArmorParser is where all distributions have the binary that compiles and loads profiles.
+	// appArmorParser is the path of the binary that compiles and loads profiles. It is the same on all distributions.
 	appArmorParser = "/sbin/apparmor_parser"
 )
 
@@ -34,7 +34,7 @@ type profileLoader struct {
 	refreshed bool // this process has loaded the profile
 }
 
-// ensure returns when the default profile is loaded.
+// ensure loads the default profile unless this process has already loaded it and it is still present.
 func (l *profileLoader) ensure(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -48,7 +48,7 @@ func (l *profileLoader) ensure(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("generate the default AppArmor profile: %w", err)
 	}
-	// --replace --skip-cache; the profile is read from standard input.
+	// -K is --skip-cache and -r is --replace. The profile is read from standard input.
 	parser := exec.CommandContext(ctx, appArmorParser, "-Kr")
 	parser.Stdin = strings.NewReader(text)
 	if output, err := parser.CombinedOutput(); err != nil {
@@ -66,7 +66,7 @@ func appArmorProfileLoaded(name string) (bool, error) {
 	return profileListed(list, name), nil
 }
 
-// profileListed reports whether a list like that of appArmorProfiles has the profile.
+// profileListed reports whether list, the content of the appArmorProfiles file, contains the named profile.
 func profileListed(list []byte, name string) bool {
 	for line := range bytes.Lines(list) {
 		if bytes.HasPrefix(line, []byte(name+" (")) {
@@ -81,7 +81,7 @@ func (m *containerCreation) appArmor(ctx context.Context, in *spec.Input) error 
 	profile := in.AppArmorProfile()
 	switch {
 	case !in.Host.AppArmor || profile == "":
-		return nil // nothing to load, or an error that spec.Build reports
+		return nil // spec.Build rejects a profile if AppArmor is disabled
 	case profile == defaultAppArmorProfile:
 		return m.s.appArmor.ensure(ctx)
 	}

@@ -12,10 +12,9 @@ import (
 	"tags.cncf.io/container-device-interface/pkg/cdi"
 )
 
-// addCDIDevices adds to a container what the specs of the Container Device Interface say about its
-// devices: device nodes, mounts, environment and hooks. The specs are files in dirs, where a later
-// directory has precedence. They are read at each call, since drivers write them just before a
-// container is created.
+// addCDIDevices adds the device nodes, mounts, environment and hooks of the requested Container Device Interface (CDI)
+// devices to s. CDI specs are read from dirs, and later directories take precedence. The specs are not cached, because
+// drivers write them just before a container is created.
 func addCDIDevices(s *specs.Spec, devices []*runtimeapi.CDIDevice, dirs ...string) error {
 	if len(devices) == 0 {
 		return nil
@@ -38,8 +37,7 @@ func addCDIDevices(s *specs.Spec, devices []*runtimeapi.CDIDevice, dirs ...strin
 	return wrap(err, "CDI device %s", strings.Join(names, ", "))
 }
 
-// invalidSpecs returns the errors in CDI specs, one of which may have been meant to define a missing
-// device.
+// invalidSpecs returns the errors from loading the CDI specs. They may explain why a device is missing.
 func invalidSpecs(cache *cdi.Cache) error {
 	all := cache.GetErrors()
 	var errs []error

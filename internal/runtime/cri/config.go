@@ -10,21 +10,21 @@ type Config struct {
 	Keeper  Keeper
 	Images  Images
 	Network Network
-	// StateDir is R/cri: the records of sandboxes and containers, and the files that pods have mounted below /etc. It
-	// may be lost at a reboot, which also kills the processes.
+	// StateDir holds the sandbox and container records and the files that pods mount under /etc. It need not survive a
+	// reboot, because containers do not either.
 	StateDir string
-	// ContainersDir is R/containers, which holds only mount points.
+	// ContainersDir holds the containers' mount points and nothing else.
 	ContainersDir string
-	// LayersDir is on the file system with the containers' writable layers, for the statistics. Default ContainersDir.
+	// LayersDir identifies the file system of the writable layers in statistics. It defaults to ContainersDir.
 	LayersDir string
 	// CgroupParent is the parent cgroup of pods whose config has none, like "/proa-1a2b3c4d/cri".
 	CgroupParent string
-	// Handlers are the handlers that RuntimeClasses may name: the command of an OCI runtime, with its global options, by
-	// the handler's name. The empty name is the built-in runtime, which is always there.
+	// Handlers maps each RuntimeClass handler name to the command and global options of an OCI runtime. The empty name
+	// selects the built-in runtime, which is always available.
 	Handlers map[string][]string
 	// Libcontainer makes the built-in runtime start all containers with libcontainer, not with its faster launcher.
 	Libcontainer bool
-	// Version of proa, which is reported as the runtime's.
+	// Version is proa's version, which is reported as the runtime version.
 	Version string
 	// StreamAddr is the address that serves exec, attach and port-forward. It should be on loopback. Default 127.0.0.1:0.
 	StreamAddr string

@@ -70,7 +70,7 @@ func (s *Service) reserveContainer(req *runtimeapi.CreateContainerRequest, id st
 	return sb, nil
 }
 
-// containerCreation is the creation of one container.
+// containerCreation holds the state of one CreateContainer call.
 type containerCreation struct {
 	s       *Service
 	id      string
@@ -213,14 +213,15 @@ func (m *containerCreation) mounts(ctx context.Context, in *spec.Input) error {
 	return nil
 }
 
-// source returns what is bind-mounted: the host path with symbolic links followed, or the files of a mounted image.
+// source returns the source directory of a bind mount: the host path with symbolic links resolved or, for an image
+// volume, a path in the image, which it mounts.
 func (m *containerCreation) source(ctx context.Context, n int, mount *runtimeapi.Mount) (string, error) {
 	if mount.Image.GetImage() != "" {
 		if mount.HostPath != "" {
 			return "", newError(codes.InvalidArgument, "mount %s: host path and image are mutually exclusive", mount.ContainerPath)
 		}
 		if !mount.Readonly {
-			return "", newError(codes.InvalidArgument, "mount %s: an image volume is read-only", mount.ContainerPath)
+			return "", newError(codes.InvalidArgument, "mount %s: an image volume must be read-only", mount.ContainerPath)
 		}
 		key, dir, err := m.mountVolume(ctx, n, mount)
 		if key != "" {
@@ -285,7 +286,7 @@ func (m *containerCreation) fillVolume(dir string, in *spec.Input, path string) 
 	return relabel(dir, m.labels.Mount)
 }
 
-// hostRoot returns the host's ID of the container's ID 0.
+// hostRoot returns the host ID that root (ID 0) in the container maps to.
 func hostRoot(mappings []specs.LinuxIDMapping) int {
 	for _, m := range mappings {
 		if m.ContainerID == 0 {
@@ -339,7 +340,7 @@ func (m *containerCreation) seccomp(_ context.Context, in *spec.Input) error {
 	return nil
 }
 
-// target finds the process whose PID namespace the container joins. It must be of the same pod.
+// target finds the process whose PID namespace the container joins. The target must be in the same pod.
 func (m *containerCreation) target(_ context.Context, in *spec.Input) error {
 	ns := m.config.GetLinux().GetSecurityContext().GetNamespaceOptions()
 	if ns.GetPid() != runtimeapi.NamespaceMode_TARGET {

@@ -27,9 +27,9 @@ func (s *Service) snapshot(c *container) (st keeper.ContainerStatus, sandboxRead
 	return c.status, c.sandbox.ready() && !c.sandbox.closing
 }
 
-// StartContainer runs the container's command. If that fails, the container has exited with code 128 and the error as
-// its message. A container that was lost before its start, because the keeper exited while creating it, is removed, so
-// that the caller creates another one.
+// StartContainer runs the container's command. On failure, the container is reported as exited with code 128 and the error as
+// its message. If the keeper exited during creation and lost the container, the container is removed so that the caller
+// recreates it.
 func (s *Service) StartContainer(ctx context.Context, req *runtimeapi.StartContainerRequest) (*runtimeapi.StartContainerResponse, error) {
 	c := s.container(req.ContainerId)
 	if c == nil {
@@ -45,7 +45,7 @@ func (s *Service) StartContainer(ctx context.Context, req *runtimeapi.StartConta
 	return &runtimeapi.StartContainerResponse{}, nil
 }
 
-// errLost is the error for a container that the keeper does not have anymore and that never ran.
+// errLost is returned if the keeper has lost a container that was created but never started.
 var errLost = errors.New("the container was lost before its start")
 
 func (s *Service) startContainer(ctx context.Context, c *container) error {
@@ -78,7 +78,7 @@ func (s *Service) startContainer(ctx context.Context, c *container) error {
 	return wrap(err, "start container %s", c.id)
 }
 
-// RemoveContainer kills the container if it runs, and removes it. Its log stays.
+// RemoveContainer kills the container if it is running, and removes it. The log file is kept.
 func (s *Service) RemoveContainer(ctx context.Context, req *runtimeapi.RemoveContainerRequest) (*runtimeapi.RemoveContainerResponse, error) {
 	c := s.container(req.ContainerId)
 	if c == nil {
@@ -102,7 +102,7 @@ func (s *Service) dropContainer(ctx context.Context, id string, volumes []string
 	return s.store.removeContainer(id)
 }
 
-// removeContainer is idempotent.
+// removeContainer removes c from the keeper, the disk and the in-memory state. It is idempotent.
 func (s *Service) removeContainer(ctx context.Context, c *container) error {
 	c.op.Lock()
 	defer c.op.Unlock()

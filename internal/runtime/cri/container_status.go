@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// Reasons of a container's state, which kubectl shows.
+// These are the container state reasons that kubectl shows.
 const (
 	reasonCompleted  = "Completed"
 	reasonError      = "Error"
@@ -36,7 +36,8 @@ func (c *container) state() runtimeapi.ContainerState {
 	return runtimeapi.ContainerState_CONTAINER_UNKNOWN
 }
 
-// cri returns the full status; Service.mu is held. Its parts are shared, see sandbox.cri.
+// cri returns the container's CRI status, which shares memory with c and must not be modified. The caller holds
+// Service.mu.
 func (c *container) cri() *runtimeapi.ContainerStatus {
 	r, st := &c.record, &c.status
 	out := &runtimeapi.ContainerStatus{

@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// StopContainer sends the stop signal, and kills the container if it has not exited after the timeout. Calls may overlap;
-// the shortest timeout decides. As with containerd, the stop signal is sent once: many processes abort at a second one.
+// StopContainer sends the stop signal, and kills the container if it has not exited after the timeout. Calls may overlap; the
+// shortest timeout wins. As with containerd, the stop signal is sent only once, because many processes abort on a second signal.
 func (s *Service) StopContainer(ctx context.Context, req *runtimeapi.StopContainerRequest) (*runtimeapi.StopContainerResponse, error) {
 	c := s.container(req.ContainerId)
 	if c == nil {
@@ -44,7 +44,7 @@ func (s *Service) StopContainer(ctx context.Context, req *runtimeapi.StopContain
 	return &runtimeapi.StopContainerResponse{}, nil
 }
 
-// stopGracefully sends the stop signal unless an earlier call has, and reports whether the container has exited within the time.
+// stopGracefully sends the stop signal unless it was already sent, and reports whether the container exited within timeout.
 func (s *Service) stopGracefully(ctx context.Context, c *container, timeout time.Duration) (bool, error) {
 	if c.signalled.Swap(true) {
 		return c.awaitExit(ctx, timeout)
@@ -66,7 +66,7 @@ const killTimeout = 2 * time.Minute
 func (s *Service) signal(ctx context.Context, c *container, sig syscall.Signal, all bool) (exited bool, err error) {
 	err = s.cfg.Keeper.Signal(ctx, c.id, sig, all)
 	if errors.Is(err, keeper.ErrNotRunning) || errors.Is(err, keeper.ErrNotFound) {
-		// It has exited, and its event may not have arrived yet: read the last status.
+		// The container has exited, but the exit event may not have arrived yet, so fetch the final status.
 		if st, err := s.cfg.Keeper.Container(ctx, c.id); err == nil {
 			s.updateContainerStatus(st)
 		}
@@ -75,7 +75,7 @@ func (s *Service) signal(ctx context.Context, c *container, sig syscall.Signal, 
 	return false, err
 }
 
-// awaitExit reports whether the container has exited within the time.
+// awaitExit waits up to timeout and reports whether the container has exited.
 func (c *container) awaitExit(ctx context.Context, timeout time.Duration) (bool, error) {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()

@@ -13,11 +13,11 @@ import (
 // a call may be repeated with the same sandbox ID.
 type Network interface {
 	// Attach connects the namespace to the pod network, sets up the host ports and returns the pod's addresses, the
-	// primary one first. For an attached sandbox it returns the same addresses again. What it has created before an
-	// error is removed by Detach.
+	// primary one first. For an attached sandbox it returns the same addresses again. After an error, call Detach to
+	// remove the partial setup.
 	Attach(ctx context.Context, req AttachRequest) ([]netip.Addr, error)
-	// Detach releases addresses and host ports. The sandbox may not be attached, and the namespace may not exist any
-	// more.
+	// Detach releases addresses and host ports. It succeeds even if the sandbox is not attached or its namespace is
+	// gone.
 	Detach(ctx context.Context, sandboxID string) error
 	// Status returns nil if pods can be attached. The error is the message of the node's NetworkReady condition.
 	Status(ctx context.Context) error
@@ -37,37 +37,37 @@ type AttachRequest struct {
 	Name         string
 	UID          string
 	Hostname     string
-	PortMappings []*runtimeapi.PortMapping // only those with HostPort != 0
+	PortMappings []*runtimeapi.PortMapping // only mappings with a HostPort
 	Labels       map[string]string
 	Annotations  map[string]string
 }
 
 // Images resolves images and makes the root file systems of containers. All methods are safe for concurrent use.
 type Images interface {
-	// Resolve finds a local image by ID, digest reference or name. errdefs.IsNotFound holds for the error if there is
-	// none.
+	// Resolve finds a local image by ID, digest reference or name. If there is no match, the error satisfies
+	// errdefs.IsNotFound.
 	Resolve(ctx context.Context, ref string) (Image, error)
 	// Prepare creates a writable snapshot named key on top of the image (by Image.ID) and returns its mounts. If the
-	// key exists, it returns that snapshot's. The mappings in opts shift the files' owners for a pod in a user
-	// namespace.
+	// key exists, it returns the existing snapshot's mounts. The mappings in opts shift the files' owners for a pod in
+	// a user namespace.
 	Prepare(ctx context.Context, key, imageID string, opts SnapshotOptions) ([]mount.Mount, error)
 	// View is like Prepare for a read-only snapshot, for image volumes.
 	View(ctx context.Context, key, imageID string, opts SnapshotOptions) ([]mount.Mount, error)
-	// MakeVolume creates an empty directory that is removed with the writable snapshot key, and returns its path. It is
-	// on the host's own file system, not on an overlay.
+	// MakeVolume creates an empty directory and returns its path. The directory is on the host's file system, not on an
+	// overlay, and is removed together with the writable snapshot named key.
 	MakeVolume(key, name string) (string, error)
-	// Remove deletes the snapshot if it exists. The caller has unmounted it.
+	// Remove deletes the snapshot if it exists. The caller must unmount it first.
 	Remove(ctx context.Context, key string) error
 	// Usage returns the disk usage of the snapshot's own layer.
 	Usage(ctx context.Context, key string) (Usage, error)
-	// Keys lists all snapshots that Prepare and View have made, so that those that a crash has left are found.
+	// Keys lists all snapshots created by Prepare and View. It is used to find snapshots leaked by a crash.
 	Keys(ctx context.Context) ([]string, error)
 }
 
 // Image describes an image to the runtime.
 type Image struct {
 	ID     string        // as in CRI Image.id, PullImageResponse.image_ref
-	Ref    string        // digested reference of the repository, like docker.io/library/busybox@sha256:…; the ID when there is none
+	Ref    string        // repository digest, such as docker.io/library/busybox@sha256:…, or the ID if the image has none
 	Size   int64         // bytes
 	Config ocispec.Image // entrypoint, user, environment, volumes …
 }

@@ -8,18 +8,17 @@
 //	                  ▼                       └──▶ Network  addresses
 //	            records in R/cri
 //
-// The keeper is the parent of all processes and owns their state. This package owns what the keeper does not need: the
-// CRI config of each sandbox and container, the addresses, and the names of snapshots. There is one small record for
-// each of them below StateDir. A record is written before anything else is created and removed after everything else is
-// gone, so that a crash at any point leaves nothing that is not found:
+// The keeper is the parent of all container processes and owns their state. This package owns the remaining state: the
+// CRI config, addresses and snapshot names. It stores one small record per sandbox and container in StateDir. Steps are
+// ordered so that recovery can find every resource after a crash at any point:
 //
 //	RunPodSandbox     record ─▶ keeper ─▶ network ─▶ record (complete)
 //	CreateContainer   snapshot ─▶ mount ─▶ record ─▶ keeper
 //	RemoveContainer   keeper ─▶ unmount ─▶ snapshot ─▶ record
 //	RemovePodSandbox  keeper (stop) ─▶ network ─▶ containers ─▶ keeper ─▶ record
 //
-// At the start reconcile compares the records with the keeper, the image store and the mount points, and decides what
-// is adopted and what is cleaned up (recovery.go). From then on the keeper's events update the statuses
+// At startup, reconcile compares the records with the keeper, the image store and the mount points, and decides what is
+// adopted and what is cleaned up (recovery.go). From then on the keeper's events update the statuses
 // (keeper_events.go). A status only moves forward (created → running → exited), so it does not matter whether the
 // response to a call or its event arrives first. Subscribers get an event for each step, with the statuses of the whole
 // pod.
@@ -28,5 +27,5 @@
 // container.op allow one start, update or removal at a time; they are locked before Service.mu. The containers of a pod
 // are created and started in parallel.
 //
-// Responses share their parts with the state in memory: callers must not change them.
+// Responses share memory with the service's state, so callers must not modify them.
 package cri

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// Error is the error of a call, with its gRPC code. Its text has no "rpc error: code = …", because callers in this
-// process show it to users.
+// Error is an error with a gRPC code. Its text omits the "rpc error: code = …" prefix, because in-process callers show
+// the text to users.
 type Error struct {
 	Code codes.Code
 	Err  error

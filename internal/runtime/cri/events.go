@@ -13,7 +13,7 @@ import (
 // eventBacklog is how many events a subscriber may fall behind before it is dropped and must resubscribe and relist.
 const eventBacklog = 4096
 
-// broadcaster sends events to subscribers, in the order of publish.
+// broadcaster sends events to subscribers, in the order they were published.
 type broadcaster struct {
 	mu     sync.Mutex
 	subs   map[chan *runtimeapi.ContainerEventResponse]struct{}
@@ -60,7 +60,7 @@ func (b *broadcaster) publish(e *runtimeapi.ContainerEventResponse) {
 	}
 }
 
-// idle reports whether there are no subscribers, so that no event has to be created.
+// idle reports whether there are no subscribers, in which case callers can skip building an event.
 func (b *broadcaster) idle() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -89,8 +89,7 @@ func (s *Service) Subscribe(ctx context.Context) <-chan *runtimeapi.ContainerEve
 func (s *Service) GetContainerEvents(_ *runtimeapi.GetEventsRequest, stream grpc.ServerStreamingServer[runtimeapi.ContainerEventResponse]) error {
 	ch := s.events.subscribe()
 	defer s.events.unsubscribe(ch)
-	// A remote client that has received the headers knows that it is subscribed. Streams within this process may not
-	// support headers.
+	// Send the headers so that a remote client knows it is subscribed. In-process streams may not support headers.
 	if grpc.ServerTransportStreamFromContext(stream.Context()) != nil {
 		if err := stream.SendHeader(nil); err != nil {
 			return err
@@ -111,8 +110,7 @@ func (s *Service) GetContainerEvents(_ *runtimeapi.GetEventsRequest, stream grpc
 	}
 }
 
-// emit publishes an event with the statuses of the whole pod. s.mu is held, so that events are in the order of the
-// changes.
+// emit publishes an event with the statuses of the whole pod. The caller holds s.mu, which keeps events in order.
 func (s *Service) emit(kind runtimeapi.ContainerEventType, id string, sb *sandbox) {
 	if s.events.idle() {
 		return

@@ -25,9 +25,9 @@ import (
 )
 
 const (
-	// execOutputLimit is the number of bytes of each stream that ExecSync returns at most, as the CRI specifies.
+	// execOutputLimit is the maximum number of bytes that ExecSync returns per stream, as the CRI specifies.
 	execOutputLimit = 16 << 20
-	// outputTimeout is how long a terminal's output may pause after the command has exited before the rest is ignored.
+	// outputTimeout is the idle timeout for reading a terminal's remaining output after the command has exited.
 	outputTimeout = 500 * time.Millisecond
 )
 
@@ -43,7 +43,7 @@ func (s *Service) running(id string) (*container, error) {
 	return c, nil
 }
 
-// execProcess returns the process for exec: like the container's init process, with another command.
+// execProcess returns a copy of the container's init process spec with the command replaced by cmd.
 func execProcess(c *container, cmd []string, tty bool) *specs.Process {
 	p := *c.record.Process
 	p.Args, p.Terminal = cmd, tty
@@ -78,7 +78,7 @@ func (s *Service) ExecSync(ctx context.Context, req *runtimeapi.ExecSyncRequest)
 	return &runtimeapi.ExecSyncResponse{Stdout: stdout.Bytes(), Stderr: stderr.Bytes(), ExitCode: int32(code)}, nil
 }
 
-// limitedWriter writes the first bytes and discards the rest, so that the command can keep running.
+// limitedWriter writes up to a limit and discards the rest, so that the command can keep running.
 type limitedWriter struct {
 	w    io.Writer
 	left int
@@ -105,7 +105,8 @@ func (s *Service) exec(ctx context.Context, c *container, cmd []string, p pipes)
 	return s.execWithin(ctx, 0, c, cmd, p)
 }
 
-// execWithin is exec with a timeout for the command, if that is positive. Only ctx bounds the wait for its children's output.
+// execWithin is like exec but kills the command after timeout, if positive. The wait for output from the command's children
+// is bounded only by ctx.
 func (s *Service) execWithin(ctx context.Context, timeout time.Duration, c *container, cmd []string, p pipes) (code int, err error) {
 	run := ctx
 	if timeout > 0 {
@@ -222,8 +223,8 @@ func (w *execPipes) drain(ctx context.Context) error {
 	return nil
 }
 
-// output copies one output stream until its end. After processExited it also stops when nothing arrives for
-// outputTimeout.
+// output copies one output stream until EOF. Once processExited has been called, it also stops after outputTimeout without
+// data.
 type output struct {
 	from  *os.File
 	to    io.Writer
@@ -232,7 +233,7 @@ type output struct {
 
 func (o *output) processExited() {
 	o.ended.Store(true)
-	_ = o.from.SetReadDeadline(time.Now().Add(outputTimeout)) // wakes a blocked read in time
+	_ = o.from.SetReadDeadline(time.Now().Add(outputTimeout)) // also applies to a read that is already blocked
 }
 
 func (o *output) copy() {

@@ -50,7 +50,7 @@ func probeHost() (spec.Host, error) {
 	}
 	h.MinOOMScoreAdj = -1000
 	if nested || !slices.Contains(caps, "CAP_SYS_RESOURCE") {
-		// Without the capability the OOM score can only be raised.
+		// Without CAP_SYS_RESOURCE on the host, the OOM score can only be raised.
 		if h.MinOOMScoreAdj, err = strconv.Atoi(readString("/proc/self/oom_score_adj")); err != nil {
 			return h, fmt.Errorf("OOM score: %w", err)
 		}
@@ -83,7 +83,7 @@ func devicesAt(path string) ([]specs.LinuxDevice, error) {
 			if at == resolved {
 				return err
 			}
-			return nil // removed meanwhile
+			return nil // the file was removed during the walk
 		}
 		if e.IsDir() {
 			switch e.Name() {
@@ -104,7 +104,7 @@ func devicesAt(path string) ([]specs.LinuxDevice, error) {
 		if err != nil {
 			return err
 		}
-		d.Path = path + strings.TrimPrefix(at, resolved) // as in the request, with its symbolic links
+		d.Path = path + strings.TrimPrefix(at, resolved) // keep the requested path, with symbolic links unresolved
 		out = append(out, *d)
 		return nil
 	})

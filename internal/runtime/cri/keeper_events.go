@@ -38,10 +38,10 @@ func (s *Service) followKeeper(ctx context.Context, changes <-chan keeper.Event)
 	}
 }
 
-// handleEvent reads the status that has changed.
+// handleEvent fetches and applies the status of the container or sandbox that e refers to.
 func (s *Service) handleEvent(ctx context.Context, e keeper.Event) {
 	if e.Type == keeper.EventRemoved || e.Type == keeper.EventCreated {
-		return // the calls that create and remove update the state themselves
+		return // the create and remove calls update the state directly
 	}
 	switch {
 	case e.ContainerID != "":
@@ -59,9 +59,9 @@ func (s *Service) handleEvent(ctx context.Context, e keeper.Event) {
 	}
 }
 
-// resync reads all statuses. Anything that the keeper no longer knows has exited.
+// resync fetches all statuses from the keeper. Sandboxes and containers missing from the keeper are treated as exited.
 func (s *Service) resync(ctx context.Context) error {
-	gone := s.knownIDs() // before listing: the lists may miss what is created later
+	gone := s.knownIDs() // taken first, so that an ID created after the listing is not treated as gone
 	sandboxes, err := s.cfg.Keeper.Sandboxes(ctx)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (s *Service) resync(ctx context.Context) error {
 		delete(gone, st.ID)
 		s.updateSandboxStatus(st)
 	}
-	for id := range gone { // first: a container that is lost with its sandbox may have been started
+	for id := range gone { // sandboxes first: a container lost with its sandbox may have been started
 		s.updateSandboxStatus(keeper.SandboxStatus{ID: id})
 	}
 	for id := range gone {
@@ -89,8 +89,8 @@ func (s *Service) resync(ctx context.Context) error {
 	return nil
 }
 
-// containerLost handles a container that the keeper no longer knows. A container that was never started is removed, so
-// that the caller creates a new one: the keeper exited while preparing the container.
+// containerLost handles a container that is missing from the keeper. A running container is marked as exited. An
+// unstarted container, lost when the keeper exited while preparing it, is removed so that the caller recreates it.
 func (s *Service) containerLost(ctx context.Context, c *container) {
 	switch st, _ := s.snapshot(c); st.State {
 	case keeper.Created:
@@ -118,8 +118,8 @@ func (s *Service) knownIDs() map[string]bool {
 	return ids
 }
 
-// updateContainerStatus applies a status, from the response of a call or after an event. Subscribers get an event for
-// every state that the container has gone through since.
+// updateContainerStatus applies a status from the keeper unless it is stale. It emits an event for every state
+// transition since the previous status.
 func (s *Service) updateContainerStatus(st keeper.ContainerStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -61,7 +61,7 @@ func readListeners(dir fs.FS) map[string][]netip.AddrPort {
 	return found
 }
 
-// readSocketTable returns the local addresses of the sockets in a state.
+// readSocketTable returns the local addresses of the sockets in the given state.
 func readSocketTable(dir fs.FS, name string, state int) (found []netip.AddrPort, err error) {
 	table, err := dir.Open(name)
 	if err != nil {
@@ -69,7 +69,7 @@ func readSocketTable(dir fs.FS, name string, state int) (found []netip.AddrPort,
 	}
 	defer table.Close()
 	rows, want := bufio.NewScanner(table), fmt.Sprintf("%02X", state)
-	rows.Scan() // the header
+	rows.Scan() // skip the header line
 	for n := 0; rows.Scan(); n++ {
 		switch fields := strings.Fields(rows.Text()); {
 		case n == maxSockets || len(fields) < 4:

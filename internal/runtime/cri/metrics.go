@@ -15,8 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/cgroup"
 )
 
-// metric describes a metric of containers or pods, with the name that cAdvisor gives it. labels are its own labels,
-// besides commonLabels.
+// metric describes a container or pod metric, named as in cAdvisor. Its labels are added to commonLabels.
 type metric struct {
 	name, help string
 	kind       runtimeapi.MetricType
@@ -30,7 +29,7 @@ type sample struct {
 	labels []string
 }
 
-// reading has the metrics of one container or pod from which the samples are taken.
+// reading holds the raw data of one container or pod, from which metric samples are derived.
 type reading struct {
 	stats     keeper.Stats
 	details   cgroup.Details
@@ -38,7 +37,7 @@ type reading struct {
 	started   time.Time
 	disk      Usage
 	volume    unix.Statfs_t // statistics of the file system with the writable layers
-	openFiles uint64        // soft limit of the first process
+	openFiles uint64        // soft RLIMIT_NOFILE of the init process
 	links     []link
 }
 
@@ -56,7 +55,7 @@ func (s *Service) ListMetricDescriptors(context.Context, *runtimeapi.ListMetricD
 	return resp, nil
 }
 
-// metricsFrom returns the metrics of one reading.
+// metricsFrom evaluates the given metric definitions against r.
 func metricsFrom(from []metric, r *reading, labels []string, at time.Time) []*runtimeapi.Metric {
 	var out []*runtimeapi.Metric
 	for _, m := range from {
@@ -90,7 +89,7 @@ func (s *Service) listMetrics(ctx context.Context) ([]*runtimeapi.PodSandboxMetr
 	}
 	var volume unix.Statfs_t
 	if err := unix.Statfs(s.cfg.LayersDir, &volume); err != nil {
-		return nil, fmt.Errorf("file system of the containers: %w", err)
+		return nil, fmt.Errorf("stat the container file system: %w", err)
 	}
 	now := time.Now()
 	out := make([]*runtimeapi.PodSandboxMetrics, 0, len(pods))

@@ -15,12 +15,12 @@ const (
 	gauge   = runtimeapi.MetricType_GAUGE
 )
 
-// one returns a metric without additional labels.
+// one defines a metric with a single sample and no additional labels.
 func one(kind runtimeapi.MetricType, name, help string, of func(*reading) uint64) metric {
 	return metric{name: name, help: help, kind: kind, read: func(r *reading) []sample { return []sample{{value: of(r)}} }}
 }
 
-// seconds converts a duration in nanoseconds; the CRI has whole numbers only.
+// seconds converts nanoseconds to whole seconds, because CRI metric values are integers.
 func seconds(nanos uint64) uint64 { return nanos / uint64(time.Second) }
 
 // containerMetrics returns the metrics of containers, sorted by name.
@@ -124,7 +124,7 @@ func pressureMetric(name, who, what string, of func(*reading) *keeper.Pressure) 
 	}}
 }
 
-// podMetrics returns the metrics that a pod's containers share: those of its network interfaces.
+// podMetrics returns the pod-level metrics, which are the network interface counters.
 func podMetrics() []metric {
 	perLink := func(name, help string, of func(link) uint64) metric {
 		return metric{name: name, help: help, kind: counter, labels: []string{"interface"}, read: func(r *reading) (out []sample) {

@@ -75,7 +75,7 @@ func networkUsage(pid int, now time.Time) *runtimeapi.NetworkUsage {
 	return out
 }
 
-// deviceName returns the path of a block device, or its numbers if it has none.
+// deviceName returns the path of a block device, or "major:minor" if the path is unknown.
 func deviceName(d cgroup.DeviceIO) string {
 	numbers := fmt.Sprintf("%d:%d", d.Major, d.Minor)
 	text, err := os.ReadFile("/sys/dev/block/" + numbers + "/uevent")

@@ -19,7 +19,7 @@ func pingGroups() string {
 	return fmt.Sprintf("0 %d", lastGroup(file))
 }
 
-// lastGroup returns the highest group in a gid_map (user_namespaces(7)) that the sysctl can name.
+// lastGroup returns the highest GID in a gid_map (user_namespaces(7)), capped at the maximum for ping_group_range.
 func lastGroup(gidMap io.Reader) int64 {
 	last := int64(0)
 	for s := bufio.NewScanner(gidMap); s.Scan(); {

@@ -25,7 +25,7 @@ func (x podIndex[T]) remove(labels map[string]string, item T) {
 	}
 }
 
-// candidates returns those of all items that a label selector may match.
+// candidates returns the items of one pod if selector specifies a pod UID, and every item otherwise.
 func (x podIndex[T]) candidates(selector map[string]string, all map[string]T) iter.Seq[T] {
 	if uid, ok := selector[labelPodUID]; ok {
 		return slices.Values(x[uid])

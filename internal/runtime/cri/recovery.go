@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// leftState is what an earlier run has left: the records of this package, the keeper's statuses, and the names of snapshots
-// and mount points.
+// leftState is the state found at startup: this package's records, the keeper's statuses, and the names of snapshots and
+// mount points.
 type leftState struct {
 	sandboxes        map[string]*sandboxRecord
 	containers       map[string]*containerRecord
@@ -24,15 +24,15 @@ type leftState struct {
 	snapshots, dirs  []string
 }
 
-// plan lists what to adopt and what to remove. Its lists are sorted.
+// plan lists the resources to adopt and to remove at startup. Its lists are sorted.
 type plan struct {
 	adoptSandboxes, adoptContainers []string
-	// dropSandboxes and dropContainers are incomplete: their creation or removal was interrupted.
+	// dropSandboxes and dropContainers list the IDs whose creation or removal was interrupted.
 	dropSandboxes, dropContainers []string
 	dropSnapshots, dropDirs       []string
 }
 
-// reconcile decides what happens to every sandbox and container that has a record or a status:
+// reconcile decides whether to adopt or drop every sandbox and container that has a record or a keeper status:
 //
 //	sandbox    complete record              adopted; not ready if the keeper does not have it
 //	           incomplete or no record      dropped: RunPodSandbox has not returned its ID
@@ -123,7 +123,7 @@ func (s *Service) readLeftState(ctx context.Context) (leftState, error) {
 	return p, nil
 }
 
-// restore adopts and removes what reconcile decides. Removals that fail are logged and retried at the next start; they
+// restore carries out the plan computed by reconcile. Removals that fail are logged and retried at the next start; they
 // must not keep the node from starting.
 func (s *Service) restore(ctx context.Context) error {
 	p, err := s.readLeftState(ctx)
@@ -135,7 +135,7 @@ func (s *Service) restore(ctx context.Context) error {
 		r := p.sandboxes[id]
 		s.addSandbox(&sandbox{id: id, record: *r, status: p.keeperSandboxes[id], containers: map[string]*container{}})
 		s.names[podName(r.Config.Metadata)] = id
-		selinux.ReserveLabel(r.SELinuxLabel) // no other pod gets its MCS level
+		selinux.ReserveLabel(r.SELinuxLabel) // keeps the MCS level from being assigned to another pod
 	}
 	for _, id := range todo.adoptContainers {
 		r := p.containers[id]
@@ -152,7 +152,7 @@ func (s *Service) restore(ctx context.Context) error {
 	return nil
 }
 
-// clean removes what plan drops, in the order of RemoveContainer and RemovePodSandbox.
+// clean removes the resources that the plan drops, in the same order as RemoveContainer and RemovePodSandbox.
 func (s *Service) clean(ctx context.Context, todo plan) {
 	report := func(what, id string, err error) {
 		if err != nil {

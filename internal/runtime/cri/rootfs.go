@@ -23,9 +23,9 @@ import (
 func (s *Service) containerDir(id string) string { return filepath.Join(s.cfg.ContainersDir, id) }
 func (s *Service) rootfs(id string) string       { return filepath.Join(s.containerDir(id), "rootfs") }
 
-// restrictContainerDir keeps the host's users out of a container's directory. They can read its path in the mount
-// table, and the set-user-ID files and devices of a container work on the host. In a pod with a user namespace, the
-// runtime reaches the mount points as that namespace's root, which can traverse the directory through its group.
+// restrictContainerDir denies unprivileged host users access to a container's directory. They could otherwise find it in the
+// mount table and use the container's setuid files and devices on the host. If the pod has a user namespace, the group of
+// that namespace's root may traverse the directory, because the runtime accesses the mount points as that user.
 func (s *Service) restrictContainerDir(id string, sb *sandbox) error {
 	dir := s.containerDir(id)
 	gid := hostRoot(spec.IDMappings(namespaceOptions(sb.config()).GetUsernsOptions().GetGids()))
@@ -54,8 +54,8 @@ func (m *containerCreation) mountRootfs(ctx context.Context, imageID string) (st
 	return at, mountAt(mounts, at, m.labels.Mount)
 }
 
-// mountVolume mounts an image read-only alongside the root file system, as the n-th mount of the container. It returns
-// the key of the snapshot and the directory that the container gets, and sets the image's ID in volume.
+// mountVolume mounts an image read-only alongside the root file system, as the n-th mount of the container. It returns the
+// key of the snapshot and the directory to bind into the container, and sets the image's ID in volume.
 func (m *containerCreation) mountVolume(ctx context.Context, n int, volume *runtimeapi.Mount) (key, dir string, err error) {
 	ref := volume.Image.GetImage()
 	img, err := m.s.cfg.Images.Resolve(ctx, ref)
@@ -83,8 +83,8 @@ func (m *containerCreation) mountVolume(ctx context.Context, n int, volume *runt
 	return key, dir, nil
 }
 
-// mountAt mounts what an image store has prepared. With an SELinux label all files appear with that label, regardless
-// of their own; a bind mount cannot override labels, so its files keep the layers' labels.
+// mountAt mounts a snapshot at the given path. If seLinuxLabel is set, all files appear with that label, except on a bind
+// mount, which cannot override the layers' labels.
 func mountAt(mounts []mount.Mount, at, seLinuxLabel string) error {
 	if seLinuxLabel != "" {
 		if err := labelLayers(mounts); err != nil {
@@ -123,7 +123,7 @@ func (s *Service) unmountAll(id string) error {
 }
 
 func unmount(at string) error {
-	// Repeated, because a second creation may have mounted over the first.
+	// Unmount in a loop, because a repeated creation may have stacked several mounts here.
 	for {
 		err := unix.Unmount(at, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
 		if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
@@ -165,5 +165,5 @@ func readRootfsFile(root, path string) ([]byte, error) {
 	return data, nil
 }
 
-// maxRootfsFile is the largest file of an image that is read into memory, in bytes.
+// maxRootfsFile is the maximum size in bytes of a file that readRootfsFile reads.
 const maxRootfsFile = 4 << 20

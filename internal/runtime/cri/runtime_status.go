@@ -49,11 +49,11 @@ func condition(kind, reason string, err error) *runtimeapi.RuntimeCondition {
 	return &runtimeapi.RuntimeCondition{Type: kind, Reason: reason, Message: err.Error()}
 }
 
-// defaultHandler is containerd's name for its default runtime, which RuntimeClasses commonly use. It stands for the
-// built-in runtime unless it is configured.
+// defaultHandler is containerd's name for its default runtime, which RuntimeClasses commonly use. It selects the
+// built-in runtime unless Config.Handlers overrides it.
 const defaultHandler = "runc"
 
-// ociRuntime returns the command of the OCI runtime that a RuntimeClass's handler stands for; nil is the built-in one.
+// ociRuntime returns the OCI runtime command for a RuntimeClass handler, or nil for the built-in runtime.
 func (s *Service) ociRuntime(handler string) ([]string, error) {
 	command := s.cfg.Handlers[handler]
 	if handler != "" && handler != defaultHandler && len(command) == 0 {
@@ -113,7 +113,7 @@ func (s *Service) UpdateRuntimeConfig(ctx context.Context, req *runtimeapi.Updat
 	cidr := req.GetRuntimeConfig().GetNetworkConfig().GetPodCidr()
 	if n, ok := s.cfg.Network.(PodCIDRSetter); ok && cidr != "" {
 		if err := n.SetPodCIDR(ctx, cidr); err != nil {
-			return nil, wrap(err, "set the pod range to %s", cidr)
+			return nil, wrap(err, "set the pod CIDR to %s", cidr)
 		}
 	}
 	return &runtimeapi.UpdateRuntimeConfigResponse{}, nil

@@ -18,8 +18,8 @@ type sandbox struct {
 	op     sync.Mutex // held by a stop or removal; locked before Service.mu
 	record sandboxRecord
 	status keeper.SandboxStatus
-	// closing is set when no container may be created anymore. creating counts the creations in progress, for which a
-	// removal waits.
+	// closing blocks the creation of new containers. creating tracks the creations in progress, so that stopSandbox can
+	// wait for them.
 	closing    bool
 	creating   sync.WaitGroup
 	containers map[string]*container
@@ -54,8 +54,8 @@ type container struct {
 	disk      diskSample
 }
 
-// rank orders the states of a container. A status with a lower rank than the current one is outdated: it was read before a
-// later status that has arrived first.
+// rank orders container states by lifecycle. Statuses can arrive out of order, so a status that ranks below the current
+// one is stale.
 func rank(s keeper.State) int {
 	switch s {
 	case keeper.Created:
@@ -94,8 +94,7 @@ func (s *Service) cgroupParent(c *runtimeapi.PodSandboxConfig) string {
 	return s.cfg.CgroupParent
 }
 
-// lookup finds a value by its ID or by a unique prefix, as crictl users type it. It returns nil if there is none or
-// more than one.
+// lookup finds a value by its ID or, for crictl users, by an ID prefix. It returns nil unless exactly one value matches.
 func lookup[T any](m map[string]*T, id string) *T {
 	if v := m[id]; v != nil || id == "" || len(id) == idLength {
 		return v

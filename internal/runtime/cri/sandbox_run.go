@@ -30,7 +30,7 @@ func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // RunPodSandbox creates a sandbox and attaches it to the network. Its record is written before anything else is
-// created, so that nothing of it is lost in a crash.
+// created, so that a crash leaks no resources.
 func (s *Service) RunPodSandbox(ctx context.Context, req *runtimeapi.RunPodSandboxRequest) (*runtimeapi.RunPodSandboxResponse, error) {
 	if err := checkSandbox(req); err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (s *Service) RunPodSandbox(ctx context.Context, req *runtimeapi.RunPodSandb
 	cleanup, cancel := cleanupContext(ctx)
 	defer cancel()
 	if left := s.dropSandbox(cleanup, sb); left != nil {
-		// Show it as not ready, so that the caller finds and removes it.
+		// List the sandbox as not ready, so that the caller finds and removes it.
 		s.cfg.Log.Error("Failed to remove a sandbox whose creation failed", "sandbox", sb.id, "err", left)
 		s.mu.Lock()
 		sb.status.Running = false
@@ -84,8 +84,8 @@ func checkSandbox(req *runtimeapi.RunPodSandboxRequest) error {
 	return checkUserNamespace(namespaceOptions(req.Config).GetUsernsOptions())
 }
 
-// checkUserNamespace checks that a pod uses the host's user namespace, or one of its own with exactly one mapping for
-// users and one for groups.
+// checkUserNamespace checks that a pod uses the host's user namespace, or a dedicated one with exactly one UID mapping
+// and one GID mapping.
 func checkUserNamespace(u *runtimeapi.UserNamespace) error {
 	switch {
 	case u == nil:
@@ -93,7 +93,7 @@ func checkUserNamespace(u *runtimeapi.UserNamespace) error {
 	case u.Mode == runtimeapi.NamespaceMode_NODE && len(u.Uids)+len(u.Gids) > 0:
 		return newError(codes.InvalidArgument, "user namespace mode NODE takes no mappings")
 	case u.Mode == runtimeapi.NamespaceMode_POD && (len(u.Uids) != 1 || len(u.Gids) != 1):
-		return newError(codes.InvalidArgument, "user namespace of the pod: want one mapping of users and one of groups, got %d and %d", len(u.Uids), len(u.Gids))
+		return newError(codes.InvalidArgument, "pod user namespace requires exactly one UID mapping and one GID mapping, got %d and %d", len(u.Uids), len(u.Gids))
 	case u.Mode != runtimeapi.NamespaceMode_NODE && u.Mode != runtimeapi.NamespaceMode_POD:
 		return newError(codes.InvalidArgument, "unsupported user namespace mode %s", u.Mode)
 	}
@@ -151,8 +151,8 @@ func (s *Service) keeperSandbox(sb *sandbox) keeper.Sandbox {
 	return out
 }
 
-// defaultSysctls let users other than root listen on all ports and send pings. Docker and containerd 2 set the same: a
-// pod with its own network namespace cannot conflict with other users of a port.
+// defaultSysctls let users other than root listen on all ports and send pings. Docker and containerd 2 use the same
+// defaults, which are safe because the pod has its own network namespace.
 var defaultSysctls = sync.OnceValue(func() map[string]string {
 	return map[string]string{
 		"net.ipv4.ip_unprivileged_port_start": "0",
@@ -169,10 +169,10 @@ func sysctls(config *runtimeapi.PodSandboxConfig) map[string]string {
 	}
 	all := maps.Clone(defaultSysctls())
 	if u := namespaceOptions(config).GetUsernsOptions(); u != nil && u.Mode == runtimeapi.NamespaceMode_POD {
-		delete(all, "net.ipv4.ping_group_range") // as with containerd
+		delete(all, "net.ipv4.ping_group_range") // containerd also omits this default in a user namespace
 	}
 	for name, value := range own {
-		delete(all, strings.ReplaceAll(name, "/", ".")) // both separators are allowed
+		delete(all, strings.ReplaceAll(name, "/", ".")) // sysctl names may use dots or slashes
 		all[name] = value
 	}
 	return all
@@ -192,7 +192,7 @@ func attachRequest(sb *sandbox) AttachRequest {
 	return req
 }
 
-// dropSandbox removes what makeSandbox has created, even if it failed partway.
+// dropSandbox undoes makeSandbox, even if makeSandbox failed partway.
 func (s *Service) dropSandbox(ctx context.Context, sb *sandbox) error {
 	if err := s.cfg.Keeper.StopSandbox(ctx, sb.id); err != nil {
 		return err
@@ -209,8 +209,8 @@ func (s *Service) dropSandbox(ctx context.Context, sb *sandbox) error {
 	return s.store.removeSandbox(sb.id)
 }
 
-// writeEtc writes the files that the pod's containers get below /etc. The node agent mounts its own /etc/hosts; the one
-// here is for other clients.
+// writeEtc writes the files that the pod's containers mount under /etc. The hosts file serves only other CRI clients,
+// because the node agent mounts its own.
 func (s *Service) writeEtc(sb *sandbox) error {
 	config, dir := sb.config(), s.store.etc(sb.id)
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -20,7 +20,8 @@ func (s *sandbox) state() runtimeapi.PodSandboxState {
 	return runtimeapi.PodSandboxState_SANDBOX_NOTREADY
 }
 
-// cri returns the status of the sandbox; Service.mu is held. Its parts are shared: callers must not change them.
+// cri returns the sandbox's CRI status, which shares memory with s and must not be modified. The caller holds
+// Service.mu.
 func (s *sandbox) cri() *runtimeapi.PodSandboxStatus {
 	c := s.config()
 	return &runtimeapi.PodSandboxStatus{

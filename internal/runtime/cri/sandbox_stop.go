@@ -30,7 +30,7 @@ func (s *Service) StopPodSandbox(ctx context.Context, req *runtimeapi.StopPodSan
 	return &runtimeapi.StopPodSandboxResponse{}, nil
 }
 
-// stopSandbox is idempotent; sb.op is held.
+// stopSandbox kills the sandbox's processes and detaches its network. It is idempotent. The caller holds sb.op.
 func (s *Service) stopSandbox(ctx context.Context, sb *sandbox) error {
 	s.mu.Lock()
 	sb.closing = true
@@ -100,7 +100,7 @@ func (s *Service) RemovePodSandbox(ctx context.Context, req *runtimeapi.RemovePo
 	}
 	sb.op.Lock()
 	defer sb.op.Unlock()
-	if s.sandbox(sb.id) == nil { // another call has removed it
+	if s.sandbox(sb.id) == nil { // a concurrent call removed the sandbox
 		return &runtimeapi.RemovePodSandboxResponse{}, nil
 	}
 	if err := s.removeSandbox(ctx, sb); err != nil {
@@ -118,7 +118,7 @@ func (s *Service) removeSandbox(ctx context.Context, sb *sandbox) error {
 			return err
 		}
 	}
-	for _, m := range sb.abandoned { // no creation is in progress in a stopped sandbox
+	for _, m := range sb.abandoned { // no lock needed: a stopped sandbox has no creation in progress
 		if err := s.dropContainer(ctx, m.id, m.volumes); err != nil {
 			return err
 		}

@@ -15,10 +15,10 @@ import (
 	"github.com/proa-project/proa/internal/sys/sepolicy"
 )
 
-// seLinuxLabels returns the labels of a new sandbox, or of a container in the sandbox whose process label is given.
-// Unset options are inherited from the sandbox, so that the containers of a pod have one MCS level and may share
-// volumes; a new sandbox gets a level that no other one has. The labels are empty where SELinux is off and where its
-// policy knows no containers (package container-selinux).
+// seLinuxLabels returns the labels for a new container, given its sandbox's process label, or for a new sandbox if that
+// label is empty. A sandbox gets a unique MCS level. Containers inherit unset options from the sandbox, so they have
+// the same level and can share volumes. The labels are empty if SELinux is disabled or has no container policy (package
+// container-selinux).
 func seLinuxLabels(sandbox string, o *runtimeapi.SELinuxOption) (spec.SELinuxLabels, error) {
 	if container, err := sepolicy.ContainerLabel(); container == "" {
 		return spec.SELinuxLabels{}, err
@@ -45,8 +45,8 @@ var (
 	labelLevel = regexp.MustCompile(`^(s\d+(:c\d+([.,]c\d+)*)?(-s\d+(:c\d+([.,]c\d+)*)?)?)?$`)
 )
 
-// checkLabelOptions rejects what is not a part of an SELinux context. The API does not validate these fields, and the
-// label becomes a quoted mount option, which an embedded quote would terminate.
+// checkLabelOptions rejects options that are not valid SELinux context fields. The API does not validate these fields,
+// and the label becomes a quoted mount option, which an embedded quote would terminate.
 func checkLabelOptions(o *runtimeapi.SELinuxOption) error {
 	if !labelName.MatchString(o.GetUser()+o.GetRole()+o.GetType()) || !labelLevel.MatchString(o.GetLevel()) {
 		return newError(codes.InvalidArgument, "invalid SELinux options: user %q, role %q, type %q, level %q", o.GetUser(), o.GetRole(), o.GetType(), o.GetLevel())
@@ -54,7 +54,8 @@ func checkLabelOptions(o *runtimeapi.SELinuxOption) error {
 	return nil
 }
 
-// labelOptions turns the CRI's options into those of label.InitLabels, which lets later ones win.
+// labelOptions converts CRI SELinux options to the format of label.InitLabels, in which later options override earlier
+// ones.
 func labelOptions(o *runtimeapi.SELinuxOption) []string {
 	var options []string
 	for _, part := range [][2]string{{"user", o.GetUser()}, {"role", o.GetRole()}, {"type", o.GetType()}, {"level", o.GetLevel()}} {
@@ -65,8 +66,7 @@ func labelOptions(o *runtimeapi.SELinuxOption) []string {
 	return options
 }
 
-// relabel gives a file, or a directory and all below it, the mount label of a pod. File systems without labels are left
-// as they are.
+// relabel recursively applies a pod's mount label to path. It does nothing on file systems without label support.
 func relabel(path, mountLabel string) error {
 	if mountLabel == "" {
 		return nil

@@ -8,17 +8,17 @@ import (
 	"github.com/opencontainers/selinux/go-selinux"
 )
 
-// labelLayers gives the image layers of mounts the label that all containers may read and execute. The label of the
-// overlay is not enough: the kernel checks mprotect(2), which every dynamic loader calls, against the layer's file.
-// A layer is labelled at its first use, and again if the host has reset the labels.
+// labelLayers labels the image layers used by mounts so that all containers can read and execute them. The label of the
+// overlay is not enough: the kernel checks mprotect(2), which every dynamic loader calls, against the layer's file. A
+// layer is labelled at its first use, and again if the host has reset the labels.
 func labelLayers(mounts []mount.Mount) error {
 	readOnly := selinux.ROFileLabel() //nolint:staticcheck // the only way to read this label of the policy
 	for _, dir := range layerDirs(mounts) {
-		dir, err := filepath.EvalSymlinks(dir) // into the image cache; relabel does not follow links
+		dir, err := filepath.EvalSymlinks(dir) // dir may be a link into the layer cache, and relabel does not follow links
 		if err != nil {
 			return err
 		}
-		if have, _ := selinux.FileLabel(dir); have == readOnly { // the top directory is labelled last
+		if have, _ := selinux.FileLabel(dir); have == readOnly { // relabel does the top directory last, so the whole layer is done
 			continue
 		}
 		if err := relabel(dir, readOnly); err != nil {

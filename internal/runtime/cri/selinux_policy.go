@@ -8,8 +8,9 @@ import (
 	"github.com/proa-project/proa/internal/sys/sepolicy"
 )
 
-// SELinuxProblem returns an error with the remedy if the enforced policy does not let this process start containers.
-// Fedora's policy lets every service do that, and Debian's only the container engines that it knows.
+// SELinuxProblem returns an error that includes the fix if the enforced policy does not let this process start
+// containers. Fedora's policy allows every service to start containers, while Debian's allows only known container
+// engines.
 func SELinuxProblem() error {
 	if !selinux.GetEnabled() || selinux.EnforceMode() != selinux.Enforcing {
 		return nil
@@ -22,18 +23,19 @@ func SELinuxProblem() error {
 	if err != nil {
 		return fmt.Errorf("its SELinux label is unknown: %w", err)
 	}
-	if allowed, err := sepolicy.MayTransition(own, container); allowed || err != nil { // a policy may also deny the query
+	if allowed, err := sepolicy.MayTransition(own, container); allowed || err != nil { // ignore errors, because the policy may deny the query itself
 		return nil
 	}
 	from := labelType(own)
 	return fmt.Errorf("SELinux does not let it (%s) start containers (%s). Allow that with `%s`, as root", from, labelType(container), policyRemedy(from))
 }
 
-// policyRemedy returns a shell command that gives a type, and its containers, the permissions that they have on Fedora.
+// policyRemedy returns a shell command that grants the SELinux type engine and its containers the same permissions as on
+// Fedora.
 func policyRemedy(engine string) string {
 	const (
 		file         = "/var/lib/selinux/proa.cil"   // semodule is confined, and cannot read a file in /run or /etc
-		capabilities = "container_use_host_all_caps" // without it, even the default ones such as CAP_CHOWN are denied
+		capabilities = "container_use_host_all_caps" // without this boolean, even default capabilities such as CAP_CHOWN are denied
 	)
 	command := fmt.Sprintf("echo '"+policyModule+"' >%[2]s && semodule -i %[2]s", engine, file)
 	if sepolicy.HasBoolean(capabilities) {
@@ -42,7 +44,7 @@ func policyRemedy(engine string) string {
 	return command
 }
 
-// policyModule is a module in CIL that lets a type start containers, and lets them use the stdio that it passes to them.
+// policyModule is the template of a CIL module that lets an SELinux type start containers and pass stdio to them.
 const policyModule = "(allow %[1]s container_domain (process (transition))) (allow %[1]s container_domain (process2 (nnp_transition nosuid_transition))) " +
 	"(allow container_domain %[1]s (fd (use))) (allow container_domain %[1]s (fifo_file (open getattr read write append ioctl lock)))"
 

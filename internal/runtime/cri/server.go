@@ -11,11 +11,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
-// maxRequest is the largest request in bytes. Responses are not limited, because that of ExecSync alone may be larger.
+// maxRequest is the maximum request size in bytes. Responses are unlimited, because ExecSync output can exceed this
+// size.
 const maxRequest = 16 << 20
 
-// Serve serves the CRI on a unix socket that only root may use, until ctx is done; with the image service unless images
-// is nil. It calls ready, which may be nil, when clients can connect.
+// Serve serves the CRI on a root-only Unix socket until ctx is done. It also serves the image service if images is not
+// nil. The optional ready callback runs once clients can connect.
 func (s *Service) Serve(ctx context.Context, socket string, images runtimeapi.ImageServiceServer, ready func()) error {
 	ln, err := unixsocket.Listen(socket)
 	if err != nil {
@@ -29,7 +30,7 @@ func (s *Service) Serve(ctx context.Context, socket string, images runtimeapi.Im
 	stopped := make(chan struct{})
 	defer context.AfterFunc(ctx, func() {
 		defer close(stopped)
-		srv.Stop() // not gracefully: event streams never end by themselves
+		srv.Stop() // GracefulStop would wait forever for event streams
 	})()
 	if ready != nil {
 		ready()

@@ -61,10 +61,10 @@ func New(ctx context.Context, cfg Config) (*Service, error) {
 	}
 	run, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s.stop = stop
-	changes, err := cfg.Keeper.Events(run) // before listing, so that no change is missed
+	changes, err := cfg.Keeper.Events(run) // subscribe before listing, so that no change is missed
 	if err != nil {
 		stop()
-		return nil, fmt.Errorf("follow the keeper: %w", err)
+		return nil, fmt.Errorf("subscribe to keeper events: %w", err)
 	}
 	if err := s.restore(ctx); err != nil {
 		stop()
@@ -84,8 +84,8 @@ func New(ctx context.Context, cfg Config) (*Service, error) {
 	return s, nil
 }
 
-// prepareSeccomp lets the keeper compile the profiles that most containers have. That takes longer than the rest of the
-// first container's start.
+// prepareSeccomp asks the keeper to precompile the most common seccomp profiles. Compilation would otherwise dominate
+// the first container's start time.
 func (s *Service) prepareSeccomp(ctx context.Context) {
 	for _, profile := range spec.CommonSeccomp(s.host) {
 		if err := s.cfg.Keeper.PrepareSeccomp(ctx, profile); err != nil {
@@ -116,7 +116,7 @@ func newID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// reserve reserves a name for an ID. The error names the ID that has it already. s.mu is held.
+// reserve assigns a name to id, or returns an error that identifies the name's current owner. The caller holds s.mu.
 func (s *Service) reserve(name, id string) error {
 	if owner, taken := s.names[name]; taken && owner != id {
 		return fmt.Errorf("name %q is reserved for %s", name, owner)

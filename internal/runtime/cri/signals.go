@@ -10,13 +10,13 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// The real-time signals of the C library: it keeps 32 and 33 for itself.
+// rtMin and rtMax are the C library's SIGRTMIN and SIGRTMAX. Signals 32 and 33 are reserved for its internal use.
 const (
 	rtMin = 34
 	rtMax = 64
 )
 
-// stopSignal returns the stop signal of the container, else that of its image, else SIGTERM.
+// stopSignal returns the container's stop signal, falling back to the image's stop signal and then to SIGTERM.
 func stopSignal(c *runtimeapi.ContainerConfig, ofImage string) syscall.Signal {
 	if c.GetStopSignal() != runtimeapi.Signal_SIGNAL_RUNTIME_DEFAULT {
 		if sig, ok := criSignal(c.StopSignal); ok {
@@ -29,7 +29,7 @@ func stopSignal(c *runtimeapi.ContainerConfig, ofImage string) syscall.Signal {
 	return syscall.SIGTERM
 }
 
-// criSignal converts an enum name like SIGNAL_SIGRTMINPLUS3.
+// criSignal converts a CRI signal such as SIGNAL_SIGRTMINPLUS3 to its number.
 func criSignal(s runtimeapi.Signal) (syscall.Signal, bool) {
 	name := strings.TrimPrefix(s.String(), "SIGNAL_")
 	name = strings.NewReplacer("PLUS", "+", "MINUS", "-").Replace(name)
@@ -62,7 +62,7 @@ func parseSignal(name string) (syscall.Signal, error) {
 			return syscall.Signal(n), nil
 		}
 	}
-	switch full { // names that are the same signal on Linux
+	switch full { // aliases on Linux
 	case "SIGCLD":
 		return syscall.SIGCHLD, nil
 	case "SIGPOLL":

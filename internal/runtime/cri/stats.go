@@ -15,8 +15,7 @@ import (
 const (
 	// rateWindow is the shortest time over which the rate of CPU usage is computed.
 	rateWindow = 500 * time.Millisecond
-	// diskEvery is how long a measured size of a writable layer is used. Measuring it means reading the size of all its
-	// files.
+	// diskEvery is how long the size of a writable layer is cached. Measuring the size requires a stat of every file.
 	diskEvery = 10 * time.Second
 )
 
@@ -69,7 +68,7 @@ func swapUsage(st keeper.Stats) *runtimeapi.SwapUsage {
 	return &runtimeapi.SwapUsage{Timestamp: st.At.UnixNano(), SwapUsageBytes: value(st.Memory.Swap)}
 }
 
-// containerSwap adds how much more swap a container may use. The CRI's swap limit includes the memory limit.
+// containerSwap returns a container's used and available swap. The CRI's swap limit includes the memory limit.
 func containerSwap(st keeper.Stats, r *runtimeapi.LinuxContainerResources) *runtimeapi.SwapUsage {
 	out, limit := swapUsage(st), uint64(max(r.GetMemorySwapLimitInBytes()-r.GetMemoryLimitInBytes(), 0))
 	if r.GetMemorySwapLimitInBytes() > 0 {
@@ -137,8 +136,8 @@ func (s *Service) diskUsage(ctx context.Context, c *container) diskSample {
 	}
 	usage, err := s.cfg.Images.Usage(ctx, c.id)
 	if err != nil {
-		s.cfg.Log.Debug("measure writable layer", "container", c.id, "err", err)
-		usage = last.usage // the container may be being removed
+		s.cfg.Log.Debug("Failed to measure a writable layer", "container", c.id, "err", err)
+		usage = last.usage // the container's removal may be in progress
 	}
 	last = diskSample{at: time.Now(), usage: usage}
 	s.mu.Lock()
@@ -147,7 +146,7 @@ func (s *Service) diskUsage(ctx context.Context, c *container) diskSample {
 	return last
 }
 
-// selectContainers returns the containers for which keep returns true; only running ones unless all is set.
+// selectContainers returns the containers that satisfy keep. If all is false, it considers only running containers.
 func (s *Service) selectContainers(all bool, keep func(c *container) bool) []*container {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,7 +193,7 @@ func (s *Service) statsOf(ctx context.Context, containers []*container) ([]*runt
 	return out, nil
 }
 
-// ContainerStats returns the statistics of a container. If it has exited, all but the disk usage is zero.
+// ContainerStats returns the statistics of a container. For an exited container, only disk usage is reported.
 func (s *Service) ContainerStats(ctx context.Context, req *runtimeapi.ContainerStatsRequest) (*runtimeapi.ContainerStatsResponse, error) {
 	c := s.container(req.ContainerId)
 	if c == nil {
@@ -235,7 +234,7 @@ func (s *Service) StreamContainerStats(req *runtimeapi.StreamContainerStatsReque
 	})
 }
 
-// podStats returns the statistics of a pod: of its own cgroup if it has one, else the sum of its containers.
+// podStats returns the statistics of the pod's cgroup, or the sum over its containers if the pod has no cgroup.
 func (s *Service) podStats(ctx context.Context, sb *sandbox) (*runtimeapi.PodSandboxStats, error) {
 	containers := s.selectContainers(false, func(c *container) bool { return c.sandbox == sb })
 	ids := []string{sb.id}

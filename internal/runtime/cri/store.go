@@ -23,12 +23,12 @@ type sandboxRecord struct {
 	Config  *runtimeapi.PodSandboxConfig
 	Handler string
 	Created time.Time
-	// Complete is false until RunPodSandbox returns. After a restart, such a sandbox is removed.
+	// Complete is false until RunPodSandbox returns. After a restart, an incomplete sandbox is removed.
 	Complete bool
 	IPs      []netip.Addr
-	// SELinuxLabel is the process label, whose MCS level is the pod's own; "" without SELinux.
+	// SELinuxLabel is the process label, including the pod's MCS level. It is empty without SELinux.
 	SELinuxLabel string `json:",omitempty"`
-	// Detached is set when the sandbox has no network anymore; it is never ready again.
+	// Detached is set once the network has been torn down. A detached sandbox never becomes ready again.
 	Detached bool
 }
 
@@ -71,8 +71,8 @@ func save(dir, id string, record any) error {
 	if err != nil {
 		return fmt.Errorf("encode record of %s: %w", id, err)
 	}
-	// The file is not synced to disk, which would slow down the start of every pod: only a power failure can corrupt
-	// it, and that kills the container as well.
+	// Skip fsync, which would slow down every pod start. Only a power failure can corrupt the file, and a power failure
+	// also kills the container.
 	return atomicfile.Overwrite(filepath.Join(dir, id+".json"), data)
 }
 
@@ -87,7 +87,7 @@ func remove(path string) error {
 }
 
 func (s store) removeSandbox(id string) error {
-	if err := os.RemoveAll(s.etc(id)); err != nil { // plain files, nothing is ever mounted there
+	if err := os.RemoveAll(s.etc(id)); err != nil { // safe, because the directory never contains mounts
 		return err
 	}
 	return remove(filepath.Join(s.sandboxes(), id+".json"))

@@ -54,8 +54,7 @@ func (s *streamServer) close() error {
 	return err
 }
 
-// Streams serves the URLs that Exec, Attach and PortForward return to callers in this process, without a connection of its
-// own.
+// Streams returns the handler for Exec, Attach and PortForward URLs, so that in-process callers need no TCP connection.
 func (s *Service) Streams() http.Handler { return s.streams }
 
 // Exec returns the URL of a streaming exec.
@@ -69,7 +68,7 @@ func (s *Service) Exec(_ context.Context, req *runtimeapi.ExecRequest) (*runtime
 	return s.streams.GetExec(req)
 }
 
-// Attach returns the URL of an attach.
+// Attach returns the streaming URL for an attach session.
 func (s *Service) Attach(_ context.Context, req *runtimeapi.AttachRequest) (*runtimeapi.AttachResponse, error) {
 	if _, err := s.running(req.ContainerId); err != nil {
 		return nil, err
@@ -110,7 +109,7 @@ func (st streams) Exec(ctx context.Context, id string, cmd []string, in io.Reade
 	return nil
 }
 
-// writer returns an untyped nil for a nil stream.
+// writer converts w to an io.Writer, preserving nil.
 func writer(w io.WriteCloser) io.Writer {
 	if w == nil {
 		return nil
@@ -119,7 +118,7 @@ func writer(w io.WriteCloser) io.Writer {
 }
 
 // execTTY runs a command with a terminal. When ctx is done, because the client has disconnected, the terminal hangs up:
-// shells exit, and what ignores SIGHUP keeps running.
+// shells exit, but processes that ignore SIGHUP keep running.
 func (s *Service) execTTY(ctx context.Context, c *container, cmd []string, in io.Reader, out io.Writer, resize <-chan remotecommand.TerminalSize) (int, error) {
 	session, err := s.cfg.Keeper.Exec(ctx, keeper.Exec{ContainerID: c.id, Process: execProcess(c, cmd, true), TTY: true})
 	if err != nil {
@@ -170,16 +169,16 @@ func resizeBy(sizes <-chan remotecommand.TerminalSize, set func(keeper.WindowSiz
 	return cancel
 }
 
-// Attach connects the caller's streams to those of the container, until the container exits or the client closes them.
-// EOF on the client's input ends the session, unless it also closes the container's stdin; the client then receives the
-// remaining output.
+// Attach connects the caller's streams to those of the container, until the container exits or the client closes them. EOF
+// on the client's input ends the session, except with StdinOnce and no TTY: then the container's stdin is closed and the
+// client receives the remaining output.
 func (st streams) Attach(ctx context.Context, id string, in io.Reader, out, errOut io.WriteCloser, tty bool, resize <-chan remotecommand.TerminalSize) error {
 	c, err := st.s.running(id)
 	if err != nil {
 		return err
 	}
 	if tty != c.record.Config.Tty {
-		return newError(codes.InvalidArgument, "attach: the container's tty is %t, the request's %t", c.record.Config.Tty, tty)
+		return newError(codes.InvalidArgument, "attach: the container has tty=%t, but the request has tty=%t", c.record.Config.Tty, tty)
 	}
 	session, err := st.s.cfg.Keeper.Attach(ctx, id)
 	if err != nil {

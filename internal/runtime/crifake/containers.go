@@ -28,7 +28,7 @@ type container struct {
 	code          int32
 	reason        string
 	message       string
-	done          chan struct{} // closed at the exit
+	done          chan struct{} // closed when the container exits
 	timers        []clock.Timer
 }
 
@@ -136,7 +136,7 @@ func (r *Runtime) CreateContainer(ctx context.Context, req *runtimeapi.CreateCon
 	})
 }
 
-// StartContainer begins the container's program.
+// StartContainer starts the container's scripted Program.
 func (r *Runtime) StartContainer(ctx context.Context, req *runtimeapi.StartContainerRequest) (*runtimeapi.StartContainerResponse, error) {
 	return call(ctx, r, "StartContainer", req, func() (*runtimeapi.StartContainerResponse, error) {
 		r.mu.Lock()
@@ -155,7 +155,7 @@ func (r *Runtime) StartContainer(ctx context.Context, req *runtimeapi.StartConta
 		c.program = r.program(c)
 		now := r.clock.Now()
 		if err := c.program.StartError; err != nil {
-			c.state = runtimeapi.ContainerState_CONTAINER_RUNNING // so that exit does its work
+			c.state = runtimeapi.ContainerState_CONTAINER_RUNNING // exit ignores containers that are not running
 			r.exit(c, end{code: 128, reason: "StartError", message: err.Error(), at: now})
 			c.started = time.Unix(0, 0)
 			return nil, err

@@ -1,16 +1,16 @@
-// Package crifake is an in-memory fake container runtime, for the tests of whatever drives a runtime through the CRI.
+// Package crifake is an in-memory fake container runtime for testing CRI clients.
 //
-// It holds sandboxes, containers and images with the states, filters, errors and idempotency that the CRI asks for, and
-// runs containers by script: a [Program] says what a container does after its start (how long it runs, what it prints,
-// how it handles SIGTERM). Programs are found by container name, then by image, so that the third run of "app" can
-// behave unlike the first.
+// It holds sandboxes, containers and images with the states, filters, errors and idempotency that the CRI requires.
+// Containers are scripted: a [Program] specifies what a container does after its start (how long it runs, what it
+// prints, how it handles SIGTERM). Programs are looked up by container name, then by image, and each restart can use a
+// different Program.
 //
-// Time comes from one clock: with a fake clock nothing exits until the test steps it. The transitions that a step makes
-// due happen at their own due time, on a goroutine of their own, as the events of a real runtime do: wait for the event
-// or the status, never for a duration.
+// All times come from Config.Clock. With a fake clock, scheduled exits happen only when the test advances the clock.
+// They are stamped with their scheduled time but applied asynchronously, as in a real runtime, so tests must wait for
+// the event or status rather than sleep.
 //
-// Faults are set by method name: an error before or after the effect, a delay, or a gate that holds callers until the
-// test opens it. Every call is recorded.
+// Faults are injected by method name: a call can fail before or after taking effect, be delayed, or block until the
+// test releases it. Every call is recorded.
 //
 //	rt := crifake.New(crifake.Config{Clock: clock})
 //	rt.AddImage("docker.io/library/busybox:1.36", crifake.Image{})

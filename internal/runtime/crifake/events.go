@@ -22,14 +22,14 @@ type queue struct {
 	closed bool
 }
 
-// DropEvents discards all events from now on, or stops doing so. Clients then find changes only by listing.
+// DropEvents sets whether events are discarded. While they are, clients can find changes only by listing.
 func (r *Runtime) DropEvents(drop bool) {
 	r.events.mu.Lock()
 	defer r.events.mu.Unlock()
 	r.events.dropped = drop
 }
 
-// CutEvents ends every event stream, as a runtime that restarts does.
+// CutEvents closes every event stream, simulating a runtime restart.
 func (r *Runtime) CutEvents() {
 	r.events.mu.Lock()
 	defer r.events.mu.Unlock()
@@ -69,7 +69,7 @@ func (b *broadcaster) publish(e *runtimeapi.ContainerEventResponse) {
 	}
 }
 
-// GetContainerEvents streams events until the client goes.
+// GetContainerEvents streams events until the client disconnects.
 func (r *Runtime) GetContainerEvents(req *runtimeapi.GetEventsRequest, stream grpc.ServerStreamingServer[runtimeapi.ContainerEventResponse]) error {
 	record, err := r.enter(stream.Context(), "GetContainerEvents", req)
 	defer func() { r.leave(record, err) }()
@@ -88,7 +88,7 @@ func (r *Runtime) GetContainerEvents(req *runtimeapi.GetEventsRequest, stream gr
 		delete(r.events.subs, q)
 		r.events.mu.Unlock()
 	}()
-	// A remote client learns that it misses nothing from here on.
+	// Send the headers so that a remote client knows it is subscribed.
 	if grpc.ServerTransportStreamFromContext(stream.Context()) != nil {
 		if err = stream.SendHeader(nil); err != nil {
 			return err
@@ -120,9 +120,8 @@ func (q *queue) drain(stream grpc.ServerStreamingServer[runtimeapi.ContainerEven
 	}
 }
 
-// emit publishes an event of a container (or of the sandbox itself, when id is
-// the sandbox's) with all statuses of its pod; r.mu is held, so that events come
-// in the order of the changes.
+// emit publishes an event for the container or sandbox with the given ID, including all statuses of its pod. The caller
+// holds r.mu, which keeps events in order.
 func (r *Runtime) emit(kind runtimeapi.ContainerEventType, id string, sb *sandbox) {
 	e := &runtimeapi.ContainerEventResponse{
 		ContainerId: id, ContainerEventType: kind, CreatedAt: r.clock.Now().UnixNano(),

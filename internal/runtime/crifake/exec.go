@@ -66,7 +66,7 @@ func (r *Runtime) ExecSync(ctx context.Context, req *runtimeapi.ExecSyncRequest)
 
 var errNoCommand = status.Error(codes.InvalidArgument, "exec: no command specified")
 
-// timedOut carries the gRPC code by which the CRI's clients know a timeout.
+// timedOut returns a DeadlineExceeded error, which CRI clients recognize as an exec timeout.
 func timedOut(req *runtimeapi.ExecSyncRequest) error {
 	return status.Errorf(codes.DeadlineExceeded, "command %q timed out after %ds", req.Cmd, req.Timeout)
 }

@@ -26,8 +26,8 @@ type faults struct {
 	calls  []*Call
 }
 
-// Fail makes the next n calls of a method fail without effect; all of them if n is negative. A nil error clears the
-// fault.
+// Fail makes the next n calls of a method fail without taking effect. If n is negative, all calls fail. A nil error
+// clears the fault.
 func (r *Runtime) Fail(method string, err error, n int) {
 	r.faults.mu.Lock()
 	defer r.faults.mu.Unlock()
@@ -49,7 +49,7 @@ func (r *Runtime) FailAfter(method string, err error, n int) {
 	}
 }
 
-// Delay makes every call of method take this long, by the fake's clock.
+// Delay delays every call of method by d on the fake's clock.
 func (r *Runtime) Delay(method string, d time.Duration) {
 	r.faults.mu.Lock()
 	defer r.faults.mu.Unlock()
@@ -70,14 +70,14 @@ func (r *Runtime) Block(method string) (release func()) {
 	})
 }
 
-// Hook is called at the start of every call; an error it returns fails the call.
+// Hook registers f to run at the start of every call. If f returns an error, the call fails.
 func (r *Runtime) Hook(f func(ctx context.Context, method string, req any) error) {
 	r.faults.mu.Lock()
 	defer r.faults.mu.Unlock()
 	r.faults.hook = f
 }
 
-// Calls returns the calls so far of these methods, or of all, in the order of their arrival.
+// Calls returns the recorded calls of the given methods in arrival order. Without arguments, it returns all calls.
 func (r *Runtime) Calls(methods ...string) []Call {
 	r.faults.mu.Lock()
 	defer r.faults.mu.Unlock()
@@ -96,7 +96,7 @@ func (r *Runtime) Calls(methods ...string) []Call {
 	return out
 }
 
-// put writes into a map that may not exist yet.
+// put sets a map entry, allocating the map if it is nil.
 func put[V any](m *map[string]V, k string, v V) {
 	if *m == nil {
 		*m = map[string]V{}
@@ -104,7 +104,7 @@ func put[V any](m *map[string]V, k string, v V) {
 	(*m)[k] = v
 }
 
-// pop takes the first error waiting for a method.
+// pop removes and returns the next error queued for method.
 func pop(m map[string][]error, method string) error {
 	q := m[method]
 	if len(q) == 0 {
@@ -114,7 +114,7 @@ func pop(m map[string][]error, method string) error {
 	return q[0]
 }
 
-// call runs one request through the faults.
+// call records a request and runs it, applying any faults injected for method.
 func call[Req, Resp any](ctx context.Context, r *Runtime, method string, req Req, do func() (Resp, error)) (Resp, error) {
 	var none Resp
 	record, err := r.enter(ctx, method, req)

@@ -43,15 +43,14 @@ func (i *Image) cri() *runtimeapi.Image {
 	return out
 }
 
-// Remote is an image that a registry has. With Auth set a pull must bring this
-// user and password.
+// Remote is an image in the fake registry. If Username is set, pulls must present Username and Password.
 type Remote struct {
 	Image              Image
 	Username, Password string
 	Err                error // every pull fails with this error
 }
 
-// normalize gives a reference its full form; an ID stays as it is.
+// normalize returns the fully qualified form of ref. An image ID is returned unchanged.
 func normalize(ref string) (string, error) {
 	if strings.HasPrefix(ref, "sha256:") {
 		return ref, nil
@@ -162,7 +161,7 @@ func (r *Runtime) ImageStatus(ctx context.Context, req *runtimeapi.ImageStatusRe
 	})
 }
 
-// ListImages lists the store by ID.
+// ListImages lists the stored images, sorted by ID.
 func (r *Runtime) ListImages(ctx context.Context, req *runtimeapi.ListImagesRequest) (*runtimeapi.ListImagesResponse, error) {
 	return call(ctx, r, "ListImages", req, func() (*runtimeapi.ListImagesResponse, error) {
 		return &runtimeapi.ListImagesResponse{Images: r.listImages(req.GetFilter())}, nil
@@ -209,7 +208,7 @@ func (r *Runtime) RemoveImage(ctx context.Context, req *runtimeapi.RemoveImageRe
 	})
 }
 
-// ImageFsInfo sums the sizes of the store.
+// ImageFsInfo reports the total size of the stored images.
 func (r *Runtime) ImageFsInfo(ctx context.Context, req *runtimeapi.ImageFsInfoRequest) (*runtimeapi.ImageFsInfoResponse, error) {
 	return call(ctx, r, "ImageFsInfo", req, func() (*runtimeapi.ImageFsInfoResponse, error) {
 		r.mu.Lock()

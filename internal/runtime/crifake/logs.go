@@ -29,7 +29,7 @@ func (c *container) writeLog(now time.Time) {
 	}
 }
 
-// writeMessage puts the termination message where the container has it mounted.
+// writeMessage writes text to the host file that is mounted at the container's termination message path.
 func (c *container) writeMessage(text string) {
 	if text == "" {
 		return

@@ -7,7 +7,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Version names the fake.
+// Version returns the fake runtime's name and version.
 func (r *Runtime) Version(ctx context.Context, req *runtimeapi.VersionRequest) (*runtimeapi.VersionResponse, error) {
 	return call(ctx, r, "Version", req, func() (*runtimeapi.VersionResponse, error) {
 		return &runtimeapi.VersionResponse{Version: "0.1.0", RuntimeName: "crifake", RuntimeVersion: "1.0.0", RuntimeApiVersion: "v1"}, nil
@@ -46,7 +46,7 @@ func (r *Runtime) RuntimeConfig(ctx context.Context, req *runtimeapi.RuntimeConf
 	})
 }
 
-// UpdateRuntimeConfig keeps the pod CIDR, see PodCIDR.
+// UpdateRuntimeConfig records the pod CIDR, which tests can read with PodCIDR.
 func (r *Runtime) UpdateRuntimeConfig(ctx context.Context, req *runtimeapi.UpdateRuntimeConfigRequest) (*runtimeapi.UpdateRuntimeConfigResponse, error) {
 	return call(ctx, r, "UpdateRuntimeConfig", req, func() (*runtimeapi.UpdateRuntimeConfigResponse, error) {
 		r.mu.Lock()
@@ -56,7 +56,7 @@ func (r *Runtime) UpdateRuntimeConfig(ctx context.Context, req *runtimeapi.Updat
 	})
 }
 
-// UpdatePodSandboxResources is accepted.
+// UpdatePodSandboxResources records the call and has no other effect.
 func (r *Runtime) UpdatePodSandboxResources(ctx context.Context, req *runtimeapi.UpdatePodSandboxResourcesRequest) (*runtimeapi.UpdatePodSandboxResourcesResponse, error) {
 	return call(ctx, r, "UpdatePodSandboxResources", req, func() (*runtimeapi.UpdatePodSandboxResourcesResponse, error) {
 		return &runtimeapi.UpdatePodSandboxResourcesResponse{}, nil

@@ -8,8 +8,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Program is what a container does once started. The zero Program runs until it is told to stop and exits immediately
-// on SIGTERM.
+// Program describes a container's behavior after it starts. The zero Program runs until SIGTERM and then exits
+// immediately.
 type Program struct {
 	// StartError fails StartContainer; the container is then Exited with code
 	// 128, as with a command that does not exist.
@@ -19,13 +19,13 @@ type Program struct {
 	ExitAfter  time.Duration
 	ExitAtOnce bool
 	ExitCode   int32
-	// OOM turns that exit into an OOM kill: code 137, reason OOMKilled.
+	// OOM makes the container exit with code 137 and reason OOMKilled instead of ExitCode.
 	OOM bool
-	// IgnoreTerm leaves the container running until the KILL.
+	// IgnoreTerm makes the container ignore SIGTERM and run until SIGKILL.
 	IgnoreTerm bool
 	// TermAfter is how long after SIGTERM the container exits with TermCode.
 	TermAfter time.Duration
-	TermCode  int32 // 0 is a clean end
+	TermCode  int32 // exit code after SIGTERM
 	// Stdout and Stderr are lines written to the log file at the start.
 	Stdout, Stderr []string
 	// Message is written to the termination message file (the mount of a host
@@ -40,8 +40,8 @@ type Program struct {
 	Stats Stats
 }
 
-// ExecResult is a finished command; Err fails the call itself (as when the
-// command does not exist). A TimedOut command is what its timeout killed.
+// ExecResult is the result of an exec. Err fails the call itself, as for a missing command. TimedOut simulates a
+// timeout.
 type ExecResult struct {
 	Stdout, Stderr string
 	Code           int32
@@ -63,15 +63,15 @@ func (r *Runtime) Script(nameOrImage string, programs ...Program) {
 	r.runs[nameOrImage] = 0
 }
 
-// ScriptFunc sets a function that is asked first for the program of a container
-// that starts; false passes on to the scripts. It must not call the Runtime.
+// ScriptFunc registers f to choose the Program of each starting container. If f returns false, the programs set by
+// Script apply. f must not call the Runtime.
 func (r *Runtime) ScriptFunc(f func(*runtimeapi.ContainerConfig) (Program, bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.scriptFunc = f
 }
 
-// program picks the next run of a container; r.mu is held.
+// program returns the Program for the container's next run. The caller holds r.mu.
 func (r *Runtime) program(c *container) Program {
 	cfg := c.config
 	if r.scriptFunc != nil {

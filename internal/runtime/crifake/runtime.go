@@ -14,12 +14,11 @@ import (
 type Config struct {
 	// Clock is the source of all times; nil is the real one.
 	Clock clock.WithDelayedExecution
-	// Unpullable makes PullImage fail for images that AddRemote did not announce.
-	// Without it every well-formed name can be pulled.
+	// Unpullable makes PullImage fail for images not added with AddRemote. By default, every valid name can be pulled.
 	Unpullable bool
 	// Handlers are the runtime handlers that pods may ask for, in addition to the default "".
 	Handlers []string
-	// PodCIDR is where sandbox addresses come from; zero is 10.244.0.0/16.
+	// PodCIDR is the range of sandbox addresses. It defaults to 10.244.0.0/16.
 	PodCIDR netip.Prefix
 }
 
@@ -36,7 +35,7 @@ type Runtime struct {
 	mu         sync.Mutex
 	sandboxes  map[string]*sandbox
 	containers map[string]*container
-	ends       map[string]int32  // exit codes of all that ever ended
+	ends       map[string]int32  // exit codes by container ID, including removed containers
 	images     map[string]*Image // by ID
 	remote     map[string]Remote // by normalized name
 	scripts    map[string][]Program
@@ -87,7 +86,7 @@ func (r *Runtime) PodCIDR() string {
 	return r.podCIDR
 }
 
-// newID is 64 hex digits, as users of a runtime expect, and ordered by creation.
+// newID returns a sequential ID in the usual format of 64 hex digits.
 func (r *Runtime) newID() string {
 	r.nextID++
 	return fmt.Sprintf("%064x", r.nextID)

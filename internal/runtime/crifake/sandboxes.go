@@ -88,7 +88,7 @@ func (r *Runtime) RunPodSandbox(ctx context.Context, req *runtimeapi.RunPodSandb
 	})
 }
 
-// stopSandbox kills what runs in it; r.mu is held.
+// stopSandbox kills the sandbox's containers and marks it not ready. The caller holds r.mu.
 func (r *Runtime) stopSandbox(s *sandbox) {
 	for _, c := range r.containersOf(s.id) {
 		r.exit(c, end{code: 137, at: r.clock.Now()})
@@ -100,7 +100,7 @@ func (r *Runtime) stopSandbox(s *sandbox) {
 	}
 }
 
-// StopPodSandbox kills the sandbox and all in it.
+// StopPodSandbox stops the sandbox and kills its containers.
 func (r *Runtime) StopPodSandbox(ctx context.Context, req *runtimeapi.StopPodSandboxRequest) (*runtimeapi.StopPodSandboxResponse, error) {
 	return call(ctx, r, "StopPodSandbox", req, func() (*runtimeapi.StopPodSandboxResponse, error) {
 		r.mu.Lock()
@@ -131,7 +131,7 @@ func (r *Runtime) RemovePodSandbox(ctx context.Context, req *runtimeapi.RemovePo
 	})
 }
 
-// KillSandbox ends a sandbox's pause process and its containers, as a crash would.
+// KillSandbox kills a sandbox's pause process and its containers, as a crash would.
 func (r *Runtime) KillSandbox(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -23,7 +23,7 @@ func (r *Runtime) stats(c *container) *runtimeapi.ContainerStats {
 	}
 }
 
-// podStats sums up a sandbox; r.mu is held.
+// podStats sums the statistics of a sandbox's running containers. The caller holds r.mu.
 func (r *Runtime) podStats(s *sandbox) *runtimeapi.PodSandboxStats {
 	now, cfg := r.clock.Now().UnixNano(), proto.CloneOf(s.config)
 	var cpu, mem, rss, procs uint64

@@ -16,9 +16,8 @@ import (
 	utilexec "k8s.io/utils/exec"
 )
 
-// ServeStreams starts the streaming server on loopback, for Exec, Attach and
-// PortForward; without it they are unimplemented. forward serves port-forwards
-// and may be nil.
+// ServeStreams starts the streaming server on loopback. Until then, Exec, Attach and PortForward return Unimplemented.
+// The optional forward callback handles port-forward connections.
 func (r *Runtime) ServeStreams(forward func(ctx context.Context, sandboxID string, port int32, conn io.ReadWriteCloser) error) (stop func(), err error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -35,7 +34,7 @@ func (r *Runtime) ServeStreams(forward func(ctx context.Context, sandboxID strin
 	web, done := &http.Server{Handler: srv}, make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = web.Serve(ln) // always ErrServerClosed: Close is the only end
+		_ = web.Serve(ln) // returns ErrServerClosed when stop is called
 	}()
 	r.mu.Lock()
 	r.streaming = srv
@@ -102,7 +101,7 @@ type streams struct {
 	forward func(context.Context, string, int32, io.ReadWriteCloser) error
 }
 
-// Exec runs the program's Stream, or its Exec with the output written at the end.
+// Exec calls Program.Stream if it is set. Otherwise it calls Program.Exec and then writes the output.
 func (s *streams) Exec(ctx context.Context, id string, cmd []string, in io.Reader, out, errOut io.WriteCloser, tty bool, resize <-chan remotecommand.TerminalSize) error {
 	c, err := s.r.running(id)
 	if err != nil {
@@ -131,7 +130,7 @@ func (s *streams) Exec(ctx context.Context, id string, cmd []string, in io.Reade
 	return nil
 }
 
-// Attach runs the program's Stream without a command, else waits for the end.
+// Attach calls Program.Stream with a nil command, or waits for the container to exit if Stream is not set.
 func (s *streams) Attach(ctx context.Context, id string, in io.Reader, out, errOut io.WriteCloser, tty bool, resize <-chan remotecommand.TerminalSize) error {
 	c, err := s.r.running(id)
 	if err != nil {
@@ -149,7 +148,7 @@ func (s *streams) Attach(ctx context.Context, id string, in io.Reader, out, errO
 	}
 }
 
-// PortForward hands the connection to the test.
+// PortForward passes the connection to the callback given to ServeStreams.
 func (s *streams) PortForward(ctx context.Context, sandboxID string, port int32, conn io.ReadWriteCloser) error {
 	if s.forward == nil {
 		return fmt.Errorf("dial port %d: connection refused", port)

@@ -1,4 +1,4 @@
-// Package engine reads images from Docker and podman, through their commands.
+// Package engine reads images from Docker and podman by running their CLIs.
 package engine
 
 import (
@@ -15,10 +15,10 @@ import (
 	"time"
 )
 
-// Engine is the image store that one user sees with one command.
+// Engine is a container engine's image store, accessed through the engine's CLI as a particular user.
 type Engine struct {
 	Binary string
-	// AsUser makes a command run as the user behind sudo; nil = as this process.
+	// AsUser configures a command to run as the user who invoked sudo. If nil, commands run as the current user.
 	AsUser func(*exec.Cmd)
 }
 
@@ -46,7 +46,8 @@ type Image struct {
 	ID string // hexadecimal
 }
 
-// Find returns the image of the first engine that has it. The error has a line for each different failure.
+// Find looks up the named image in each engine and returns the first match. The error has one line per distinct
+// failure.
 func Find(ctx context.Context, engines []Engine, name string) (Image, error) {
 	var failures string
 	for _, e := range engines {
@@ -62,7 +63,7 @@ func Find(ctx context.Context, engines []Engine, name string) (Image, error) {
 	return Image{}, fmt.Errorf("found no image %q:%s", name, failures)
 }
 
-// Save streams the image as an archive without names. If the engine fails, the reader returns its message.
+// Save streams the image as an untagged archive. If the engine fails, Read returns the engine's error message.
 func (i Image) Save(ctx context.Context) (io.ReadCloser, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -71,7 +72,7 @@ func (i Image) Save(ctx context.Context) (io.ReadCloser, error) {
 	defer w.Close()
 	cmd, explain := i.command(ctx, "image", "save", "--", i.ID)
 	cmd.Stdout = w
-	if attr := cmd.SysProcAttr; attr != nil && attr.Credential != nil { // podman reopens /dev/stdout
+	if attr := cmd.SysProcAttr; attr != nil && attr.Credential != nil { // podman reopens /dev/stdout, so its user must own the pipe
 		err = w.Chown(int(attr.Credential.Uid), -1)
 	}
 	if err == nil {
@@ -98,5 +99,5 @@ func (o output) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close waits for the command, which exits at its next write.
+// Close closes the pipe and waits for the command, which exits when its next write fails.
 func (o output) Close() error { return errors.Join(o.pipe.Close(), o.wait()) }

@@ -24,7 +24,7 @@ func notFoundText(err error) string {
 	return text
 }
 
-// badArchive explains an error of containerd's archive reader.
+// badArchive converts an error from containerd's archive reader to a user-facing error.
 func badArchive(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, context.Canceled) {
 		return err
@@ -40,7 +40,7 @@ func badArchive(err error) error {
 	return fmt.Errorf("%w: %w", ErrBadArchive, err)
 }
 
-// countReads reports how much of an archive was read.
+// countReads is a reader that reports the number of bytes read to a progress tracker.
 type countReads struct {
 	r       io.Reader
 	tracker *tracker

@@ -47,9 +47,9 @@ func authFromCRI(a *runtimeapi.AuthConfig) (*Auth, error) {
 	return nil, nil
 }
 
-// forEndpoint returns the credentials in the form of containerd's authorizer: an empty user name
-// means that secret is an identity token. The authorizer asks for every host that responds with 401,
-// including the target of a redirect; only the endpoint's own host gets them.
+// forEndpoint returns a credentials callback for containerd's authorizer, where an empty user means that secret is an
+// identity token. The authorizer calls it for every host that responds with 401, including redirect targets, so it
+// returns credentials only for the endpoint's own host.
 func (a Auth) forEndpoint(e endpoint) func(host string) (user, secret string, err error) {
 	return func(host string) (string, string, error) {
 		switch {
@@ -62,7 +62,7 @@ func (a Auth) forEndpoint(e endpoint) func(host string) (user, secret string, er
 	}
 }
 
-// canonicalHost returns host in lower case and without the scheme's default port, and one name for Docker Hub.
+// canonicalHost lowercases host, strips the scheme's default port, and maps Docker Hub's aliases to docker.io.
 func canonicalHost(scheme, host string) string {
 	port := ":443"
 	if scheme == "http" {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// The size of a layer in the cache, which the snapshotter cannot measure.
+	// These labels record the size of a cached layer, which the snapshotter cannot measure.
 	labelLayerBytes  = "proa.dev/cached.bytes"
 	labelLayerInodes = "proa.dev/cached.inodes"
 
@@ -35,7 +35,7 @@ func snapshotOf(info snapshots.Info) snapshot {
 	return snapshot{chainID: info.Name, parent: info.Parent, dir: snapshotDir(filepath.Dir(info.Labels[labelUpperDir]))}
 }
 
-// chain returns a layer and all below it, the uppermost first.
+// chain returns a layer and its ancestors, topmost first.
 func (s *Store) chain(ctx context.Context, chainID string) (layers []snapshot, err error) {
 	for chainID != "" {
 		info, err := s.layers.Stat(ctx, chainID)
@@ -58,7 +58,7 @@ func (s *Store) cachedSnapshots(ctx context.Context) (layers []snapshot, err err
 	return layers, err
 }
 
-// linkingSnapshotter is a snapshotter whose snapshots may link to the cache.
+// linkingSnapshotter wraps a snapshotter whose snapshots may be symbolic links into the layer cache.
 type linkingSnapshotter struct{ snapshots.Snapshotter }
 
 // Usage returns the disk use of a layer, whether or not other stores share it.
@@ -72,7 +72,7 @@ func (s linkingSnapshotter) Usage(ctx context.Context, chainID string) (snapshot
 	return snapshots.Usage{Size: size, Inodes: inodes}, errors.Join(sizeErr, inodesErr)
 }
 
-// openCache chooses the cache for new layers. If it is turned off, the store stops depending on any.
+// openCache selects the cache for new layers. If caching is turned off, it copies all cached layers into the store.
 func (s *Store) openCache(ctx context.Context) (err error) {
 	if s.cache, err = s.config.Cache.Choose(s.config.Root); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s *Store) openCache(ctx context.Context) (err error) {
 		return err
 	}
 	for _, l := range layers {
-		if err := s.copyFromCache(ctx, l); err != nil && !errors.Is(err, layercache.ErrMissing) { // see repair
+		if err := s.copyFromCache(ctx, l); err != nil && !errors.Is(err, layercache.ErrMissing) { // repair handles missing layers
 			return fmt.Errorf("%s=%s: %w", layercache.Env, layercache.Off, err)
 		}
 	}
@@ -126,8 +126,8 @@ func (s *Store) unpackDir() string {
 	return s.config.Root
 }
 
-// keepsBlobs reports whether imported images keep their layer blobs, from which repair restores them on another host.
-// Even without a cache for new layers, an image may reuse a layer that the store has in a previously selected cache.
+// keepsBlobs reports whether imported images keep their compressed layers, which repair needs if the cache is lost or
+// the store moves to another host. A previously selected cache counts too, because new images can reuse its layers.
 func (s *Store) keepsBlobs() bool {
 	return s.config.Cache.Selected != layercache.Off && s.holders.hasCache() && !layercache.InMemory(s.config.Root)
 }
@@ -137,7 +137,7 @@ func (s *Store) PruneCache(ctx context.Context) error {
 	return s.holders.each(func(cache *layercache.Cache, _ *layercache.User) error { return cache.Prune(ctx) })
 }
 
-// maintainCache removes what a crash has left in the cache, and keeps it within its limits.
+// maintainCache periodically removes crash leftovers from the cache and enforces the cache's limits.
 func (s *Store) maintainCache(ctx context.Context) {
 	for {
 		if err := s.holders.sync(ctx); err != nil && ctx.Err() == nil {
@@ -151,8 +151,8 @@ func (s *Store) maintainCache(ctx context.Context) {
 	}
 }
 
-// lowerDirs returns the directories of the layers for a mount. They are the links, whose common prefix lets the paths of
-// 128 layers fit into the mount options.
+// lowerDirs returns the layer directories for an overlay mount. It normally returns paths in the store, even for cached
+// layers, because a common prefix lets 128 layers fit in the mount options.
 //
 // An idmapped mount maps only the common parent directory of its layers, and symbolic links would point outside that
 // directory. So the layers must be either all in one cache or all in the store.

@@ -21,7 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pullerror"
 )
 
-// causeError is an error whose cause was determined where it happened.
+// causeError is an error that was classified at the point of failure.
 type causeError struct {
 	pullerror.Failure
 	err error
@@ -30,7 +30,7 @@ type causeError struct {
 func (e *causeError) Error() string { return e.err.Error() }
 func (e *causeError) Unwrap() error { return e.err }
 
-// FailureOf returns the cause of an error of Pull, from a Store or a Client.
+// FailureOf returns the cause of an error returned by Store.Pull or Client.Pull.
 func FailureOf(err error) pullerror.Failure {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Failure
@@ -41,7 +41,7 @@ func FailureOf(err error) pullerror.Failure {
 	return pullerror.Failure{}
 }
 
-// pullFailure returns the cause of any error of a pull.
+// pullFailure classifies a local or remote pull error.
 func pullFailure(err error) pullerror.Failure {
 	if e, ok := errors.AsType[*causeError](err); ok && e.Class != "" {
 		return e.Failure
@@ -59,7 +59,7 @@ var localClasses = map[error]pullerror.Class{
 	ErrUnsupported: pullerror.Unsupported, ErrInterrupted: pullerror.Interrupted,
 }
 
-// kindOfClass returns the kind of error that a class belongs to, or nil.
+// kindOfClass returns the sentinel error for a pull error class, or nil if there is none.
 func kindOfClass(class pullerror.Class) error {
 	for kind, c := range localClasses {
 		if c == class {
@@ -77,7 +77,7 @@ func kindOfClass(class pullerror.Class) error {
 	return ErrUnreachable
 }
 
-// remoteFailure returns the cause of an error of containerd's registry client.
+// remoteFailure classifies an error from containerd's registry client.
 func remoteFailure(err error) pullerror.Failure {
 	if e, ok := errors.AsType[*causeError](err); ok {
 		return e.Failure
@@ -101,7 +101,7 @@ func remoteFailure(err error) pullerror.Failure {
 	return pullerror.Failure{Class: class}
 }
 
-// tunnelError is the status with which a proxy has rejected CONNECT.
+// tunnelError is the HTTP status code of a proxy's response to a failed CONNECT request.
 type tunnelError int
 
 func (e tunnelError) Error() string {
@@ -118,7 +118,7 @@ func (e tunnelError) class() pullerror.Class {
 	return pullerror.ProxyDenied
 }
 
-// networkClass returns the class of an error of a connection, or "".
+// networkClass classifies a connection error. It returns "" for other errors.
 func networkClass(err error) pullerror.Class {
 	if tunnel, ok := errors.AsType[tunnelError](err); ok {
 		return tunnel.class()
@@ -128,7 +128,7 @@ func networkClass(err error) pullerror.Class {
 	switch {
 	case op != nil && op.Op == "proxyconnect":
 		return pullerror.ProxyConnection
-	case op != nil && op.Op == "remote error" && strings.Contains(op.Err.Error(), "certificate"): // TLS alerts are not exported
+	case op != nil && op.Op == "remote error" && strings.Contains(op.Err.Error(), "certificate"): // match the text, because crypto/tls does not export its alert type
 		return pullerror.ClientCertificate
 	case string(record.RecordHeader[:]) == "HTTP/":
 		return pullerror.PlainHTTP
@@ -141,7 +141,7 @@ func networkClass(err error) pullerror.Class {
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE),
 		errors.Is(err, ErrInterrupted), errors.Is(err, context.Canceled):
 		return pullerror.Interrupted
-	case op != nil, hasType[*url.Error](err), os.IsTimeout(err): // not net.Error, which every syscall.Errno implements
+	case op != nil, hasType[*url.Error](err), os.IsTimeout(err): // net.Error would also match every syscall.Errno
 		return pullerror.Connection
 	}
 	return ""

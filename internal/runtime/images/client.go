@@ -80,7 +80,7 @@ func (c *Client) Import(ctx context.Context, archive io.Reader, opts ImportOptio
 	if err != nil {
 		return nil, err
 	}
-	// NopCloser: the server may respond with an error before it has read the archive.
+	// Keep net/http from closing the archive: the server may return an error before reading all of it.
 	return c.stream(ctx, "/import", io.NopCloser(archive), string(header), opts.Progress)
 }
 

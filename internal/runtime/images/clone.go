@@ -24,7 +24,7 @@ const (
 	cloneBackoff  = 50 * time.Millisecond
 )
 
-// databases are the bbolt files of a store. Without the last one, it is not a store.
+// databases lists a store's bbolt files. meta.db is copied last, because its presence marks a directory as a store.
 var databases = []string{"snapshots/metadata.db", "meta.db"}
 
 // Clone copies all images, but no containers, from one store directory to another. The destination must be missing or
@@ -64,14 +64,14 @@ func cloneStore(ctx context.Context, from, to string) error {
 		case <-time.After(cloneBackoff):
 		}
 	}
-	return errors.New("they keep changing")
+	return errors.New("the source store was modified during every attempt")
 }
 
-// cloner is one attempt to copy a store. If no transaction was committed meanwhile, the copy is in a state that a killed
-// process could have left, from which Open recovers.
+// cloner is one attempt to copy a store. If the source commits no transaction during the attempt, the copy is
+// crash-consistent and Open can recover it.
 type cloner struct {
 	from, to string
-	wrote    bool // data that must be flushed
+	wrote    bool // file data was copied and must be flushed
 }
 
 func (c *cloner) attempt(ctx context.Context) (changed bool, err error) {
@@ -106,8 +106,8 @@ func (c *cloner) attempt(ctx context.Context) (changed bool, err error) {
 	return false, err
 }
 
-// committedSince reports whether a bbolt file has had a commit since it had that content. A commit ends by writing one of
-// the first two pages, and until then changes only free pages.
+// committedSince reports whether the bbolt file at path has had a commit since content was read from it. Comparing the
+// two meta pages suffices: a commit writes one of them last, and before that changes only free pages.
 func committedSince(path string, content []byte) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -140,15 +140,15 @@ func (c *cloner) copyBlobs() error {
 		} else if err == nil {
 			err = c.copyBlob(path, target)
 		}
-		if errors.Is(err, fs.ErrNotExist) { // it was garbage
+		if errors.Is(err, fs.ErrNotExist) { // the blob was garbage collected during the walk
 			return nil
 		}
 		return err
 	})
 }
 
-// copyBlob links a blob if possible. A store in memory only refers to the blob of a large layer, which it needs only if
-// the cache is deleted.
+// copyBlob hard-links a blob, or copies it if that fails. A store on tmpfs gets a symbolic link instead of a copy of a
+// large blob, because the blob is needed only if the cache is deleted.
 func (c *cloner) copyBlob(from, to string) error {
 	from, err := filepath.EvalSymlinks(from)
 	if err != nil {
@@ -173,7 +173,7 @@ func (c *cloner) copySnapshots(ctx context.Context) error {
 	for _, dir := range dirs {
 		from := snapshotDir(dir)
 		err := c.copySnapshot(from, snapshotDir(filepath.Join(snapshotDirs(c.to), filepath.Base(dir))))
-		// A snapshot that vanishes was garbage, or else a transaction has been committed.
+		// Ignore a snapshot that disappeared. Either it was unreferenced, or attempt detects the commit that removed it.
 		if _, statErr := os.Lstat(from.files()); err != nil && !errors.Is(statErr, fs.ErrNotExist) || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}
@@ -181,7 +181,7 @@ func (c *cloner) copySnapshots(ctx context.Context) error {
 	return nil
 }
 
-// copySnapshot copies a layer's files, or its links. Links need no flush, because repair handles their loss.
+// copySnapshot copies a layer's files, or its links. Links need no flush, because Store.repair recovers from lost links.
 func (c *cloner) copySnapshot(from, to snapshotDir) error {
 	if err := os.Mkdir(string(to), 0o700); err != nil {
 		return err

@@ -133,7 +133,7 @@ func (c *CRIServer) RemoveImage(ctx context.Context, req *runtimeapi.RemoveImage
 	return &runtimeapi.RemoveImageResponse{}, nil
 }
 
-// PruneCache deletes the cached layers of deleted clusters, which the CRI cannot list.
+// PruneCache deletes the cached layers of deleted clusters. The CRI has no way to list those layers.
 func (c *CRIServer) PruneCache(ctx context.Context) error { return c.store.PruneCache(ctx) }
 
 // ImageFsInfo returns the disk use of image layers and of the writable layers of containers.
@@ -235,7 +235,7 @@ func (s *Store) LayersUsage(ctx context.Context) (Usage, error) {
 	var sum Usage
 	for _, name := range names {
 		u, err := s.layers.Usage(ctx, name)
-		if errdefs.IsNotFound(err) { // removed meanwhile
+		if errdefs.IsNotFound(err) { // the layer was removed after the walk
 			continue
 		}
 		if err != nil {

@@ -47,7 +47,7 @@ func (s *Store) quarantineCorrupt() error {
 	return nil
 }
 
-// findCorruption returns what is wrong with the metadata.
+// findCorruption returns an error if a metadata database is corrupt, or is missing although layers exist.
 func (s *Store) findCorruption() error {
 	databases := []string{s.metadataPath(), filepath.Join(s.layersPath(), "metadata.db")}
 	layers, err := filepath.Glob(filepath.Join(s.layersPath(), "snapshots", "*"))
@@ -87,7 +87,7 @@ func checkDatabase(path string) (err error) {
 	defer db.Close()
 	return db.View(func(tx *bolt.Tx) error {
 		if info, err := os.Stat(path); err != nil || info.Size() < tx.Size() {
-			return fmt.Errorf("%s is shorter than the %d bytes that it refers to", path, tx.Size())
+			return fmt.Errorf("%s is truncated: expected at least %d bytes", path, tx.Size())
 		}
 		return tx.ForEach(func(_ []byte, b *bolt.Bucket) error { return readBucket(b) })
 	})
@@ -102,12 +102,12 @@ func readBucket(b *bolt.Bucket) error {
 	})
 }
 
-// removeOldCorruption removes the files that quarantineCorrupt has moved, unless a container is older than they are: it may
-// still use them.
+// removeOldCorruption deletes the files that quarantineCorrupt moved aside. It keeps them while any container predates the
+// quarantine and may still use them.
 func (s *Store) removeOldCorruption() error {
 	moved, err := os.Stat(s.setAsidePath())
 	if err != nil {
-		return nil // nothing is there
+		return nil // nothing is quarantined
 	}
 	containers, err := filepath.Glob(filepath.Join(s.ContainersDir(), "*", imageFile))
 	if err != nil {

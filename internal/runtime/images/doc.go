@@ -15,9 +15,9 @@
 //	ballast           disk space that is freed so that a full disk can be cleaned up
 //
 // The content store, the metadata with its garbage collection, the snapshotter and the registry client are containerd's
-// packages. Two things differ from containerd, because the start of a container waits for them: the writable layer is a
-// plain directory (0.1 ms; a snapshot takes at least two disk flushes), and an image that is removed while containers
-// use it is retained under an internal name until the last of them is gone.
+// packages. Two things differ from containerd to keep container starts fast: the writable layer is a plain directory (0.1
+// ms; a snapshot takes at least two disk flushes), and an image that is removed while containers use it is retained under
+// an internal name until the last such container is removed.
 //
 //	          Pull, Import                    Remove
 //	(nothing) ────────────▶ named ──────────────────────▶ (garbage collected)
@@ -25,11 +25,11 @@
 //	              lease       └─────────▶ retained ──────────┘
 //	                                          last container removed
 //
-// An image becomes visible when one transaction writes its names. Until then a lease protects its content. Leases do
-// not outlive the process, so the remains of a killed process are collected after the next Open.
+// An image becomes visible when one transaction writes its names. Until then a lease protects its content. Leases do not
+// outlive the process, so content left by a killed process is garbage collected after the next Open.
 //
 // A layer is downloaded into an unnamed file, in ranges if it is large, and extracted from there as it arrives. Layers are
 // extracted concurrently, and committed from the bottom up once both their digests are verified and their files are
-// flushed. A layer that another store has put into the host's cache is not extracted again, but this store must prove
-// its access to it (see proof.go). Compressed layers are kept only to restore imported images without that cache.
+// flushed. A layer that another store has put into the host's cache is not extracted again, but this store must prove that
+// it may access the layer (see proof.go). Compressed layers are kept only to restore imported images without that cache.
 package images

@@ -22,8 +22,8 @@ const (
 	// does not wait for a large one.
 	pullConnections = 4
 
-	// A large layer is fetched in at most maxRanges ranges of at least minRange bytes. Short ranges keep little data
-	// waiting to be unpacked when the download ends; each costs a request and usually a redirect.
+	// A large layer is fetched in at most maxRanges ranges of at least minRange bytes. Shorter ranges leave less data to
+	// unpack after the download finishes, but each range costs a request and usually a redirect.
 	minRange  = 8 << 20
 	maxRanges = 64
 
@@ -31,7 +31,7 @@ const (
 	resumeAttempts = 5
 )
 
-// downloads provides the layers of one pull from a remote.
+// downloads is the layerSource of a pull. It fetches layers from a registry.
 type downloads struct {
 	remote      *remote
 	dir         string
@@ -45,11 +45,11 @@ type download struct {
 	*downloads
 	desc   ocispec.Descriptor
 	spool  *spool
-	source atomic.Pointer[source] // of the end of the blob
-	ctx    context.Context        // of the readers
+	source atomic.Pointer[source] // the endpoint that served the blob's last range
+	ctx    context.Context        // cancels the download and its readers
 	cancel context.CancelCauseFunc
 	tasks  sync.WaitGroup
-	err    error // of the verification, which fails if the download does
+	err    error // verification result; also set if the download fails
 }
 
 // open implements layerSource.
@@ -102,13 +102,13 @@ func (l *download) checkDigest() error {
 	return nil
 }
 
-// fetch downloads what the spool lacks. containerd's concurrent fetch is not used: it requests each range up to the end of
-// the blob and drops the connection, and it holds the ranges in memory.
+// fetch downloads the part of the blob that is not yet in the spool file. containerd's concurrent fetch is not used: it
+// requests each range up to the end of the blob and drops the connection, and it holds the ranges in memory.
 func (l *download) fetch(ctx context.Context) error {
 	start, _ := l.spool.prefix()
 	l.tracker.downloaded(start)
 	size := l.desc.Size
-	if int64(len(l.desc.Data)) == size { // embedded in the manifest
+	if int64(len(l.desc.Data)) == size { // the blob is embedded in the manifest
 		return l.spool.write(l.desc.Data, 0, 0)
 	}
 	length := max(minRange, size/maxRanges)
@@ -124,7 +124,7 @@ func (l *download) fetch(ctx context.Context) error {
 			defer l.connections.Release(1)
 			return l.fetchRange(ctx, r)
 		})
-		if first { // its response shows whether the server supports ranges
+		if first { // wait for the first response, which shows whether the server supports ranges
 			<-r.opened
 		}
 		start = r.end
@@ -132,7 +132,7 @@ func (l *download) fetch(ctx context.Context) error {
 	return g.Wait()
 }
 
-// fetchRange downloads a range, and resumes it after a lost connection for as long as that makes progress.
+// fetchRange downloads a range. It resumes after a lost connection if the failed attempt made progress.
 func (l *download) fetchRange(ctx context.Context, r *byteRange) error {
 	opened := sync.OnceFunc(func() { close(r.opened) })
 	defer opened()
@@ -180,22 +180,22 @@ func (l *download) copyRange(body io.Reader, r *byteRange) error {
 // because containerd's fetcher can only specify where a range starts.
 type byteRange struct {
 	start, next, end int64
-	size             int64         // of the blob
-	extends          bool          // grows to the end of the blob if the server ignores ranges
-	opened           chan struct{} // closed when end is final
+	size             int64         // size of the whole blob
+	extends          bool          // extend the range to the end of the blob if the server ignores ranges
+	opened           chan struct{} // closed once the end field no longer changes
 	honored          atomic.Bool   // the server has responded with a range
 }
 
 type byteRangeKey struct{}
 
-// requestRange limits a request for a blob to the range in its context, and returns that range or nil.
+// requestRange sets a blob request's Range header from the byteRange in its context. It returns that range, or nil.
 func requestRange(req *http.Request) *byteRange {
 	r, _ := req.Context().Value(byteRangeKey{}).(*byteRange)
-	// Token requests have the same context, and no Accept header.
+	// Skip token requests, which share the context but have no Accept header.
 	if r == nil || req.Header.Get("Accept") == "" {
 		return nil
 	}
-	// The last range has an end too, because go-containerregistry's registry rejects an open one.
+	// Always specify the end offset, because go-containerregistry's registry rejects open-ended ranges.
 	if from := req.Header.Get("Range"); r.end < r.size || from != "" {
 		req.Header.Set("Accept-Encoding", "identity") // a range of an encoded response cannot be decoded
 		req.Header.Set("Range", fmt.Sprint(cmp.Or(from, "bytes=0-"), r.end-1))

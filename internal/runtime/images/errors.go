@@ -13,7 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/pullerror"
 )
 
-// Kinds of errors, for errors.Is. ErrNotFound also satisfies errdefs.IsNotFound.
+// These sentinel errors are the values of Error.Kind, for use with errors.Is. ErrNotFound also satisfies
+// errdefs.IsNotFound.
 var (
 	ErrNotFound     = fmt.Errorf("no such image: %w", errdefs.ErrNotFound)
 	ErrUnauthorized = errors.New("access denied")
@@ -32,7 +33,7 @@ var (
 type Error struct {
 	Op   string // "pull", "import", …
 	Ref  string
-	Kind error // nil for any other error
+	Kind error // nil if no sentinel error applies
 	Hint string
 	Err  error
 	// Failure is the cause of a failed pull, in more detail than Kind.
@@ -77,8 +78,8 @@ func (e *Error) Unwrap() []error {
 	return errs
 }
 
-// classify returns err as an *Error of the operation op on ref, with the kind that it finds
-// from the errors of containerd's packages, the network and the file system.
+// classify wraps err in an *Error for operation op on ref. It derives the Kind from the underlying containerd, network
+// or file system error.
 func classify(op, ref string, err error) error {
 	if err == nil {
 		return nil
@@ -119,8 +120,8 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// isCorrupt recognizes the messages by which the content store and the
-// decompressors report wrong content. They have no error values.
+// isCorrupt reports whether an error message from the content store or a decompressor indicates corrupt data. Those
+// errors have no sentinel values to match.
 func isCorrupt(text string) bool {
 	for _, mark := range []string{
 		"unexpected commit digest", "unexpected commit size",

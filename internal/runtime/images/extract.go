@@ -28,8 +28,8 @@ type extraction struct {
 	options []archive.ApplyOpt
 }
 
-// newExtraction takes the directories of the layers below, or nil if they are not committed yet. The lowest layer needs no
-// whiteouts in the format of overlayfs.
+// newExtraction configures the extraction of a layer into dir. parents lists the lower layers' directories, or is nil if
+// they are not committed yet. Whiteouts are converted to the overlayfs format except in the lowest layer.
 func newExtraction(dir string, lowest bool, parents []string) extraction {
 	whiteouts := archive.WithConvertWhiteout(layercache.ConvertWhiteout)
 	switch {
@@ -42,8 +42,8 @@ func newExtraction(dir string, lowest bool, parents []string) extraction {
 }
 
 // requireExplicitParents returns a filter that fails with errNeedsParent at an entry whose directory does not exist yet.
-// Such a directory inherits its owner, mode and xattrs from the layers below. Nothing else does: whiteouts become files
-// that overlayfs interprets, and links resolve within the layer.
+// Such a directory inherits its owner, mode and xattrs from the layers below. No other entry depends on lower layers:
+// whiteouts become files that overlayfs interprets, and links resolve within the layer.
 func requireExplicitParents(root string) archive.Filter {
 	known := "" // the directory of the previous entry, if that was a regular file
 	return func(header *tar.Header) (bool, error) {
@@ -92,7 +92,7 @@ func readLayer(ctx context.Context, desc ocispec.Descriptor, compressed io.Reade
 	return digester.Digest(), nil
 }
 
-// decompress returns the uncompressed archive of a layer, by the suffixes of its media type.
+// decompress returns a layer's uncompressed tar stream. The media type's suffixes select the decompressor.
 func decompress(ctx context.Context, desc ocispec.Descriptor, r io.Reader) (io.ReadCloser, error) {
 	p := diff.NewProcessorChain(desc.MediaType, r)
 	for {

@@ -23,9 +23,9 @@ type importedArchive struct {
 	Images   []string  `json:"images"` // IDs
 }
 
-// ImportDir imports all archives in dir, and calls report before each. Unchanged archives whose images are still
-// here are skipped. Their images are exempt from the garbage collection of the node. An archive that fails does not
-// stop the others; the errors name the files. A missing dir is not an error.
+// ImportDir imports all archives in dir, calling report before each, and pins their images against garbage collection.
+// It skips unchanged archives whose images are still stored. It continues after a failure and returns all errors, each
+// with its file name. A missing dir is not an error.
 func (s *Store) ImportDir(ctx context.Context, dir string, report func(name string)) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -60,7 +60,7 @@ func (s *Store) ImportDir(ctx context.Context, dir string, report func(name stri
 	return errors.Join(failed...)
 }
 
-// describeArchive returns the size and time of an archive, or of the index of an OCI layout.
+// describeArchive returns the size and modification time of an archive, or of the index of an OCI layout.
 func describeArchive(path string) (importedArchive, error) {
 	info, err := os.Stat(path)
 	if err == nil && info.IsDir() {
@@ -76,7 +76,7 @@ func (a importedArchive) unchanged(other importedArchive) bool {
 	return a.Size == other.Size && a.Modified.Equal(other.Modified)
 }
 
-// hasAll reports whether the archive is unchanged and all its images are here.
+// hasAll reports whether the archive is unchanged and all its images are still stored.
 func (s *Store) hasAll(ctx context.Context, archive, before importedArchive) bool {
 	if !archive.unchanged(before) || len(before.Images) == 0 {
 		return false
@@ -104,7 +104,8 @@ func (s *Store) importFile(ctx context.Context, path string) (ids []string, err 
 
 func (s *Store) importedPath() string { return filepath.Join(s.config.Root, "archives.json") }
 
-// readImported returns nothing if the file is missing or corrupt: the archives are then imported again.
+// readImported returns the records of imported archives. A missing or corrupt file yields none, which forces a
+// reimport.
 func (s *Store) readImported() map[string]importedArchive {
 	all := map[string]importedArchive{}
 	if data, err := os.ReadFile(s.importedPath()); err == nil {

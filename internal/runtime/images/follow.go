@@ -21,12 +21,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// A store can follow another one on the same host, its leader: it then has the leader's pinned images, which no registry
-// may have. Images that pods have pulled are left out, because their use may need credentials.
+// A store can follow a leader, which is another store on the same host. The follower replicates the leader's pinned images,
+// which may not exist in any registry. Images pulled by pods are not replicated, because they may require credentials.
 
 const followLock = "follow"
 
-// offer is a pinned image of the leader, with the location of its files.
+// offer describes a pinned image that the leader makes available to followers, including the location of its files.
 type offer struct {
 	Image
 	Target ocispec.Descriptor `json:"target"`
@@ -34,14 +34,14 @@ type offer struct {
 	Layers map[string]string  `json:"layers"` // directories by chain ID
 }
 
-// handleFollowers adds the routes between a leader and its followers.
+// handleFollowers registers the HTTP routes that a leader and its followers use to sync images.
 func (s *Store) handleFollowers(mux *http.ServeMux) {
 	mux.HandleFunc("GET /offers", func(w http.ResponseWriter, r *http.Request) {
 		offers, err := s.offers(s.context(r.Context()))
 		respond(w, offers, err)
 	})
 	mux.HandleFunc("POST /follow", func(w http.ResponseWriter, _ *http.Request) {
-		respond(w, nil, s.Follow(s.ctx)) // it continues if the leader stops waiting
+		respond(w, nil, s.Follow(s.ctx)) // use the store's context, so that the sync survives the leader's disconnect
 	})
 }
 
@@ -88,8 +88,8 @@ func (s *Store) leadersOffers(ctx context.Context) (offers []offer, err error) {
 	return offers, err
 }
 
-// Follow applies the changes to the pinned images of Config.Leader since the last call. A tag that names another image here
-// stays until the leader changes it. Without a leader, Follow does nothing.
+// Follow replicates the changes made to the pinned images of Config.Leader since the last call. A tag that was reassigned
+// locally is kept until the leader changes that tag. Without a leader, Follow does nothing.
 func (s *Store) Follow(ctx context.Context) error {
 	if s.config.Leader == "" {
 		return nil
@@ -104,7 +104,7 @@ func (s *Store) Follow(ctx context.Context) error {
 		return err
 	}
 	path, before := filepath.Join(s.config.Root, "followed.json"), map[string]string{} // image IDs by tag
-	_ = atomicfile.ReadJSON(path, &before)                                             // without it, all tags count as changed
+	_ = atomicfile.ReadJSON(path, &before)                                             // if the file is unreadable, all tags count as changed
 	now := map[string]string{}
 	for _, o := range offers {
 		var changed []string
@@ -128,7 +128,7 @@ func (s *Store) Follow(ctx context.Context) error {
 	return atomicfile.Write(path, data, 0o600)
 }
 
-// dropWithdrawn removes the tags that came from the leader, and that it no longer offers.
+// dropWithdrawn removes replicated tags that the leader no longer offers.
 func (s *Store) dropWithdrawn(ctx context.Context, before, now map[string]string) error {
 	for tag, id := range before {
 		if img, err := s.Get(ctx, tag); now[tag] == "" && err == nil && img.ID == id {
@@ -140,7 +140,7 @@ func (s *Store) dropWithdrawn(ctx context.Context, before, now map[string]string
 	return nil
 }
 
-// accept adds an offered image with these tags.
+// accept adds an image offered by the leader to this store under the given tags.
 func (s *Store) accept(ctx context.Context, o offer, tags []string) error {
 	lease, err := s.newLease(ctx, followLock)
 	if err != nil {
@@ -163,7 +163,7 @@ func (s *Store) accept(ctx context.Context, o offer, tags []string) error {
 	return err
 }
 
-// offeredLayers are the directories of the leader's layers by chain ID. They have no blobs.
+// offeredLayers is a layerSource that maps chain IDs to the leader's unpacked layer directories. It provides no blobs.
 type offeredLayers map[string]string
 
 func (offeredLayers) open(context.Context, ocispec.Descriptor) (layerBlob, error) {
@@ -175,7 +175,7 @@ func (offeredLayers) prove(context.Context, ocispec.Descriptor, func(string) str
 	return true
 }
 
-// mustCopy returns the leader's directory for the layer, unless the store can take its files from the cache.
+// mustCopy reports whether the layer comes from the leader and is not in the cache. If so, it must be copied from dir.
 func (l *layer) mustCopy() (dir string, ok bool) {
 	offered, ok := l.layers.(offeredLayers)
 	if ok && l.store.cache != nil {
@@ -196,7 +196,7 @@ func (l *layer) copyOffered(ctx context.Context, dir string) error {
 		return err
 	}
 	offers, err := l.store.leadersOffers(ctx)
-	if !slices.ContainsFunc(offers, func(o offer) bool { return o.Layers[l.chainID] == dir }) { // the copy may lack files
+	if !slices.ContainsFunc(offers, func(o offer) bool { return o.Layers[l.chainID] == dir }) { // the leader removed the layer, so the copy may be incomplete
 		return cmp.Or(err, errors.New("the image was removed while it was copied"))
 	}
 	return l.store.useStaged(l.dir)

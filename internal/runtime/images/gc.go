@@ -23,8 +23,7 @@ const (
 	uncleanFile = "dirty"
 )
 
-// gcState runs one garbage collection at a time, and another one if it was requested
-// meanwhile.
+// gcState serializes garbage collections. A request made during a collection triggers one more run.
 type gcState struct {
 	mu      sync.Mutex
 	running bool
@@ -94,8 +93,7 @@ func (s *Store) clearUnclean() {
 
 func (s *Store) uncleanPath() string { return filepath.Join(s.config.Root, uncleanFile) }
 
-// recover removes what an earlier process left unfinished. What takes time is done in the
-// background.
+// recover cleans up after a previous process. Slow work runs in the background.
 func (s *Store) recover(ctx context.Context) error {
 	if err := s.reserveSpace(); err != nil {
 		s.config.Log.Warn("Failed to reserve disk space for deletions on a full disk", "err", err)
@@ -123,8 +121,8 @@ func (s *Store) recover(ctx context.Context) error {
 }
 
 // forceFullGC makes the next collection compare the directories of layers and blobs with the metadata: a process that
-// is killed between two steps leaves directories without metadata. The library does this only after a removal, so one
-// snapshot is created and removed.
+// is killed between two steps leaves directories without metadata. containerd runs this check only after a removal, so
+// forceFullGC creates and removes a dummy snapshot.
 func (s *Store) forceFullGC(ctx context.Context) error {
 	key := fmt.Sprintf("recover-%d", time.Now().UnixNano())
 	if _, err := s.layers.Prepare(ctx, key, ""); err != nil {
@@ -146,16 +144,15 @@ func (s *Store) newLease(ctx context.Context, what string) (string, error) {
 	return l.ID, nil
 }
 
-// endLease deletes a lease. After a failure it calls abort, which removes unfinished blobs,
-// and returns when all content of the operation is gone. After a success the content that
-// is no longer needed is collected in the background.
+// endLease deletes a lease. If the operation failed, endLease calls abort to remove unfinished blobs and garbage
+// collects synchronously. Otherwise it garbage collects in the background.
 func (s *Store) endLease(lease string, abort func(context.Context), failure error) {
 	ctx := context.WithoutCancel(s.ctx)
 	if failure != nil {
 		if errors.Is(failure, ErrDiskFull) {
 			os.Remove(s.reservePath())
 			defer func() { _ = s.reserveSpace() }() // a failure is retried next time
-			_ = s.PruneCache(ctx)                   // the collection below reports errors of the cache
+			_ = s.PruneCache(ctx)                   // runGC below reports cache errors
 		}
 		abort(ctx)
 	}
@@ -184,7 +181,7 @@ func (s *Store) abortIngests(ctx context.Context, match func(ref string) bool) {
 	}
 	for _, st := range statuses {
 		if match(st.Ref) {
-			_ = s.backing.Abort(ctx, st.Ref) // it may be committed by now
+			_ = s.backing.Abort(ctx, st.Ref) // the blob may have been committed since it was listed
 		}
 	}
 }
@@ -205,8 +202,8 @@ func (s *Store) abortBlobs(ctx context.Context, blobs []digest.Digest) {
 // blobKey is the key of a blob in Store.blobs.
 func blobKey(dgst digest.Digest) string { return "blob://" + dgst.String() }
 
-// reservePath is the file that is removed when the disk is full: removing images needs
-// some space, because the metadata is copied on write.
+// reservePath returns the path of a ballast file that is deleted when the disk is full. The metadata is copy-on-write,
+// so even removing an image needs free space.
 func (s *Store) reservePath() string { return filepath.Join(s.config.Root, "ballast") }
 
 func (s *Store) reserveSpace() error {

@@ -45,7 +45,7 @@ func (h *holders) hasCache() bool {
 	return len(h.users) > 0
 }
 
-// hold makes sure that the files of the layers stay. It returns layercache.ErrMissing if some are gone.
+// hold protects the layers' cached files from deletion. It returns layercache.ErrMissing if any are already gone.
 func (h *holders) hold(ctx context.Context, layers ...snapshot) error {
 	for _, l := range layers {
 		if l.dir.hasOwnFiles() {
@@ -88,7 +88,8 @@ func (h *holders) each(fn func(*layercache.Cache, *layercache.User) error) error
 	return err
 }
 
-// sync holds the layers that the store links to, releases all others, and keeps the caches within their limits.
+// sync takes a reference to every cached layer that the store links to, releases all other references, and enforces the
+// cache limits.
 func (h *holders) sync(ctx context.Context) error {
 	return h.each(func(cache *layercache.Cache, user *layercache.User) error {
 		return user.Sync(ctx, func() (names []string, err error) {
@@ -103,8 +104,8 @@ func (h *holders) sync(ctx context.Context) error {
 	})
 }
 
-// LeaveCache begins the deletion of the store in root, whose containers must be gone. Its layers stay in the cache as
-// unused ones. A missing store is not an error.
+// LeaveCache releases the cached layers of the store in root before that store is deleted. The store must have no
+// containers. The layers remain cached as unused layers. A missing store is not an error.
 func LeaveCache(ctx context.Context, root string) error {
 	return newHolders(root).each(func(_ *layercache.Cache, user *layercache.User) error {
 		// The cache keeps a blob for as long as a store has a hard link to it.

@@ -14,15 +14,15 @@ type Hooks struct {
 	// Untag removes the given image names from the registry on this node, and reports whether the registry had any of
 	// them. It is called by Store.Untag, but not for the node's garbage collection.
 	Untag func(names []string) (found bool, err error)
-	// ClusterRegistry returns the transport for a registry host if that is the cluster's own registry, or else nil.
+	// ClusterRegistry returns a transport if host is the cluster's built-in registry, and nil otherwise.
 	ClusterRegistry func(ctx context.Context, host string) http.RoundTripper
 }
 
-// SetHooks applies to the operations that start later.
+// SetHooks installs h for all subsequent operations.
 func (s *Store) SetHooks(h Hooks) { s.hooks.Store(&h) }
 
-// openRemote is newRemote, except that an image of the cluster's registry comes only from there, regardless of mirrors
-// and credentials.
+// openRemote is like newRemote, but pulls images of the cluster's built-in registry directly, ignoring mirrors and
+// credentials.
 func (s *Store) openRemote(ctx context.Context, named reference.Named, auth *Auth) (*remote, error) {
 	r, err := s.newRemote(named, auth)
 	hooks := s.hooks.Load()
@@ -36,7 +36,8 @@ func (s *Store) openRemote(ctx context.Context, named reference.Named, auth *Aut
 	return r, nil
 }
 
-// transportFor returns the endpoint's own transport if it has one and the request is for it, or else the pool.
+// transportFor returns the endpoint's custom transport, if any, for requests to the endpoint itself. Otherwise it
+// returns pool.
 func (t *transport) transportFor(own bool, pool http.RoundTripper) http.RoundTripper {
 	if own && t.endpoint.via != nil {
 		return t.endpoint.via

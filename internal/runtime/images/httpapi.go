@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
-// Manager has the operations of the image commands. It is a Store, or a Client of the
-// store of a running node.
+// Manager is the interface used by the `proa image` commands. Store implements it locally, and Client for a running
+// node.
 type Manager interface {
 	List(ctx context.Context) ([]Image, error)
 	Pull(ctx context.Context, ref string, opts PullOptions) (Image, error)
@@ -29,9 +29,8 @@ var (
 	_ Manager = (*Client)(nil)
 )
 
-// importHeader is the header with the request of an import in the store's HTTP API. That
-// API is served on a unix socket of its own and by the node's HTTPS server, for what the CRI
-// lacks: imports, platforms, progress, and the removal of single names.
+// importHeader carries the importRequest in the store's HTTP API. The API is served on a dedicated Unix socket and by
+// the node's HTTPS server. It offers features that the CRI lacks: imports, platform selection, progress and untagging.
 //
 //	GET    /images            → [Image]
 //	DELETE /images?ref=       → [removed names]
@@ -40,7 +39,7 @@ var (
 //	GET    /offers            → [offer], for followers
 //	POST   /follow            calls Store.Follow
 //
-// Messages are JSON values one after another: progress, then images or an error.
+// Messages form a stream of JSON values: progress updates, followed by the images or an error.
 const importHeader = "Proa-Import"
 
 type pullRequest struct {
@@ -55,7 +54,7 @@ type importRequest struct {
 	Pinned   bool     `json:"pinned,omitempty"`
 }
 
-// message has exactly one field set.
+// message is one element of a streamed response. Exactly one field is set.
 type message struct {
 	Progress *Progress  `json:"progress,omitempty"`
 	Images   []Image    `json:"images,omitempty"`
@@ -69,7 +68,7 @@ type wireError struct {
 	Failure pullerror.Failure `json:"failure,omitzero"`
 }
 
-// kinds has the errors by their names in wireError.Kind.
+// kinds maps the names used in wireError.Kind to sentinel errors.
 var kinds = map[string]error{
 	"notFound": ErrNotFound, "unauthorized": ErrUnauthorized, "unreachable": ErrUnreachable, "interrupted": ErrInterrupted,
 	"badReference": ErrBadReference, "noPlatform": ErrNoPlatform, "diskFull": ErrDiskFull, "corrupt": ErrCorrupt,

@@ -26,12 +26,12 @@ type Image struct {
 	Platform string        `json:"platform"`
 	Pinned   bool          `json:"pinned,omitempty"`
 	Created  time.Time     `json:"importedAt"` // when it was pulled or imported
-	Manifest digest.Digest `json:"manifest"`   // of the platform
+	Manifest digest.Digest `json:"manifest"`   // digest of the platform-specific manifest
 
-	target ocispec.Descriptor // of that manifest; set while the image is being recorded
+	target ocispec.Descriptor // descriptor of Manifest; set only while the image is being recorded
 }
 
-// Ref returns the imageID of container statuses: the first name with a digest, or the ID.
+// Ref returns the value for imageID in container statuses: the first digest reference, or the ID if there is none.
 func (i Image) Ref() string {
 	if len(i.Digests) > 0 {
 		return i.Digests[0]
@@ -39,9 +39,8 @@ func (i Image) Ref() string {
 	return i.ID
 }
 
-// The metadata has one record for each name of an image, and one with its ID as the name,
-// which keeps the image when its tag moves to another one. All records of an image have the
-// same labels; listing images reads nothing else.
+// The metadata has one record per image name. An extra record, named after the image ID, keeps the image alive when its
+// tag is reassigned. All records of an image carry these labels, so listing images needs no other data.
 const (
 	labelID       = "proa.dev/id"
 	labelManifest = "proa.dev/manifest"
@@ -50,7 +49,7 @@ const (
 	labelPlatform = "proa.dev/platform"
 	labelPinned   = "proa.dev/pinned"
 
-	retainedPrefix = "held@" // name of a removed image that containers still use
+	retainedPrefix = "held@" // name prefix for a removed image that containers still use
 )
 
 func (i Image) labels() map[string]string {
@@ -76,7 +75,7 @@ func fromRecord(r cimages.Image) Image {
 	}
 }
 
-// describe returns the unpacked image with the manifest desc.
+// describe builds the Image for an unpacked image, given its manifest descriptor and its parsed manifest and config.
 func (s *Store) describe(ctx context.Context, desc ocispec.Descriptor, parts parts) (Image, error) {
 	img := Image{
 		ID: parts.manifest.Config.Digest.String(), Manifest: desc.Digest, target: desc, User: parts.config.Config.User,

@@ -11,8 +11,8 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// imageUsers counts the containers of each image. Its lock is held while an image is
-// removed, so that no container starts to use it between the check and the removal.
+// imageUsers counts the containers of each image. Its lock is held while an image is removed, so that no container
+// starts to use the image between the check and the removal.
 type imageUsers struct {
 	mu     sync.Mutex
 	images map[string]string // container's key → image ID
@@ -32,7 +32,8 @@ func (u *imageUsers) add(key, imageID string) {
 	u.counts[imageID]++
 }
 
-// drop removes a container. It returns its image, and whether no other container uses it.
+// drop unregisters a container. It returns the container's image ID and whether the container was the image's last
+// user.
 func (u *imageUsers) drop(key string) (imageID string, last bool) {
 	imageID, ok := u.images[key]
 	if !ok {
@@ -47,8 +48,8 @@ func (u *imageUsers) drop(key string) (imageID string, last bool) {
 	return imageID, true
 }
 
-// acquire records that the container key uses the image, which protects it from removal, and returns the directories of
-// its layers, the uppermost first.
+// acquire protects an image from deletion while the container identified by key uses it. It returns the image's layer
+// directories, topmost first.
 func (s *Store) acquire(ctx context.Context, key, imageID string, opts RootFSOptions) (dirs []string, err error) {
 	ctx = s.context(ctx)
 	if s.lacksLayers(ctx, imageID) {
@@ -84,7 +85,7 @@ func (s *Store) addUser(ctx context.Context, key, imageID string) (*loadedImage,
 	return img, nil
 }
 
-// release undoes acquire. A removed image is deleted with its last container.
+// release undoes acquire. An image that was removed while in use is deleted when its last container releases it.
 func (s *Store) release(ctx context.Context, key string) {
 	ctx = s.context(context.WithoutCancel(ctx))
 	s.users.mu.Lock()
@@ -94,7 +95,7 @@ func (s *Store) release(ctx context.Context, key string) {
 	}
 }
 
-// deleteRetained deletes an image that was retained for its containers.
+// deleteRetained finishes deleting an image that was removed while containers still used it.
 func (s *Store) deleteRetained(ctx context.Context, imageID string) {
 	if _, err := s.names.Get(ctx, retainedPrefix+imageID); err != nil {
 		return
@@ -103,7 +104,7 @@ func (s *Store) deleteRetained(ctx context.Context, imageID string) {
 		return s.names.Delete(boltutil.WithTransaction(ctx, tx), retainedPrefix+imageID)
 	})
 	if err != nil && !errdefs.IsNotFound(err) {
-		s.config.Log.Error("Failed to forget a removed image", "image", imageID, "err", err)
+		s.config.Log.Error("Failed to delete the record of a removed image", "image", imageID, "err", err)
 		return
 	}
 	s.requestGC()

@@ -22,9 +22,9 @@ import (
 
 // ImportOptions configures an import.
 type ImportOptions struct {
-	// Names replace those in the archive, which must hold a single image then.
+	// Names, if set, replaces the image names in the archive. The archive must then contain exactly one image.
 	Names    []string
-	Platform string // "" = the store's
+	Platform string // defaults to Config.Platform
 	Pinned   bool
 	Progress func(Progress)
 }
@@ -46,8 +46,8 @@ func (s *Store) Import(ctx context.Context, r io.Reader, opts ImportOptions) ([]
 	ctx, cancel := context.WithCancel(s.context(ctx))
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	// One import at a time: the references of unfinished blobs are the names of files in
-	// the archive, which are the same in many archives.
+	// Serialize imports. containerd keys unfinished blobs by their file name in the archive, and many archives use the
+	// same names.
 	if err := s.blobs.Lock(ctx, importLock); err != nil {
 		return nil, classify("import", "", err)
 	}
@@ -97,7 +97,7 @@ type archivedImage struct {
 	target ocispec.Descriptor
 	names  []string
 	// synthetic is true if containerd generated the manifest for a docker archive. No registry knows its digest, so the
-	// image gets no name with a digest.
+	// image gets no digest reference.
 	synthetic bool
 }
 
@@ -123,7 +123,7 @@ func (i *importer) run(ctx context.Context, r io.Reader) ([]Image, error) {
 			return nil, err
 		}
 	}
-	// Images become visible last, so that a corrupt archive leaves nothing.
+	// Record the images last, so that a corrupt archive adds none of them.
 	for n, f := range all {
 		if err := i.store.record(ctx, &imgs[n], f.allNames(), i.pinned); err != nil {
 			return nil, err
@@ -132,7 +132,7 @@ func (i *importer) run(ctx context.Context, r io.Reader) ([]Image, error) {
 	return merge(imgs), nil
 }
 
-// merge removes duplicates of an image with several names; the last one is complete.
+// merge deduplicates images by ID. It keeps the last entry for each ID, which has all of the image's names.
 func merge(imgs []Image) []Image {
 	var out []Image
 	for n, img := range imgs {
@@ -147,7 +147,7 @@ func (i *importer) unpack(ctx context.Context, target ocispec.Descriptor) (Image
 	img, err := ingestion{store: i.store, platform: i.platform, layers: storedLayers{i.store.content}, tracker: i.tracker}.run(ctx, target)
 	switch {
 	case errdefs.IsNotFound(err):
-		// A corrupt blob has another digest, so it looks like a missing one.
+		// Blobs are stored under their actual digest, so a corrupt blob appears to be missing.
 		return Image{}, fmt.Errorf("%w: content that it refers to is missing or corrupt: %s", ErrBadArchive, notFoundText(err))
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return Image{}, badArchive(err)
@@ -171,7 +171,7 @@ func (i *importer) readIndex(ctx context.Context, desc ocispec.Descriptor) ([]ar
 	}
 	if len(i.names) > 0 {
 		if len(named) > 1 {
-			// Manifests for several platforms without an index around them: one image.
+			// Treat unnamed manifests for different platforms as one multi-platform image.
 			if !samePlatformSet(named) {
 				return nil, fmt.Errorf("%w: it holds %d images, so they can't be given one name", ErrBadArchive, len(named))
 			}
@@ -201,8 +201,8 @@ func byTarget(index ocispec.Index) []archivedImage {
 		}
 		at := slices.IndexFunc(out, func(f archivedImage) bool { return f.target.Digest == m.Digest })
 		if at < 0 {
-			// containerd creates an index without a media type for docker archives, with manifests of Docker's type.
-			// Those are the synthetic ones.
+			// Detect generated manifests: for a Docker archive, containerd creates Docker-type manifests in an index
+			// that has no media type.
 			out = append(out, archivedImage{target: m, synthetic: index.MediaType == "" && m.MediaType == cimages.MediaTypeDockerSchema2Manifest})
 			at = len(out) - 1
 		}
@@ -213,8 +213,8 @@ func byTarget(index ocispec.Index) []archivedImage {
 	return out
 }
 
-// samePlatformSet reports whether these are unnamed manifests for different platforms: one
-// image without an index around it.
+// samePlatformSet reports whether the entries are unnamed manifests for distinct platforms, and so form one
+// multi-platform image.
 func samePlatformSet(all []archivedImage) bool {
 	seen := map[string]bool{}
 	for _, f := range all {
@@ -248,7 +248,7 @@ func fullNames(names []string) ([]string, error) {
 	return slices.Compact(out), nil
 }
 
-// allNames returns the names, and for each repository its name with the digest.
+// allNames returns the image's names plus a digest reference for each of their repositories.
 func (f archivedImage) allNames() []string {
 	names := slices.Clone(f.names)
 	if f.synthetic {

@@ -38,7 +38,7 @@ type imageIndex struct {
 // indexed is an immutable snapshot of the index.
 type indexed struct {
 	images []Image           // ordered by ID
-	byID   map[string]int    // place in images
+	byID   map[string]int    // index into images
 	byName map[string]string // any name → ID
 }
 
@@ -85,7 +85,7 @@ func group(records []cimages.Image) []Image {
 		}
 		switch {
 		case r.Name == img.ID:
-			img.Created, img.Pinned = r.CreatedAt, fromRecord(r).Pinned // a name may predate the pin
+			img.Created, img.Pinned = r.CreatedAt, fromRecord(r).Pinned // the ID record is authoritative; name records may predate the pin
 		case strings.Contains(r.Name, "@"):
 			img.Digests = append(img.Digests, r.Name)
 		default:

@@ -13,7 +13,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// ingestion adds one image to the store.
+// ingestion holds the state for adding one image to the store.
 type ingestion struct {
 	store    *Store
 	platform platforms.MatchComparer
@@ -22,8 +22,7 @@ type ingestion struct {
 	tracker  *tracker
 }
 
-// run walks from target to the manifest for the platform and its config, and unpacks the layers that are missing. ctx must
-// have a lease.
+// run resolves desc to the platform's manifest and config, and unpacks any missing layers. ctx must carry a lease.
 func (in ingestion) run(ctx context.Context, desc ocispec.Descriptor) (Image, error) {
 	s := in.store
 	children, err := in.visit(ctx, desc)
@@ -61,8 +60,8 @@ func (in ingestion) run(ctx context.Context, desc ocispec.Descriptor) (Image, er
 	return s.describe(ctx, desc, image)
 }
 
-// visit fetches an index, a manifest or a config, labels it for the garbage collection with the blobs that it refers to,
-// and returns those.
+// visit fetches an index, manifest or config and returns its children. It also records the children in garbage collection
+// labels.
 func (in ingestion) visit(ctx context.Context, desc ocispec.Descriptor) ([]ocispec.Descriptor, error) {
 	s := in.store
 	if !cimages.IsIndexType(desc.MediaType) && !cimages.IsManifestType(desc.MediaType) && !cimages.IsConfigType(desc.MediaType) {
@@ -90,7 +89,7 @@ func (in ingestion) visit(ctx context.Context, desc ocispec.Descriptor) ([]ocisp
 	return cimages.SetChildrenMappedLabels(s.content, cimages.ChildrenHandler(s.content), labels)(ctx, desc)
 }
 
-// choose returns the entry of an index that suits the platform best.
+// choose returns the index entry that best matches platform.
 func choose(ctx context.Context, index ocispec.Descriptor, entries []ocispec.Descriptor, platform platforms.MatchComparer) (ocispec.Descriptor, error) {
 	all := func(context.Context, ocispec.Descriptor) ([]ocispec.Descriptor, error) {
 		return slices.Clone(entries), nil
@@ -117,7 +116,7 @@ func choose(ctx context.Context, index ocispec.Descriptor, entries []ocispec.Des
 // Registries commonly accept manifests of up to 4 MiB.
 const maxMetadataSize = 8 << 20
 
-// checkSize rejects metadata that is too large according to its descriptor or, once it is stored, in fact.
+// checkSize rejects metadata whose declared or stored size exceeds maxMetadataSize.
 func (s *Store) checkSize(ctx context.Context, desc ocispec.Descriptor) error {
 	size := desc.Size
 	if stored, err := s.content.Info(ctx, desc.Digest); err == nil {

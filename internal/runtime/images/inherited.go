@@ -11,7 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// inheritedFile maps the addresses of templates' registries to the digests that they had when the store was cloned.
+// inheritedFile exists in stores cloned from a cluster template. It maps the address of each template's registry to the
+// digests that the registry held at clone time.
 const inheritedFile = "inherited.json"
 
 func readInherited(root string) (map[string][]string, error) {
@@ -20,8 +21,9 @@ func readInherited(root string) (map[string][]string, error) {
 	return digests, err
 }
 
-// Inherit makes the result of Clone independent of the source's registry, which has the given address and blobs: pods
-// get those images from the store, whatever their pull policy. The same applies to what the source has inherited.
+// Inherit records the address and blobs of the source cluster's registry in a store created by Clone. Pods then get
+// those images from the store regardless of pull policy, so the clone does not need that registry. The source's own
+// inherited records carry over.
 func Inherit(from, to, address string, blobs []string) error {
 	digests, err := readInherited(from)
 	if err != nil || len(digests)+len(blobs) == 0 {
@@ -37,8 +39,8 @@ func Inherit(from, to, address string, blobs []string) error {
 	return atomicfile.Write(filepath.Join(to, inheritedFile), data, 0o600)
 }
 
-// pullForPod is Pull, except for inherited images. Those are never private, because pods need no credentials for a
-// cluster's registry.
+// pullForPod is like Pull but returns inherited images (see Inherit) from the store. Skipping authentication is safe,
+// because pods need no credentials for a cluster's registry.
 func (s *Store) pullForPod(ctx context.Context, ref string, opts PullOptions) (Image, error) {
 	inherited, err := readInherited(s.Root())
 	if err != nil {

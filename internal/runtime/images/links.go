@@ -13,11 +13,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// The entries of a snapshot's directory.
+// These are the entries of a snapshot directory.
 const (
 	filesEntry  = "fs"     // the files of the layer, or a link to cachedEntry
 	cachedEntry = "cached" // a link into a cache; the store holds that layer for as long as the link exists
-	stagedEntry = "new"    // the next filesEntry, until it is complete
+	stagedEntry = "new"    // staging directory, renamed to filesEntry when complete
 )
 
 // snapshotDir is the directory in which the snapshotter keeps a layer.
@@ -47,7 +47,7 @@ func (d snapshotDir) link(target string) error {
 	return os.Symlink(target, d.cached())
 }
 
-// useCached replaces the empty or lost files of a snapshot by those in the cache.
+// useCached replaces a snapshot's empty or missing files directory with a link to the cached layer.
 func (s *Store) useCached(d snapshotDir) error {
 	if err := fspath.RemoveIfExists(d.files()); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (s *Store) useCached(d snapshotDir) error {
 	return layercache.SyncDir(string(d))
 }
 
-// useStaged flushes the staged files of a snapshot, and atomically makes them its files.
+// useStaged flushes a snapshot's staging directory and atomically moves it into place.
 func (s *Store) useStaged(d snapshotDir) error {
 	if err := s.flush(string(d)); err != nil {
 		return err
@@ -66,10 +66,10 @@ func (s *Store) useStaged(d snapshotDir) error {
 	return s.useFlushed(d)
 }
 
-// useFlushed is useStaged for files that are flushed already.
+// useFlushed is like useStaged but assumes that the files are already flushed.
 func (s *Store) useFlushed(d snapshotDir) error {
 	err := unix.Rename(d.staged(), d.files())
-	if errors.Is(err, unix.ENOTDIR) { // it is a link
+	if errors.Is(err, unix.ENOTDIR) { // the destination is a symbolic link
 		if err = unix.Renameat2(unix.AT_FDCWD, d.staged(), unix.AT_FDCWD, d.files(), unix.RENAME_EXCHANGE); err == nil {
 			err = unix.Unlink(d.staged())
 		}
@@ -91,11 +91,11 @@ func (s *Store) flush(dir string) error {
 	return layercache.SyncFS(dir)
 }
 
-// copyLayer copies the files of a layer, with reflinks where possible. Hard links would show in containers, where
-// programs such as cron and gzip reject a file that has several.
+// copyLayer copies the files of a layer, with reflinks where possible. It avoids hard links, because programs such as
+// cron and gzip reject files with a link count above one.
 func copyLayer(from, to string) error {
 	return cfs.CopyDir(to, from, cfs.WithXAttrExclude("security.selinux"), cfs.WithXAttrErrorHandler(func(_, _, _ string, err error) error {
-		if errors.Is(err, unix.ENOTSUP) { // as when a layer is unpacked
+		if errors.Is(err, unix.ENOTSUP) { // unpacking also ignores unsupported xattrs
 			return nil
 		}
 		return err
@@ -127,10 +127,10 @@ func linkedLayers(root string) (map[string][]string, error) {
 	return layers, nil
 }
 
-// isNoLink reports whether Readlink has found nothing, or a directory that `cp -L` has made of the link.
+// isNoLink reports whether a Readlink error means that the path is missing or is not a link, for example after `cp -L`.
 func isNoLink(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.EINVAL) }
 
-// subdirs returns the paths of the directories in dir. A missing one is empty.
+// subdirs returns the paths of the subdirectories of dir, or nil if dir does not exist.
 func subdirs(dir string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

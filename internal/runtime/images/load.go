@@ -12,13 +12,13 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// loadedImages caches what the start of a container reads of its image.
+// loadedImages caches the image data needed to start a container, by image ID.
 type loadedImages struct {
 	mu  sync.Mutex
 	all map[string]*loadedImage
 }
 
-// loadedImage is never changed after load.
+// loadedImage holds an image's config and layers. It is immutable.
 type loadedImage struct {
 	config ocispec.Image
 	layers []snapshot // the uppermost first
@@ -45,8 +45,8 @@ func (l *loadedImages) drop(id string) {
 	delete(l.all, id)
 }
 
-// load returns the config and the layers of an image, from the cache if possible. With retained it also
-// finds an image that was removed while in use.
+// load returns the config and the layers of an image, from the cache if possible. If retained is true, it also finds an
+// image that was removed while in use.
 func (s *Store) load(ctx context.Context, id string, retained bool) (*loadedImage, error) {
 	if img := s.loaded.get(id); img != nil {
 		return img, nil

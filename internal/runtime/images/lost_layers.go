@@ -34,7 +34,8 @@ func (s *Store) repair(ctx context.Context) error {
 		return err
 	}
 	records = slices.DeleteFunc(records, func(r cimages.Image) bool { return strings.HasPrefix(r.Name, retainedPrefix) })
-	// An image can have a different manifest for each name, and layers that another image restores.
+	// Try every record before removing any image: each name can have a different manifest, and restoring one image can
+	// restore layers that it shares with another.
 	var failed []error
 	keep := map[string]bool{}
 	for _, r := range records {

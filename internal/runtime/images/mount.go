@@ -17,7 +17,8 @@ func (s *Store) mounts(key string, dirs []string, opts RootFSOptions) []mount.Mo
 	dir := s.containerDir(key)
 	upper := filepath.Join(dir, "fs")
 	if len(dirs) == 0 {
-		// overlayfs needs a lower layer, and an image without layers has none. The directory's owner is mapped already.
+		// overlayfs needs a lower layer, so use a bind mount for an image without layers. The directory's owner is
+		// already ID-mapped.
 		return []mount.Mount{{Type: "bind", Source: upper, Options: []string{"rw", "rbind"}}}
 	}
 	options := append(mappingOptions(opts), "workdir="+filepath.Join(dir, "work"), "upperdir="+upper, "lowerdir="+strings.Join(dirs, ":"))
@@ -28,8 +29,7 @@ func (s *Store) mounts(key string, dirs []string, opts RootFSOptions) []mount.Mo
 	return []mount.Mount{{Type: "overlay", Source: "overlay", Options: options}}
 }
 
-// mappingOptions returns the options by which containerd's package mount makes an idmapped
-// mount.
+// mappingOptions returns the options that make containerd's mount package create an idmapped mount.
 func mappingOptions(opts RootFSOptions) []string {
 	if len(opts.UIDMappings) == 0 || len(opts.GIDMappings) == 0 {
 		return nil
@@ -58,8 +58,9 @@ var overlayOptions = sync.OnceValue(func() (options []string) {
 	return options
 })
 
-// volatileSupported is true from Linux 5.10. Unmounting a volatile mount does not flush the file system. That is safe:
-// after a crash of the host containers are created again, with new writable layers.
+// volatileSupported reports whether overlayfs supports the volatile option (Linux 5.10 and later). Unmounting a
+// volatile mount does not flush the file system. That is safe: after a host crash, containers are recreated with new
+// writable layers.
 var volatileSupported = sync.OnceValue(func() bool {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
-// obtain gives the layer's snapshot its verified and flushed files, and returns its labels.
+// obtain fills the layer's snapshot with verified, flushed files and returns the labels for the snapshot.
 func (l *layer) obtain(ctx context.Context) (labels map[string]string, err error) {
 	defer l.idle()
 	s := l.store
@@ -52,9 +52,9 @@ func (l *layer) obtainOwn(ctx context.Context) error {
 	defer os.RemoveAll(l.dir.staged())
 	if err = l.extract(ctx, blob, l.dir.staged()); err == nil {
 		l.idle()
-		err = l.awaitParent(ctx) // if that fails, the next attempt needs the blob
+		err = l.awaitParent(ctx) // keep the blob for a retry in case the parent layer fails
 	}
-	blob.release(err == nil) // before the flush, which would write it to the disk
+	blob.release(err == nil) // release first, so that syncfs does not write the blob to disk
 	if err == nil && !l.store.config.NoSync {
 		err = os.NewSyscallError("syncfs", unix.Syncfs(int(dir.Fd())))
 	}
@@ -100,7 +100,7 @@ func (l *layer) publish(ctx context.Context) (layercache.Layer, error) {
 		return layercache.Layer{}, err
 	}
 	l.idle()
-	// Without the blob, an interrupted pull can resume only from the cache.
+	// Publish even if ctx is cancelled: the blob is already released, so a retry can resume only from the cache.
 	files, err := work.Publish(context.WithoutCancel(ctx), l.chainID, l.parent)
 	if err == nil {
 		record()
@@ -116,7 +116,7 @@ func (l *layer) proveAccess(ctx context.Context) error {
 		return nil
 	}
 	record, err := l.consume(ctx, func(blob layerBlob) error {
-		if l.desc.Digest == l.diffID { // it is not compressed
+		if l.desc.Digest == l.diffID { // the layer is uncompressed
 			return blob.verify()
 		}
 		diffID, err := readLayer(ctx, l.desc, blob.reader(), func(io.Reader) error { return nil })
@@ -138,18 +138,18 @@ func (l *layer) consume(ctx context.Context, verify func(layerBlob) error) (reco
 	err = verify(blob)
 	defer blob.release(err == nil)
 	var origin, proof string
-	if p, ok := blob.(provable); ok && err == nil && l.desc.Digest != l.diffID { // an uncompressed layer ends in zeros
+	if p, ok := blob.(provable); ok && err == nil && l.desc.Digest != l.diffID { // an uncompressed layer ends in zeros, so its tail proves nothing
 		origin, proof = p.proof()
 	}
 	return func() {
 		if origin != "" {
-			_ = l.store.cache.AddProof(l.chainID, origin, proof) // without it, the next store downloads the layer
+			_ = l.store.cache.AddProof(l.chainID, origin, proof) // a missing proof only causes another download
 		}
 	}, err
 }
 
-// extract replaces dir by the files of the blob, and verifies both digests. A layer that turns out to depend on the layers
-// below it starts again when they are committed.
+// extract unpacks blob into a fresh dir and verifies the blob digest and diff ID. If the layer turns out to depend on
+// lower layers, extract waits until they are committed and starts over.
 func (l *layer) extract(ctx context.Context, blob layerBlob, dir string) error {
 	parents, err := l.parentDirs(ctx)
 	if err != nil {
@@ -189,12 +189,12 @@ func (l *layer) parentDirs(ctx context.Context) (dirs []string, err error) {
 	return dirs, nil
 }
 
-// verify checks both digests, given the result of reading the blob.
+// verify checks the blob digest and the diff ID. diffID and err are the results of reading the blob.
 func (l *layer) verify(blob layerBlob, diffID digest.Digest, err error) error {
 	if isDiskFull(err) || errors.Is(err, ErrUnsupported) {
 		return err
 	}
-	// A failed or corrupt download is the cause of any other error.
+	// Report a failed or corrupt download first, because it is the root cause of any extraction error.
 	if err := blob.verify(); err != nil {
 		return err
 	}

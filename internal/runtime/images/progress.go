@@ -13,11 +13,12 @@ import (
 // Stage is a phase of a pull or an import.
 type Stage string
 
-// The stages in their order. Layers are unpacked while they are downloaded; Unpacking is what remains afterwards.
+// The stages are listed in order. Layers are unpacked as they download, so Unpacking covers only the work left after
+// the download.
 const (
 	Resolving   Stage = "resolving"
 	Downloading Stage = "downloading"
-	Reading     Stage = "reading" // of an archive
+	Reading     Stage = "reading" // reading an archive
 	Unpacking   Stage = "unpacking"
 	Done        Stage = "done"
 )
@@ -45,7 +46,7 @@ func (p Progress) String() string {
 	return string(p.Stage)
 }
 
-// progressInterval is the least time between two reports of downloaded bytes.
+// progressInterval is the minimum time between two reports of downloaded bytes.
 const progressInterval = 100 * time.Millisecond
 
 // tracker sums up the progress of one pull or import and reports it.
@@ -64,7 +65,7 @@ func newTracker(report func(Progress)) *tracker {
 	return &tracker{report: report}
 }
 
-// stage begins a stage.
+// stage sets the current stage and reports it.
 func (t *tracker) stage(stage Stage) {
 	t.change(true, func(p *Progress) { p.Stage = stage })
 }

@@ -9,14 +9,14 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// A manifest proves nothing about a cached layer: anybody can write one that names the digests of a private image, and
-// run a registry that confirms them. A store therefore gets a cached layer in one of two ways:
+// A manifest does not prove access to a cached layer: anyone can write a manifest with the digests of a private image and
+// run a registry that confirms them. A store may therefore use a cached layer only if one of these conditions holds:
 //
-//   - It has the whole blob, and the blob has the layer's diff ID.
-//   - A repository from which the blob was downloaded before serves the end of it to this pull's credentials. Those
-//     bytes contain the checksum of a compressed stream, so another server at the same address cannot guess them.
+//   - The store has the whole blob, and the blob matches the layer's diff ID.
+//   - A repository that served the blob before returns the same final bytes when asked with this pull's credentials.
+//     Those bytes contain the compressed stream's checksum, so another server at the same address cannot guess them.
 
-// tailSize is the length of the end of a blob that is compared, in bytes.
+// tailSize is the number of trailing blob bytes that are compared to prove access.
 const tailSize = 64
 
 // prover is a layerSource that can prove access to a layer without downloading it.
@@ -29,7 +29,7 @@ type prover interface {
 // provable is an optional interface of a verified layerBlob. It reports where the blob was downloaded from, and the
 // value with which other stores can later prove their access to the layer.
 type provable interface {
-	// proof returns "" as the origin if there is none.
+	// proof returns the blob's origin and the digest of its tail. origin is "" if it is unknown.
 	proof() (origin, proof string)
 }
 
@@ -56,7 +56,7 @@ func (d *downloads) prove(ctx context.Context, desc ocispec.Descriptor, recorded
 		r := &byteRange{start: start, next: start, end: desc.Size, size: desc.Size}
 		body, err := s.open(context.WithValue(ctx, byteRangeKey{}, r), desc, start, d.remote.stall)
 		if err != nil {
-			continue // the download reports it
+			continue // the full download that follows reports the error
 		}
 		got, err := digest.FromReader(io.LimitReader(body, tailSize))
 		body.Close()

@@ -19,9 +19,9 @@ import (
 
 // PullOptions configures a pull.
 type PullOptions struct {
-	Auth     *Auth  // nil = those of the registries file, or none
-	Platform string // "" = the store's
-	Pinned   bool   // exempt it from the garbage collection of the node
+	Auth     *Auth  // defaults to the credentials in registries.yaml, if any
+	Platform string // defaults to Config.Platform
+	Pinned   bool   // exempt the image from the node's garbage collection
 	// Progress is called occasionally, never concurrently; it must not block.
 	Progress func(Progress)
 }
@@ -52,7 +52,7 @@ func (s *Store) PullProgress(ref string) (Progress, bool) {
 	return s.pulls.progress(named.String() + "|")
 }
 
-// pull is one running pull.
+// pull holds the parameters of one pull.
 type pull struct {
 	store        *Store
 	named        reference.Named
@@ -128,7 +128,7 @@ func (p *pull) transfer(ctx context.Context, target ocispec.Descriptor, r *remot
 	}
 	ctx = leases.WithLease(ctx, partial.lease)
 	t.stage(Downloading)
-	var fetched []digest.Digest // any of them may be unfinished
+	var fetched []digest.Digest // blobs to abort if the pull fails
 	img, err := ingestion{
 		store: s, platform: p.platform, tracker: t,
 		layers: &downloads{remote: r, dir: s.unpackDir(), connections: semaphore.NewWeighted(pullConnections), partial: partial, tracker: t},
@@ -143,7 +143,7 @@ func (p *pull) transfer(ctx context.Context, target ocispec.Descriptor, r *remot
 	err = classify("pull", p.named.String(), err)
 	if err != nil && resumable(err) && s.ctx.Err() == nil {
 		s.resume.save(s, p.key(), partial)
-		s.requestGC() // of the layers that were partly extracted
+		s.requestGC() // remove partly extracted layers
 		return Image{}, err
 	}
 	partial.dropDownloads()
@@ -155,8 +155,7 @@ func (p *pull) transfer(ctx context.Context, target ocispec.Descriptor, r *remot
 	return img, nil
 }
 
-// names returns the names for the pulled image: with the digest, and with the tag if there
-// is one.
+// names returns the pulled image's digest reference and, if it was pulled by tag, its tagged name.
 func (p *pull) names(target digest.Digest) []string {
 	names := []string{digestRef(p.named, target)}
 	if tagged, ok := p.named.(reference.Tagged); ok {

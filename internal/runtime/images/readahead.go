@@ -15,12 +15,12 @@ type aheadReader struct {
 	free   chan []byte
 	stop   chan struct{}
 	done   chan struct{}
-	err    error // of the source; set before filled is closed
+	err    error // the source's read error; set before filled is closed
 
 	buf, unread []byte
 }
 
-// readAhead takes ownership of source.
+// readAhead starts reading source in the background. The returned reader is responsible for closing source.
 func readAhead(source io.ReadCloser) *aheadReader {
 	r := &aheadReader{filled: make(chan []byte, chunksAhead), free: make(chan []byte, chunksAhead), stop: make(chan struct{}), done: make(chan struct{})}
 	for range chunksAhead {
@@ -46,7 +46,8 @@ func (r *aheadReader) fill(source io.Reader) {
 		if buf == nil {
 			buf = make([]byte, chunkSize)
 		}
-		// Not io.ReadFull, whose error for a short last chunk is also that of a truncated stream.
+		// Avoid io.ReadFull: it returns ErrUnexpectedEOF for a short final chunk, which is indistinguishable from a
+		// truncated stream.
 		n := 0
 		for n < chunkSize && r.err == nil {
 			var read int

@@ -13,7 +13,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// record makes the image visible under names and its ID, in one transaction.
+// record makes the image visible under its ID and the given names, in one transaction.
 func (s *Store) record(ctx context.Context, img *Image, names []string, pinned bool) error {
 	s.users.mu.Lock()
 	defer s.users.mu.Unlock()
@@ -76,8 +76,8 @@ func (s *Store) recordLocked(ctx context.Context, img *Image, names []string, pi
 	return err
 }
 
-// unpinUntagged makes an image collectable once its last tag has moved to another image, so that repeated imports of a
-// binary do not fill the disk.
+// unpinUntagged unpins an image once its last tag has moved to another image, so that repeated imports of a binary do
+// not fill the disk.
 func (s *Store) unpinUntagged(ctx context.Context, id string) error {
 	records, err := s.names.List(ctx, fmt.Sprintf("labels.%q==%s", labelID, id))
 	if err != nil {
@@ -116,8 +116,8 @@ func (s *Store) Remove(ctx context.Context, ref string) error {
 	return s.remove(s.context(ctx), img.ID, func(string) bool { return true })
 }
 
-// Untag removes one name, and the image if that was its last one. An image that is given by
-// ID or digest is removed with all its names, as by Remove. It returns the removed names.
+// Untag removes one tag and returns the removed names. If ref is the image's last tag, an ID or a digest, Untag removes
+// the image with all its names, like Remove.
 func (s *Store) Untag(ctx context.Context, ref string) (gone []string, err error) {
 	gone, err = s.untag(ctx, ref)
 	hooks := s.hooks.Load()
@@ -128,7 +128,8 @@ func (s *Store) Untag(ctx context.Context, ref string) (gone []string, err error
 		_, err = hooks.Untag(gone)
 		return gone, err
 	}
-	// The registry also has artifacts, and images that the node has garbage collected.
+	// The name may exist only in the built-in registry, which also holds artifacts and images that the node has garbage
+	// collected.
 	if name, invalid := Normalize(ref); invalid == nil && errdefs.IsNotFound(err) {
 		switch found, err := hooks.Untag([]string{name}); {
 		case err != nil:
@@ -168,7 +169,7 @@ func sameRepository(name string, named reference.Named) bool {
 	return err == nil && other.Name() == named.Name()
 }
 
-// remove deletes the records of the image whose names match, in one transaction.
+// remove deletes, in one transaction, each of the image's records for which match returns true.
 func (s *Store) remove(ctx context.Context, id string, match func(name string) bool) error {
 	if err := s.markUnclean(); err != nil {
 		return err

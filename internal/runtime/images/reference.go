@@ -32,7 +32,7 @@ var (
 	shortID = regexp.MustCompile(`^(sha256:)?[0-9a-f]{4,64}$`)
 )
 
-// asID returns the image ID if ref is a complete one.
+// asID returns ref as a normalized image ID, and reports whether ref is a full-length ID.
 func asID(ref string) (string, bool) {
 	hex := strings.TrimPrefix(ref, "sha256:")
 	if !hexID.MatchString(hex) {
@@ -41,7 +41,7 @@ func asID(ref string) (string, bool) {
 	return "sha256:" + hex, true
 }
 
-// digestRef returns the name of named's repository with a digest.
+// digestRef returns a reference of the form repository@digest.
 func digestRef(named reference.Named, dgst digest.Digest) string {
 	return reference.TrimNamed(named).String() + "@" + dgst.String()
 }

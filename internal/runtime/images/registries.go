@@ -24,8 +24,8 @@ import (
 // anyRegistry is the key for all registries that have no entry.
 const anyRegistry = "*"
 
-// Registries is the content of registries.yaml. The keys are the hosts of image
-// names ("docker.io", "localhost:5000"); "*" stands for all that are not named.
+// Registries is the content of registries.yaml. The keys are the hosts of image names ("docker.io", "localhost:5000"); "*"
+// matches every host without an entry.
 //
 //	registries:
 //	  docker.io:
@@ -37,22 +37,22 @@ const anyRegistry = "*"
 //	    username: puller
 //	    password: secret
 //
-// Registries on loopback addresses are reached by plain HTTP without an entry. The file can also have k3s's format (see
-// k3sFile).
+// Registries on loopback addresses use plain HTTP by default. The file can also have k3s's format (see k3sFile).
 type Registries struct {
 	Registries map[string]Registry `json:"registries"`
 }
 
 // Registry has the settings of one registry.
 type Registry struct {
-	// Mirrors are tried in order, before the registry itself. The entry of a mirror's own
-	// host has its TLS settings and credentials.
+	// Mirrors are tried in order, before the registry itself. A mirror's TLS settings and credentials come from the entry
+	// for the mirror's host.
 	Mirrors []string `json:"mirrors,omitempty"`
-	// MirrorOnly never contacts the registry itself.
+	// MirrorOnly disables the fallback to the registry itself.
 	MirrorOnly bool `json:"mirrorOnly,omitempty"`
 	// Rewrite maps regular expressions to replacements for the repository's name on the mirrors.
 	Rewrite map[string]string `json:"rewrite,omitempty"`
-	// DigestsOnly keeps this host, as a mirror, from resolving tags. It then serves only content that can be verified.
+	// DigestsOnly prevents this host from resolving tags when it is used as a mirror, so it serves only content verified
+	// by digest.
 	DigestsOnly bool `json:"digestsOnly,omitempty"`
 
 	PlainHTTP          bool   `json:"plainHTTP,omitempty"`
@@ -61,7 +61,7 @@ type Registry struct {
 	CertFile           string `json:"certFile,omitempty"`
 	KeyFile            string `json:"keyFile,omitempty"`
 
-	// Auth is used when a pull brings no credentials.
+	// Auth is used when a pull supplies no credentials.
 	Auth
 	Headers map[string]string `json:"headers,omitempty"`
 
@@ -94,7 +94,7 @@ func CheckRegistries(data []byte) error {
 	return err
 }
 
-// parseRegistries parses either format. Relative paths are relative to dir.
+// parseRegistries parses a registries.yaml in proa's or k3s's format. Relative paths are resolved against dir.
 func parseRegistries(data []byte, dir string) (Registries, error) {
 	var file struct {
 		Registries map[string]Registry `json:"registries"`
@@ -137,7 +137,7 @@ func quoteCredentials(data []byte) ([]byte, error) {
 	}
 	var root yamlv3.Node
 	if err := yamlv3.Unmarshal(data, &root); err != nil {
-		if strings.Contains(err.Error(), "unknown anchor") { // the message would quote the value
+		if strings.Contains(err.Error(), "unknown anchor") { // the parser's message would reveal the value, which may be a password
 			return nil, errors.New("a value that starts with * must be quoted")
 		}
 		return nil, err
@@ -182,7 +182,7 @@ func (r Registries) validate() error {
 	return nil
 }
 
-// entry returns the entry of a host, under any spelling of its name.
+// entry returns the settings for host, also matching equivalent spellings (see canonicalHost).
 func (r Registries) entry(host string) (Registry, bool) {
 	if reg, ok := r.Registries[host]; ok {
 		return reg, true
@@ -212,7 +212,7 @@ type endpoint struct {
 	Settings           Registry
 	Rewrite            map[string]string
 	Mirror             bool
-	via                http.RoundTripper // replaces the network; see Hooks.ClusterRegistry
+	via                http.RoundTripper // custom transport; see Hooks.ClusterRegistry
 }
 
 // endpoints returns the servers for image names with that host, in the order to try them.
@@ -228,9 +228,10 @@ func (r Registries) endpoints(host string) ([]endpoint, error) {
 		if !reg.exactPaths && !strings.Contains(path+"/", "/v2/") {
 			path = "/v2" + path
 		}
-		settings, _ := r.entry(u.Host) // never "*": that is about registries, not their mirrors
+		settings, _ := r.entry(u.Host) // the "*" entry does not apply to mirrors
 		e := endpoint{Scheme: u.Scheme, Host: apiHost(u.Host), Path: cmp.Or(path, "/v2"), Settings: settings, Rewrite: reg.Rewrite}
-		// k3s files often list the registry as its own mirror, to select plain HTTP. It then gets the pod's credentials.
+		// k3s files often list the registry as its own mirror, to select plain HTTP. Such an endpoint is not treated as a
+		// mirror, so it receives the pod's credentials.
 		e.Mirror = canonicalHost(u.Scheme, u.Host) != canonicalHost(u.Scheme, host) || !reg.exactPaths && !slices.Contains(reg.schemes(host), u.Scheme)
 		out = append(out, e)
 	}

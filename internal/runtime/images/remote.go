@@ -26,19 +26,20 @@ type remote struct {
 	stall   time.Duration
 }
 
-// source is the image on one endpoint. Each has its own resolver, because containerd's cannot rewrite names, and reports
-// a mirror's 404 in place of the registry's error.
+// source provides the image from one endpoint. Each source has its own resolver, because a shared containerd resolver
+// cannot rewrite names and would report a mirror's 404 instead of the registry's error.
 type source struct {
 	ref        string
-	host       string // as users know it
-	repository string // with the endpoint
+	host       string // host name for error messages
+	repository string // endpoint URL and repository name
 	resolver   remotes.Resolver
 	transport  *transport
-	resolves   bool // is trusted to resolve ref
-	failed     bool // did not resolve ref, so it is not asked for content
+	resolves   bool // the endpoint is trusted to resolve ref
+	failed     bool // resolving ref failed, so no content is fetched from this source
 }
 
-// newRemote reads the current settings. auth is for the registry itself, and is never sent to a mirror.
+// newRemote creates a remote from the current registry and proxy settings. auth is for the registry itself, and is never
+// sent to a mirror.
 func (s *Store) newRemote(named reference.Named, auth *Auth) (*remote, error) {
 	registries, err := loadRegistries(s.registriesPaths())
 	proxy, proxyErr := s.config.Proxy()
@@ -96,7 +97,7 @@ func (r *remote) resolve(ctx context.Context) (ocispec.Descriptor, error) {
 		}
 		s.failed = true
 		f := s.explain(err)
-		if f.Class == pullerror.Interrupted { // typical of firewalls; there is nothing to resume
+		if f.Class == pullerror.Interrupted { // a reset during resolution suggests a firewall, not an interrupted download
 			f.Class = pullerror.Connection
 		}
 		failures = append(failures, f)
@@ -104,7 +105,7 @@ func (r *remote) resolve(ctx context.Context) (ocispec.Descriptor, error) {
 	return ocispec.Descriptor{}, mostRelevant(failures)
 }
 
-// explain adds the cause and the endpoint to an error of the source.
+// explain classifies err and annotates it with the source's endpoint.
 func (s *source) explain(err error) *causeError {
 	f := remoteFailure(err)
 	if f.Class == pullerror.Denied && s.transport.loginRejected.Load() {
@@ -144,7 +145,7 @@ func (r *remote) Fetch(ctx context.Context, desc ocispec.Descriptor) (io.ReadClo
 	return body, err
 }
 
-// open returns a blob from offset on, from the first source that has it.
+// open returns a reader that starts at offset in the blob, using the first source that has the blob.
 func (r *remote) open(ctx context.Context, desc ocispec.Descriptor, offset int64) (io.ReadCloser, *source, error) {
 	var failures []*causeError
 	for _, s := range r.sources {
@@ -169,7 +170,7 @@ func (s *source) open(ctx context.Context, desc ocispec.Descriptor, offset int64
 	if err != nil {
 		return nil, err
 	}
-	// containerd sends the request at the first read.
+	// containerd defers the request until the first read, so peek to detect errors now.
 	buffered := bufio.NewReader(body)
 	if _, err := buffered.Peek(1); err != nil {
 		body.Close()
@@ -188,7 +189,7 @@ func (r *remote) close() {
 	}
 }
 
-// fetchWatched returns a reader of a blob from offset on that fails if it receives nothing for the stall timeout.
+// fetchWatched opens a blob at offset. The returned reader fails if no data arrives within the stall timeout.
 func fetchWatched(ctx context.Context, fetcher remotes.Fetcher, desc ocispec.Descriptor, offset int64, stall time.Duration) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	body, err := fetcher.Fetch(ctx, desc)
@@ -211,7 +212,7 @@ func fetchWatched(ctx context.Context, fetcher remotes.Fetcher, desc ocispec.Des
 
 type watchedReader struct {
 	io.ReadCloser
-	ctx    context.Context // of the download
+	ctx    context.Context // the download's context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer // runs during Read only, so that a slow disk does not count as a stalled download
 	stall  time.Duration

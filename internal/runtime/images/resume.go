@@ -13,8 +13,8 @@ import (
 // five minutes.
 const resumeWindow = 10 * time.Minute
 
-// partialPull is what an unfinished pull has gathered: the content and layers under its lease, and the downloads of
-// layers that are not committed.
+// partialPull holds the progress of an unfinished pull: a lease on its content and layers, and the downloads of
+// uncommitted layers.
 type partialPull struct {
 	lease string
 
@@ -51,7 +51,7 @@ func (p *partialPull) dropDownloads() {
 	clear(p.spools)
 }
 
-// interruptedPulls has the interrupted pulls by their keys.
+// interruptedPulls holds interrupted pulls, by pull key, so that they can be resumed.
 type interruptedPulls struct {
 	mu   sync.Mutex
 	kept map[string]*keptPull
@@ -97,7 +97,7 @@ func (r *interruptedPulls) save(s *Store, key string, partial *partialPull) {
 			return
 		}
 		partial.dropDownloads()
-		if ctx.Err() == nil { // otherwise the next Open drops the lease
+		if ctx.Err() == nil { // during shutdown, leave the lease for the next Open to delete
 			s.endLease(partial.lease, func(context.Context) {}, ErrInterrupted)
 		}
 	})

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxRetryWait limits the pauses of one request. It is shorter than the default stall timeout; longer limits are left
-	// to the node agent's backoff.
+	// maxRetryWait limits the total time that one request waits between retries. It is shorter than the default stall
+	// timeout. Longer waits are left to the node agent's backoff.
 	maxRetryWait = 30 * time.Second
 
 	maxRetries = 8
@@ -22,7 +22,7 @@ const (
 	firstPause   = 200 * time.Millisecond
 )
 
-// sendPatiently sends a request, and repeats it while the server asks for a short pause.
+// sendPatiently sends a request and retries it after 429 and 503 responses, as retryAfter and maxRetryWait allow.
 func sendPatiently(rt http.RoundTripper, req *http.Request) (*http.Response, error) {
 	var waited time.Duration
 	for retries := 0; ; retries++ {
@@ -49,8 +49,8 @@ func sendPatiently(rt http.RoundTripper, req *http.Request) (*http.Response, err
 	}
 }
 
-// retryAfter returns whether to repeat a request, and after which pause. Retry-After is a number of seconds or a date
-// (RFC 9110, section 10.2.3).
+// retryAfter returns the delay before the next attempt and whether to retry at all. Retry-After is a number of seconds or
+// a date (RFC 9110, section 10.2.3).
 func retryAfter(resp *http.Response, retries int, now time.Time) (time.Duration, bool) {
 	limited := resp.StatusCode == http.StatusTooManyRequests
 	if !limited && resp.StatusCode != http.StatusServiceUnavailable || retries == maxRetries {

@@ -17,14 +17,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// A container's directory below containers/:
+// Each container has a directory under containers/ with these entries:
 //
 //	image     the ID of its image
 //	fs        upper directory of the overlay mount (absent in a read-only view)
 //	work      work directory of the overlay mount
 //	volume-*  a volume of the container, on the file system of this directory
 //
-// It is created under a name that begins with a dot and renamed when it is complete.
+// The directory is created under a dot-prefixed name and renamed when it is complete.
 const (
 	imageFile    = "image"
 	volumePrefix = "volume-"
@@ -34,7 +34,7 @@ const (
 
 var keyPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]*$`)
 
-// isKey reports whether a root file system's key can be the name of its directory.
+// isKey reports whether key is a valid root file system key. Keys are used as directory names.
 func isKey(key string) bool { return len(key) <= 201 && keyPattern.MatchString(key) }
 
 // IDMapping maps a range of user or group IDs of a user namespace.
@@ -57,8 +57,8 @@ func (s *Store) ContainersDir() string { return filepath.Join(s.config.Root, "co
 
 func (s *Store) containerDir(key string) string { return filepath.Join(s.ContainersDir(), key) }
 
-// Prepare creates a writable root file system on top of an image for the container key, and
-// returns its mounts. A second call returns the same mounts.
+// Prepare creates a writable root file system on top of an image for the container identified by key, and returns its
+// mounts. A second call returns the same mounts.
 func (s *Store) Prepare(ctx context.Context, key, imageID string, opts RootFSOptions) ([]mount.Mount, error) {
 	dirs, err := s.acquire(ctx, key, imageID, opts)
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *Store) Prepare(ctx context.Context, key, imageID string, opts RootFSOpt
 	return s.mounts(key, dirs, opts), nil
 }
 
-// View is Prepare for a read-only root file system.
+// View is like Prepare but creates a read-only root file system.
 func (s *Store) View(ctx context.Context, key, imageID string, opts RootFSOptions) ([]mount.Mount, error) {
 	dirs, err := s.acquire(ctx, key, imageID, opts)
 	if err != nil {
@@ -128,12 +128,12 @@ func (s *Store) createContainerDir(key, imageID string, dirs []string, opts Root
 	})
 }
 
-// createDir creates a container's directory atomically: the image file, and what fill adds.
+// createDir atomically creates a container's directory, containing the image ID file and any entries that fill creates.
 func (s *Store) createDir(key, imageID string, fill func(dir string) error) (err error) {
 	dir := s.containerDir(key)
 	if _, err := os.Stat(dir); err == nil {
-		// This marker makes overlayfs reject a second volatile mount of the directory. It is safe to remove after a
-		// clean unmount.
+		// The incompat marker makes overlayfs reject a second volatile mount of the directory. It is safe to remove
+		// after a clean unmount.
 		return os.RemoveAll(filepath.Join(dir, "work", "work", "incompat"))
 	}
 	tmp := s.containerDir(newPrefix + key)
@@ -156,8 +156,8 @@ func (s *Store) createDir(key, imageID string, fill func(dir string) error) (err
 	return os.Rename(tmp, dir)
 }
 
-// MakeVolume creates an empty directory for a volume of the container key, which is prepared, and returns its path.
-// Unlike the root file system it is not an overlay, so it can store nested containers. Release removes it.
+// MakeVolume creates an empty volume directory for the container identified by key and returns its path. Prepare must
+// be called first. The volume is not on an overlay, so it can store nested containers. Release removes it.
 func (s *Store) MakeVolume(key, name string) (string, error) {
 	dir := filepath.Join(s.containerDir(key), volumePrefix+name)
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -176,15 +176,15 @@ func hostID(id int, mappings []IDMapping) int {
 	return id
 }
 
-// Release removes a container's root file system, which must be unmounted; a missing one is
-// no error. Its files are deleted in the background.
+// Release removes a container's root file system, which must be unmounted. An unknown key is not an error. The files
+// are deleted in the background.
 func (s *Store) Release(ctx context.Context, key string) error {
 	if !isKey(key) {
 		return fmt.Errorf("key %q: %w", key, errdefs.ErrInvalidArgument)
 	}
 	old := s.containerDir(oldPrefix + key)
 	err := os.Rename(s.containerDir(key), old)
-	if errors.Is(err, fs.ErrExist) { // an earlier one with this key is still being deleted
+	if errors.Is(err, fs.ErrExist) { // an earlier directory with this key is still being deleted
 		if err = tree.Remove(old); err == nil {
 			err = os.Rename(s.containerDir(key), old)
 		}
@@ -205,7 +205,7 @@ func (s *Store) removeDir(dir string) {
 	}
 }
 
-// RootFSUsage returns the disk use of the writable layer of the container key.
+// RootFSUsage returns the disk use of the writable layer of the container identified by key.
 func (s *Store) RootFSUsage(ctx context.Context, key string) (Usage, error) {
 	if !isKey(key) {
 		return Usage{}, fmt.Errorf("key %q: %w", key, errdefs.ErrInvalidArgument)
@@ -261,7 +261,7 @@ func (s *Store) recoverContainers(ctx context.Context) error {
 		}
 		id, err := os.ReadFile(filepath.Join(dir, imageFile))
 		if errors.Is(err, fs.ErrNotExist) {
-			// The container can keep running, or be replaced, as if the file were empty.
+			// Treat a missing file as empty, so that the container can keep running or be replaced.
 			s.config.Log.Warn("The image of a container is not known", "container", e.Name())
 		} else if err != nil {
 			return fmt.Errorf("container %s: %w", e.Name(), err)

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// The locations of the host's CAs on Linux distributions, as in crypto/x509.
+// caBundles and caDirs are the locations of system CAs on Linux distributions, as in crypto/x509.
 var (
 	caBundles = []string{
 		"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
@@ -34,11 +34,11 @@ func hostRoots() *x509.CertPool {
 		}
 	}
 	for _, dir := range dirs {
-		entries, _ := os.ReadDir(dir) // each distribution has only some of them
+		entries, _ := os.ReadDir(dir) // most distributions lack some of these directories
 		for _, e := range entries {
 			path := filepath.Join(dir, e.Name())
 			if target, err := os.Readlink(path); err == nil && !strings.Contains(target, "/") {
-				continue // a second name for a file in this directory
+				continue // skip links to other files in the same directory
 			}
 			_ = addRoots(pool, path) // not every file is a certificate
 		}

@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 )
 
-// sharedPulls lets concurrent requests for the same image share one pull. A pull is
-// cancelled when the last request for it is.
+// sharedPulls lets concurrent requests for the same image share one pull. A pull is cancelled once all of its requests
+// are cancelled.
 type sharedPulls struct {
 	mu      sync.Mutex
 	running map[string]*sharedPull
-	tasks   *sync.WaitGroup // of the store, which waits for them in Close
+	tasks   *sync.WaitGroup // the store's WaitGroup, so that Close waits for pulls
 }
 
 type sharedPull struct {
@@ -57,7 +57,7 @@ func (s *sharedPulls) progress(prefix string) (best Progress, found bool) {
 	return best, found
 }
 
-// start is called with the lock held.
+// start runs a new pull in the background and registers it under key. The caller holds s.mu.
 func (s *sharedPulls) start(base context.Context, key string, run func(context.Context, func(Progress)) (Image, error)) *sharedPull {
 	ctx, cancel := context.WithCancel(base)
 	pull := &sharedPull{cancel: cancel, done: make(chan struct{})}

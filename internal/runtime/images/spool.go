@@ -8,16 +8,16 @@ import (
 	"sync"
 )
 
-// spool is a file that a blob is downloaded into, in ranges, while readers follow its complete prefix. It has no name, so
-// it does not outlive the process.
+// spool is a temporary file that receives a blob in ranges. Readers can consume the contiguous prefix while the download
+// continues. The file is unlinked, so it does not outlive the process.
 type spool struct {
 	file *os.File
 	size int64
 
 	mu       sync.Mutex
 	complete int64           // length of the prefix that has been written
-	ahead    map[int64]int64 // start → end of the ranges that have been written beyond it
-	grown    chan struct{}   // closed and replaced when complete grows
+	ahead    map[int64]int64 // start → end of the ranges written beyond the prefix
+	grown    chan struct{}   // closed and replaced whenever the prefix grows
 }
 
 func newSpool(dir string, size int64) (*spool, error) {

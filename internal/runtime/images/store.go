@@ -35,7 +35,8 @@ const (
 	namespace   = "proa"
 	snapshotter = "overlayfs"
 
-	// lockTimeout is short: a second process gets an error instead of waiting.
+	// lockTimeout bounds the wait for the database lock. It is short, so that a second process fails quickly with
+	// ErrInUse.
 	lockTimeout = 100 * time.Millisecond
 )
 
@@ -44,20 +45,20 @@ var ErrInUse = errors.New("the image store is in use by another process")
 
 // Config configures a Store.
 type Config struct {
-	// Root is the directory of the store, D/images.
+	// Root is the store's directory, normally images in the data directory.
 	Root string
 	// Cache selects the directory for unpacked layers, which other stores may share.
 	Cache layercache.Setting
 	// RegistriesConfigPath is the file that configures registry access (see Registries). It need not exist;
 	// /etc/proa/registries.yaml is read when it does not.
 	RegistriesConfigPath string
-	// Platform of the images to choose; "" = this host's, or like "linux/arm64".
+	// Platform selects the image platform, such as "linux/arm64". It defaults to the host's platform.
 	Platform string
-	// Proxy returns the proxy setting, for every pull; nil = that of the environment.
+	// Proxy is called for every pull and returns the proxy settings. If nil, the settings come from the environment.
 	Proxy func() (httpproxy.Settings, error)
 	// Dialer connects to registries and proxies; nil = the default.
 	Dialer *net.Dialer
-	// Leader is the socket of the store whose pinned images Follow adds; "" = none.
+	// Leader is the socket path of another store, whose pinned images Follow replicates. It may be empty.
 	Leader string
 	// NotifyFollowers, if set, is called after an import, and after a user has removed an image.
 	NotifyFollowers func(context.Context) error
@@ -97,12 +98,12 @@ func (c *Config) setDefaults() error {
 type Store struct {
 	config Config
 
-	backing content.Store // the blobs below db, to remove unfinished ones when the disk is full
+	backing content.Store // raw blob store, used to abort writes without db when the disk is full
 	db      *metadata.DB
 	content content.Store
 	layers  snapshots.Snapshotter
-	cache   *layercache.Cache // for new layers; nil = the store itself
-	holder  *layercache.User  // of cache
+	cache   *layercache.Cache // receives new layers; if nil, they are kept in the store
+	holder  *layercache.User  // this store's references in cache
 	holders *holders
 	names   cimages.Store
 	leases  leases.Manager
@@ -119,13 +120,13 @@ type Store struct {
 	wildcardWarning sync.Once
 	hooks           atomic.Pointer[Hooks]
 
-	ctx    context.Context // ends at Close
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 }
 
-// Open opens the store at config.Root, and creates it if it is missing. What an earlier
-// process left unfinished is removed in the background.
+// Open opens the store at config.Root, and creates it if it is missing. Leftovers from a previous process are removed
+// in the background.
 func Open(ctx context.Context, config Config) (*Store, error) {
 	if err := config.setDefaults(); err != nil {
 		return nil, err
@@ -216,8 +217,8 @@ func (s *Store) Root() string { return s.config.Root }
 // are sufficient.
 var silentLog = log.Entry{Logger: &logrus.Logger{Out: io.Discard, Formatter: &logrus.TextFormatter{}, Hooks: logrus.LevelHooks{}, Level: logrus.PanicLevel}}
 
-// silenceGlobalLog does the same for places that log without a context, such as the one
-// that reports a file system without fs-verity.
+// silenceGlobalLog suppresses warnings from containerd's global logger, such as the warning about missing fs-verity
+// support.
 var silenceGlobalLog = sync.OnceFunc(func() { log.L.Logger.SetLevel(logrus.ErrorLevel) })
 
 // context adds the namespace and the logger that containerd's packages need.
@@ -225,13 +226,12 @@ func (s *Store) context(ctx context.Context) context.Context {
 	return log.WithLogger(namespaces.WithNamespace(ctx, namespace), &silentLog)
 }
 
-// background runs fn in a goroutine. Its context ends when the store is closed, and Close
-// waits for it.
+// background runs fn in a goroutine. Close cancels fn's context and waits for fn to return.
 func (s *Store) background(fn func(ctx context.Context)) {
 	s.tasks.Go(func() { fn(s.ctx) })
 }
 
-// matcher selects the manifest for platform from an image index.
+// matcher returns a matcher that selects the manifest for platform from an image index.
 func (s *Store) matcher(platform string) (platforms.MatchComparer, error) {
 	if platform == "" {
 		platform = s.config.Platform

@@ -19,12 +19,12 @@ import (
 	"github.com/proa-project/proa/internal/kube/pullerror"
 )
 
-// network is what the endpoints of one pull share.
+// network holds the connection settings shared by all endpoints of one pull.
 type network struct {
 	registries Registries
 	dialer     *net.Dialer // may be nil
 	proxy      func(*url.URL) (*url.URL, error)
-	roots      func() *x509.CertPool // the host's; must not be modified
+	roots      func() *x509.CertPool // returns the host's CAs, which must not be modified
 }
 
 // transport sends the requests of one pull to an endpoint, its token servers and the targets of their redirects. Only the
@@ -34,7 +34,7 @@ type transport struct {
 	endpoint endpoint
 	token    string // sent to the endpoint as a bearer token
 
-	// loginRejected is set when a server responds with 401 to a password.
+	// loginRejected is set when a server responds with 401 to basic authentication.
 	loginRejected atomic.Bool
 
 	mu           sync.Mutex
@@ -88,8 +88,8 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// markTokenInvalid makes containerd fetch a new token when one expires between the ranges of a layer. It does that only
-// if the challenge names an error, which registries need not do.
+// markTokenInvalid makes containerd fetch a new token when one expires between the ranges of a layer. containerd
+// refreshes a token only if the challenge has an error parameter, which registries may omit.
 func markTokenInvalid(req *http.Request, resp *http.Response) {
 	challenges := resp.Header["Www-Authenticate"]
 	for i, c := range challenges {
@@ -99,8 +99,9 @@ func markTokenInvalid(req *http.Request, resp *http.Response) {
 	}
 }
 
-// confineRedirect removes the secrets of the original request from a redirect to another party. net/http keeps the
-// Authorization header for subdomains, other ports and plain HTTP, and sends the body of a token request to anyone.
+// confineRedirect strips the original request's credentials from a redirect to another origin. By default, net/http
+// forwards the Authorization header to subdomains, other ports and plain HTTP, and forwards the body of a token request
+// to any host.
 func confineRedirect(req *http.Request) error {
 	first := req
 	for first.Response != nil && first.Response.Request != nil {
@@ -113,7 +114,7 @@ func confineRedirect(req *http.Request) error {
 		return errors.New("the token server redirects the credentials to another host")
 	}
 	req.Header.Del("Referer")
-	// Any other value is an anonymous token that the target itself has asked for.
+	// Keep an Authorization header that differs from the original: it is an anonymous token for the redirect target.
 	if req.Header.Get("Authorization") == first.Header.Get("Authorization") {
 		req.Header.Del("Authorization")
 	}
@@ -133,8 +134,8 @@ func (t *transport) addHeaders(req *http.Request, own, trusted bool) {
 	}
 }
 
-// rejection returns the class of a response that must end the request. containerd would repeat a 429 without a pause,
-// and a proxy's 407 or a redirect target's 403 would be mistaken for missing registry credentials.
+// rejection returns the error class of a response that must fail the request, or "". Otherwise containerd would retry a
+// 429 without a pause, and a proxy's 407 or a redirect target's 403 would be mistaken for missing registry credentials.
 func rejection(resp *http.Response, trusted bool) pullerror.Class {
 	switch {
 	case resp.StatusCode == http.StatusTooManyRequests:
@@ -147,7 +148,8 @@ func rejection(resp *http.Response, trusted bool) pullerror.Class {
 	return ""
 }
 
-// noteChallenge records what a response of 401 reveals.
+// noteChallenge handles a 401 response by recording a rejected password and any token servers that the endpoint
+// advertises.
 func (t *transport) noteChallenge(req *http.Request, resp *http.Response, own bool) {
 	if strings.HasPrefix(req.Header.Get("Authorization"), "Basic ") {
 		t.loginRejected.Store(true)
@@ -197,11 +199,12 @@ func (t *transport) pool(u *url.URL, trusted bool) (*http.Transport, error) {
 	return pool, nil
 }
 
-// tlsConfig trusts the host's CAs, those of the endpoint, and those in the entry of the server itself.
+// tlsConfig returns the TLS config for connections to host. It trusts the system CAs and the CAs configured for the
+// endpoint and for host.
 func (t *transport) tlsConfig(host string, withCertificate bool) (*tls.Config, error) {
 	settings := t.endpoint.Settings
 	server, _ := t.registries.entry(host)
-	// Skipping the verification is the user's own setting.
+	// Verification is skipped only if the user has configured insecureSkipVerify.
 	config := &tls.Config{RootCAs: t.roots().Clone(), InsecureSkipVerify: settings.InsecureSkipVerify || server.InsecureSkipVerify}
 	for _, file := range []string{settings.CAFile, server.CAFile} {
 		if file == "" {

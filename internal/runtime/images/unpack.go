@@ -22,7 +22,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
-// sharedWorkers is the number of layers that all pulls and imports together may work on, in addition to one layer each.
+// sharedWorkers is the number of layer workers shared by all pulls and imports. Each pull or import also has one
+// dedicated worker.
 const sharedWorkers = 6
 
 // The disk is flushed at most once per flushInterval, and during a download once per flushBytes of compressed data.
@@ -42,11 +43,11 @@ type layerBlob interface {
 	reader() io.Reader
 	// verify waits for the whole blob, and returns an error unless it matches its digest.
 	verify() error
-	// release ends the use of the blob. Unless it has been unpacked, a later attempt may need it.
+	// release closes the blob. If unpacked is false, the data may be kept for a retry.
 	release(unpacked bool)
 }
 
-// layer is the work on one layer of an image.
+// layer holds the state for unpacking one layer of an image.
 type layer struct {
 	ingestion
 	desc      ocispec.Descriptor
@@ -56,7 +57,7 @@ type layer struct {
 	below     <-chan struct{} // closed when the parent is committed
 	committed chan struct{}
 	dir       snapshotDir
-	idle      func() // releases the worker, when only waiting and committing remain
+	idle      func() // releases the worker slot once the layer only has to wait and commit
 }
 
 // unpack unpacks the missing layers concurrently, commits them from the bottom up, and returns the chain ID of the top
@@ -76,7 +77,7 @@ func (in ingestion) unpack(ctx context.Context, descs []ocispec.Descriptor, diff
 	parent, below := "", make(chan struct{})
 	close(below)
 	for i, chainID := range identity.ChainIDs(slices.Clone(diffIDs)) {
-		// Layers get workers in order, so a layer that waits for its parent cannot starve it.
+		// Assign workers from the bottom layer up, so that waiting layers cannot starve their parents of workers.
 		release, err := acquireWorker(ctx, own, in.store.workers)
 		if err != nil {
 			g.Go(func() error { return err })
@@ -109,7 +110,7 @@ func (in ingestion) flushMeanwhile(ctx context.Context) {
 		}
 		if p := in.tracker.current(); p.Stage == Unpacking || p.Downloaded-flushed >= flushBytes {
 			flushed = p.Downloaded
-			_ = in.store.flush(in.store.unpackDir()) // committing a layer reports errors
+			_ = in.store.flush(in.store.unpackDir()) // the flush before each commit reports errors
 		}
 	}
 }
@@ -133,7 +134,7 @@ func acquireWorker(ctx context.Context, own, shared chan struct{}) (release func
 	}, nil
 }
 
-// run returns when the layer is committed.
+// run unpacks and commits the layer, or reuses it if the store already has it.
 func (l *layer) run(ctx context.Context) error {
 	s := l.store
 	if err := s.blobs.Lock(ctx, l.chainID); err != nil {
@@ -149,7 +150,7 @@ func (l *layer) run(ctx context.Context) error {
 	}
 	labels, err := l.obtain(ctx)
 	if err != nil {
-		_ = s.layers.Remove(context.WithoutCancel(ctx), key) // otherwise it is collected with the lease
+		_ = s.layers.Remove(context.WithoutCancel(ctx), key) // on error, the snapshot is garbage collected when the lease ends
 		return err
 	}
 	if err := l.awaitParent(ctx); err != nil {
@@ -169,11 +170,11 @@ func (l *layer) prepare(ctx context.Context) (key string, err error) {
 	if err != nil {
 		return "", err
 	}
-	l.dir = snapshotDir(filepath.Dir(mounts[0].Source)) // without a parent it is one bind mount
+	l.dir = snapshotDir(filepath.Dir(mounts[0].Source)) // a snapshot without a parent is a single bind mount
 	return key, nil
 }
 
-// reuse takes a layer that the store has, and obtains its files again if the cache has lost them.
+// reuse validates a layer that is already in the store, and restores its files if they are missing from the cache.
 func (l *layer) reuse(ctx context.Context) error {
 	info, err := l.store.layers.Stat(ctx, l.chainID)
 	if err != nil {
@@ -184,7 +185,7 @@ func (l *layer) reuse(ctx context.Context) error {
 	}
 	if err = l.store.holders.hold(ctx, snapshotOf(info)); errors.Is(err, layercache.ErrMissing) {
 		l.dir = snapshotOf(info).dir
-		if err = os.MkdirAll(string(l.dir), 0o700); err == nil { // Clone does not flush it
+		if err = os.MkdirAll(string(l.dir), 0o700); err == nil { // a crash after Clone can lose the directory
 			_, err = l.obtain(ctx)
 		}
 		return err

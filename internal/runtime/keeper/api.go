@@ -13,13 +13,13 @@ import (
 type Sandbox struct {
 	ID       string
 	Hostname string // set in the UTS namespace; unused with HostNetwork
-	// Namespaces that the pod shares with the host.
+	// These fields select the namespaces that the pod shares with the host.
 	HostNetwork, HostIPC, HostPID bool
 	// SharePID gives all containers of the pod one PID namespace, with pause as PID 1.
 	SharePID bool
 	// User is the user of the pause process in a shared PID namespace; nil = an unprivileged default.
 	User *User `json:",omitempty"`
-	// Mappings of the pod's user namespace (hostUsers: false); empty = the host's.
+	// These mappings define the pod's user namespace (hostUsers: false). If they are empty, the pod uses the host's.
 	UIDMappings, GIDMappings []specs.LinuxIDMapping
 	Sysctls                  map[string]string
 	Cgroup                   string // path below each controller's root, like "/proa-1a2b/kubepods/besteffort/pod<uid>/<id>"
@@ -40,7 +40,7 @@ type SandboxStatus struct {
 	IPCNS     string
 	UTSNS     string
 	PIDNS     string // only with SharePID
-	UserNS    string // only with mappings
+	UserNS    string // set only if the sandbox has ID mappings
 	Shm       string // directory of the pod's /dev/shm, mounted; "" with HostIPC
 	Running   bool
 	CreatedAt time.Time
@@ -50,7 +50,7 @@ type SandboxStatus struct {
 	Meta       json.RawMessage
 }
 
-// Container is the request for a container. Its Spec is complete: the namespaces are those of the sandbox's status,
+// Container is a request to create a container. Spec must be complete: it uses the namespace paths from SandboxStatus,
 // Root.Path is mounted, and cgroupsPath is set.
 type Container struct {
 	ID        string
@@ -71,7 +71,7 @@ type Container struct {
 // State is the state of a container.
 type State string
 
-// The states of a container, in their order. A container that is removed has no status.
+// These are the container states, in lifecycle order. A removed container has no status.
 const (
 	Created State = "created"
 	Running State = "running"
@@ -87,8 +87,8 @@ type ContainerStatus struct {
 	CreatedAt  time.Time
 	StartedAt  time.Time // zero if the command has not run
 	FinishedAt time.Time // zero until exited
-	// ExitCode is 0–255, 128+signal after a signal. It is valid if ExitKnown is set, which it may not be for a
-	// container that exited while no keeper ran.
+	// ExitCode is 0–255, or 128 plus the signal number if the process was killed. It is valid only if ExitKnown is true.
+	// The code can be unknown if the container exited while no keeper was running.
 	ExitCode  int
 	ExitKnown bool
 	Signal    int // signal that killed the container; 0 = none
@@ -104,7 +104,7 @@ type ContainerStatus struct {
 
 // Event reports that a container or a sandbox has changed. The status has the details.
 type Event struct {
-	ContainerID string // one of the two is set
+	ContainerID string // either ContainerID or SandboxID is set
 	SandboxID   string
 	Type        string // one of the Event constants
 	At          time.Time
@@ -119,9 +119,9 @@ const (
 	EventRemoved = "removed"
 )
 
-// Exec is the request for another process in a running container. The process gets the three files themselves, as
-// descriptors over the socket; nil means /dev/null. With TTY the files are ignored, and the client gets the master end
-// of the process's terminal.
+// Exec is a request to run an additional process in a running container. Stdin, Stdout and Stderr are passed over the
+// socket as file descriptors, and nil means /dev/null. If TTY is set, they are ignored and the client receives the
+// terminal's master end.
 type Exec struct {
 	ContainerID           string
 	Process               *specs.Process

@@ -21,8 +21,8 @@ var _ Keeper = (*Client)(nil)
 // maxIdleConns is how many unused connections are kept open for later calls.
 const maxIdleConns = 4
 
-// Client is a Keeper that is reached through its socket. It can be used over restarts of the keeper: a call without an
-// open connection makes a new one.
+// Client implements Keeper over the keeper's Unix socket. It reconnects on demand, so it remains usable across keeper
+// restarts.
 type Client struct {
 	socket       string
 	libcontainer bool // LaunchConfig.Libcontainer
@@ -32,9 +32,9 @@ type Client struct {
 	closed bool
 }
 
-// Dial connects to the keeper that listens on the socket. It waits for a response until ctx is done: a keeper on a slow
-// host is still alive, and the kernel closes the connection if the keeper exits. The error is ErrProtocol if the keeper
-// uses another protocol version.
+// Dial connects to the keeper that listens on the socket. It has no timeout other than ctx, because a healthy keeper
+// may be slow, and the kernel closes the connection if the keeper exits. The error is ErrProtocol if the keeper uses
+// another protocol version.
 func Dial(ctx context.Context, socket string) (*Client, error) {
 	c := &Client{socket: socket}
 	v, err := c.Version(ctx)
@@ -43,7 +43,7 @@ func Dial(ctx context.Context, socket string) (*Client, error) {
 	}
 	if v.Protocol != Protocol {
 		_ = c.Close()
-		return nil, fmt.Errorf("keeper %s (pid %d) speaks %d, not %d: %w", v.Version, v.PID, v.Protocol, Protocol, ErrProtocol)
+		return nil, fmt.Errorf("keeper %s (pid %d) uses protocol %d, not %d: %w", v.Version, v.PID, v.Protocol, Protocol, ErrProtocol)
 	}
 	return c, nil
 }
@@ -60,14 +60,14 @@ func (c *Client) WaitForEnd(ctx context.Context) error {
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	// The keeper sends nothing without a request: this returns when the connection ends.
+	// The keeper sends nothing unsolicited, so Receive blocks until the connection closes.
 	_, _, files, _ := conn.Receive()
 	wire.CloseAll(files)
 	return ctx.Err()
 }
 
-// Replace upgrades the keeper behind the socket to the binary at path. It works with every protocol version, in all of
-// which the Version and Upgrade requests are the same.
+// Replace upgrades the keeper behind the socket to the binary at path. It works with every protocol version, because
+// the Version and Upgrade requests never change.
 func Replace(ctx context.Context, socket, path string) error {
 	c := &Client{socket: socket}
 	defer c.Close()
@@ -119,8 +119,8 @@ func (c *Client) release(conn *wire.Conn) {
 	c.idle = append(c.idle, conn)
 }
 
-// roundTrip sends one request and reads its response. Unless there is an error, the caller gets the connection, for the
-// stream that may follow, and releases or closes it.
+// roundTrip sends one request and reads its response. On success it also returns the connection, which may carry a
+// stream next. The caller must release or close the connection.
 func (c *Client) roundTrip(ctx context.Context, m Method, in any, send ...*os.File) (*wire.Conn, []byte, []*os.File, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, nil, nil, err
@@ -138,7 +138,8 @@ func (c *Client) roundTrip(ctx context.Context, m Method, in any, send ...*os.Fi
 		head, body, files, err = conn.Receive()
 	}
 	if !stop() && err == nil {
-		// ctx ended after the response had come, and may have set a deadline on the connection.
+		// ctx was cancelled just after the response arrived. Discard the connection, because it may now have an expired
+		// deadline.
 		err = ctx.Err()
 	}
 	if err != nil {
@@ -157,7 +158,7 @@ func (c *Client) roundTrip(ctx context.Context, m Method, in any, send ...*os.Fi
 	return conn, body, files, nil
 }
 
-// call is roundTrip for non-streaming requests.
+// call sends a non-streaming request and decodes the response into out.
 func (c *Client) call(ctx context.Context, m Method, in, out any) error {
 	conn, body, files, err := c.roundTrip(ctx, m, in)
 	if err != nil {
@@ -310,7 +311,7 @@ func (c *Client) Upgrade(ctx context.Context, path string) error {
 	return c.call(ctx, MethodUpgrade, UpgradeRequest{path}, nil)
 }
 
-// Shutdown returns when the keeper's process has exited.
+// Shutdown stops the keeper and waits for its process to exit; see [Keeper].
 func (c *Client) Shutdown(ctx context.Context, force bool) error {
 	conn, _, files, err := c.roundTrip(ctx, MethodShutdown, ShutdownRequest{force})
 	if err != nil {

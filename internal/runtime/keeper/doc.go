@@ -1,6 +1,6 @@
-// Package keeper is the contract between proa and proa-keeper, the small process that is the parent of every container
-// of a node: the types, the protocol and the client. The keeper itself is package server below, and package fake is one
-// in memory for tests. This package never imports libcontainer.
+// Package keeper defines the types, protocol and client for proa-keeper, the small process that is the parent of every
+// container on a node. Subpackage server implements the keeper, and subpackage fake is an in-memory version for tests.
+// This package never imports libcontainer. R below is the cluster's run directory.
 //
 //	proa ── Client ──unix socket R/keeper.sock──▶ server ──▶ oci (libcontainer)
 //	                                                │
@@ -16,7 +16,7 @@
 //	                      └───────────start error───────────────▲
 //
 // The keeper owns R/keeper (its state on disk) and the processes. proa may exit and reconnect at any time. When the
-// keeper exits, the containers keep running, and the next keeper adopts them from R/keeper. It learns the exit codes of
-// containers that exited meanwhile from the keeper's parent, a reaper that inherits the containers and records them
-// (process.ExitLog), or from the kernel (PIDFD_GET_INFO, Linux 6.15).
+// keeper exits, the containers keep running, and the next keeper adopts them from R/keeper. Exit codes of adopted
+// containers come from the kernel (PIDFD_GET_INFO, Linux 6.15) or from the old keeper's parent, a reaper process that
+// inherits the containers and logs their exits (process.ExitLog).
 package keeper

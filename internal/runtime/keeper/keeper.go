@@ -10,8 +10,8 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-// Keeper starts, watches and stops the sandboxes and containers of a node. *Client does so over the keeper's socket,
-// the fake in memory. Consumers that need less declare a smaller interface.
+// Keeper starts, watches and stops the sandboxes and containers of a node. *Client implements it over the keeper's socket,
+// and package fake implements it in memory. Consumers that need fewer methods declare a smaller interface.
 //
 // All methods are safe for concurrent use. Stopping or removing something that does not exist is not an error. A call
 // whose context ended may or may not have taken effect; check the status to find out.
@@ -19,26 +19,26 @@ type Keeper interface {
 	// StartSandbox creates the namespaces and the pause process. The error is ErrExists if the ID is in use.
 	StartSandbox(ctx context.Context, s Sandbox) (SandboxStatus, error)
 	// StopSandbox kills all containers in the sandbox and the pause process. The namespaces stay until the sandbox is
-	// removed, so that the network can be detached before.
+	// removed, so that the network can be detached first.
 	StopSandbox(ctx context.Context, id string) error
 	// RemoveSandbox stops the sandbox and removes it with its containers.
 	RemoveSandbox(ctx context.Context, id string) error
 	Sandbox(ctx context.Context, id string) (SandboxStatus, error)
 	Sandboxes(ctx context.Context) ([]SandboxStatus, error)
 
-	// Create records the container and starts preparing its process. Start returns the error if that fails.
+	// Create records the container and starts preparing its process. Preparation errors are returned by Start.
 	Create(ctx context.Context, c Container) (ContainerStatus, error)
 	// Start runs the container's command. After a *StartError the container is Exited with StartExitCode.
 	Start(ctx context.Context, id string) (ContainerStatus, error)
-	// Run is Create and Start in one call.
+	// Run creates and starts a container in one call.
 	Run(ctx context.Context, c Container) (ContainerStatus, error)
 	// Signal sends a signal to the container's init process, or to all of its processes. The error is ErrNotRunning if
 	// the container does not run.
 	Signal(ctx context.Context, id string, sig syscall.Signal, all bool) error
-	// Wait returns the status of the container when it has exited.
+	// Wait blocks until the container exits and returns its status.
 	Wait(ctx context.Context, id string) (ContainerStatus, error)
-	// Remove kills the container if it runs, and removes it. The log file and the root file system stay: they are the
-	// caller's.
+	// Remove kills the container if it is running, and removes it. The caller owns the log file and root file system, so
+	// they are kept.
 	Remove(ctx context.Context, id string) error
 	Container(ctx context.Context, id string) (ContainerStatus, error)
 	Containers(ctx context.Context) ([]ContainerStatus, error)
@@ -47,8 +47,8 @@ type Keeper interface {
 	// exits, or when the reader is too slow; the caller must then resubscribe and relist.
 	Events(ctx context.Context) (<-chan Event, error)
 
-	// Exec starts another process in a running container. The process is killed when the session is closed or the caller
-	// ends.
+	// Exec starts another process in a running container. The process is killed when the session is closed or the calling
+	// process exits.
 	Exec(ctx context.Context, e Exec) (ExecSession, error)
 	// Attach connects to the streams of the container's init process.
 	Attach(ctx context.Context, id string) (AttachSession, error)
@@ -59,8 +59,8 @@ type Keeper interface {
 
 	// UpdateResources changes the limits of a running container. Limits that r does not set stay as they are.
 	UpdateResources(ctx context.Context, id string, r *specs.LinuxResources) error
-	// Stats reads the statistics of containers and sandboxes. An ID that begins with "/" is the path of a cgroup, of a pod
-	// for example. Without IDs it reads all running containers. IDs that do not exist are left out.
+	// Stats reads the statistics of containers and sandboxes. An ID that begins with "/" is a cgroup path, such as a pod's
+	// cgroup. Without IDs it reads all running containers. IDs that do not exist are left out.
 	Stats(ctx context.Context, ids ...string) ([]Stats, error)
 
 	// PrepareSeccomp precompiles a seccomp profile, so that the first container with it starts sooner.
@@ -70,8 +70,8 @@ type Keeper interface {
 	Version(ctx context.Context) (Version, error)
 	// Upgrade makes the running keeper exec the binary at path. It keeps its PID, its children and open sessions.
 	Upgrade(ctx context.Context, path string) error
-	// Shutdown stops the keeper. If there are sandboxes or containers, the error is ErrBusy; with force they are killed
-	// and removed.
+	// Shutdown stops the keeper. If sandboxes or containers exist, it returns ErrBusy, or kills and removes them if force
+	// is true.
 	Shutdown(ctx context.Context, force bool) error
 
 	Close() error
@@ -84,7 +84,7 @@ type WindowSize struct{ Width, Height uint16 }
 type ExitStatus struct {
 	Code   int // 0–255, 128+signal after a signal
 	Signal int // signal that killed the process; 0 = none
-	// OOMKilled is set if the OOM killer has killed a process of the container while this one ran.
+	// OOMKilled is set if the OOM killer has killed a process of the container while the exec process ran.
 	OOMKilled bool
 }
 
@@ -104,10 +104,11 @@ type ExecSession interface {
 
 // AttachSession is a connection to the streams of a container's init process.
 type AttachSession interface {
-	// Stdin returns nil for a container without Stdin. Closing it closes the input of a container with StdinOnce.
+	// Stdin returns the container's input, or nil if Container.Stdin is false. Closing the writer closes the container's
+	// stdin only if StdinOnce is set.
 	Stdin() io.WriteCloser
-	// Stdout and Stderr reach EOF when the container exits. A slow reader never blocks the container: it misses output,
-	// which the log has.
+	// Stdout and Stderr reach EOF when the container exits. A slow reader loses output rather than block the container.
+	// The log is unaffected.
 	Stdout() io.Reader
 	Stderr() io.Reader // nil with TTY, where all output is on Stdout
 	Resize(size WindowSize) error
@@ -116,7 +117,7 @@ type AttachSession interface {
 
 // Stats holds the statistics of one cgroup. Counters are cumulative. A limit of zero means none.
 type Stats struct {
-	ID     string // as in the request
+	ID     string // the ID or cgroup path from the request
 	At     time.Time
 	CPU    CPUStats
 	Memory MemoryStats
@@ -127,7 +128,7 @@ type Stats struct {
 	IOPressure *Pressure
 }
 
-// CPUStats is the use of CPU time, in nanoseconds.
+// CPUStats holds CPU usage and throttling counters. Times are in nanoseconds.
 type CPUStats struct {
 	Usage, User, System       uint64
 	Periods, ThrottledPeriods uint64
@@ -135,7 +136,7 @@ type CPUStats struct {
 	Pressure                  *Pressure // cgroup v2 only
 }
 
-// MemoryStats is the use of memory, in bytes.
+// MemoryStats holds memory usage. Sizes are in bytes.
 type MemoryStats struct {
 	Usage                       uint64
 	WorkingSet                  uint64 // usage without the inactive part of the page cache
@@ -151,7 +152,7 @@ type MemoryStats struct {
 // Pressure is the pressure stall information of a resource: how long tasks had to wait for it (PSI).
 type Pressure struct{ Some, Full PressureLine }
 
-// PressureLine has averages in percent of the time and a total in microseconds.
+// PressureLine holds the average stall time as a percentage and the total stall time in microseconds.
 type PressureLine struct {
 	Avg10, Avg60, Avg300 float64
 	Total                uint64
@@ -162,5 +163,5 @@ type Version struct {
 	Version  string
 	Protocol int
 	PID      int
-	Started  time.Time // when the binary was executed, which is also the time of the last upgrade
+	Started  time.Time // time of the keeper's start or last upgrade
 }

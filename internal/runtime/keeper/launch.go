@@ -16,25 +16,27 @@ import (
 type LaunchConfig struct {
 	Program string // path of proa-keeper
 	Pause   string // path of the pause binary
-	Run     string // the run directory, R
+	Run     string // the cluster's run directory
 	Pool    int    // number of spare sandboxes; 0 = the default, negative = none
-	// Cgroup is the keeper's own cgroup, so that a service manager that kills the caller's cgroup does not kill the
-	// containers' parent. "" = the caller's.
+	// Cgroup is a dedicated cgroup for the keeper, so that it survives when a service manager kills the caller's
+	// cgroup. If empty, the keeper stays in the caller's cgroup.
 	Cgroup string
-	// ExitLogOnly makes the keeper learn exit codes as on kernels before 6.15, for tests.
+	// ExitLogOnly makes the keeper ignore the exit codes stored in pidfds, as on kernels before 6.15. It is for tests.
 	ExitLogOnly bool
 	// Libcontainer sets Container.Libcontainer in every request of the client, for tests.
 	Libcontainer bool
-	// NoReaper starts the keeper without a reaper, as earlier versions did, for tests. An upgrade adds one.
+	// NoReaper starts the keeper without a parent reaper process, as earlier versions did. It is for tests. An upgrade
+	// adds the reaper.
 	NoReaper bool
 	// Log receives the keeper's log; nil = it is discarded.
 	Log *os.File
 }
 
-// defaultPoolSize is enough for pods that are started one after the other. A burst would empty any pool.
+// defaultPoolSize is the default number of spare sandboxes. It suffices for sequential pod starts, and a burst would
+// drain any pool.
 const defaultPoolSize = 2
 
-// Socket returns the path of the socket of a run directory's keeper.
+// Socket returns the path of the keeper's socket in a run directory.
 func Socket(run string) string { return filepath.Join(run, "keeper.sock") }
 
 // Launch connects to the keeper of a run directory, and starts one if none runs. The keeper outlives the caller.
@@ -82,7 +84,7 @@ func startKeeper(ctx context.Context, cfg LaunchConfig) error {
 	select {
 	case err := <-ended:
 		if err == nil {
-			err = errors.New("it exited immediately")
+			err = errors.New("the keeper exited before it was ready")
 		}
 		return err
 	case <-ctx.Done():
@@ -90,7 +92,7 @@ func startKeeper(ctx context.Context, cfg LaunchConfig) error {
 	}
 }
 
-// command returns the command that starts the keeper. It reports on descriptor 3.
+// command returns the command that starts the keeper. The keeper signals readiness on file descriptor 3.
 func (cfg *LaunchConfig) command() *exec.Cmd {
 	pool := cfg.Pool
 	if pool == 0 {

@@ -11,7 +11,7 @@ import (
 // Method is the name of a request in the protocol.
 type Method string
 
-// The methods of the Keeper interface. After Events, Exec and Attach the connection is a stream.
+// These constants name the methods of the Keeper interface. Events, Exec and Attach turn the connection into a stream.
 const (
 	MethodStartSandbox    Method = "StartSandbox"
 	MethodStopSandbox     Method = "StopSandbox"
@@ -38,7 +38,7 @@ const (
 	MethodShutdown        Method = "Shutdown"
 )
 
-// Request and response bodies that are not types of the Keeper interface.
+// These request and response bodies are used only on the wire, not in the Keeper interface.
 type (
 	IDRequest     struct{ ID string }
 	SignalRequest struct {
@@ -57,7 +57,8 @@ type (
 	StatsRequest    struct{ IDs []string }
 	UpgradeRequest  struct{ Path string }
 	ShutdownRequest struct{ Force bool }
-	// ExecRequest is followed by the descriptors that Files names, in the order stdin, stdout, stderr.
+	// ExecRequest is the body of an Exec request. Files specifies which of stdin, stdout and stderr are attached as
+	// descriptors, in that order.
 	ExecRequest struct {
 		ContainerID string
 		Process     *specs.Process
@@ -74,7 +75,7 @@ type (
 	AttachStarted struct{ Stdin, Stderr, TTY bool }
 )
 
-// errorHead is the head of a response with an error. The head is empty if there was none.
+// errorHead is the frame head of an error response. A successful response has an empty head.
 type errorHead struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
@@ -89,7 +90,7 @@ var codes = map[string]error{
 // maxMessage is the longest error message in bytes: it must fit into the head of a frame.
 const maxMessage = 16 << 10
 
-// EncodeError returns the head of a response with this error, which may be nil.
+// EncodeError encodes err as a response's frame head. It returns "" if err is nil.
 func EncodeError(err error) string {
 	if err == nil {
 		return ""
@@ -114,7 +115,7 @@ func EncodeError(err error) string {
 	return string(text)
 }
 
-// DecodeError returns the error in the head of a response.
+// DecodeError decodes the error from a response's frame head. It returns nil if head is empty.
 func DecodeError(head string) error {
 	if head == "" {
 		return nil

@@ -72,7 +72,7 @@ func (c *Client) Exec(ctx context.Context, e Exec) (ExecSession, error) {
 	err = decode(MethodExec, body, &started)
 	if err == nil && e.TTY {
 		if len(files) != 1 {
-			err = fmt.Errorf("exec: %d descriptors instead of a terminal", len(files))
+			err = fmt.Errorf("exec: expected one terminal descriptor, got %d", len(files))
 		} else {
 			s.terminal, err = pollable(files[0], "terminal")
 			files = nil

@@ -9,7 +9,8 @@ import (
 const Protocol = 1
 
 // validateID allows the IDs that libcontainer accepts, except for those that are special or too long as names of files and
-// cgroups. It uses no regexp, because every container's init process links this package and would initialize it.
+// cgroups. It uses no regexp, because every container's init process links this package and would pay for compiling the
+// pattern.
 func validateID(kind, id string) error {
 	ok := id != "" && len(id) <= 128 && id[0] != '.' && id[0] != '-'
 	for i := 0; ok && i < len(id); i++ {
@@ -50,10 +51,10 @@ func (s *Sandbox) Validate() error {
 		return fmt.Errorf("hostname %q is longer than 64 characters: %w", s.Hostname, ErrInvalid)
 	}
 	if s.HostPID && s.SharePID {
-		return fmt.Errorf("a sandbox shares the host's PID namespace or its own, not both: %w", ErrInvalid)
+		return fmt.Errorf("HostPID and SharePID are mutually exclusive: %w", ErrInvalid)
 	}
 	if (len(s.UIDMappings) == 0) != (len(s.GIDMappings) == 0) {
-		return fmt.Errorf("user namespace needs mappings of users and of groups: %w", ErrInvalid)
+		return fmt.Errorf("a user namespace requires both UID and GID mappings: %w", ErrInvalid)
 	}
 	if s.ShmSize < 0 {
 		return fmt.Errorf("size of /dev/shm %d: %w", s.ShmSize, ErrInvalid)

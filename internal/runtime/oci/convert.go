@@ -8,12 +8,12 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-// allowedDevices guards the owners in specconv.AllowedDevices.
+// allowedDevices guards the Uid and Gid fields of the global specconv.AllowedDevices.
 var allowedDevices sync.Mutex
 
-// convert returns libcontainer's configuration for a spec. specconv expects one container per process: it puts
-// pointers to its global default devices into the configuration, and gives them to the root of a user namespace.
-// convert copies the devices and resets the globals, so that no container gets another one's owner.
+// convert returns libcontainer's configuration for a spec. specconv expects one container per process: it puts pointers
+// to its global default devices into the configuration, and sets their owner to the root of the container's user
+// namespace. convert copies the devices and resets the globals, so that ownership does not leak between containers.
 func convert(id string, spec *specs.Spec) (*configs.Config, error) {
 	allowedDevices.Lock()
 	defer allowedDevices.Unlock()

@@ -2,7 +2,7 @@
 // changes in minor releases, and only proa-keeper links it: libcontainer executes /proc/self/exe for every container,
 // so the binary that calls it must be small.
 //
-// The package owns the directory with libcontainer's state and keeps next to nothing in memory: a container's
+// The package owns the directory with libcontainer's state and keeps almost nothing in memory: a container's
 // configuration takes 100 KB with its seccomp profile, so it is loaded again for the few calls that need it. The
 // package starts processes; the keeper waits for them.
 package oci

@@ -13,18 +13,17 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// initNames are the names of a container's process until it executes the container's command: of libcontainer's and of
-// package launch's.
+// initNames are the process names used by libcontainer and by package launch until the container's command is executed.
 var initNames = []string{"runc:[2:INIT]", launch.Name}
 
 // finishTimeout is how long the init process may take to execute the command. Less than a millisecond is usual.
 const finishTimeout = 10 * time.Second
 
-// FinishStart completes a Start that was interrupted because the keeper exited. The init process may still wait for it,
-// or have executed the command. running is false if the process has exited; its exit code then shows whether the
-// command ran.
+// FinishStart completes a Start that was interrupted because the keeper exited. The init process may still be waiting,
+// or may already have executed the command. running is false if the process has exited; its exit code then shows
+// whether the command ran.
 func (r *Runtime) FinishStart(id string, pid int) (running bool, err error) {
-	// libcontainer's init waits for a reader of this FIFO, which is then removed.
+	// The init process blocks until this FIFO has a reader. A completed Start removes the FIFO.
 	path := r.fifo(id)
 	fifo, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 	switch {

@@ -4,9 +4,9 @@ import (
 	"os"
 
 	"github.com/opencontainers/runc/libcontainer"
-	// nsenter has a C constructor that joins and makes namespaces before Go's runtime starts threads.
+	// nsenter's C constructor joins and creates namespaces before the Go runtime starts threads.
 	_ "github.com/opencontainers/runc/libcontainer/nsenter"
-	// Without it libcontainer rejects every container: "not configured to set device rules".
+	// Without this import, libcontainer rejects every container: "not configured to set device rules".
 	_ "github.com/opencontainers/cgroups/devices"
 )
 

@@ -19,14 +19,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// canLaunch reports whether package launch works here: with a kernel from 5.12, and outside of user namespaces, in
-// which no device files can be created.
+// canLaunch reports whether package launch can be used. It needs Linux 5.12 or later, and cannot create device files in a
+// user namespace.
 func canLaunch() bool {
 	return !errors.Is(unix.MountSetattr(-1, "", unix.AT_EMPTY_PATH, &unix.MountAttr{}), unix.ENOSYS) && !userns.RunningInUserNS()
 }
 
 // launch starts a container without libcontainer's init process, and leaves the same state as libcontainer. filter is the
-// compiled seccomp profile. After an error libcontainer can start the container.
+// compiled seccomp profile. On error, the caller can still fall back to libcontainer.
 func (r *Runtime) launch(ctx context.Context, id string, config *configs.Config, process *libcontainer.Process, io Stdio, filter []byte) (pid int, err error) {
 	fifo := r.fifo(id)
 	if err := unix.Mkfifo(fifo, 0o622); err != nil {
@@ -58,12 +58,12 @@ func (r *Runtime) launch(ctx context.Context, id string, config *configs.Config,
 	return pid, nil
 }
 
-// fifo returns the path of the FIFO at which a container's process waits, the same as libcontainer's.
+// fifo returns the path of the FIFO on which an init process waits for Start. libcontainer uses the same path.
 func (r *Runtime) fifo(id string) string { return filepath.Join(r.root, id, "exec.fifo") }
 
-// release lets the process of a launched container run the command.
+// release unblocks an init process created by package launch, which then executes the container's command.
 func release(fifo string, pid int) error {
-	// Opened for writing too, so that it does not block.
+	// Use O_RDWR, so that opening the FIFO does not block.
 	f, err := os.OpenFile(fifo, os.O_RDWR|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rlimits has the numbers of resource limits (setrlimit(2)) by their names in a spec.
+// rlimits maps OCI rlimit names to setrlimit(2) resource numbers.
 var rlimits = map[string]int{
 	"RLIMIT_CPU": unix.RLIMIT_CPU, "RLIMIT_FSIZE": unix.RLIMIT_FSIZE, "RLIMIT_DATA": unix.RLIMIT_DATA,
 	"RLIMIT_STACK": unix.RLIMIT_STACK, "RLIMIT_CORE": unix.RLIMIT_CORE, "RLIMIT_RSS": unix.RLIMIT_RSS,
@@ -22,9 +22,9 @@ var rlimits = map[string]int{
 	"RLIMIT_RTTIME": unix.RLIMIT_RTTIME,
 }
 
-// limits describes what this process can grant to containers. Without CAP_SYS_RESOURCE, inside another container for
-// example, the kernel rejects a lower oom_score_adj and higher hard limits than its own, and libcontainer then fails to
-// start the container.
+// limits describes the limits that this process can grant to containers. Without CAP_SYS_RESOURCE, inside another
+// container for example, a process cannot lower oom_score_adj or raise hard limits, and an attempt would make the
+// container fail to start.
 type limits struct {
 	unlimited   bool // the process has CAP_SYS_RESOURCE
 	oomScoreAdj int
@@ -38,7 +38,7 @@ func currentLimits() (limits, error) {
 	if err := unix.Capget(&header, &data[0]); err != nil {
 		return l, fmt.Errorf("read own capabilities: %w", err)
 	}
-	// The capability counts only in the host's own user namespace.
+	// CAP_SYS_RESOURCE is effective only in the initial user namespace.
 	l.unlimited = data[0].Effective&(1<<unix.CAP_SYS_RESOURCE) != 0 && !userns.RunningInUserNS()
 	text, err := os.ReadFile("/proc/self/oom_score_adj")
 	if err != nil {
@@ -57,13 +57,13 @@ func currentLimits() (limits, error) {
 	return l, nil
 }
 
-// ClampProcess returns p with values that this process can grant to containers. It does not change p.
+// ClampProcess returns a copy of p with its rlimits and OOM score clamped to values that the keeper can grant.
 func (r *Runtime) ClampProcess(p *specs.Process) *specs.Process {
 	return r.limits.clampProcess(r.limits.withMemlock(p))
 }
 
-// withMemlock returns p with an explicit limit on locked memory. Containers cannot inherit that limit: on cgroup v2,
-// loading a device filter makes it unlimited for this whole process.
+// withMemlock returns p with an explicit limit on locked memory. Containers must not inherit the keeper's limit: on
+// cgroup v2, loading a device filter makes it unlimited for this whole process.
 func (l limits) withMemlock(p *specs.Process) *specs.Process {
 	const name = "RLIMIT_MEMLOCK"
 	if p == nil || slices.ContainsFunc(p.Rlimits, func(r specs.POSIXRlimit) bool { return r.Type == name }) {
@@ -74,8 +74,8 @@ func (l limits) withMemlock(p *specs.Process) *specs.Process {
 	return &limited
 }
 
-// clampProcess returns p with values that this process may give, and always with an OOM score, because containers must
-// not inherit the keeper's. It does not change p.
+// clampProcess returns a copy of p clamped to l. It always sets an OOM score, because containers must not inherit the
+// keeper's score.
 func (l limits) clampProcess(p *specs.Process) *specs.Process {
 	if p == nil {
 		return p

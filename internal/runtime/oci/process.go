@@ -49,8 +49,8 @@ func newProcess(p *specs.Process) (*libcontainer.Process, error) {
 	return process, nil
 }
 
-// start starts the process and returns when it runs its command, or when an init process waits for Runtime.Start.
-// Cancelling ctx before then kills the process.
+// start starts p with libcontainer. It returns once an exec process runs its command or an init process waits for
+// Runtime.Start. Cancelling ctx before then kills the process.
 func start(ctx context.Context, c *libcontainer.Container, p *libcontainer.Process, io Stdio) (pid int, terminal *os.File, err error) {
 	if err := ctx.Err(); err != nil {
 		return 0, nil, err
@@ -85,7 +85,7 @@ func start(ctx context.Context, c *libcontainer.Container, p *libcontainer.Proce
 		return 0, nil, fmt.Errorf("started process: %w", err)
 	}
 	if io.TTY {
-		// The process sent it before it was ready, so this does not block.
+		// The process sends the terminal before it reports readiness, so there is no need to block.
 		if terminal, err = receiveFile(console, unix.MSG_DONTWAIT); err != nil {
 			_ = unix.Kill(pid, unix.SIGKILL)
 			_, _ = p.Wait()
@@ -107,7 +107,7 @@ func killOnCancel(ctx context.Context, p *libcontainer.Process) (stop func(), er
 	cancel := context.AfterFunc(ctx, func() {
 		defer close(killed)
 		if pidfd, err := receiveFile(parent, 0); err == nil {
-			_ = unix.PidfdSendSignal(int(pidfd.Fd()), unix.SIGKILL, nil, 0) // fails if it has exited
+			_ = unix.PidfdSendSignal(int(pidfd.Fd()), unix.SIGKILL, nil, 0) // fails if the process has already exited
 			_ = pidfd.Close()
 		}
 	})
@@ -149,6 +149,6 @@ func receiveFile(socket *os.File, flags int) (*os.File, error) {
 	if len(fds) != 1 {
 		return nil, fmt.Errorf("%d descriptors in the message", len(fds))
 	}
-	_ = unix.SetNonblock(fds[0], true) // so that the Go poller serves it
+	_ = unix.SetNonblock(fds[0], true) // required by Go's poller
 	return os.NewFile(uintptr(fds[0]), "received"), nil
 }

@@ -29,10 +29,10 @@ type Runtime struct {
 	log      *slog.Logger
 
 	mu sync.Mutex
-	// prepared has a function for each container between Prepare and Start, which lets its process run the command.
+	// prepared maps the ID of each prepared but unstarted container to the function that starts it.
 	prepared map[string]func() error
-	// selfContained has the containers of which only the state directory has to be deleted. The others are deleted by
-	// libcontainer, which takes longer.
+	// selfContained is the set of containers that Delete can clean up by removing the state directory. Other containers need
+	// libcontainer's slower Destroy.
 	selfContained map[string]bool
 }
 
@@ -46,8 +46,8 @@ func New(root, pause string, log *slog.Logger) (*Runtime, error) {
 	if err != nil {
 		return nil, err
 	}
-	// libcontainer passes this variable to the init processes, not to the containers. One thread less to start saves 2
-	// ms of CPU time per container. This process has read its own value already.
+	// libcontainer passes this variable to the init processes, not to the containers. Starting one thread fewer saves 2 ms of CPU
+	// time per container. The keeper is unaffected, because Go reads the variable only at startup.
 	if err := os.Setenv("GOMAXPROCS", "1"); err != nil {
 		return nil, err
 	}
@@ -66,14 +66,14 @@ type Stdio struct {
 	Stdin, Stdout, Stderr *os.File // nil = /dev/null
 }
 
-// Prepare creates the container and its init process, which then waits for Start. With TTY it returns the master end of
-// the terminal. The process is a child of this one, and the caller waits for it by its PID. Cancelling ctx before
-// Prepare returns kills the process.
+// Prepare creates the container and its init process, which then waits for Start. With TTY it returns the master end of the
+// terminal. The process is a child of the calling process, and the caller waits for it by its PID. Cancelling ctx before Prepare
+// returns kills the process.
 func (r *Runtime) Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
 	return r.prepare(ctx, id, spec, io, r.launcher != nil && !io.TTY)
 }
 
-// PrepareWithLibcontainer is Prepare without package launch.
+// PrepareWithLibcontainer is like Prepare but always uses libcontainer instead of the faster launcher.
 func (r *Runtime) PrepareWithLibcontainer(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
 	return r.prepare(ctx, id, spec, io, false)
 }
@@ -129,8 +129,9 @@ func (r *Runtime) discard(c *libcontainer.Container) error {
 	return nil
 }
 
-// Start lets the prepared process run the container's command. The caller sets the CPU quota between Prepare and Start:
-// libcontainer's init process compiles the seccomp profile, which would take hundreds of milliseconds with a small quota.
+// Start lets the prepared process run the container's command. The caller sets the CPU quota only after Prepare, because
+// libcontainer's init process may compile the seccomp profile during Prepare, which would take hundreds of milliseconds with a
+// small quota.
 func (r *Runtime) Start(id string) error {
 	r.mu.Lock()
 	run := r.prepared[id]
@@ -146,8 +147,8 @@ func (r *Runtime) Start(id string) error {
 	return run()
 }
 
-// Exec starts another process in a running container. It never uses the launcher: the container controls everything that
-// the new process finds there (ADR 9).
+// Exec starts another process in a running container. It always uses libcontainer rather than the launcher, because a running
+// container is an untrusted environment (ADR 9).
 func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error) {
 	process, err := newProcess(r.ClampProcess(p))
 	if err != nil {
@@ -157,7 +158,7 @@ func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdi
 	if err != nil {
 		return 0, nil, fmt.Errorf("load container: %w", err)
 	}
-	if io.Stdin == nil { // read-only, as with containerd
+	if io.Stdin == nil { // open /dev/null read-only, as containerd does
 		if io.Stdin, err = mountns.OpenNullInput(); err != nil {
 			return 0, nil, err
 		}
@@ -168,7 +169,8 @@ func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdi
 	return start(ctx, c, process, io)
 }
 
-// logFallback logs why libcontainer has started a process in a container. If libcontainer failed too, the caller gets that error.
+// logFallback logs why a container was started with libcontainer instead of the launcher. It is called only if the fallback
+// succeeded.
 func (r *Runtime) logFallback(id string, reason error) {
 	level := slog.LevelWarn
 	if errors.Is(reason, launch.ErrUnsupported) {
@@ -177,8 +179,7 @@ func (r *Runtime) logFallback(id string, reason error) {
 	r.log.Log(context.Background(), level, "Started a process with libcontainer", "container", id, "reason", reason)
 }
 
-// Delete removes what Prepare created, except for a cgroup that the spec names. The container's processes must have
-// exited.
+// Delete undoes Prepare but may leave the cgroup named in the spec. The container's processes must have exited.
 func (r *Runtime) Delete(id string) error {
 	r.mu.Lock()
 	selfContained := r.selfContained[id]

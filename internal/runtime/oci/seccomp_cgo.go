@@ -23,11 +23,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/memfile"
 )
 
-// passedFD is the first descriptor after the standard ones in a process that libcontainer starts. It is the compiled program
-// if there is one for the profile.
+// passedFD is the first extra descriptor of a process started by libcontainer. It holds the precompiled seccomp program, if
+// there is one.
 const passedFD = 3
 
-// useCompiledSeccomp makes libseccomp return the program that the keeper has passed. It ignores any other descriptor.
+// useCompiledSeccomp makes libseccomp use the precompiled program in passedFD. It does nothing unless that descriptor is a
+// sealed memfd.
 func useCompiledSeccomp() {
 	seals, err := unix.FcntlInt(passedFD, unix.F_GET_SEALS, 0)
 	if err != nil || seals&memfile.Seals != memfile.Seals {
@@ -37,7 +38,7 @@ func useCompiledSeccomp() {
 	if err := unix.Fstat(passedFD, &st); err != nil || st.Size == 0 {
 		return
 	}
-	unix.CloseOnExec(passedFD) // the container's command must not get it
+	unix.CloseOnExec(passedFD) // do not leak the descriptor to the container's command
 	record, err := unix.Mmap(passedFD, 0, int(st.Size), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
 		return
@@ -60,7 +61,7 @@ func compileSeccomp() error {
 	if err := json.NewDecoder(os.Stdin).Decode(&profile); err != nil {
 		return err
 	}
-	// The caller runs during package initialization, and so stays on the main thread.
+	// no_new_privs is per thread. This code runs during package initialization, so it is locked to the main thread.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}

@@ -13,14 +13,15 @@ import (
 	"golang.org/x/net/bpf"
 )
 
-// generatePatch returns what libcontainer puts before the filter that libseccomp compiles: system calls that are newer than
-// the profile then fail with ENOSYS, and programs use older ones. libcontainer does not export it.
+// generatePatch returns the BPF instructions that libcontainer prepends to libseccomp's filter. They make system calls
+// newer than the profile fail with ENOSYS, so that programs fall back to older calls. libcontainer does not export this
+// function.
 //
 //go:linkname generatePatch github.com/opencontainers/runc/libcontainer/seccomp/patchbpf.generatePatch
 func generatePatch(profile *configs.Seccomp) ([]bpf.Instruction, error)
 
-// completeFilter returns the filter that libcontainer would load for a profile, from the record of its compilation
-// (seccomp_cache.c), as an array of struct sock_filter.
+// completeFilter returns the filter that libcontainer would load for profile, as an array of struct sock_filter. record is
+// the compilation output written by seccomp_cache.c.
 func completeFilter(profile *configs.Seccomp, record []byte) ([]byte, error) {
 	const head = 16 // header size: magic number (8 bytes), syscall list length (4), BPF program length (4)
 	if len(record) < head {

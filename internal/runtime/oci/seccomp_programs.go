@@ -22,22 +22,24 @@ import (
 // compileArg is the argument with which this binary compiles a seccomp profile and exits.
 const compileArg = "compile-seccomp"
 
-// maxSeccompPrograms is how many programs are kept, of about 20 KB each. The pods of a node have a few profiles.
+// maxSeccompPrograms limits the number of cached programs, each about 20 KB. A node typically uses only a few profiles.
 const maxSeccompPrograms = 32
 
 // compileTimeout allows for overloaded hosts; compilation usually takes 30 ms.
 const compileTimeout = 30 * time.Second
 
-// seccompPrograms caches compiled seccomp filters. libcontainer compiles the profile in every process that it starts in a
-// container; with a descriptor of the compiled program the process uses that instead (see seccomp_cache.c).
+// seccompPrograms caches compiled seccomp filters. libcontainer normally compiles the profile in every process that it
+// starts in a container. A process that inherits a descriptor for the compiled program skips that step (see
+// seccomp_cache.c).
 type seccompPrograms struct {
 	mu sync.Mutex
-	// compiled has a function for each profile that returns the program. The first call compiles it, and others wait.
+	// compiled maps each profile's hash to a function that compiles the profile once and returns the program. Concurrent
+	// callers wait.
 	compiled map[[sha256.Size]byte]func() seccompProgram
 }
 
-// seccompProgram is a compiled profile: the record for libcontainer's processes, and the filter that they derive from
-// the record. Both are empty if the profile could not be compiled; libcontainer then reports the reason.
+// seccompProgram is a compiled profile. record is passed to libcontainer's processes, and filter is the final BPF program
+// for the launcher. Both are empty if the profile could not be compiled; libcontainer then reports the reason.
 type seccompProgram struct {
 	record []*os.File
 	filter []byte
@@ -47,8 +49,8 @@ func newSeccompPrograms() *seccompPrograms {
 	return &seccompPrograms{compiled: map[[sha256.Size]byte]func() seccompProgram{}}
 }
 
-// PrepareSeccomp compiles a profile before the first container needs it. It yields the CPU to other work, which is more
-// urgent while a node starts.
+// PrepareSeccomp compiles a profile before the first container needs it. It runs at low CPU priority, so that it does not
+// delay node startup.
 func (r *Runtime) PrepareSeccomp(profile *specs.LinuxSeccomp) error {
 	linux := &specs.Linux{Seccomp: profile}
 	if !r.x32 {
@@ -104,7 +106,7 @@ func compile(text []byte, profile *configs.Seccomp) seccompProgram {
 	}
 	filter, err := completeFilter(profile, record)
 	if err != nil {
-		filter = nil // libcontainer starts these containers
+		filter = nil // without a filter, containers with this profile fall back to libcontainer
 	}
 	return seccompProgram{[]*os.File{file}, filter}
 }

@@ -19,7 +19,7 @@ func (r *Runtime) Update(id string, res *specs.LinuxResources) error {
 	resources := *config.Cgroups.Resources
 	cgroup := *config.Cgroups
 	cgroup.Resources, config.Cgroups = &resources, &cgroup
-	// Device rules don't change. Setting them again would leave the container without any for a moment.
+	// Skip the device rules, which never change. Reapplying them would briefly leave the container without rules.
 	resources.SkipDevices = true
 	applyCPU(&resources, res.CPU)
 	applyMemory(&resources, res.Memory)
@@ -80,7 +80,7 @@ func applyMemory(r *cgroups.Resources, m *specs.LinuxMemory) {
 	}
 	if m.Limit != nil {
 		r.Memory = *m.Limit
-		// cgroup v1 rejects a limit above that of memory and swap together, unless both are set.
+		// cgroup v1 rejects a memory limit above the memory+swap limit, so raise both together.
 		if m.Swap == nil && r.MemorySwap > 0 {
 			r.MemorySwap = max(r.MemorySwap, *m.Limit)
 		}

@@ -2,4 +2,4 @@
 
 package oci
 
-func hasX32() bool { return true } // only amd64 has the x32 ABI, and only its code calls this
+func hasX32() bool { return true } // only amd64 has the x32 ABI; true leaves profiles unchanged

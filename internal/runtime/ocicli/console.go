@@ -21,8 +21,8 @@ type console struct {
 	listener  *net.UnixListener
 }
 
-// listenConsole creates the socket directly below root: the path of a socket has 107 bytes at most, and a bundle's is
-// longer.
+// listenConsole creates the console socket under root rather than in the bundle, whose path would exceed the 107-byte
+// limit for sockets.
 func listenConsole(root string) (*console, error) {
 	dir, err := os.MkdirTemp(root, "tty-")
 	if err != nil {

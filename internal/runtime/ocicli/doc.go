@@ -1,8 +1,6 @@
-// Package ocicli starts containers with the command line of an OCI runtime, which runc, crun, gVisor's runsc and Kata
-// have in common. proa-keeper uses it for the handlers of RuntimeClasses; other containers run with libcontainer
-// (package oci).
+// Package ocicli starts containers through the OCI runtime CLI shared by runc, crun, gVisor's runsc and Kata.
+// proa-keeper uses it for the handlers of RuntimeClasses; other containers run with libcontainer (package oci).
 //
-// Every container has a directory below the root, its bundle, with the files that the runtime reads and writes. The
-// processes that the runtime starts are children of the keeper as soon as the runtime's own process has exited, because
-// the keeper is a subreaper.
+// Every container has a bundle directory under Runtime.Root with the files that the runtime reads and writes. The
+// keeper is a subreaper, so it becomes the parent of a container's processes once the runtime exits.
 package ocicli

@@ -17,13 +17,14 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
 )
 
-// Runtime is an OCI runtime.
+// Runtime runs containers with an external OCI runtime.
 type Runtime struct {
 	// Command is the runtime's binary with its global options.
 	Command []string
 	// Root is the directory of the bundles. Its subdirectory "state" holds the runtime's own state.
 	Root string
-	// Clamp returns a process with values that the keeper can grant, see oci.Runtime.ClampProcess.
+	// Clamp limits a process's rlimits and OOM score to values that the keeper can grant (see
+	// oci.Runtime.ClampProcess).
 	Clamp func(*specs.Process) *specs.Process
 }
 
@@ -33,7 +34,7 @@ type Stdio struct {
 	Stdin, Stdout, Stderr *os.File // nil = /dev/null
 }
 
-// ociVersion is understood by all versions of the runtimes; some reject newer ones.
+// ociVersion is the spec version written to bundles. All runtimes accept it, while some reject newer versions.
 const ociVersion = "1.0.2"
 
 func (r Runtime) bundle(id string) string { return filepath.Join(r.Root, id) }
@@ -70,7 +71,7 @@ func (r Runtime) FinishStart(id string, _ int) (running bool, err error) {
 	cmd.Stdout = &out
 	var state specs.State
 	if r.run(id, cmd) != nil || json.Unmarshal(out.Bytes(), &state) != nil {
-		return false, nil // the runtime does not know it anymore
+		return false, nil // the runtime has no state for the container
 	}
 	switch state.Status {
 	case specs.StateCreated:
@@ -111,18 +112,18 @@ func (r Runtime) Update(id string, res *specs.LinuxResources) error {
 // PrepareSeccomp does nothing: other runtimes compile the profile for each container.
 func (Runtime) PrepareSeccomp(*specs.LinuxSeccomp) error { return nil }
 
-// Delete removes what Prepare created. The container's processes must have exited.
+// Delete removes the container and its bundle. The container's processes must have exited.
 func (r Runtime) Delete(id string) error {
 	dir := r.bundle(id)
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	// With --force a container that the runtime does not know is not an error.
+	// With --force, deleting an unknown container is not an error.
 	err := r.run(id, r.command(id, "delete", "--force", id))
 	return errors.Join(err, os.RemoveAll(dir))
 }
 
-// startProcess runs a command that starts a process in the container with these streams.
+// startProcess runs the runtime's create or exec subcommand with the given streams, and returns the new process's PID.
 func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile string, args ...string) (pid int, terminal *os.File, err error) {
 	var console *console
 	if io.TTY {
@@ -134,7 +135,7 @@ func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile 
 	}
 	cmd := r.commandContext(ctx, id, append(args, id)...)
 	if !io.TTY {
-		// A nil *os.File in an interface is not nil.
+		// Assign only non-nil files, because a nil *os.File would make the interface non-nil.
 		if io.Stdin != nil {
 			cmd.Stdin = io.Stdin
 		}
@@ -146,8 +147,8 @@ func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile 
 		}
 	}
 	if err := r.run(id, cmd); err != nil {
-		// A process that the runtime had started in the container is a child of this one now. As long as it is a
-		// zombie, the container's PID namespace cannot be torn down.
+		// Reap any process that the failed runtime left in the container. It is now the keeper's child, and as a zombie
+		// it would block the teardown of the container's PID namespace.
 		process.ReapZombies(comm(r.Command[0]))
 		return 0, nil, err
 	}
@@ -164,7 +165,7 @@ func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile 
 	return pid, terminal, err
 }
 
-// comm returns the name that the kernel gives a process that runs the binary: at most 15 bytes.
+// comm returns the kernel's process name for binary: the base name, truncated to 15 bytes.
 func comm(binary string) string {
 	name := filepath.Base(binary)
 	return name[:min(len(name), 15)]
@@ -182,8 +183,8 @@ func (r Runtime) commandContext(ctx context.Context, id string, args ...string) 
 	return exec.CommandContext(ctx, r.Command[0], all...)
 }
 
-// run runs a command. If it fails, the error is the last one in the runtime's log, since standard error may be the
-// container's.
+// run runs cmd. On failure it returns the last error from the runtime's log, because stderr may belong to the
+// container.
 func (r Runtime) run(id string, cmd *exec.Cmd) error {
 	err := cmd.Run()
 	if err == nil {

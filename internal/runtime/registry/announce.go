@@ -13,18 +13,19 @@ import (
 )
 
 const (
-	// The ConfigMap in kube-public and its key, from KEP-1755.
+	// KEP-1755 defines this name and key for the ConfigMap in kube-public that advertises a local registry.
 	hostingName, hostingKey = "local-registry-hosting", "localRegistryHosting.v1"
-	// nodeAnnotation names the hosting server. A ConfigMap without it describes a registry that is not proa's.
+	// nodeAnnotation names the server that hosts the registry. A ConfigMap without it describes an external registry.
 	nodeAnnotation = "proa.dev/registry-node"
 
 	helpURL = "https://github.com/proa-project/proa/blob/main/docs/guides/development.md"
 )
 
-// announcement is the content of the ConfigMap.
+// announcement is the registry's location, as published in the local-registry-hosting ConfigMap.
 type announcement struct{ node, address string }
 
-// announced returns the announcement, and the ConfigMap's resource version, which is empty if there is none.
+// announced reads the local-registry-hosting ConfigMap. version is its resource version, or "" if the ConfigMap does
+// not exist.
 func announced(ctx context.Context, client kubernetes.Interface) (a announcement, version string, err error) {
 	found, err := client.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, hostingName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -34,11 +35,11 @@ func announced(ctx context.Context, client kubernetes.Interface) (a announcement
 		return a, "", err
 	}
 	var hosting struct{ Host string }
-	_ = yaml.Unmarshal([]byte(found.Data[hostingKey]), &hosting) // an invalid one has no address
+	_ = yaml.Unmarshal([]byte(found.Data[hostingKey]), &hosting) // invalid YAML yields an empty address
 	return announcement{node: found.Annotations[nodeAnnotation], address: hosting.Host}, found.ResourceVersion, nil
 }
 
-// announce writes the ConfigMap, unless it belongs to another registry.
+// announce writes the local-registry-hosting ConfigMap, unless it belongs to another registry.
 func announce(ctx context.Context, client kubernetes.Interface, want announcement) error {
 	have, version, err := announced(ctx, client)
 	if err != nil || have == want {
@@ -54,12 +55,13 @@ func announce(ctx context.Context, client kubernetes.Interface, want announcemen
 	case have.node == want.node:
 		_, err = configMaps.Update(ctx, object, metav1.UpdateOptions{})
 	default:
-		err = fmt.Errorf("the cluster has another registry, at %q; if that is gone, run: kubectl delete configmap -n %s %s", have.address, metav1.NamespacePublic, hostingName)
+		err = fmt.Errorf("the cluster has another registry, at %q; if it no longer exists, run: kubectl delete configmap -n %s %s", have.address, metav1.NamespacePublic, hostingName)
 	}
 	return err
 }
 
-// Withdraw removes the announcement that a node has made in an earlier run. It retries until ctx is cancelled.
+// Withdraw deletes the local-registry-hosting ConfigMap if node published it in an earlier run. It retries until ctx is
+// cancelled.
 func Withdraw(ctx context.Context, client kubernetes.Interface, node string) error {
 	return wait.PollUntilContextCancel(ctx, retryInterval, true, func(ctx context.Context) (bool, error) {
 		have, version, err := announced(ctx, client)

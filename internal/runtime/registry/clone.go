@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/registry/storage"
 )
 
-// Inherit lets a cloned image store stand in for the registry of its source, if that has one. The store has pulled
-// every tag that was pushed, so the registry's files need not be copied.
+// Inherit lets a cloned cluster run images from the source cluster's registry, if there is one. The cloned image store
+// already has every pushed tag, so the registry's files are not copied.
 func Inherit(from, to layout.Layout) error {
 	blobs, err := storage.Digests(dir(from))
 	if err != nil {
@@ -19,7 +19,7 @@ func Inherit(from, to layout.Layout) error {
 	return images.Inherit(from.Images(), to.Images(), addressOf(readNumber(from, portFile)), blobs)
 }
 
-// IsAnnouncement reports whether a ConfigMap announces a registry that a server of the cluster hosts.
+// IsAnnouncement reports whether m is the ConfigMap that advertises the cluster's built-in registry.
 func IsAnnouncement(m *v1.ConfigMap) bool {
 	return m.Namespace == metav1.NamespacePublic && m.Name == hostingName && m.Annotations[nodeAnnotation] != ""
 }

@@ -17,15 +17,16 @@ import (
 )
 
 const (
-	// pushWait is how long a push waits for the nodes. Their pulls continue until pullTimeout.
+	// pushWait is how long a push waits for the nodes to pull the image. The pulls continue in the background until
+	// pullTimeout.
 	pushWait    = 10 * time.Second
 	pullTimeout = 30 * time.Minute
 
 	parallelNodes = 16
 )
 
-// distribute makes all Ready nodes pull a pushed image. That moves the tag for pods with any pull policy, and wakes those
-// that wait for it.
+// distribute makes all Ready nodes pull a pushed image. New pods then use the image regardless of pull policy, and pods
+// that are waiting for it are woken.
 func (r *Registry) distribute(ctx context.Context, p api.Push) error {
 	if !p.Manifest.Image {
 		return nil
@@ -40,7 +41,7 @@ func (r *Registry) distribute(ctx context.Context, p api.Push) error {
 	}
 }
 
-// pullOnNodes logs every node's error, and returns the first.
+// pullOnNodes pulls a pushed image on all Ready nodes. It logs every error and returns the first.
 func (r *Registry) pullOnNodes(ctx context.Context, p api.Push) error {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
@@ -48,7 +49,8 @@ func (r *Registry) pullOnNodes(ctx context.Context, p api.Push) error {
 	if err != nil {
 		return err
 	}
-	// Through an SSH tunnel, the client may have used another port.
+	// Use the registry's own port in the image name, because a client behind an SSH tunnel may have used a different
+	// port.
 	name := net.JoinHostPort((&url.URL{Host: p.Host}).Hostname(), fmt.Sprint(r.port.Load())) + "/" + p.Repository
 	var g errgroup.Group
 	g.SetLimit(parallelNodes)
@@ -70,8 +72,8 @@ func (r *Registry) pullOnNodes(ctx context.Context, p api.Push) error {
 
 func isReady(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
 
-// pull pulls a tag. The store may share a running pull that resolved the tag before the push, so any other result than
-// the pushed image gets a second attempt.
+// pull pulls a tag, and retries once unless the result is the pushed image. The first attempt may have joined a running
+// pull that resolved the tag before the push.
 func pull(ctx context.Context, store images.Manager, tagged, pushed string) error {
 	img, err := store.Pull(ctx, tagged, images.PullOptions{})
 	if !slices.Contains(img.Digests, pushed) {

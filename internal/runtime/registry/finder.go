@@ -27,13 +27,13 @@ const probeTimeout = 5 * time.Second
 // Finder tells a node's image store which image names belong to the cluster's registry.
 type Finder struct {
 	gateway gatewayTransport
-	file    string // holds port, because the node may restart while no API server responds
+	file    string // persists port, in case the node restarts while no API server responds
 
 	mu   sync.Mutex
-	port string // where the registry was last found, or ""
+	port string // the registry's last known port, or ""
 }
 
-// NewFinder returns a Finder that uses the Gateway at a path of the API server, and keeps its state in a directory.
+// NewFinder returns a Finder that uses the Gateway served at path on the API server and keeps its state in stateDir.
 func NewFinder(config *rest.Config, path, stateDir string) (*Finder, error) {
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
@@ -47,7 +47,7 @@ func NewFinder(config *rest.Config, path, stateDir string) (*Finder, error) {
 	return f, err
 }
 
-// Transport returns the transport for a registry host if that is the cluster's registry, and otherwise nil.
+// Transport returns a transport if host is the cluster's built-in registry, and nil otherwise.
 func (f *Finder) Transport(ctx context.Context, host string) http.RoundTripper {
 	port, ok := loopbackPort(host)
 	if !ok {
@@ -76,7 +76,7 @@ func (f *Finder) remember(port string) {
 	}
 }
 
-// probe returns the gateway's status for a host, or 0.
+// probe requests host's /v2 endpoint through the Gateway and returns the HTTP status, or 0 if the request fails.
 func (f *Finder) probe(ctx context.Context, host string) int {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -117,7 +117,7 @@ func (t gatewayTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	resp.Request = req
 	if size, err := strconv.ParseInt(resp.Header.Get("Content-Length"), 10, 64); err == nil {
-		resp.ContentLength = size // the in-process transport leaves it unknown
+		resp.ContentLength = size // the in-process transport does not set ContentLength
 	}
 	return resp, nil
 }

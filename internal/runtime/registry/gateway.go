@@ -11,14 +11,14 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// NodePath is where the hosting node's HTTPS server has Registry.ReadOnly.
+// NodePath is the URL path at which the hosting node's HTTPS server serves Registry.ReadOnly.
 const NodePath = "/registry"
 
 // Gateway serves pulls at an API server, for paths of the form PORT/v2/…. It responds with 404 unless the cluster has a
 // registry at that port.
 type Gateway struct {
-	Local *Registry // nil if this server hosts none
-	// Client and Transport lead to the API server, with access to nodes/proxy.
+	Local *Registry // nil if this server does not host the registry
+	// Client and Transport connect to the API server and need permission for nodes/proxy.
 	Client    kubernetes.Interface
 	Transport http.RoundTripper
 }
@@ -27,14 +27,14 @@ type Gateway struct {
 func (g Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	port, rest, _ := strings.Cut(r.URL.Path, "/")
 	if r.Method != http.MethodGet && r.Method != http.MethodHead || !staysInRegistry(rest) {
-		http.Error(w, "only pulls are possible here", http.StatusBadRequest)
+		http.Error(w, "this endpoint supports only image pulls", http.StatusBadRequest)
 		return
 	}
 	if address, _ := g.Local.State(); address == addressOf(port) {
 		http.StripPrefix(port, g.Local.ReadOnly()).ServeHTTP(w, r)
 		return
 	}
-	// In-process requests would inherit this one's user and audit event.
+	// Use a fresh context, because in-process API requests would inherit r's user and audit event.
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer context.AfterFunc(r.Context(), cancel)()
@@ -43,17 +43,19 @@ func (g Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case a.address != addressOf(port) || len(validation.IsDNS1123Subdomain(a.node)) > 0:
 		http.NotFound(w, r)
-	case rest != "v2": // the registry exists even while its server is down
+	case rest != "v2": // a /v2 probe gets 200 without forwarding, so it succeeds while the hosting server is down
 		g.forward(w, r.WithContext(ctx), a.node, rest)
 	}
 }
 
-// staysInRegistry reports whether a path is safe to append to NodePath. The rest of a node's API can run commands.
+// staysInRegistry reports whether a path is safe to append to NodePath. A path that escaped NodePath could reach node
+// endpoints that run commands.
 func staysInRegistry(p string) bool {
 	return strings.HasPrefix(p+"/", "v2/") && path.Clean(p) == p && !strings.ContainsAny(p, `%?#\`)
 }
 
-// forward proxies a request with the server's credentials, so it passes on only the path and the Range header.
+// forward proxies a request to the hosting node. It uses the server's credentials, so it forwards only the path and the
+// Range header.
 func (g Gateway) forward(w http.ResponseWriter, r *http.Request, node, rest string) {
 	proxy := httputil.ReverseProxy{Transport: g.Transport, Rewrite: func(p *httputil.ProxyRequest) {
 		p.Out.URL = g.Client.CoreV1().RESTClient().Get().Resource("nodes").Name(node).SubResource("proxy").Suffix(NodePath, rest).URL()

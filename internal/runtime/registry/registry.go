@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/registry/storage"
 )
 
-// retryInterval is the time between attempts to get the port or to change the announcement.
+// retryInterval is the delay between attempts to bind the port or update the registry's ConfigMap.
 const retryInterval = 2 * time.Second
 
 const startTimeout = 30 * time.Second
@@ -28,14 +28,14 @@ const startTimeout = 30 * time.Second
 // Config configures a Registry.
 type Config struct {
 	Layout layout.Layout
-	Node   string // of this server
+	Node   string // this server's node name
 	// Port is the port to listen at. If AnyPort is set, the port of the previous run is used instead; on the first run,
 	// the first free port from Port upwards is used.
 	Port    int
 	AnyPort bool
-	// Socket creates sockets of the host; nil = this process is in the host's namespaces.
+	// Socket creates sockets in the host's namespaces. It may be nil if this process already runs in them.
 	Socket loopback.SocketFunc
-	// Owner is the host's ID of the user who has access unless SetOwner names one.
+	// Owner is the host UID of the user who has access. SetOwner overrides it.
 	Owner    int
 	Rootless bool
 	Client   kubernetes.Interface
@@ -44,12 +44,12 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Registry is the registry on the server that hosts it.
+// Registry is the cluster's built-in image registry. It runs on one server.
 type Registry struct {
 	config  Config
 	storage *storage.Storage
-	port    atomic.Int64           // 0 until it serves
-	problem atomic.Pointer[string] // why it does not
+	port    atomic.Int64           // 0 until the registry is serving
+	problem atomic.Pointer[string] // the last startup error
 }
 
 // Open opens the registry's files.
@@ -64,7 +64,8 @@ func Open(c Config) (*Registry, error) {
 	return &Registry{config: c, storage: files}, nil
 }
 
-// State returns the address once the registry accepts pushes, or else the obstacle, if any. r may be nil.
+// State returns the registry's address once it accepts pushes. Until then, problem is the last startup error, if any. r
+// may be nil.
 func (r *Registry) State() (address, problem string) {
 	switch {
 	case r == nil:
@@ -76,8 +77,8 @@ func (r *Registry) State() (address, problem string) {
 	return address, problem
 }
 
-// Await polls the State of a registry in another process until it has an address. A problem counts only if it outlasts
-// a retry, because the user may just have removed the cause.
+// Await polls the State of a registry in another process until it has an address. It returns a startup error only if
+// the error persists after the registry's next retry, because the user may just have fixed the cause.
 func Await(ctx context.Context, state func(context.Context) (address, problem string, err error)) (address string, err error) {
 	began := time.Now()
 	err = wait.PollUntilContextTimeout(ctx, 20*time.Millisecond, startTimeout, true, func(ctx context.Context) (_ bool, err error) {
@@ -95,7 +96,7 @@ func addressOf(port any) string { return fmt.Sprint("localhost:", port) }
 // ReadOnly returns the handler for pulls by nodes.
 func (r *Registry) ReadOnly() http.Handler { return api.Handler{Storage: r.storage} }
 
-// Run serves until ctx is cancelled. An occupied port must not stop the cluster, so Run waits for it.
+// Run serves until ctx is cancelled. An occupied port must not stop the cluster, so Run retries until the port is free.
 func (r *Registry) Run(ctx context.Context) error {
 	var listeners loopback.Listeners
 	err := wait.PollUntilContextCancel(ctx, retryInterval, true, func(ctx context.Context) (bool, error) {

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// gracePeriod protects the parts of a push that is in progress.
+	// gracePeriod is the minimum age of content before it is garbage collected. It protects pushes in progress.
 	gracePeriod     = time.Hour
 	collectInterval = 10 * time.Minute
 )
 
-// Collect periodically removes images without a permanent tag, unless this node's store still has them or a pod names them. It
-// returns when ctx is cancelled.
+// Collect periodically removes images that are untagged or have only a superseded Tilt build tag. It keeps images that are in
+// this node's store or referenced by a pod. It returns when ctx is cancelled.
 func (r *Registry) Collect(ctx context.Context) error {
 	for {
 		select {
@@ -85,7 +85,8 @@ func (r *Registry) Untag(names []string) (found bool, failed error) {
 	return found, failed
 }
 
-// ownTag splits an image name if it has a tag and this registry's address, even while the port is occupied. r may be nil.
+// ownTag returns the repository and tag of name if it is a tagged reference to this registry. It uses the saved port, so it
+// works even if the registry is not listening. r may be nil.
 func (r *Registry) ownTag(name string) (repository, tag string, ok bool) {
 	host, rest, _ := strings.Cut(name, "/")
 	port, ok := loopbackPort(host)

@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// These files hold one number each.
+// portFile and ownerFile store the registry's port and its owner's UID.
 const portFile, ownerFile = "port", "owner"
 
 // portCandidates is how many ports a new registry tries.
@@ -19,7 +19,7 @@ const portCandidates = 100
 
 func dir(l layout.Layout) string { return filepath.Join(l.Images(), "registry") }
 
-// readNumber returns 0 if the file is missing or unreadable.
+// readNumber returns the integer in file, or 0 if the file is missing or unreadable.
 func readNumber(l layout.Layout, file string) (n int) {
 	_ = atomicfile.ReadJSON(filepath.Join(dir(l), file), &n)
 	return n
@@ -49,5 +49,5 @@ func listen(c Config) (listeners loopback.Listeners, port int, err error) {
 			return listeners, port, err
 		}
 	}
-	return nil, 0, fmt.Errorf("port %d is in use: stop what listens there, or choose another one with --registry=PORT", first)
+	return nil, 0, fmt.Errorf("port %d is in use: stop the process that uses it, or choose another port with --registry=PORT", first)
 }

@@ -1,8 +1,8 @@
 // Package streaming serves the exec, attach and port-forward sessions of the container runtime. A session may be open
-// and idle for days, and there may be hundreds: an idle one takes a few kilobytes and goroutines.
+// and idle for days, and there may be hundreds, so an idle session uses only a few kilobytes and goroutines.
 //
-// In: a CRI request, for which the caller gets a single-use URL, and then that connection. Out: calls of the runtime
-// with the streams of the client.
+// A CRI request returns a single-use URL. When a client connects to that URL, the server calls the runtime with the
+// client's streams.
 //
-// The protocols of older clients are left to k8s.io/cri-streaming.
+// Older protocol versions are delegated to k8s.io/cri-streaming.
 package streaming

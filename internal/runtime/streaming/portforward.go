@@ -65,8 +65,8 @@ func checkForward(h http.Header) error {
 	return nil
 }
 
-// pair returns the other stream of the same connection. If there is none yet, the stream waits for it,
-// unless too many wait already.
+// pair returns the other stream with the same request ID. If that stream has not arrived yet, pair queues stream and
+// returns waits=true, unless maxHalves streams are already queued.
 func (f *forwarding) pair(stream *spdy.Stream) (other *spdy.Stream, waits bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -114,8 +114,8 @@ func isData(s *spdy.Stream) bool {
 	return s.Headers().Get(portforward.StreamType) == portforward.StreamTypeData
 }
 
-// requestID returns what the two streams of a connection have in common. Clients that send no ID open the stream of data
-// right after that of errors.
+// requestID returns the ID shared by a connection's data and error streams. Without a request ID header, it uses the
+// error stream's ID, because clients open the data stream immediately after the error stream.
 func requestID(s *spdy.Stream) string {
 	if id := s.Headers().Get(portforward.PortForwardRequestIDHeader); id != "" {
 		return id
@@ -129,8 +129,8 @@ func requestID(s *spdy.Stream) string {
 func (f *forwarding) forward(data, failure *spdy.Stream) {
 	port, _ := strconv.ParseInt(data.Headers().Get(portforward.PortHeader), 10, 32) // checkForward has validated the header
 	err := f.runtime.PortForward(f.ctx, f.sandbox, int32(port), data)
-	// A client that cancels a connection, such as a browser that leaves a page, closes the stream of data. That is no
-	// failure: kubectl port-forward would end all of its connections.
+	// A client that cancels a connection, such as a browser leaving a page, closes the data stream. Do not report that
+	// as an error, or kubectl port-forward would close all of its connections.
 	if err != nil && !errors.Is(err, io.ErrClosedPipe) {
 		_, _ = fmt.Fprintf(failure, "error forwarding port %d to pod %s, uid : %v", port, f.sandbox, err)
 		_, _ = data.Reset(), failure.Reset()

@@ -45,7 +45,7 @@ type waiting struct {
 	until   time.Time
 }
 
-// New returns a server that is reached at host, an IP address and a port.
+// New returns a Server whose session URLs use host, which has the form IP:port.
 func New(host string, runtime streaming.Runtime) (*Server, error) {
 	base := url.URL{Scheme: "http", Host: host}
 	cfg := streaming.DefaultConfig
@@ -66,7 +66,7 @@ func (s *Server) GetExec(r *runtimeapi.ExecRequest) (*runtimeapi.ExecResponse, e
 	return &runtimeapi.ExecResponse{Url: address}, err
 }
 
-// GetAttach returns the URL of a session with a container's own process.
+// GetAttach returns the URL of a session that attaches to a container's init process.
 func (s *Server) GetAttach(r *runtimeapi.AttachRequest) (*runtimeapi.AttachResponse, error) {
 	if err := checkStreams(r.Stdin, r.Stdout, r.Stderr, r.Tty); err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (s *Server) address(kind string, request any) (string, error) {
 	return s.base.JoinPath(kind, token).String(), nil
 }
 
-// take returns and removes the request that a token stands for.
+// take removes and returns the request for token. It returns nil if the token is unknown or expired.
 func (s *Server) take(token string) any {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,8 +120,7 @@ func (s *Server) take(token string) any {
 	return w.request
 }
 
-// ServeHTTP serves a connection to one of the addresses, over the network or from this process. It returns when the client
-// has gone.
+// ServeHTTP serves a session URL for a remote or in-process client. It returns when the client disconnects.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch q := s.take(path.Base(r.URL.Path)).(type) {
 	case *runtimeapi.ExecRequest:

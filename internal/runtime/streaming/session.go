@@ -22,13 +22,13 @@ import (
 	"github.com/proa-project/proa/internal/runtime/streaming/spdy"
 )
 
-// session is an exec or attach session that is to be connected with a client.
+// session is an exec or attach request that is ready to be connected to a client.
 type session struct {
 	stdin, stdout, stderr, tty bool
-	// run does the work. An utilexec.ExitError has the exit code of the command. Its context ends with the process, not with
-	// the client.
+	// run performs the exec or attach, and reports a nonzero exit code as a utilexec.ExitError. By default, a client
+	// disconnect does not cancel ctx.
 	run func(ctx context.Context, in io.Reader, out, errOut io.WriteCloser, sizes <-chan remotecommand.TerminalSize) error
-	// withClient also cancels run's context when the client disconnects.
+	// withClient makes a client disconnect cancel run's context.
 	withClient bool
 	failed     string // message prefix for errors from run
 }
@@ -51,7 +51,7 @@ func (s *Server) attachSession(q *runtimeapi.AttachRequest) session {
 	}
 }
 
-// streams holds the client's streams. Those that it did not request are nil.
+// streams holds the client's streams. Streams that the client did not request are nil.
 type streams struct {
 	in          io.Reader
 	out, errOut io.WriteCloser
@@ -67,10 +67,10 @@ func (s session) connect(ctx context.Context, c streams) {
 	}
 }
 
-// readSizes reads the sizes of the client's terminal until its stream or ctx is done.
+// readSizes forwards the client's terminal resize messages until the stream closes or ctx is done.
 func readSizes(ctx context.Context, from io.Reader, to chan<- remotecommand.TerminalSize) {
 	defer close(to)
-	const maxMessage = 4 << 10 // the decoder buffers a whole value
+	const maxMessage = 4 << 10 // limits memory, because the decoder buffers a whole JSON value
 	bounded := &io.LimitedReader{R: from}
 	for decoder := json.NewDecoder(bounded); ; {
 		bounded.N = maxMessage
@@ -86,7 +86,7 @@ func readSizes(ctx context.Context, from io.Reader, to chan<- remotecommand.Term
 	}
 }
 
-// status is the result of a session in the form that clients know.
+// status converts a session's result to the metav1.Status that clients expect.
 func (s session) status(err error) metav1.Status {
 	var exit utilexec.ExitError
 	switch {
@@ -138,7 +138,7 @@ func (s session) overSPDY(w http.ResponseWriter) {
 	_ = client.Serve() // a client disconnect is not an error
 }
 
-// context returns the context of run; client ends when the client has disconnected.
+// context returns the context for s.run. The client argument is a context that is cancelled when the client disconnects.
 func (s session) context(client context.Context) context.Context {
 	if s.withClient {
 		return client
@@ -222,7 +222,7 @@ func (s session) overWebSocket(w http.ResponseWriter, r *http.Request) {
 		s.connect(s.context(ctx), c)
 	}()
 	readSizes(ctx, channels[remotecommand.StreamResize], c.sizes) // returns when the connection closes
-	// When the session has ended first, the client may still be reading.
+	// If the session finished before the client disconnected, wait for the client to read the remaining output.
 	if ctx.Err() != nil {
 		<-closed
 	}

@@ -24,7 +24,8 @@ func (w lingeringWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return c, bufio.NewReadWriter(bufio.NewReaderSize(c, 16), buffered.Writer), nil // minimal size: c.reader is already buffered
 }
 
-// lingeringConn is closed by whichever side of the session finishes first, while the other side may still be reading.
+// lingeringConn is a connection whose Close lets the peer read the remaining data. Close may run concurrently with
+// Read, which then returns io.EOF.
 type lingeringConn struct {
 	net.Conn
 	reader  io.Reader

@@ -23,7 +23,7 @@ func testContainerLifecycle(t *testing.T, s *suite) {
 		t.Errorf("created: %v", st)
 	}
 	if st.Metadata.Name != "app" || st.Labels["container"] != "app" || st.Annotations["hash"] != "12345" || st.LogPath == "" {
-		t.Errorf("what the container was made with is not what is told: %v", st)
+		t.Errorf("the container status does not match its config: %v", st)
 	}
 	if st.ImageId == "" || st.ImageRef == "" || st.Image.GetImage() != s.Image {
 		t.Errorf("image %q, id %q, ref %q", st.Image.GetImage(), st.ImageId, st.ImageRef)
@@ -65,7 +65,7 @@ func testContainerRejected(t *testing.T, s *suite) {
 		t.Fatalf("the failed creation left something: %v", err)
 	}
 	if _, err = p.create(config); err == nil {
-		t.Error("two containers of one name and attempt")
+		t.Error("a duplicate container name and attempt was accepted")
 	}
 	config.Metadata.Attempt = 1
 	if _, err = p.create(config); err != nil {
@@ -150,7 +150,7 @@ func testStartError(t *testing.T, s *suite) {
 	}
 }
 
-// obeys exits with code 3 on TERM and 4 on USR1.
+// obeys is a script that exits with code 3 on SIGTERM and code 4 on SIGUSR1.
 const obeys = "trap 'exit 3' TERM; trap 'exit 4' USR1; echo ready; " + idle
 
 // waitReady waits until a script has set its traps.

@@ -1,7 +1,5 @@
-// Package critests is a conformance suite that drives a CRI runtime over its socket. It runs over our own service with
-// the keeper's fake and with real processes, and can be pointed at any other runtime: it knows nothing but the CRI's
-// clients.
+// Package critests is a conformance suite that tests a CRI runtime through its socket. It runs against proa's service
+// with both the fake and the real keeper. It uses only the CRI clients, so it also works with other runtimes.
 //
-// There is one file per topic. Tests that look at the kernel's side of a container (who the process is, what it may do,
-// what it has mounted) run where [Target].Kernel is set.
+// There is one file per topic. Tests of kernel state (users, privileges, mounts) run only if [Target].Kernel is set.
 package critests

@@ -49,7 +49,7 @@ func testEvents(t *testing.T, s *suite) {
 		}
 		if e.ContainerId == id && e.ContainerEventType == runtimeapi.ContainerEventType_CONTAINER_STOPPED_EVENT {
 			if len(e.ContainersStatuses) != 1 || e.ContainersStatuses[0].ExitCode != 3 {
-				t.Errorf("the event of the end carries %v", e.ContainersStatuses)
+				t.Errorf("the stop event has the statuses %v", e.ContainersStatuses)
 			}
 		}
 	}

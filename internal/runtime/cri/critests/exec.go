@@ -39,7 +39,7 @@ func testExecSyncTimeout(t *testing.T, s *suite) {
 	}
 	if s.Kernel {
 		eventually(t, "the command is killed", func() bool { return !strings.Contains(p.sh(id, "ps"), "sleep 1000") })
-		// Unlike containerd, which leaks the children of every probe that times out.
+		// A timeout also kills the command's children. (containerd leaks the children of every probe that times out.)
 		_, err = s.rt.ExecSync(within(t), &runtimeapi.ExecSyncRequest{ContainerId: id, Cmd: []string{"sh", "-c", "sleep 1000 & wait"}, Timeout: 1})
 		wantCode(t, err, codes.DeadlineExceeded, "a command whose child takes too long")
 		eventually(t, "the child is killed", func() bool { return !strings.Contains(p.sh(id, "ps"), "sleep 1000") })
@@ -62,10 +62,10 @@ func testExecSyncRejected(t *testing.T, s *suite) {
 		t.Fatal(err)
 	}
 	if err := try(id); err == nil {
-		t.Error("exec of nothing")
+		t.Error("an empty command was accepted")
 	}
 	if err := try(id, "no-such-command"); err == nil || !strings.Contains(err.Error(), `"no-such-command": executable file not found in $PATH`) {
-		t.Errorf("exec of what is not there: %v", err)
+		t.Errorf("exec of a missing command: %v", err)
 	}
 }
 
@@ -81,7 +81,7 @@ func testExecSyncOutputLimit(t *testing.T, s *suite) {
 func testExecSyncBackgroundChild(t *testing.T, s *suite) {
 	p := s.pod(t)
 	id := p.run("app", idle)
-	// As with containerd, the call lasts until a child has closed the output too.
+	// As with containerd, ExecSync returns only after the command's children have closed its output too.
 	if r := p.exec(id, "sh", "-c", "(sleep 1; echo late) & echo started"); string(r.Stdout) != "started\nlate\n" {
 		t.Errorf("response with a child that writes late: %v", r)
 	}
@@ -90,7 +90,7 @@ func testExecSyncBackgroundChild(t *testing.T, s *suite) {
 	}
 }
 
-// stream runs a streaming call at the URL that the runtime gave.
+// stream connects to a streaming URL returned by the runtime and runs the session.
 func stream(t *testing.T, address string, opts remotecommand.StreamOptions) error {
 	t.Helper()
 	return streamWithin(within(t), t, address, opts)

@@ -53,9 +53,9 @@ func testMounts(t *testing.T, s *suite) {
 		t.Errorf("options %q", got)
 	}
 	if len(p.container(id).Mounts) != 5 {
-		t.Errorf("told %v", p.container(id).Mounts)
+		t.Errorf("unexpected status: %v", p.container(id).Mounts)
 	}
-	// A removal must leave what was mounted alone.
+	// Removing the container must not delete the host files that it mounted.
 	must(s.rt.RemoveContainer(within(t), &runtimeapi.RemoveContainerRequest{ContainerId: id}))(t)
 	if data, err := os.ReadFile(filepath.Join(dir, "ro/file")); err != nil || string(data) != "two" {
 		t.Errorf("the host's file after the removal: %q, %v", data, err)
@@ -78,7 +78,7 @@ func testMountRejected(t *testing.T, s *suite) {
 	}
 }
 
-// sharedDir is a directory on a dedicated shared mount.
+// sharedDir returns a directory on a dedicated shared mount.
 func sharedDir(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -153,7 +153,7 @@ func testImageVolume(t *testing.T, s *suite) {
 	config := p.containerConfig("lost", idle)
 	config.Mounts = []*runtimeapi.Mount{{ContainerPath: "/part", Image: &runtimeapi.ImageSpec{Image: s.Image}, ImageSubPath: "no/such", Readonly: true}}
 	if _, err := p.create(config); err == nil {
-		t.Error("a sub path that is not there")
+		t.Error("a missing sub path was accepted")
 	}
 }
 
@@ -168,6 +168,6 @@ func testDevices(t *testing.T, s *suite) {
 	config := p.containerConfig("lost", idle)
 	config.Devices = []*runtimeapi.Device{{HostPath: "/dev/no-such-device", ContainerPath: "/dev/x", Permissions: "r"}}
 	if _, err := p.create(config); err == nil {
-		t.Error("a device that is not there")
+		t.Error("a missing device was accepted")
 	}
 }

@@ -42,7 +42,7 @@ func testSandboxLifecycle(t *testing.T, s *suite) {
 		t.Errorf("status %v", st)
 	}
 	if st.Metadata.Name != p.config.Metadata.Name || st.Labels["suite"] != "critests" || st.Annotations["note"] != "kept as it is" {
-		t.Errorf("what the pod was made with is not what is told: %v", st)
+		t.Errorf("the sandbox status does not match its config: %v", st)
 	}
 	if _, err := netip.ParseAddr(st.GetNetwork().GetIp()); err != nil {
 		t.Errorf("address of the pod: %v", err)
@@ -64,7 +64,7 @@ func testSandboxLifecycle(t *testing.T, s *suite) {
 func testSandboxNames(t *testing.T, s *suite) {
 	p := s.pod(t)
 	if _, err := s.rt.RunPodSandbox(within(t), &runtimeapi.RunPodSandboxRequest{Config: p.config}); err == nil {
-		t.Error("two sandboxes of one name and attempt")
+		t.Error("a duplicate sandbox name and attempt was accepted")
 	}
 	next := s.podConfig(t)
 	next.Metadata.Name, next.Metadata.Uid, next.Metadata.Attempt = p.config.Metadata.Name, p.config.Metadata.Uid, 1

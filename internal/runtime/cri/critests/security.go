@@ -36,7 +36,7 @@ func testProcess(t *testing.T, s *suite) {
 	}
 }
 
-// identity prints uid, gid and all groups of the process itself.
+// identity is a script that prints its own UID, GID and supplementary groups.
 const identity = `echo $(sed -n 's/^Uid:[^0-9]*\([0-9]*\).*/\1/p; s/^Gid:[^0-9]*\([0-9]*\).*/\1/p; s/^Groups:[[:space:]]*//p' /proc/self/status)`
 
 func testUsers(t *testing.T, s *suite) {
@@ -80,7 +80,7 @@ func testUsers(t *testing.T, s *suite) {
 
 	id := p.run("told", idle, withUser)
 	if u := p.container(id).GetUser().GetLinux(); u.GetUid() != 1000 || u.GetGid() != 1001 || len(u.SupplementalGroups) != 2 {
-		t.Errorf("told: %v", u)
+		t.Errorf("unexpected user in status: %v", u)
 	}
 	if got := p.sh(id, identity); got != "1000 1001 1001 1002" {
 		t.Errorf("exec runs as %s", got)
@@ -209,7 +209,7 @@ func testSeccomp(t *testing.T, s *suite) {
 	config := p.containerConfig("missing", idle)
 	config.Linux.SecurityContext.Seccomp = &runtimeapi.SecurityProfile{ProfileType: runtimeapi.SecurityProfile_Localhost, LocalhostRef: file + ".none"}
 	if _, err := p.create(config); err == nil {
-		t.Error("a profile that is not there")
+		t.Error("a missing seccomp profile was accepted")
 	}
 }
 
@@ -244,7 +244,7 @@ func testReadonlyRootfs(t *testing.T, s *suite) {
 	}
 }
 
-// nsOf is a process's namespace.
+// nsOf returns the identifier of a process's namespace of the given kind.
 func nsOf(t testing.TB, pid, kind string) string {
 	t.Helper()
 	l, err := os.Readlink(filepath.Join("/proc", pid, "ns", kind))
@@ -317,7 +317,7 @@ func testTargetPID(t *testing.T, s *suite) {
 	config := p.containerConfig("lost", idle)
 	config.Linux.SecurityContext.NamespaceOptions = &runtimeapi.NamespaceOption{Pid: runtimeapi.NamespaceMode_TARGET, TargetId: "none"}
 	if _, err := p.create(config); err == nil {
-		t.Error("a target that is not there")
+		t.Error("a missing target container was accepted")
 	}
 }
 
@@ -339,7 +339,7 @@ func testUserNamespace(t *testing.T, s *suite) {
 	p := s.pod(t, func(c *runtimeapi.PodSandboxConfig) {
 		c.Linux.SecurityContext.NamespaceOptions.UsernsOptions = &runtimeapi.UserNamespace{Mode: runtimeapi.NamespaceMode_POD, Uids: mapping, Gids: mapping}
 	})
-	// A volume comes from a directory that only root may traverse.
+	// The volume's source is in a directory that only the host's root user can traverse.
 	dir := t.TempDir()
 	if err := os.Chmod(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -374,7 +374,7 @@ func testSysctls(t *testing.T, s *suite) {
 	}
 }
 
-// testUnprivilegedPorts: in a network namespace of their own, pods may let any user listen on all ports and send pings.
+// testUnprivilegedPorts checks that the default sysctls let any user in a pod bind low ports and send pings.
 func testUnprivilegedPorts(t *testing.T, s *suite) {
 	const read = "cat /proc/sys/net/ipv4/ip_unprivileged_port_start /proc/sys/net/ipv4/ping_group_range"
 	for want, sysctls := range map[string]map[string]string{
@@ -404,7 +404,7 @@ func testLimits(t *testing.T, s *suite) {
 		t.Errorf("OOM score %s", got)
 	}
 	if got := p.container(id).GetResources().GetLinux(); got.GetMemoryLimitInBytes() != 64<<20 || got.GetCpuQuota() != 50000 {
-		t.Errorf("told %v", got)
+		t.Errorf("unexpected status: %v", got)
 	}
 }
 

@@ -71,7 +71,7 @@ func testMetrics(t *testing.T, s *suite) {
 		}
 		for _, m := range all {
 			if n, ok := labels[m.Name]; !ok || n != len(m.LabelValues) {
-				t.Errorf("metric %v was not announced so", m)
+				t.Errorf("metric %v does not match a descriptor", m)
 			}
 		}
 	}
@@ -132,7 +132,7 @@ func testUpdateResources(t *testing.T, s *suite) {
 	}
 	got := p.container(id).GetResources().GetLinux()
 	if got.GetMemoryLimitInBytes() != 128<<20 || got.GetCpuShares() != 102 {
-		t.Errorf("told after the update: %v", got)
+		t.Errorf("unexpected resources after the update: %v", got)
 	}
 	if s.Kernel {
 		if got := p.sh(id, memoryLimit); got != "134217728" {

@@ -20,15 +20,14 @@ import (
 // Target is a runtime under test.
 type Target struct {
 	Socket string // path of the CRI socket
-	// Image is present and has the busybox applets; ImageUser is the same
-	// with a user "tester" (uid 1000, gid 1001, also in group 1002), who is its
-	// default; it may be empty.
+	// Image names a local image with the busybox applets. ImageUser optionally names a similar image whose default user
+	// is "tester" (UID 1000, GID 1001, supplementary group 1002).
 	Image, ImageUser string
-	// CgroupParent is a directory below the cgroup root where groups may be created.
+	// CgroupParent is a directory below the cgroup root in which tests may create cgroups.
 	CgroupParent string
 	// Kernel is true if containers are real processes.
 	Kernel bool
-	// Without names tests that the target can't pass, each with the reason.
+	// Without maps the name of each test to skip to the reason why the target cannot pass it.
 	Without map[string]string
 	// Restart restarts the runtime's service on the same socket while containers keep running. It is nil if
 	// unsupported.
@@ -147,7 +146,7 @@ func within(t testing.TB) context.Context {
 	return ctx
 }
 
-// must returns the response of a call that may not fail.
+// must returns a function that fails the test if err is not nil, and returns resp otherwise.
 func must[R any](resp R, err error) func(t testing.TB) R {
 	return func(t testing.TB) R {
 		t.Helper()
@@ -165,7 +164,7 @@ func wantCode(t testing.TB, err error, want codes.Code, what string) {
 	}
 }
 
-// pod is a sandbox of a test, removed at its end.
+// pod is a sandbox that is removed when its test finishes.
 type pod struct {
 	*suite
 	t      testing.TB
@@ -225,7 +224,7 @@ func (p *pod) status() *runtimeapi.PodSandboxStatusResponse {
 // idle is a command that runs until it is killed; PID 1 of a namespace ignores SIGTERM without a handler.
 const idle = "while :; do sleep 0.05; done"
 
-// containerConfig runs a shell script.
+// containerConfig returns the config of a container that runs a shell script.
 func (p *pod) containerConfig(name, script string) *runtimeapi.ContainerConfig {
 	return &runtimeapi.ContainerConfig{
 		Metadata:    &runtimeapi.ContainerMetadata{Name: name},

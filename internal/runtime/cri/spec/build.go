@@ -14,8 +14,7 @@ import (
 // ErrInvalid marks errors caused by an invalid request.
 var ErrInvalid = errors.New("invalid container config")
 
-// invalidError is an error for which errors.Is(err, ErrInvalid) holds. Its text does not contain that of ErrInvalid,
-// because users read it.
+// invalidError matches ErrInvalid in errors.Is without adding ErrInvalid's text to the user-facing message.
 type invalidError struct{ error }
 
 func (invalidError) Is(target error) bool { return target == ErrInvalid }
@@ -23,7 +22,7 @@ func (e invalidError) Unwrap() error      { return e.error }
 
 func invalid(format string, args ...any) error { return invalidError{fmt.Errorf(format, args...)} }
 
-// Input has everything that decides how a container runs.
+// Input holds all data needed to build a container's OCI spec.
 type Input struct {
 	Config  *runtimeapi.ContainerConfig
 	Pod     *runtimeapi.PodSandboxConfig
@@ -32,14 +31,14 @@ type Input struct {
 	Image   ocispec.ImageConfig
 
 	Rootfs     string // mounted root file system
-	CgroupPath string // below each controller's root
+	CgroupPath string // relative to each cgroup controller's root
 	// TargetPID is the init process of the container whose PID namespace is joined in namespace mode TARGET.
 	TargetPID int
-	// Passwd and Group are the contents of the image's files, nil if it does not have them.
+	// Passwd and Group hold the image's /etc/passwd and /etc/group, or nil if the file is missing.
 	Passwd, Group []byte
-	// Mounts are the sources of Config.Mounts, in the same order: with symbolic links followed, and images mounted.
+	// Mounts holds the resolved host path for each entry of Config.Mounts. Image volumes are already mounted there.
 	Mounts []string
-	// Volumes are the directories on the host for the volumes that the image declares, by their path in the container.
+	// Volumes maps the container path of each volume declared by the image to its host directory.
 	Volumes map[string]string
 	// Devices are the host's devices for each of Config.Devices, in the same order.
 	Devices [][]specs.LinuxDevice
@@ -51,14 +50,14 @@ type Input struct {
 
 // Sandbox has the namespaces and files that a container shares with its pod.
 type Sandbox struct {
-	NetNS, IPCNS, UTSNS, PIDNS, UserNS string // paths; "" = the host's
+	NetNS, IPCNS, UTSNS, PIDNS, UserNS string // namespace paths; "" = share the host's namespace
 	UIDMappings, GIDMappings           []specs.LinuxIDMapping
 	Shm                                string // directory of the pod's /dev/shm; "" = the host's
 	ResolvConf, Hostname, Hosts        string // files mounted below /etc; "" = none
 }
 
-// SELinuxLabels are full contexts, like "system_u:system_r:container_t:s0:c1,c2": of the container's
-// processes, which privileged ones don't get, and of the files that it may use.
+// SELinuxLabels holds full contexts, such as "system_u:system_r:container_t:s0:c1,c2". Process labels the processes of an
+// unprivileged container, and Mount labels the container's files.
 type SELinuxLabels struct{ Process, Mount string }
 
 // Host describes the features of this host.
@@ -73,10 +72,10 @@ type Host struct {
 	HugeTLB                bool
 	Hostname               string
 	Capabilities           []string // capabilities that this process can grant, as CAP_…
-	// Devices of the host, for privileged containers.
+	// Devices lists the host's devices, which privileged containers receive.
 	Devices []specs.LinuxDevice
-	// CgroupOptions are the options of the host's cgroup2 file system, for privileged containers. They have no
-	// cgroup namespace, so their mount replaces these options, such as nsdelegate, for the whole host.
+	// CgroupOptions are the host's cgroup2 mount options, such as nsdelegate. Privileged containers must repeat them:
+	// without a cgroup namespace, mounting cgroup2 replaces the options for the whole host.
 	CgroupOptions []string
 	// MinOOMScoreAdj is the lowest score that may be set without CAP_SYS_RESOURCE.
 	MinOOMScoreAdj int
@@ -88,7 +87,7 @@ func (in *Input) security() *runtimeapi.LinuxContainerSecurityContext {
 
 func (in *Input) privileged() bool { return in.security().GetPrivileged() }
 
-// Build returns the OCI spec of a container. Errors that the caller of the CRI has to fix wrap ErrInvalid.
+// Build returns the OCI spec of a container. Errors caused by the request wrap ErrInvalid.
 func Build(in Input) (*specs.Spec, error) {
 	s := &specs.Spec{
 		Version: specs.Version,
@@ -107,8 +106,8 @@ func Build(in Input) (*specs.Spec, error) {
 	return s, nil
 }
 
-// checkStrings rejects NUL in names that are passed to system calls, where it would truncate the string. The API allows it.
-// The keeper checks the process, so that the container fails to start, as with runc.
+// checkStrings rejects NUL bytes, which the API allows but which would truncate strings passed to system calls. Process
+// fields are checked by the keeper instead, so that they cause a start error, as with runc.
 func checkStrings(_ *Input, s *specs.Spec) error {
 	hasNUL := func(text string) bool { return strings.ContainsRune(text, 0) }
 	names := []string{s.Process.ApparmorProfile}

@@ -70,7 +70,8 @@ func capabilities(in *Input) (granted, ambient []string, err error) {
 		return nil, nil, err
 	}
 	for _, n := range c.GetDropCapabilities() {
-		// containerd ignores a name with the prefix here too, which leaves a privilege that the pod meant to drop.
+		// Unlike containerd, accept the CAP_ prefix here. Ignoring the name would keep a capability that the pod meant
+		// to drop.
 		name := "CAP_" + strings.TrimPrefix(strings.ToUpper(n), "CAP_")
 		drop := func(have string) bool { return have == name }
 		set, ambient = slices.DeleteFunc(set, drop), slices.DeleteFunc(ambient, drop)

@@ -7,7 +7,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-// setDevices adds the requested devices and the rules for their use. libcontainer adds the usual ones (null, zero,
+// setDevices adds the requested devices and their cgroup rules. libcontainer adds the standard devices (null, zero,
 // random, tty, pts …).
 func setDevices(in *Input, s *specs.Spec) error {
 	if s.Linux.Resources == nil {

@@ -12,8 +12,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// setMounts sets the mounts of the kernel's file systems, of the pod's files and of the container's config. The
-// config's replace others at the same path. Parents come before the paths below them.
+// setMounts combines the kernel file systems, the pod's files and the configured mounts. A configured mount overrides
+// any other mount at the same path. Parent directories are mounted first.
 func setMounts(in *Input, s *specs.Spec) error {
 	own, err := ownMounts(in, s)
 	if err != nil {
@@ -29,7 +29,7 @@ func setMounts(in *Input, s *specs.Spec) error {
 	kernel, pod := free(kernelMounts(in)), free(podMounts(in))
 	if dev := slices.IndexFunc(own, func(m specs.Mount) bool { return m.Destination == "/dev" }); dev >= 0 {
 		// A volume at /dev provides its own pts and mqueue. A mount inside a Bidirectional volume would permanently
-		// shadow the host's, so such a volume also keeps its own shm.
+		// shadow the host's mount, so in that case skip /dev/shm too.
 		kernel = slices.DeleteFunc(kernel, belowDev)
 		if slices.Contains(own[dev].Options, "rshared") {
 			pod = slices.DeleteFunc(pod, belowDev)
@@ -63,8 +63,8 @@ func kernelMounts(in *Input) []specs.Mount {
 		{Destination: "/sys", Type: "sysfs", Source: "sysfs", Options: []string{"nosuid", "noexec", "nodev", write}},
 		{Destination: "/sys/fs/cgroup", Type: "cgroup", Source: "cgroup", Options: append([]string{"nosuid", "noexec", "nodev", "relatime", write}, in.Host.CgroupOptions...)},
 	}
-	// In a user namespace sysfs can be mounted only if the network namespace belongs to it, and mqueue only if the IPC
-	// namespace does. The host's are bind-mounted otherwise.
+	// In a user namespace, mounting sysfs requires owning the network namespace, and mounting mqueue requires owning
+	// the IPC namespace. If the pod shares those namespaces with the host, bind-mount the host's file systems instead.
 	if in.Sandbox.UserNS != "" && in.Sandbox.NetNS == "" {
 		mounts[4] = specs.Mount{Destination: "/sys", Type: "bind", Source: "/sys", Options: []string{"rbind", "rprivate", "nosuid", "noexec", "nodev", "rro"}}
 	}
@@ -74,8 +74,8 @@ func kernelMounts(in *Input) []specs.Mount {
 	return mounts
 }
 
-// ttyGroup is the group tty on nearly every distribution. It owns the container's terminals, so that users can write to
-// them.
+// ttyGroup is the GID of the tty group on nearly every distribution. It owns the container's terminals, so that users
+// can write to them.
 const ttyGroup = 5
 
 func mapped(mappings []specs.LinuxIDMapping, id uint32) bool {
@@ -111,7 +111,8 @@ func podMounts(in *Input) []specs.Mount {
 	return mounts
 }
 
-// volumeMounts mounts the volumes that the image declares. They are writable also when the root file system is not.
+// volumeMounts returns mounts for the volumes that the image declares. They are writable even with a read-only root
+// file system.
 func volumeMounts(in *Input) []specs.Mount {
 	var out []specs.Mount
 	for _, at := range slices.Sorted(maps.Keys(in.Volumes)) {
@@ -168,9 +169,9 @@ func mountOptions(m *runtimeapi.Mount) ([]string, error) {
 	}
 	switch {
 	case m.RecursiveReadOnly && !m.Readonly:
-		return nil, invalid("recursive read-only asks for a read-only mount")
+		return nil, invalid("recursive read-only requires a read-only mount")
 	case m.RecursiveReadOnly && m.Propagation != runtimeapi.MountPropagation_PROPAGATION_PRIVATE:
-		return nil, invalid("recursive read-only asks for private propagation")
+		return nil, invalid("recursive read-only requires private propagation")
 	case m.RecursiveReadOnly:
 		options = append(options, "rro")
 	case m.Readonly:

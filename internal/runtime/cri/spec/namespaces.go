@@ -7,8 +7,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// setNamespaces makes the container join the sandbox's namespaces. It has a mount namespace of its own, and a PID
-// namespace as its config specifies.
+// setNamespaces makes the container join the sandbox's namespaces. The container gets a new mount namespace, and its
+// config selects the PID namespace.
 func setNamespaces(in *Input, s *specs.Spec) error {
 	ns := []specs.LinuxNamespace{{Type: specs.MountNamespace}}
 	join := func(kind specs.LinuxNamespaceType, path string) {
@@ -28,7 +28,8 @@ func setNamespaces(in *Input, s *specs.Spec) error {
 	if pid != nil {
 		ns = append(ns, *pid)
 	}
-	// cgroup v1 needs no namespace: only the container's own cgroups are mounted. Privileged containers see the host's.
+	// cgroup v1 needs no namespace: only the container's own cgroups are mounted. Privileged containers stay in the
+	// host's cgroup namespace.
 	if in.Host.CgroupV2 && !in.privileged() {
 		ns = append(ns, specs.LinuxNamespace{Type: specs.CgroupNamespace})
 	}
@@ -45,7 +46,7 @@ func pidNamespace(in *Input) (*specs.LinuxNamespace, error) {
 		return nil, nil
 	case runtimeapi.NamespaceMode_POD:
 		if in.Sandbox.PIDNS == "" {
-			return nil, invalid("the container asks for the pod's PID namespace, and the pod has none")
+			return nil, invalid("the container requests the pod's PID namespace, but the pod has none")
 		}
 		return &specs.LinuxNamespace{Type: specs.PIDNamespace, Path: in.Sandbox.PIDNS}, nil
 	case runtimeapi.NamespaceMode_TARGET:

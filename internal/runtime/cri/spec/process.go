@@ -28,7 +28,7 @@ func setProcess(in *Input, s *specs.Spec) error {
 }
 
 // arguments returns the command as Kubernetes documents it: the container's command replaces the image's entrypoint and
-// cmd, args alone replace only the cmd.
+// cmd, while args alone replace only the cmd.
 func arguments(in *Input) ([]string, error) {
 	command, args := in.Config.Command, in.Config.Args
 	if len(command) == 0 {
@@ -72,7 +72,7 @@ func environment(in *Input) []string {
 	return env.list
 }
 
-// variables is an environment in the order in which its names were first set.
+// variables holds environment variables in insertion order.
 type variables struct {
 	list  []string // NAME=value
 	index map[string]int

@@ -8,8 +8,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// DefaultMaskedPaths and DefaultReadonlyPaths are the paths for a config without a security context. A security context
-// has its own lists, in which empty and unset cannot be distinguished.
+// DefaultMaskedPaths and DefaultReadonlyPaths apply only to a config without a security context. The lists in a
+// security context are always used as given, because an empty list cannot be distinguished from an unset one.
 var (
 	DefaultMaskedPaths = []string{
 		"/proc/asound", "/proc/acpi", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats", "/proc/timer_list",
@@ -55,8 +55,8 @@ func setSeccomp(in *Input, s *specs.Spec) error {
 	return nil
 }
 
-// CommonSeccomp returns the default profiles of containers with the default capabilities and of those that drop all, as
-// the Pod Security Standard "restricted" wants it.
+// CommonSeccomp returns the default seccomp profile for two common capability sets: the default set, and the empty set
+// required by the "restricted" Pod Security Standard.
 func CommonSeccomp(h Host) []*specs.LinuxSeccomp {
 	var profiles []*specs.LinuxSeccomp
 	for _, granted := range [][]string{intersect(defaultCapabilities, h.Capabilities), nil} {
@@ -66,7 +66,8 @@ func CommonSeccomp(h Host) []*specs.LinuxSeccomp {
 	return profiles
 }
 
-// SeccompProfile returns the profile of a container, which the CRI has in two fields. The default is Unconfined.
+// SeccompProfile returns a container's seccomp profile from the current or the deprecated CRI field. The default is
+// Unconfined.
 func SeccompProfile(c *runtimeapi.ContainerConfig) *runtimeapi.SecurityProfile {
 	sc := c.GetLinux().GetSecurityContext()
 	if p := sc.GetSeccomp(); p != nil {

@@ -13,11 +13,11 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// setUser resolves the user and the groups of the process with the files of the image.
+// setUser resolves the process's user and groups using the image's /etc/passwd and /etc/group.
 //
-// The user is that of the container's config, by number or name, or the image's. The primary group is that of the
-// config, else the image's, else that of the user's entry in passwd, else 0. The other groups are those of the config
-// and, unless the policy is Strict, those that have the user as a member in /etc/group.
+// The user comes from the container config, by UID or name, and defaults to the image's user. The primary group comes
+// from the config, the image or the user's passwd entry, in that order, and defaults to 0. Supplementary groups come
+// from the config and, unless the policy is Strict, from the user's memberships in /etc/group.
 func setUser(in *Input, s *specs.Spec) error {
 	sc := in.security()
 	if sc.GetRunAsGroup() != nil && sc.GetRunAsUser() == nil && sc.GetRunAsUsername() == "" {
@@ -39,7 +39,7 @@ func setUser(in *Input, s *specs.Spec) error {
 		}
 		gid = g.Gid
 	}
-	// The primary group is among the supplementary ones as well, as after a login.
+	// The supplementary groups include the primary group, as they do after a login.
 	groups := []int{gid}
 	if sc.GetSupplementalGroupsPolicy() != runtimeapi.SupplementalGroupsPolicy_Strict {
 		groups = append(groups, u.Sgids...)
@@ -54,7 +54,7 @@ func setUser(in *Input, s *specs.Spec) error {
 	return validID("user", int64(u.Uid))
 }
 
-// userName returns the user without a group, and the group that the image names with it.
+// userName returns the user's name or UID. group is set only if the user comes from the image as "user:group".
 func userName(in *Input) (name, group string) {
 	sc := in.security()
 	if sc.GetRunAsUser() != nil {
@@ -71,7 +71,7 @@ func lookup(in *Input, userSpec string) (*user.ExecUser, error) {
 	return user.GetExecUser(userSpec, nil, reader(in.Passwd), reader(in.Group))
 }
 
-// reader returns an untyped nil for a file that does not exist.
+// reader returns a reader for file, or a nil interface if the file does not exist.
 func reader(file []byte) io.Reader {
 	if file == nil {
 		return nil
@@ -91,7 +91,7 @@ func groupIDs(groups []int) ([]uint32, error) {
 	return out, nil
 }
 
-// validID rejects numbers that do not fit the kernel's type; the largest value means "unchanged" in chown(2).
+// validID rejects IDs that do not fit in 32 bits, and also MaxUint32, which means "unchanged" in chown(2).
 func validID(kind string, id int64) error {
 	if id < 0 || id >= math.MaxUint32 {
 		return invalid("%s ID %d is out of range", kind, id)

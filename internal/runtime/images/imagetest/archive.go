@@ -67,7 +67,7 @@ func (b *Built) WriteOCILayout(dir, name string) error {
 // WriteDockerArchive writes a single image as "docker save" does.
 func (b *Built) WriteDockerArchive(w io.Writer, tags ...string) error {
 	if b.Config.Data == nil {
-		return fmt.Errorf("a docker archive holds no index")
+		return fmt.Errorf("a Docker archive cannot contain an image index")
 	}
 	config := b.Config.Digest.Encoded() + ".json"
 	entries := []entry{{config, b.Config.Data}}

@@ -15,7 +15,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// base is what programs expect to find in any image.
+// base returns a layer with the directories and files that programs expect in any image.
 func base() Layer {
 	return Layer{
 		{Path: "bin/"}, {Path: "dev/"}, {Path: "etc/"}, {Path: "proc/"}, {Path: "root/", Mode: 0o700}, {Path: "sys/"},
@@ -27,8 +27,8 @@ func base() Layer {
 	}
 }
 
-// Busybox is an image with all applets of Debian's busybox-static, which must be
-// installed. Its command is sh, like that of the well-known image.
+// Busybox builds an image with all applets of Debian's busybox-static, which must be installed. Its command is sh, as
+// in the official busybox image.
 func Busybox() (*Built, error) {
 	layer, err := BusyboxLayer()
 	if err != nil {
@@ -39,7 +39,7 @@ func Busybox() (*Built, error) {
 	}})
 }
 
-// BusyboxLayer is what [Busybox] consists of, as a base of other images.
+// BusyboxLayer returns the single layer of [Busybox], for use as the base of other images.
 func BusyboxLayer() (Layer, error) {
 	const path = "/bin/busybox"
 	binary, err := os.ReadFile(path)
@@ -62,11 +62,11 @@ func BusyboxLayer() (Layer, error) {
 	return layer, nil
 }
 
-// Nginx is an image of Debian's nginx, which must be installed, with busybox alongside it. It serves a welcome page on
-// port 80 in the foreground.
+// Nginx builds an image of Debian's nginx, which must be installed, with busybox alongside it. It serves a welcome page
+// on port 80 in the foreground.
 func Nginx() (*Built, error) { return NginxAt(80) }
 
-// NginxAt is Nginx on another port.
+// NginxAt is like Nginx but listens on the given port.
 func NginxAt(port int) (*Built, error) {
 	tools, err := BusyboxLayer()
 	if err != nil {

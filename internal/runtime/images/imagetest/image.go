@@ -5,7 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
-	_ "crypto/sha256" // for go-digest
+	_ "crypto/sha256" // registers SHA-256 for go-digest
 	"encoding/json"
 	"fmt"
 	"runtime"
@@ -17,7 +17,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// Media types of Docker's schema 2, for registries and archives of that kind.
+// These are the media types of Docker's image manifest schema 2.
 const (
 	dockerManifest = "application/vnd.docker.distribution.manifest.v2+json"
 	dockerIndex    = "application/vnd.docker.distribution.manifest.list.v2+json"
@@ -29,7 +29,7 @@ const (
 type File struct {
 	Path  string
 	Body  []byte
-	Mode  int64 // permissions with setuid, setgid and sticky; 0 = 0644, directories and programs 0755
+	Mode  int64 // permission, setuid, setgid and sticky bits; 0 = 0644, or 0755 for a directory
 	Link  string
 	Type  byte
 	UID   int
@@ -40,14 +40,14 @@ type File struct {
 // Layer is the files of one layer, in order.
 type Layer []File
 
-// Image is what Build makes an image of.
+// Image is the input of Build.
 type Image struct {
 	Layers   []Layer
 	Config   ocispec.ImageConfig
-	Platform ocispec.Platform // zero = this host's
+	Platform ocispec.Platform // defaults to the host's platform
 	Docker   bool             // Docker's media types instead of OCI's
-	Plain    bool             // the layers are not compressed, with OCI's media types only
-	Level    int              // of gzip; 0 = the fastest
+	Plain    bool             // leave layers uncompressed; requires OCI media types
+	Level    int              // gzip level; 0 = fastest
 }
 
 // Blob is content with its descriptor.
@@ -59,8 +59,8 @@ type Blob struct {
 // Built is an image, or an index of images, ready to be pushed or archived.
 type Built struct {
 	Target Blob   // the manifest or the index
-	Blobs  []Blob // all others: manifests of an index, configs, layers; each once
-	// DiffIDs and Config of a single image.
+	Blobs  []Blob // all other blobs (child manifests, configs, layers), deduplicated
+	// Config and DiffIDs are set only for a single image, not for an index.
 	Config  Blob
 	DiffIDs []digest.Digest
 	layers  []Blob
@@ -110,7 +110,7 @@ func Build(img Image) (*Built, error) {
 	return b, nil
 }
 
-// Index puts images for several platforms under one name.
+// Index combines images into a multi-platform index.
 func Index(docker bool, images ...*Built) (*Built, error) {
 	mediaType := ocispec.MediaTypeImageIndex
 	if docker {
@@ -129,10 +129,10 @@ func Index(docker bool, images ...*Built) (*Built, error) {
 	return b, err
 }
 
-// ID is the image's ID as the CRI has it: the digest of its config.
+// ID returns the CRI image ID, which is the digest of the config.
 func (b *Built) ID() string { return b.Config.Digest.String() }
 
-// LayerDigests are those of the compressed layers.
+// LayerDigests returns the digests of the compressed layers.
 func (b *Built) LayerDigests() (out []digest.Digest) {
 	for _, l := range b.layers {
 		out = append(out, l.Digest)

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An archive of a cache is a stream:
+// A cache archive has this format:
 //
 //	archiveStart
 //	for each layer: a line with a savedLayer, an OCI layer archive, and a line with the SHA-256 of both
@@ -41,7 +41,7 @@ type savedLayer struct {
 	Proofs  map[string]string `json:"proofs,omitempty"` // by originName
 }
 
-// Save writes all layers to w, and returns their number. Stores can use the cache meanwhile.
+// Save writes all layers to w and returns the layer count. Stores can use the cache concurrently.
 func (c *Cache) Save(ctx context.Context, w io.Writer) (layers int, err error) {
 	all, err := names(c.layersDir())
 	if err != nil {
@@ -60,7 +60,7 @@ func (c *Cache) Save(ctx context.Context, w io.Writer) (layers int, err error) {
 	return layers, out.Flush()
 }
 
-// saveLayer returns ErrMissing, and writes nothing, if the layer has been deleted.
+// saveLayer writes one layer to w. If the layer was deleted, it writes nothing and returns ErrMissing.
 func (c *Cache) saveLayer(ctx context.Context, w io.Writer, name string) error {
 	var l Layer
 	var dir *os.File
@@ -71,7 +71,7 @@ func (c *Cache) saveLayer(ctx context.Context, w io.Writer, name string) error {
 		if dir, err = os.Open(c.entry(name)); err != nil {
 			return err
 		}
-		return unix.Flock(int(dir.Fd()), unix.LOCK_SH) // see trash.add
+		return unix.Flock(int(dir.Fd()), unix.LOCK_SH) // keeps trash.add from deleting the layer
 	})
 	defer dir.Close()
 	if err != nil {
@@ -99,8 +99,8 @@ func (c *Cache) saveLayer(ctx context.Context, w io.Writer, name string) error {
 	return err
 }
 
-// Restore adds the layers of an archive to the cache, each after its checksum is verified. It stops at the first error,
-// and returns the number of layers before it.
+// Restore verifies each layer of an archive and adds it to the cache. It stops at the first error, and returns the
+// number of layers restored.
 func (c *Cache) Restore(ctx context.Context, r io.Reader) (layers int, err error) {
 	in := bufio.NewReaderSize(r, bufferSize)
 	if line, err := readLine(in); err != nil && !errors.Is(err, ErrBadArchive) {
@@ -156,7 +156,7 @@ func (c *Cache) restoreLayer(ctx context.Context, r *bufio.Reader, header string
 	}
 	for origin, proof := range saved.Proofs {
 		if originPattern.MatchString(origin) {
-			_ = c.addProof(Name(saved.ChainID), origin, proof) // without it the layer is downloaded again
+			_ = c.addProof(Name(saved.ChainID), origin, proof) // a missing proof only causes another download
 		}
 	}
 	return nil

@@ -12,8 +12,8 @@ import (
 
 func (c *Cache) blobsDir() string { return filepath.Join(c.dir, "blobs") }
 
-// ShareBlob makes a verified file, whose name is its digest, a hard link to the same file of other stores. If that fails,
-// as it does on another file system, the file stays a copy.
+// ShareBlob deduplicates a blob across stores by hard-linking it through the cache. The file at path must be verified and
+// named after its digest. If linking fails, for example across file systems, the file remains a separate copy.
 func (c *Cache) ShareBlob(path string) {
 	shared, next := filepath.Join(c.blobsDir(), filepath.Base(path)), filepath.Join(c.tmpDir(), "blob-"+rand.Text())
 	if errors.Is(os.Link(path, shared), fs.ErrExist) && os.Link(shared, next) == nil {

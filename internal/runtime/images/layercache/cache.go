@@ -23,15 +23,15 @@ const (
 	layerFile  = "layer.json"
 	originsDir = "origins"
 
-	// lockTimeout limits the wait for a process that was suspended while it had the lock.
+	// lockTimeout bounds the wait for the cache lock, in case its holder is suspended.
 	lockTimeout = time.Minute
 )
 
 // ErrMissing means that the cache does not have a layer.
 var ErrMissing = errors.New("the layer is not in the image cache")
 
-// Layer describes a layer. The chain ID alone does not identify it: the diff ID of a lowest layer is its chain ID, and
-// an image can claim any diff ID.
+// Layer describes a cached layer, identified by ChainID and Parent together. ChainID alone could be forged: a base
+// layer's chain ID equals its diff ID, and an image can claim any diff ID.
 type Layer struct {
 	ChainID string `json:"chainID"`
 	Parent  string `json:"parent,omitempty"` // chain ID
@@ -45,7 +45,7 @@ func Name(chainID string) string { return fmt.Sprintf("%.12x", sha256.Sum256([]b
 
 // Cache is a directory of layers. All methods are safe for concurrent use, also by several processes.
 type Cache struct {
-	// NoSync does not flush layers to the disk, so a power failure may corrupt them.
+	// NoSync disables flushing layers to disk, so a power failure may corrupt them.
 	NoSync bool
 
 	dir    string
@@ -85,7 +85,7 @@ func (c *Cache) Check() error {
 		return err
 	}
 	if !info.IsDir() || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
-		return fmt.Errorf("%s is not a directory of this user", c.dir)
+		return fmt.Errorf("%s is not a directory owned by the current user", c.dir)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func mkdir(dir string) error {
 	return nil
 }
 
-// locking runs fn with the lock on the cache, which is created again if it has been deleted. fn must be quick.
+// locking runs fn while holding the cache lock, first recreating the cache if it was deleted. fn must return quickly.
 func (c *Cache) locking(ctx context.Context, fn func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
@@ -135,7 +135,7 @@ func (c *Cache) locking(ctx context.Context, fn func() error) error {
 	return fn()
 }
 
-// Lookup returns a layer, or ErrMissing. It may be deleted at any time unless it is held.
+// Lookup returns a layer, or ErrMissing. The layer may be deleted at any time unless a User holds it.
 func (c *Cache) Lookup(chainID, parent string) (Layer, error) {
 	l, err := c.read(Name(chainID))
 	if err == nil && (l.ChainID != chainID || l.Parent != parent) {
@@ -171,14 +171,14 @@ func (c *Cache) has(name string) error {
 	return nil
 }
 
-// Proof returns what AddProof has recorded for a layer and an origin, or "".
+// Proof returns the value recorded by AddProof for a layer and origin, or "" if there is none.
 func (c *Cache) Proof(chainID, origin string) string {
 	proof, _ := os.ReadFile(filepath.Join(c.entry(Name(chainID)), originsDir, originName(origin)))
 	return string(proof)
 }
 
-// AddProof records that a layer was downloaded from origin, with a value by which the origin can later show that it
-// still serves the layer. A crash may lose the record.
+// AddProof records that a layer was downloaded from origin. Later pulls use proof to check that origin still serves the
+// layer. The record may be lost in a crash.
 func (c *Cache) AddProof(chainID, origin, proof string) error {
 	return c.addProof(Name(chainID), originName(origin), proof)
 }
@@ -193,7 +193,7 @@ func (c *Cache) addProof(name, origin, proof string) error {
 
 func originName(origin string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(origin))) }
 
-// names lists a directory. A missing one is empty.
+// names returns the entry names of dir, or nil if dir does not exist.
 func names(dir string) ([]string, error) {
 	f, err := os.Open(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -206,7 +206,7 @@ func names(dir string) ([]string, error) {
 	return f.Readdirnames(0)
 }
 
-// flushRenames makes the appearance and disappearance of layers durable.
+// flushRenames syncs the layers directory, making layer additions and removals durable.
 func (c *Cache) flushRenames() error {
 	if c.NoSync {
 		return nil

@@ -19,8 +19,8 @@ const (
 	maxUnusedBytes = 10 << 30
 	maxUnusedAge   = 30 * 24 * time.Hour
 
-	// missingGrace is how long a store that cannot be found keeps its layers. It may be in another
-	// mount namespace, with running containers.
+	// missingGrace is how long a store that cannot be found keeps its layers. The store may be in another mount
+	// namespace, with running containers.
 	missingGrace = 24 * time.Hour
 )
 
@@ -58,9 +58,8 @@ func (c *Cache) Prune(ctx context.Context) error {
 	return c.collect(ctx, true, func() ([]string, error) { return nil, nil })
 }
 
-// collect runs the change callback with the lock held, then deletes the files left by crashed processes. If all is
-// true, it also deletes every unused layer. Otherwise it deletes only unused layers that are evictable or that the
-// callback returned.
+// collect calls change with the lock held, then deletes the files left by crashed processes. If all is true, it also
+// deletes every unused layer. Otherwise it deletes only unused layers that are evictable or that change returned.
 func (c *Cache) collect(ctx context.Context, all bool, change func() (dropped []string, err error)) error {
 	var t trash
 	err := c.locking(ctx, func() error {
@@ -97,7 +96,7 @@ func (c *Cache) chooseEvictions(unused, dropped []string) ([]string, error) {
 	}
 	layers := make([]unusedLayer, len(spare))
 	for i, name := range spare {
-		layers[i].name = name // an incomplete layer keeps the zero time, which evicts it
+		layers[i].name = name // an incomplete layer keeps a zero lastUsed, so it is evicted
 		l, err := c.read(name)
 		if info, statErr := os.Lstat(c.entry(name)); err == nil && statErr == nil {
 			layers[i].bytes, layers[i].lastUsed = l.Bytes, info.ModTime()
@@ -168,7 +167,8 @@ func (t *trash) addAbandoned(c *Cache) error {
 	return err
 }
 
-// empty deletes the directories, once a power failure can no longer bring them back as layers.
+// empty deletes the collected directories. It first flushes their renames, so that a power failure cannot restore a
+// partly deleted layer.
 func (t *trash) empty(c *Cache) (err error) {
 	if len(*t) == 0 {
 		return nil
@@ -186,7 +186,7 @@ func (t *trash) empty(c *Cache) (err error) {
 
 // Usage summarizes a cache.
 type Usage struct {
-	Directory    string   `json:"directory"` // as a Setting selects it
+	Directory    string   `json:"directory"` // the configured directory, without the format subdirectory
 	Layers       int      `json:"layers"`
 	Bytes        int64    `json:"bytes"`
 	UnusedLayers int      `json:"unusedLayers"`
@@ -194,7 +194,7 @@ type Usage struct {
 	Stores       []string `json:"stores"` // directories of the image stores that hold layers
 }
 
-// Usage returns what the cache contains. It changes nothing, and a missing cache is empty.
+// Usage summarizes the cache's contents without modifying it. A missing cache is reported as empty.
 func (c *Cache) Usage() (Usage, error) {
 	u := Usage{Directory: filepath.Dir(c.dir), Stores: []string{}}
 	all, layersErr := names(c.layersDir())
@@ -206,7 +206,7 @@ func (c *Cache) Usage() (Usage, error) {
 	for _, name := range all {
 		l, err := c.read(name)
 		if err != nil {
-			continue // deleted meanwhile
+			continue // the layer was deleted after it was listed
 		}
 		u.Layers, u.Bytes = u.Layers+1, u.Bytes+l.Bytes
 		if slices.Contains(unused, name) {

@@ -1,4 +1,4 @@
-// Package layercache keeps unpacked image layers in a directory that several image stores, in different processes, share.
+// Package layercache stores unpacked image layers in a directory shared by the image stores of several processes.
 //
 //	layers/<name>/fs/         the files of a layer, in the format of overlayfs; never changed
 //	layers/<name>/layer.json  its identity and size
@@ -10,12 +10,12 @@
 //	tmp/                      layers that are being unpacked or deleted, each locked by its process
 //	claims                    byte-range locks, one for each layer that is being downloaded
 //
-// There is no daemon and no database. A layer appears and disappears by one rename, under a lock on the directory. Its
-// files are flushed before it appears, and deleted after its disappearance is flushed, so it is complete or absent after
-// any crash.
+// There is no daemon and no database. A layer is added or removed by a single rename under the cache lock. Files are
+// flushed before a layer is added, and deleted only after its removal is flushed, so after a crash every layer is either
+// complete or absent.
 //
-// A layer is never deleted while a store holds it. It is deleted immediately when the last store stops using it. The layers
-// of a store that was itself deleted stay for the next cluster, within the limits of evictable.
+// A layer is never deleted while a store holds it. It is deleted immediately when the last store stops using it. When a
+// whole store is deleted, its layers are kept for future clusters, subject to age and size limits (see evictable).
 //
-// The cache does not decide who may use a layer, and does not verify one. The image store does both.
+// The cache neither verifies layers nor controls access to them. The image store does both.
 package layercache

@@ -13,14 +13,15 @@ import (
 const (
 	// Env is the environment variable that selects the host's cache: a directory, or Off.
 	Env = "PROA_IMAGE_CACHE"
-	// Off keeps all layers of a store in the store.
+	// Off disables the cache, so each store keeps its own layers.
 	Off = "off"
 
-	// formatDir is the cache within the directory that the user selects, whose mode and other files are left alone.
+	// formatDir is the subdirectory of the selected directory that holds the cache. The selected directory's mode and
+	// other files are never changed.
 	formatDir = "v1"
 )
 
-// Setting selects the cache of a store. With the zero value a new store shares nothing.
+// Setting selects a store's cache. The zero value selects no cache for new layers.
 type Setting struct {
 	Selected string // a directory, Off or ""
 	Default  string // a directory or ""
@@ -35,7 +36,7 @@ func (s Setting) Host() (*Cache, error) {
 	switch {
 	case dir == "" || dir == Off:
 		return nil, fmt.Errorf("the image cache is off: set %s to a directory", Env)
-	case !filepath.IsAbs(dir) || strings.ContainsAny(dir, ",:\\"): // which overlayfs cannot mount from
+	case !filepath.IsAbs(dir) || strings.ContainsAny(dir, ",:\\"): // overlayfs cannot mount paths with these characters
 		return nil, fmt.Errorf("%s: %q is neither %q nor an absolute path without commas, colons and backslashes", Env, dir, Off)
 	}
 	return New(filepath.Join(dir, formatDir)), nil
@@ -60,7 +61,7 @@ func (s Setting) Choose(root string) (*Cache, error) {
 	return c, err
 }
 
-// nearestDir returns the cache's directory, or else the one in which Create would begin.
+// nearestDir returns the cache directory if it exists, and otherwise its nearest existing ancestor.
 func (c *Cache) nearestDir() string {
 	for dir := c.dir; ; dir = filepath.Dir(dir) {
 		if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) {
@@ -89,7 +90,7 @@ func InMemory(dir string) bool { return fileSystemType(dir) == unix.TMPFS_MAGIC 
 
 func fileSystemType(dir string) int64 {
 	var st unix.Statfs_t
-	_ = unix.Statfs(dir, &st) // 0 is no type
+	_ = unix.Statfs(dir, &st) // on error the type is 0, which matches no file system
 	return int64(st.Type)     //nolint:unconvert // its type depends on the architecture
 }
 

@@ -55,7 +55,7 @@ func (l layerWriter) write(path string) error {
 	if opaque {
 		delete(attrs, opaqueXattr())
 	}
-	// A hard link needs them too: extracting it sets the owner again, which clears file capabilities.
+	// Write the xattrs for hard links too: extracting a link calls chown again, which clears file capabilities.
 	for name, value := range attrs {
 		h.PAXRecords["SCHILY.xattr."+name] = value
 	}

@@ -15,16 +15,16 @@ import (
 	"time"
 )
 
-// The entries of a user's directory that are not references to layers.
+// These entries in a User's directory hold metadata. All other entries are layer references.
 const (
 	rootLink    = "root"
 	anchorFile  = "anchor"
 	parentsFile = "parents" // the userID of each directory above the store
-	missingFile = "missing" // was created when another process first failed to find the store
+	missingFile = "missing" // its mtime records when the store was first found missing
 )
 
-// User is an image store that holds layers. Its references are files in the cache, so they also protect the layers while
-// no process has the store open. They are not flushed: no container outlives a power failure.
+// User represents an image store that uses the cache. Its layer references are files in the cache, so they protect the
+// layers even while the store is closed. References are not flushed, because no container survives a power failure.
 type User struct {
 	cache *Cache
 	root  string
@@ -51,7 +51,8 @@ func (c *Cache) User(root string) (*User, error) {
 // Cache returns the cache in which the user holds layers.
 func (u *User) Cache() *Cache { return u.cache }
 
-// userID distinguishes stores that have the same path at different times or in different mount namespaces.
+// userID hashes a directory's device, inode and path. This distinguishes stores that use the same path at different
+// times or in different mount namespaces.
 func userID(root string) (string, error) {
 	info, err := os.Stat(root)
 	if err != nil {
@@ -61,8 +62,8 @@ func userID(root string) (string, error) {
 	return fmt.Sprintf("%.12x", sha256.Sum256(fmt.Appendf(nil, "%d %d %s", st.Dev, st.Ino, root))), nil
 }
 
-// Hold protects a layer until Sync no longer lists it, or returns ErrMissing. It takes microseconds if the layer is held
-// already.
+// Hold protects a layer from deletion until Sync releases it. Hold returns ErrMissing if the layer is not cached, and
+// takes only microseconds if the layer is already held.
 func (u *User) Hold(ctx context.Context, chainID string) error {
 	if u.cache.Check() != nil {
 		return ErrMissing
@@ -82,13 +83,13 @@ func (u *User) Hold(ctx context.Context, chainID string) error {
 	})
 }
 
-// addReference needs the lock.
+// addReference records that u holds the named layer. The caller holds the cache lock.
 func (u *User) addReference(name string) error {
 	if err := mkdir(u.dir); err != nil {
 		return err
 	}
 	if err := os.Symlink(u.root, filepath.Join(u.dir, rootLink)); err == nil {
-		_ = os.WriteFile(filepath.Join(u.dir, parentsFile), []byte(strings.Join(parentIDs(u.root), "\n")), 0o600) // see wasDeleted
+		_ = os.WriteFile(filepath.Join(u.dir, parentsFile), []byte(strings.Join(parentIDs(u.root), "\n")), 0o600) // read by wasDeleted
 		u.addAnchor()
 	} else if !errors.Is(err, fs.ErrExist) {
 		return err
@@ -117,7 +118,8 @@ func (u *User) addReferences(layers []string) error {
 // Sync sets the user's references to exactly the layers that inUse returns. It deletes released layers that no other
 // store holds, and garbage collects the cache. inUse must already list a layer when Hold or Publish is called for it.
 //
-// A running store must call Sync regularly, in case other processes cannot see its directory.
+// A running store must call Sync regularly. Otherwise a process that cannot see the store's directory eventually
+// releases its layers.
 func (u *User) Sync(ctx context.Context, inUse func() ([]string, error)) error {
 	return u.cache.collect(ctx, false, func() (dropped []string, err error) {
 		u.mu.Lock()
@@ -126,7 +128,7 @@ func (u *User) Sync(ctx context.Context, inUse func() ([]string, error)) error {
 		if err != nil {
 			return nil, err
 		}
-		if id, _ := userID(u.root); id != filepath.Base(u.dir) { // inUse found nothing, but containers may be running
+		if id, _ := userID(u.root); id != filepath.Base(u.dir) { // keep the references, because containers may still be running
 			return nil, fmt.Errorf("%s was moved or deleted while in use", u.root)
 		}
 		held, err := references(u.dir)
@@ -160,12 +162,12 @@ func without(a, b []string) []string {
 	})
 }
 
-// Leave releases all layers of a store whose containers are gone. They stay in the cache as unused layers.
+// Leave releases all layers of a store whose containers are gone. The layers stay in the cache as unused layers.
 func (u *User) Leave(ctx context.Context) error {
 	return u.cache.collect(ctx, false, func() ([]string, error) { return nil, u.cache.forget(u.dir) })
 }
 
-// forget removes a user's directory, and records the time of last use in its layers. It needs the lock.
+// forget removes a User's directory and updates the last-use time of its layers. The caller holds the cache lock.
 func (c *Cache) forget(dir string) error {
 	held, err := references(dir)
 	if err != nil {
@@ -173,7 +175,7 @@ func (c *Cache) forget(dir string) error {
 	}
 	now := time.Now()
 	for _, name := range held {
-		_ = os.Chtimes(c.entry(name), now, now) // it may be missing
+		_ = os.Chtimes(c.entry(name), now, now) // the layer may be missing
 	}
 	return os.RemoveAll(dir)
 }
@@ -198,7 +200,7 @@ func wasDeleted(dir, root string) bool {
 	return len(ids) > 0 && slices.Contains(strings.Fields(string(recorded)), ids[0])
 }
 
-// isGone reports whether the store of a user's directory was deleted, or has been missing for missingGrace.
+// isGone reports whether the store that owns the User directory dir was deleted or has been missing for missingGrace.
 func isGone(dir string) bool {
 	marker := filepath.Join(dir, missingFile)
 	root, _ := os.Readlink(filepath.Join(dir, rootLink))

@@ -24,8 +24,8 @@ const (
 	claimPoll    = 20 * time.Millisecond
 )
 
-// Claim waits while another process downloads the layer, and makes others wait until release is first called. It only
-// avoids duplicate work, so it gives up after claimTimeout.
+// Claim takes a cross-process lock for downloading a layer and holds it until release is called. The lock only avoids
+// duplicate work, so Claim proceeds without it after claimTimeout.
 func (c *Cache) Claim(ctx context.Context, chainID string) (release func(), err error) {
 	if err := c.Create(); err != nil {
 		return nil, err
@@ -50,7 +50,8 @@ func (c *Cache) Claim(ctx context.Context, chainID string) (release func(), err 
 	return func() { f.Close() }, nil
 }
 
-// scratch is a directory below tmp. Its lock keeps other processes from deleting it as the remains of a crash.
+// scratch is a temporary directory under tmp. It is locked so that other processes do not delete it as a crash
+// leftover.
 type scratch struct {
 	dir  string
 	lock *os.File
@@ -81,7 +82,7 @@ type Work struct {
 	scratch
 }
 
-// Begin returns an empty layer for the user.
+// Begin creates an empty temporary directory in which to unpack a layer for u.
 func (u *User) Begin(ctx context.Context) (*Work, error) { return u.cache.begin(ctx, u) }
 
 func (c *Cache) begin(ctx context.Context, u *User) (*Work, error) {
@@ -108,9 +109,10 @@ func (c *Cache) begin(ctx context.Context, u *User) (*Work, error) {
 func (w *Work) Dir() string { return filepath.Join(w.dir, filesDir) }
 
 // Close deletes the files unless they have been published.
-func (w *Work) Close() { _ = w.remove() } // otherwise the next collection does
+func (w *Work) Close() { _ = w.remove() } // on error, the next garbage collection deletes the files
 
-// Publish flushes the files and adds them to the cache, unless another process was faster. They must be verified.
+// Publish flushes the layer and adds it to the cache, unless another process has already added it. The caller must
+// verify the layer first.
 func (w *Work) Publish(ctx context.Context, chainID, parent string) (Layer, error) {
 	c, name := w.cache, Name(chainID)
 	used, err := tree.Measure(ctx, w.Dir())

@@ -1,5 +1,5 @@
-// Package registrytest runs a real registry, Debian's docker-registry, on a
-// loopback port for the time of a test, and pushes images to it.
+// Package registrytest runs a real registry, Debian's docker-registry, on a loopback port for the duration of a test,
+// and pushes images to it.
 package registrytest
 
 import (
@@ -41,7 +41,7 @@ type Registry struct {
 // At returns a client of a running registry, for Push and Upload.
 func At(host string) *Registry { return &Registry{Host: host} }
 
-// Start runs a registry that ends with the test.
+// Start runs a registry and stops it when the test finishes.
 func Start(t testing.TB, opts Options) *Registry {
 	t.Helper()
 	r, err := Run(opts)
@@ -52,10 +52,10 @@ func Start(t testing.TB, opts Options) *Registry {
 	return r
 }
 
-// Run starts a registry; Close ends it and removes its files.
+// Run starts a registry. Call Close to stop it and remove its files.
 func Run(opts Options) (*Registry, error) {
 	var err error
-	// The port is free when it is picked; somebody may take it before the registry does.
+	// Retry, because another process may take the chosen port before the registry binds it.
 	for range 3 {
 		var r *Registry
 		if r, err = run(opts); err == nil {
@@ -130,7 +130,7 @@ func (r *Registry) start() error {
 		err := r.cmd.Start()
 		started <- err
 		if err == nil {
-			_ = r.cmd.Wait() // it is killed
+			_ = r.cmd.Wait() // an error is expected, because Close kills the process
 			close(r.done)
 		}
 	}()
@@ -147,7 +147,7 @@ func (r *Registry) await() error {
 		}
 		select {
 		case <-r.done:
-			return errors.New("it ended")
+			return errors.New("the process exited before it was ready")
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(10 * time.Millisecond):
@@ -155,10 +155,10 @@ func (r *Registry) await() error {
 	}
 }
 
-// Close ends the registry and removes its files.
+// Close stops the registry and removes its files.
 func (r *Registry) Close() {
 	if r.cmd != nil {
-		_ = r.cmd.Process.Kill() // it may have ended
+		_ = r.cmd.Process.Kill() // the process may have exited already
 		<-r.done
 	}
 	os.RemoveAll(r.dir)
@@ -175,7 +175,7 @@ func (r *Registry) Push(t testing.TB, name string, img *imagetest.Built) string 
 	return ref
 }
 
-// Upload is Push outside of a test.
+// Upload is like Push but returns an error instead of failing a test.
 func (r *Registry) Upload(name string, img *imagetest.Built) (string, error) {
 	repo, tag, ok := strings.Cut(name, ":")
 	if !ok {
@@ -183,7 +183,7 @@ func (r *Registry) Upload(name string, img *imagetest.Built) (string, error) {
 	}
 	for _, b := range img.Blobs {
 		if b.Digest == img.Target.Digest {
-			continue // it is pushed by its tag
+			continue // the top-level manifest is pushed by tag below
 		}
 		push := r.pushBlob
 		if strings.Contains(b.MediaType, "manifest") {

@@ -1,8 +1,8 @@
-// Package cgroup works with cgroups v1 and v2 where libcontainer is not used: it makes the cgroup of a pause
-// process, kills the processes in a cgroup, removes it, counts its OOM kills and reads its statistics.
+// Package cgroup implements the cgroup v1 and v2 operations that do not go through libcontainer: creating a pause
+// process's cgroup, killing a cgroup's processes, removing a cgroup, and reading OOM kill counts and statistics.
 //
-// A cgroup is named by its path below the root of the hierarchies, which is the same in all of them:
-// "/proa-1a2b/kubepods/pod1/c1".
+// A cgroup is identified by its path relative to the hierarchy root, such as "/proa-1a2b/kubepods/pod1/c1". The path is
+// the same in every hierarchy.
 package cgroup
 
 import (
@@ -25,8 +25,8 @@ import (
 type Hierarchies struct {
 	// Unified is the mount point of cgroup v2; "" if the host uses v1.
 	Unified string
-	// V1 has the mount points of v1 by controller ("memory", "cpu", "name=systemd"). If v2 is mounted as well, it
-	// is here as "unified", because libcontainer makes cgroups there too.
+	// V1 maps each v1 controller ("memory", "cpu", "name=systemd") to its mount point. On a hybrid host, the v2 mount
+	// is included as "unified", because libcontainer creates cgroups there too.
 	V1 map[string]string
 }
 
@@ -89,8 +89,8 @@ func (h Hierarchies) dir(controller, path string) string {
 	return filepath.Join(h.V1[controller], path)
 }
 
-// pauseControllers are the v1 controllers that a pause process joins, so that its use of resources counts for the pod.
-// The others would only cost a directory for each pod.
+// pauseControllers are the v1 controllers that a pause process joins, so that its resource usage is charged to the pod.
+// Joining other controllers would only create more directories.
 var pauseControllers = []string{"memory", "cpu", "cpuacct", "pids", "name=systemd"}
 
 // Join creates the cgroup and its parents, and moves a process into it.
@@ -112,8 +112,8 @@ func (h Hierarchies) Join(path string, pid int) error {
 		}
 		err := write(dir, "cgroup.procs", strconv.Itoa(pid))
 		if errors.Is(err, fs.ErrPermission) && h.Unified == "" && userns.RunningInUserNS() {
-			// On cgroup v1, only the host's root can move other users' processes, such as pause. They stay in the
-			// keeper's cgroup, where their usage is negligible.
+			// On cgroup v1, only the host's root can move other users' processes, such as pause. Such processes stay in
+			// the keeper's cgroup, where their usage is negligible.
 			continue
 		}
 		if err != nil {
@@ -157,8 +157,8 @@ func (h Hierarchies) enableControllers(path string) error {
 	return nil
 }
 
-// SetQuota limits CPU time to quota microseconds in every period of that many microseconds. A quota of zero or less
-// means no limit; a period or burst of zero leaves the value as it is.
+// SetQuota sets the CFS quota, period and burst, all in microseconds. A quota of zero or less means no limit. A zero
+// burst is left unchanged. A zero period is left unchanged on cgroup v1 and means 100 ms on cgroup v2.
 func (h Hierarchies) SetQuota(path string, quota int64, period, burst uint64) error {
 	dir := h.dir("cpu", path)
 	if dir == "" {
@@ -210,7 +210,7 @@ func (h Hierarchies) OOMKills(path string) uint64 {
 	return readKeys(filepath.Join(dir, file))["oom_kill"]
 }
 
-// processDir returns a directory of the cgroup that lists all of its processes, "" if there is none.
+// processDir returns the cgroup's directory in a hierarchy that lists all of its processes, or "" if there is none.
 func (h Hierarchies) processDir(path string) string {
 	for _, c := range []string{"devices", "memory", "pids", "cpu", "name=systemd"} {
 		if dir := h.dir(c, path); dir != "" {
@@ -235,8 +235,8 @@ func (h Hierarchies) PIDs(path string) ([]int, error) {
 	return pids, nil
 }
 
-// PIDsAnywhere lists the processes that are in the cgroup in at least one hierarchy. A process that is being started
-// joins them one after the other.
+// PIDsAnywhere lists the processes that are in the cgroup in at least one hierarchy. Unlike PIDs, it finds a starting
+// process that has joined only some hierarchies.
 func (h Hierarchies) PIDsAnywhere(path string) ([]int, error) {
 	var all []int
 	for _, dir := range h.dirs(path) {
@@ -297,12 +297,12 @@ func (h Hierarchies) signalMembers(path string, pids []int, sig unix.Signal) err
 	return nil
 }
 
-// signalMember sends a signal to a process if it is in the cgroup. The open pidfd keeps the PID from being reused
-// between the check and the signal.
+// signalMember sends a signal to a process if it is in the cgroup. It uses a pidfd, so the signal cannot reach another
+// process if the PID is reused after the check.
 func (h Hierarchies) signalMember(path string, pid int, sig unix.Signal) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
-		return nil // it has exited
+		return nil // the process has exited
 	}
 	defer unix.Close(fd)
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
@@ -323,7 +323,7 @@ func (h Hierarchies) KillAll(path string, timeout time.Duration) error {
 	return h.killAll(path, timeout, h.PIDs)
 }
 
-// KillAnywhere is KillAll for the processes that PIDsAnywhere lists.
+// KillAnywhere is like KillAll but finds processes in every hierarchy (see PIDsAnywhere).
 func (h Hierarchies) KillAnywhere(path string, timeout time.Duration) error {
 	return h.killAll(path, timeout, h.PIDsAnywhere)
 }
@@ -341,14 +341,14 @@ func (h Hierarchies) killAll(path string, timeout time.Duration, list func(path 
 		if time.Now().After(deadline) {
 			return fmt.Errorf("cgroup %s: %d processes did not exit", path, len(pids))
 		}
-		// cgroup.kill (v2, from Linux 5.14) also kills processes that are forked meanwhile.
+		// cgroup.kill (v2, from Linux 5.14) also kills processes that are forked during the kill.
 		if h.Unified == "" || write(h.dir("", path), "cgroup.kill", "1") != nil {
 			if err := h.signalMembers(path, pids, unix.SIGKILL); err != nil {
 				return err
 			}
 			h.thaw(path)
 		}
-		time.Sleep(pause) // cgroup v1 has no event for an empty cgroup
+		time.Sleep(pause) // poll, because cgroup v1 has no event for an empty cgroup
 	}
 }
 
@@ -359,8 +359,8 @@ func (h Hierarchies) thaw(path string) {
 	}
 }
 
-// Remove removes the cgroup and all below it. Its processes must have been killed; Remove waits a moment for those
-// that are still exiting.
+// Remove removes the cgroup and its descendants. The caller must kill their processes first. Remove retries briefly
+// while those processes exit.
 func (h Hierarchies) Remove(path string) error {
 	var errs []error
 	for _, dir := range h.dirs(path) {

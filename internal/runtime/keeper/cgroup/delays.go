@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// favorDynmods is the mount option of cgroup v2 for hosts whose processes often change their cgroup.
+// favorDynmods is the cgroup v2 mount option that makes moving processes between cgroups faster.
 const favorDynmods = "favordynmods"
 
 // mountFlags are the options of a cgroup v2 mount (cgroups(7)).
@@ -19,8 +19,8 @@ var mountFlags = []string{
 }
 
 // AvoidDelays makes the kernel move processes between cgroups without delay. Since Linux 6.0, the first move after an
-// idle period waits about 10 ms for an RCU grace period, in every hierarchy, which used to be half of a pod's startup
-// time. Earlier kernels never waited. The setting restores that behavior host-wide until reboot. Without cgroup v2 it
+// idle period waits about 10 ms for an RCU grace period, in every hierarchy, which doubles a pod's startup time. Earlier
+// kernels never waited. The favordynmods option removes the wait host-wide until reboot. Without cgroup v2, AvoidDelays
 // does nothing.
 func AvoidDelays() error {
 	mounts, err := mountinfo.GetMounts(nil)
@@ -31,11 +31,10 @@ func AvoidDelays() error {
 	if flags == nil || err != nil {
 		return err
 	}
-	// A new mount sets the flags for all cgroup v2 mounts, and they also affect cgroup v1. It need not be attached
-	// anywhere.
+	// Creating a cgroup2 mount, even a detached one, sets the flags for all cgroup v2 mounts and also affects cgroup v1.
 	fd, err := unix.Fsopen("cgroup2", unix.FSOPEN_CLOEXEC)
 	if errors.Is(err, unix.ENOSYS) {
-		return nil // this kernel has no such delay
+		return nil // the kernel predates the delay
 	}
 	if err != nil {
 		return fmt.Errorf("open cgroup2: %w", err)
@@ -44,7 +43,7 @@ func AvoidDelays() error {
 	for _, flag := range flags {
 		err := unix.FsconfigSetFlag(fd, flag)
 		if flag == favorDynmods && errors.Is(err, unix.EINVAL) {
-			return nil // this kernel has no such delay
+			return nil // the kernel predates the delay
 		}
 		if err != nil {
 			return fmt.Errorf("set %s of cgroup2: %w", flag, err)
@@ -56,8 +55,8 @@ func AvoidDelays() error {
 	return nil
 }
 
-// flagsWithoutDelays returns the flags that cgroup v2 is mounted with, and favorDynmods. It returns nil if that is set
-// already or if cgroup v2 is not mounted, and an error for a flag that it does not know and that would therefore be lost.
+// flagsWithoutDelays returns the current cgroup v2 mount flags plus favorDynmods, or nil if that flag is already set or
+// cgroup v2 is not mounted. An unknown flag is an error, because the new mount would clear it.
 func flagsWithoutDelays(mounts []*mountinfo.Info) (flags []string, err error) {
 	for _, m := range mounts {
 		if m.FSType != "cgroup2" {

@@ -10,10 +10,10 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// Details holds the metrics that only monitoring systems ask for and Stats leaves out. Those that the kernel does not
-// have are zero.
+// Details holds additional metrics for monitoring systems that Stats omits. Metrics that the kernel does not support
+// are zero.
 type Details struct {
-	// Memory in bytes, and how often the limit was reached.
+	// Kernel, Mapped and MaxUsage are in bytes. LimitFailures counts how often the memory limit was hit.
 	Kernel, Mapped, MaxUsage uint64
 	LimitFailures            uint64
 	HighEvents, MaxEvents    uint64 // from memory.events; cgroup v2 only
@@ -25,14 +25,14 @@ type Details struct {
 	Sockets                  int
 }
 
-// DeviceIO counts what was read from and written to one block device.
+// DeviceIO holds the I/O counters of one block device.
 type DeviceIO struct {
 	Major, Minor            uint64
 	ReadBytes, WrittenBytes uint64
 	Reads, Writes           uint64
 }
 
-// HugeUsage is the use of one size of huge pages, in bytes.
+// HugeUsage is the huge page usage for one page size, in bytes.
 type HugeUsage struct {
 	Size       string // in the kernel's format, such as "2MB"
 	Usage, Max uint64

@@ -11,8 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// initGroup is the child that the processes of a container's own cgroup move into; docker-in-docker
-// images call it the same.
+// initGroup is the child cgroup into which EnableNesting moves processes. Docker-in-Docker images use the same name.
 const initGroup = "init"
 
 // EnableNesting prepares the cgroup at root, the mount point of a cgroup namespace, for children with resource limits.
@@ -43,7 +42,7 @@ func EnableNesting(root string) error {
 	return err
 }
 
-// enableControllers gives the controllers to the children of root. It returns an error if root has processes. A
+// enableControllers enables the controllers for the children of root. It returns an error if root has processes. A
 // controller that the kernel rejects for another reason is left out, as libcontainer does.
 func enableControllers(root string, controllers []string) error {
 	for _, name := range controllers {
@@ -54,7 +53,7 @@ func enableControllers(root string, controllers []string) error {
 	return nil
 }
 
-// moveProcesses moves all processes of a cgroup into a child, which is created if it is not there.
+// moveProcesses moves all processes of a cgroup into a child, creating the child if necessary.
 func moveProcesses(from, to string) error {
 	members, err := os.ReadFile(filepath.Join(from, "cgroup.procs"))
 	if err != nil || len(members) == 0 {

@@ -58,7 +58,8 @@ func (h Hierarchies) statsV2(dir string, s *keeper.Stats) {
 // every architecture that Go runs on.
 const userHz = 100
 
-// noLimit is the threshold for "unlimited" on cgroup v1, which reports it as the largest number of whole pages.
+// noLimit is the threshold for "unlimited" on cgroup v1, which reports a missing limit as the largest number of whole
+// pages.
 const noLimit = 1 << 62
 
 func (h Hierarchies) statsV1(path string, s *keeper.Stats) {

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// chunkSize is the capacity of a pipe in bytes: one read empties it.
+// chunkSize is the default pipe capacity in bytes, so one read can drain a pipe.
 const chunkSize = 64 << 10
 
-// chunks and batches are buffers for one read each, so that an idle stream needs no memory.
+// chunks and batches are pools of buffers that are borrowed for one read, so that an idle stream holds no memory.
 var (
 	chunks  = sync.Pool{New: func() any { b := make([]byte, chunkSize); return &b }}
 	batches = sync.Pool{New: func() any { b := make([]byte, 0, chunkSize*2); return &b }}
@@ -30,7 +30,7 @@ type Copier struct {
 
 	done      chan struct{}
 	failed    bool // the last write failed, and was logged
-	suspended bool // set by Suspend before it wakes run
+	suspended bool // set by Suspend before it interrupts the read loop
 }
 
 // StartCopier starts copying source, which the caller closes after Done.
@@ -39,7 +39,7 @@ func StartCopier(source *os.File, stream string, file *File, tee *Tee, log *slog
 	if err != nil {
 		return nil, err
 	}
-	// An earlier Suspend has set a deadline on the source.
+	// Clear any deadline left by an earlier Suspend.
 	if err := source.SetReadDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
@@ -54,14 +54,14 @@ func StartCopier(source *os.File, stream string, file *File, tee *Tee, log *slog
 // Done returns a channel that is closed when the stream has ended and all of it is written.
 func (c *Copier) Done() <-chan struct{} { return c.done }
 
-// Finish copies what is left in the stream and returns, even if a process still has its write end open.
+// Finish copies the remaining buffered output and stops, even if a process still has the pipe open for writing.
 func (c *Copier) Finish() {
 	_ = c.source.SetReadDeadline(time.Unix(1, 0))
 	<-c.done
 }
 
-// Suspend stops copying. What is not read stays in the pipe for the next Copier, and an unfinished line is logged
-// as a partial one.
+// Suspend stops copying. Unread data stays in the pipe for the next Copier, and an unfinished line is logged as a
+// partial one.
 func (c *Copier) Suspend() {
 	c.suspended = true
 	c.Finish()
@@ -89,7 +89,7 @@ func (c *Copier) run() {
 	}
 }
 
-// drain copies what the pipe holds without waiting for more. It stops after a limit, because a process that has left
+// drain copies the data in the pipe without waiting for more. It stops after a limit, because a process that has left
 // the container may keep writing.
 func (c *Copier) drain() {
 	const limit = 64 << 20
@@ -129,7 +129,7 @@ func (c *Copier) read(fd int) (int, error) {
 func (c *Copier) write(lines []byte) {
 	_, err := c.file.Write(lines)
 	if err != nil && !c.failed {
-		c.log.Warn("write container log", "path", c.file.path, "err", err)
+		c.log.Warn("Failed to write a container log", "path", c.file.path, "err", err)
 	}
 	c.failed = err != nil
 }

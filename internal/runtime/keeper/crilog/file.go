@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
-// File is the log file of a container, for both of its streams. It can be rotated: moved away and opened again.
+// File is a container's log file, shared by stdout and stderr. To rotate it, rename the file and call Reopen.
 type File struct {
 	path string
 
@@ -37,7 +37,7 @@ func (f *File) Reopen() error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	opened, err := safeopen.Append(filepath.Dir(f.path), filepath.Base(f.path), 0o640) // log collectors mount the directory
+	opened, err := safeopen.Append(filepath.Dir(f.path), filepath.Base(f.path), 0o640) // the directory is untrusted, because log collectors mount it
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}
@@ -48,8 +48,8 @@ func (f *File) Reopen() error {
 	return nil
 }
 
-// Write appends whole lines. Lines that can't be written are lost, and the error reports that: a full disk must not
-// block the container.
+// Write appends whole lines. On error the lines are dropped rather than retried, so that a full disk does not block the
+// container.
 func (f *File) Write(lines []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// MaxLine is the longest text of one log line, in bytes. Readers of CRI logs expect no longer ones.
+// MaxLine is the maximum text length of one log line, in bytes. CRI log readers do not expect longer lines.
 const MaxLine = 16 << 10
 
 // Names of the streams in log lines.
@@ -14,17 +14,17 @@ const (
 	Stderr = "stderr"
 )
 
-// timeFormat is RFC3339Nano with all nine digits, in UTC: lines sort as text.
+// timeFormat is RFC3339Nano with fixed-width nanoseconds, so that UTC timestamps sort lexically.
 const timeFormat = "2006-01-02T15:04:05.000000000Z07:00"
 
-// Splitter turns the chunks of one stream into log lines. It keeps an unfinished line until its end comes.
-// As with containerd, a line may end in CRLF, which is what a terminal makes of every LF.
+// Splitter converts the chunks of one stream to log lines, buffering an incomplete line until its newline arrives. Like
+// containerd, it accepts CRLF line endings, because a terminal translates LF to CRLF.
 type Splitter struct {
 	Stream  string
 	pending []byte
 }
 
-// Append appends the log lines that the chunk completes to dst.
+// Append consumes chunk and appends any completed log lines to dst.
 func (s *Splitter) Append(dst, chunk []byte, now time.Time) []byte {
 	prefix := s.prefix(now)
 	for len(chunk) > 0 {
@@ -73,8 +73,8 @@ func (s *Splitter) prefix(now time.Time) []byte {
 	return append(b, ' ')
 }
 
-// appendPartial appends the beginning of a line that is too long for one log line, as partial lines, and returns
-// the rest of it.
+// appendPartial splits an overlong line into partial (P) log lines of MaxLine bytes, appends them to dst and returns
+// the remainder.
 func appendPartial(dst, prefix, line []byte) (lines, rest []byte) {
 	for len(line) > MaxLine {
 		dst = appendLine(dst, prefix, 'P', line[:MaxLine])

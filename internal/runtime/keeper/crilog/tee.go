@@ -9,8 +9,8 @@ import (
 const (
 	// clientBuffer is how many bytes an attached client may lag behind.
 	clientBuffer = 1 << 20
-	// clientTimeout is how long a client whose buffer is full may block the container, once. After that it
-	// misses output until it has read its whole buffer.
+	// clientTimeout is how long a client with a full buffer may block the container. After the timeout, output for that
+	// client is dropped until it has drained its buffer.
 	clientTimeout = 200 * time.Millisecond
 	// maxBeginning is how many bytes of a new stream are kept for the first client. `kubectl run -it` attaches a moment
 	// after the container has started, and would miss the prompt of a shell or all the output of a short command. A
@@ -23,11 +23,12 @@ type Tee struct {
 	mu            sync.Mutex
 	clients       map[*client]struct{}
 	closed        bool
-	beginning     []byte // the stream so far, until beginningDone
+	beginning     []byte // initial output, buffered for the first client
 	beginningDone bool   // the beginning was delivered to a client or discarded
 }
 
-// SkipBeginning marks the stream as older than this Tee, so that no client receives its beginning.
+// SkipBeginning disables the replay of initial output to the first client. Call it for a stream that started before
+// this Tee existed.
 func (t *Tee) SkipBeginning() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -46,8 +47,8 @@ type client struct {
 	free     int // bytes of clientBuffer that are not in use
 	skipping bool
 	ended    bool          // no more chunks will come
-	changed  chan struct{} // capacity 1: queue or ended has changed
-	freed    chan struct{} // capacity 1: free has grown
+	changed  chan struct{} // notified when queue or ended changes; capacity 1
+	freed    chan struct{} // notified when buffer space is freed; capacity 1
 }
 
 // Add sends the stream into pipe from now on. The pipe is closed at the end of the stream, or when the returned
@@ -106,7 +107,7 @@ func (t *Tee) saveBeginningLocked(chunk []byte) {
 	t.beginning = append(t.beginning, chunk...)
 }
 
-// Close closes the clients' pipes once they have read what was sent to them.
+// Close closes each client's pipe once its queued output has been written.
 func (t *Tee) Close() {
 	t.mu.Lock()
 	t.closed = true
@@ -118,8 +119,8 @@ func (t *Tee) Close() {
 	}
 }
 
-// CloseWithin is Close, and returns when the pipes are closed. Clients miss what they have not read when the
-// timeout has passed.
+// CloseWithin is like Close but waits until the pipes are closed. Output that a client does not accept within timeout
+// is dropped.
 func (t *Tee) CloseWithin(timeout time.Duration) {
 	t.mu.Lock()
 	clients := make([]*client, 0, len(t.clients))
@@ -139,7 +140,7 @@ func (c *client) send(chunk []byte) {
 	var timeout <-chan time.Time
 	for {
 		c.mu.Lock()
-		// An empty queue takes any chunk, also one that is larger than the buffer.
+		// An empty queue accepts any chunk, even one larger than the buffer.
 		fits := c.free >= len(chunk) || c.free == clientBuffer
 		if c.skipping && c.free == clientBuffer {
 			c.skipping = false

@@ -134,8 +134,8 @@ func (k *Keeper) endUnstartedLocked(c *container) {
 	k.emitLocked(keeper.Event{ContainerID: c.status.ID, Type: keeper.EventExited, At: k.now()})
 }
 
-// reap waits for the container's process and publishes its exit in the order of the real keeper: the output is complete,
-// then the status changes, then the event is sent.
+// reap waits for the container's process and publishes its exit in the same order as the real keeper: the output is
+// complete, then the status changes, then the event is sent.
 func (k *Keeper) reap(c *container, p *process) {
 	defer k.running.Done()
 	<-p.done
@@ -159,7 +159,7 @@ func (k *Keeper) reap(c *container, p *process) {
 	k.emitLocked(keeper.Event{ContainerID: c.status.ID, Type: keeper.EventExited, At: k.now()})
 }
 
-// Run is Create and Start.
+// Run creates and starts a container.
 func (k *Keeper) Run(ctx context.Context, c keeper.Container) (keeper.ContainerStatus, error) {
 	if _, err := k.Create(ctx, c); err != nil {
 		return keeper.ContainerStatus{}, err
@@ -226,7 +226,7 @@ func (k *Keeper) Remove(ctx context.Context, id string) error {
 		return err
 	}
 	if len(procs) > 0 {
-		<-c.ended // reap has begun; it only needs the lock
+		<-c.ended // the process has exited, so reap finishes promptly
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -1,7 +1,7 @@
-// Package fake is a keeper in memory for tests. It behaves like the real one, without processes; the conformance suite in
-// package keepertest runs over both.
+// Package fake provides an in-memory keeper for tests. It behaves like the real keeper but starts no processes. The
+// conformance suite in package keepertest runs against both.
 //
-// A container runs the Program that Keeper.Programs has for its first argument.
+// A container's command name selects its Program from Keeper.Programs.
 package fake
 
 import (
@@ -25,18 +25,17 @@ type Process struct {
 	Env            []string
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
-	// Signals receives all signals but SIGKILL. A program that handles them calls Trap; others are ended by SIGTERM and the
-	// like.
+	// Signals receives all signals but SIGKILL. Signals such as SIGTERM terminate the program unless it has called Trap.
 	Signals <-chan syscall.Signal
 }
 
-// Program is what a fake process runs. It returns the exit code. Its context ends when the process is killed.
+// Program is the body of a fake process and returns its exit code. ctx is cancelled when the process is killed.
 type Program func(ctx context.Context, p Process) int
 
 // Keeper is a keeper in memory. Create it with New.
 type Keeper struct {
-	// Programs by the first argument of the command. Others run Default, or fail with a *keeper.StartError if that is nil.
-	// Change both only before the first call.
+	// Programs maps command names to programs. Unknown commands run Default, or fail with a *keeper.StartError if Default
+	// is nil. Do not modify either field after the first call.
 	Programs map[string]Program
 	Default  Program
 

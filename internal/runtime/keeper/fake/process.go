@@ -23,12 +23,12 @@ type process struct {
 	exit    keeper.ExitStatus
 }
 
-// trapping is the context value by which Trap finds its process.
+// trapping is the context value that gives Trap access to the calling process.
 type trapping struct{ *process }
 
 type trapKey struct{}
 
-// Trap is called by a program that handles signals itself. From then on only SIGKILL ends it.
+// Trap declares that the calling Program handles signals itself. Afterwards, only SIGKILL terminates it.
 func Trap(ctx context.Context) {
 	if c, ok := ctx.Value(trapKey{}).(trapping); ok {
 		c.mu.Lock()

@@ -70,8 +70,8 @@ func (k *Keeper) ReopenLog(ctx context.Context, id string) error {
 	return c.openLogLocked()
 }
 
-// fanout copies what is written to all readers that have joined. The first reader also gets what was written before it
-// joined. Buffers are unlimited.
+// fanout copies writes to all registered readers. The first reader also receives all earlier output. Buffers are
+// unbounded.
 type fanout struct {
 	mu      sync.Mutex
 	closed  bool

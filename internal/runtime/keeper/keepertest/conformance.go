@@ -19,8 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// Target is a keeper under test. Its containers know the commands sleep, true,
-// false, cat and echo.
+// Target is a keeper under test. Its containers must provide the commands sleep, true, false, cat and echo.
 type Target struct {
 	Keeper keeper.Keeper
 	// Spec returns the spec of a container that runs a command in a sandbox.
@@ -31,7 +30,7 @@ type Target struct {
 	Runtime []string
 }
 
-// timeout bounds every wait of the suite; nothing is asserted about time.
+// timeout bounds every wait in the suite. It is not a performance target.
 const timeout = 15 * time.Second
 
 // Run runs the suite.
@@ -386,7 +385,7 @@ func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(timeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("in %v not: %s", timeout, what)
+			t.Fatalf("timed out after %v waiting for: %s", timeout, what)
 		}
 	}
 }
@@ -464,7 +463,7 @@ func execFiles(t *testing.T, x Target) {
 		t.Fatalf("exit %+v", exit)
 	}
 	if err := failing.Resize(keeper.WindowSize{Width: 80, Height: 24}); err == nil {
-		t.Fatal("resized no terminal")
+		t.Fatal("Resize succeeded without a terminal")
 	}
 }
 
@@ -600,7 +599,7 @@ func meta(t *testing.T, x Target) {
 	if st := must[keeper.ContainerStatus](t)(x.Keeper.Container(ctx, r.ID)); string(st.Meta) != `{"attempt":3}` {
 		t.Fatalf("container meta %s", st.Meta)
 	}
-	check(t, x.Keeper.Remove(ctx, r.ID)) // must happen before its log directory is removed
+	check(t, x.Keeper.Remove(ctx, r.ID)) // remove the container before its log directory is deleted
 }
 
 func cancelledContext(t *testing.T, x Target) {

@@ -1,4 +1,4 @@
-// Package keepertest holds the conformance suite of keeper.Keeper, which runs
-// over the fake and the real keeper, and what tests with real containers need:
-// a keeper built from this tree, a root file system of busybox, specs.
+// Package keepertest provides the conformance suite for keeper.Keeper, which runs against the fake and the real keeper.
+// It also has fixtures for tests with real containers: a keeper built from this tree, a busybox root file system and
+// OCI specs.
 package keepertest

@@ -27,7 +27,7 @@ type Programs struct{ Keeper, Pause string }
 // with the race detector.
 const binariesEnv = "PROA_KEEPER_PROGRAMS"
 
-// LibcontainerEnv is the variable that makes tests start all containers with libcontainer unless they choose themselves.
+// LibcontainerEnv is the environment variable that makes tests start containers with libcontainer by default.
 const LibcontainerEnv = "PROA_TEST_LIBCONTAINER"
 
 // Libcontainer reports whether LibcontainerEnv is set.
@@ -53,13 +53,13 @@ var build = sync.OnceValues(func() (Programs, error) {
 	return Programs{filepath.Join(dir, "proa-keeper"), filepath.Join(dir, "pause")}, nil
 })
 
-// Main is for TestMain: it runs the tests and removes what Build created.
+// Main runs the tests, removes the binaries built by Build and exits. Call it from TestMain.
 func Main(m *testing.M) { os.Exit(Suite{m}.Run()) }
 
-// Suite is Main for a TestMain that wraps the run, for example with goleak.
+// Suite is an alternative to Main for a TestMain that wraps the test run, for example with goleak.
 type Suite struct{ *testing.M }
 
-// Run runs the tests, removes what Build created and returns the exit code.
+// Run runs the tests, removes the binaries built by Build and returns the exit code.
 func (s Suite) Run() int {
 	code := s.M.Run()
 	if dir := buildDir.Load(); dir != nil {
@@ -68,10 +68,11 @@ func (s Suite) Run() int {
 	return code
 }
 
-// buildDir is the temporary directory of Build, once it has one.
+// buildDir is Build's temporary directory, or nil if nothing has been built.
 var buildDir atomic.Pointer[string]
 
-// Build builds the binaries, once per test binary. Use Main with it.
+// Build compiles the keeper and pause binaries once per test process. The package's TestMain must use Main or Suite to
+// remove them.
 func Build(t testing.TB) Programs {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -80,7 +81,7 @@ func Build(t testing.TB) Programs {
 	return must[Programs](t)(build())
 }
 
-// Real is a dedicated keeper process, with a root file system.
+// Real is a test fixture with a real keeper process and a busybox root file system.
 type Real struct {
 	Target
 	Client   *keeper.Client
@@ -96,7 +97,7 @@ type Real struct {
 func Start(t testing.TB, config ...func(*keeper.LaunchConfig)) *Real {
 	t.Helper()
 	r := &Real{Programs: Build(t), Rootfs: Rootfs(t), config: config}
-	// Not t.TempDir: a socket's path must be short.
+	// Avoid t.TempDir, whose paths can be too long for a Unix socket.
 	r.RunDir = must[string](t)(os.MkdirTemp("/run", "proa-test-"))
 	r.log = must[*os.File](t)(os.Create(filepath.Join(t.TempDir(), "keeper.log")))
 	r.Cgroup = "/" + filepath.Base(r.RunDir)
@@ -167,8 +168,7 @@ func runsWith(t testing.TB, text string) bool {
 	return false
 }
 
-// removeCgroup removes the test's own cgroup; a child that the keeper has left
-// in it is an error.
+// removeCgroup removes the test's cgroup. It fails the test if the keeper leaked a child cgroup.
 func (r *Real) removeCgroup(t testing.TB) {
 	for _, dir := range r.CgroupDirs(t) {
 		if err := unix.Rmdir(dir); err != nil {
@@ -177,7 +177,7 @@ func (r *Real) removeCgroup(t testing.TB) {
 	}
 }
 
-// CgroupDirs are the directories of the test's cgroup, in every hierarchy.
+// CgroupDirs returns the directories of the test's cgroup, in every hierarchy.
 func (r *Real) CgroupDirs(t testing.TB) []string {
 	t.Helper()
 	dirs := must[[]string](t)(filepath.Glob("/sys/fs/cgroup/*" + r.Cgroup))
@@ -222,12 +222,12 @@ func Rootfs(t testing.TB) string {
 	return root
 }
 
-// capabilities are what containers have by default.
+// capabilities is the default capability set of a container.
 var capabilities = []string{"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FSETID", "CAP_FOWNER", "CAP_MKNOD", "CAP_NET_RAW", "CAP_SETGID",
 	"CAP_SETUID", "CAP_SETFCAP", "CAP_SETPCAP", "CAP_NET_BIND_SERVICE", "CAP_SYS_CHROOT", "CAP_KILL", "CAP_AUDIT_WRITE"}
 
-// spec is that of an ordinary container of a pod: ten mounts, the default
-// seccomp profile, a memory limit.
+// spec returns the OCI spec of a typical container, with the standard mounts, the default seccomp profile and a memory
+// limit.
 func (r *Real) spec(_ testing.TB, sb keeper.SandboxStatus, id string, args ...string) *specs.Spec {
 	limit, score := int64(64<<20), 1000
 	s := &specs.Spec{

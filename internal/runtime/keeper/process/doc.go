@@ -1,4 +1,3 @@
-// Package process waits for processes by pidfd and reads their exit statuses: of
-// children, and of processes that an earlier keeper has started. One goroutine
-// sleeps for each of them in Go's poller; none holds a thread.
+// Package process waits for processes through pidfds and reads their exit statuses. It supports both children and
+// processes started by an earlier keeper. Each wait parks one goroutine in Go's poller and does not occupy a thread.
 package process

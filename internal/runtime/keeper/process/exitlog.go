@@ -13,18 +13,17 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// ExitLog is a directory with the exit statuses of processes whose keeper has exited. Each keeper has a reaper as its
-// parent, which inherits them and appends a record to a file here for every one that exits, before it reaps it
-// (internal/runtime/pause/reaper.c). Kernels before 6.15 have no other way to report the exit status of a process to
-// anybody but its parent.
+// ExitLog is a directory that records the exit statuses of processes orphaned by a keeper. Each keeper's parent is a
+// reaper (internal/runtime/pause/reaper.c) that inherits those processes and logs each exit here before reaping the
+// process. Kernels before 6.15 report an exit status only to the parent.
 type ExitLog struct {
 	Dir string
-	// Only makes lookups ignore the exit statuses that newer kernels store in pidfds, so that tests cover older
-	// kernels.
+	// Only, if true, makes lookups ignore the exit statuses that newer kernels store in pidfds, so that tests cover
+	// older kernels.
 	Only bool
 }
 
-// exitRecord is struct record of reaper.c.
+// exitRecord mirrors struct record in reaper.c.
 type exitRecord struct {
 	Seconds, Nanoseconds int64 // since boot
 	PID, Status          int32
@@ -34,8 +33,8 @@ type exitRecord struct {
 // configuration.
 const ticksPerSecond = 100
 
-// Create creates the file for a new reaper. The file stays locked until the reaper, which then holds the only open
-// descriptor, exits.
+// Create creates and locks a log file for a new reaper. The reaper holds the only descriptor, so the lock lasts until
+// the reaper exits.
 func (l ExitLog) Create() (*os.File, error) {
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("exit log: %w", err)
@@ -68,8 +67,8 @@ func (l ExitLog) Find(pid int, startTime uint64) (Exit, bool) {
 	return Exit{}, false
 }
 
-// findExit returns the first exit of the PID that is not older than the process: later ones are of other
-// processes with the same PID.
+// findExit returns the first exit recorded for pid at or after startTime. Other records for pid belong to other
+// processes, because PIDs are reused.
 func findExit(records []byte, pid int, startTime uint64) (Exit, bool) {
 	for in := bytes.NewReader(records); ; {
 		var r exitRecord
@@ -83,8 +82,8 @@ func findExit(records []byte, pid int, startTime uint64) (Exit, bool) {
 	}
 }
 
-// RemoveFinished removes the files of reapers that have exited. The caller has looked up all processes that had exited
-// before.
+// RemoveFinished removes the files of reapers that have exited. The caller must first look up all the exit statuses
+// that it needs from them.
 func (l ExitLog) RemoveFinished() {
 	files, err := os.ReadDir(l.Dir)
 	if err != nil {

@@ -12,13 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ResetInherited gives the calling thread the attributes of a service that systemd has started, whatever started this
-// process. Containers, exec'd processes and pause inherit them.
+// ResetInherited resets the calling thread's attributes to those of a systemd service, regardless of how this process was
+// started. Containers, exec'd processes and pause inherit these attributes.
 //
 // Most attributes are per thread, and Go's runtime records some at startup. The caller must therefore be locked to the main
 // thread and call execve next. Attributes that cannot be reset for lack of privileges are reported in the error.
 //
-// The session keyring stays, because it may hold the keys of an encrypted data directory; every container joins a new one.
+// The session keyring is not reset, because it may hold the keys of an encrypted data directory; every container joins a
+// new one.
 func ResetInherited() error {
 	unix.Umask(0o022)
 	var errs []error
@@ -56,7 +57,7 @@ const (
 	defaultTimerSlack = 50_000 // nanoseconds; the init process's default
 )
 
-// rawCall makes a system call whose other arguments are zero.
+// rawCall makes a system call with the given first argument and zero for all others.
 func rawCall(number, first uintptr) error {
 	_, _, errno := unix.RawSyscall(number, first, 0, 0)
 	return errnoError(errno)
@@ -98,7 +99,7 @@ func resetLoginUID() error {
 	return os.WriteFile(path, []byte(unset), 0)
 }
 
-// resetSignals unblocks all signals and stops ignoring any. execve resets only those that have a handler.
+// resetSignals unblocks all signals and restores the default action of ignored signals, because execve does neither.
 func resetSignals() error {
 	type action struct{ handler, flags, restorer, mask uintptr }
 	const ignore, maskSize, lastSignal = 1, 8, 64
@@ -125,8 +126,8 @@ func resetEnvironment() error {
 	return errors.Join(os.Unsetenv("NOTIFY_SOCKET"), os.Unsetenv("LISTEN_FDS"), os.Unsetenv("LISTEN_PID"), os.Unsetenv("LISTEN_FDNAMES"))
 }
 
-// resetLimits sets the kernel's default resource limits, with the higher ones of containerd's unit for files, processes
-// and core dumps. Without CAP_SYS_RESOURCE the current hard limits are an upper bound.
+// resetLimits sets the kernel's default resource limits, except that files, processes and core dumps get the higher limits
+// of containerd's systemd unit. Without CAP_SYS_RESOURCE the current hard limits are an upper bound.
 func resetLimits() error {
 	const unlimited = unix.RLIM_INFINITY
 	both := func(n uint64) syscall.Rlimit { return syscall.Rlimit{Cur: n, Max: n} }
@@ -158,7 +159,8 @@ func resetLimits() error {
 	return errors.Join(errs...)
 }
 
-// CloseInheritedOnExec keeps the descriptors that this process was started with from reaching its children.
+// CloseInheritedOnExec sets close-on-exec on all descriptors above stderr, so that inherited descriptors do not leak to
+// children.
 func CloseInheritedOnExec() error {
 	entries, err := os.ReadDir("/proc/self/fd")
 	for _, entry := range entries {

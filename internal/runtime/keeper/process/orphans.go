@@ -15,14 +15,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// orphanAge is how long a zombie must exist before it counts as an orphan that nobody waits for. libcontainer
-// waits for its helper processes by PID, within milliseconds; reaping any child immediately would take them away
-// from it.
+// orphanAge is how long a zombie must exist before it counts as an orphan that nobody waits for. libcontainer waits for
+// its helper processes by PID, within milliseconds; reaping any child immediately would steal their exit statuses.
 const orphanAge = 5 * time.Second
 
-// ReapOrphans makes this process a subreaper and reaps the children that it gets that way: processes of
-// containers in the host's PID namespace whose parents have exited. known reports whether a goroutine waits for
-// a PID; such processes are left to it.
+// ReapOrphans makes this process a subreaper and reaps the orphans that it inherits from containers in the host's PID
+// namespace. It skips any PID for which known returns true, because another goroutine waits for that process.
 func ReapOrphans(ctx context.Context, known func(pid int) bool) error {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("become a subreaper: %w", err)
@@ -36,8 +34,8 @@ func ReapOrphans(ctx context.Context, known func(pid int) bool) error {
 	return nil
 }
 
-// reapOlder reaps zombies after at least age and at most twice that, until ctx is done. Further child exits must not
-// postpone this, because the init process of a PID namespace cannot exit while the namespace contains a zombie.
+// reapOlder reaps each zombie between age and 2*age after its exit, until ctx is done. Further child exits must not
+// postpone the check, because the init process of a PID namespace cannot exit while the namespace contains a zombie.
 func reapOlder(ctx context.Context, died <-chan os.Signal, age time.Duration, known func(pid int) bool) {
 	candidates := map[int]uint64{} // start time by PID
 	check := time.After(age)       // nil while there is nothing to check
@@ -58,8 +56,8 @@ func reapOlder(ctx context.Context, died <-chan os.Signal, age time.Duration, kn
 	}
 }
 
-// reapOrphans reaps the candidates that are still zombies, and returns the next ones, by PID with their start
-// times.
+// reapOrphans reaps the candidates that are still zombies. It returns the candidates for the next round, as a map from
+// PID to start time.
 func reapOrphans(candidates map[int]uint64, known func(int) bool) map[int]uint64 {
 	next := map[int]uint64{}
 	for _, pid := range children() {
@@ -77,7 +75,7 @@ func reapOrphans(candidates map[int]uint64, known func(int) bool) map[int]uint64
 	return next
 }
 
-// ReapZombies reaps the zombies among this process's children that have the name, without waiting for orphanAge.
+// ReapZombies immediately reaps all zombie children with the given command name.
 func ReapZombies(name string) {
 	for _, pid := range children() {
 		comm, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/comm")

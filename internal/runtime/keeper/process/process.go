@@ -22,10 +22,10 @@ type Exit struct {
 	Signal int
 }
 
-// Process is a process that is waited for.
+// Process is a pidfd-based handle for signalling and waiting for a process.
 type Process struct {
 	PID int
-	// StartTime is in clock ticks since boot. PIDs are reused; with the start time they are unique.
+	// StartTime is in clock ticks since boot. Together with PID, it identifies the process even if the PID is reused.
 	StartTime uint64
 
 	child bool
@@ -45,7 +45,7 @@ func Watch(pid int, startTime uint64) (*Process, error) {
 	return watch(pid, startTime, fd)
 }
 
-// WatchFD is Watch with an open pidfd, which it takes over. The process may have exited and been reaped.
+// WatchFD is like Watch but takes ownership of an existing pidfd. The process may already have exited and been reaped.
 func WatchFD(pid int, startTime uint64, pidfd *os.File) (*Process, error) {
 	if _, err := procstat.Read(pid); err != nil {
 		return &Process{PID: pid, StartTime: startTime, fd: pidfd}, nil
@@ -63,7 +63,8 @@ func WatchFD(pid int, startTime uint64, pidfd *os.File) (*Process, error) {
 }
 
 func watch(pid int, startTime uint64, fd int) (*Process, error) {
-	// The PID can't be reused while the descriptor is open, so both are of the same process.
+	// Check the start time after opening the pidfd, so that a match proves that the pidfd refers to the expected
+	// process.
 	st, err := procstat.Read(pid)
 	if err != nil || startTime != 0 && st.StartTime != startTime {
 		_ = unix.Close(fd)
@@ -103,8 +104,8 @@ func (p *Process) control(f func(fd int)) error {
 	return raw.Control(func(fd uintptr) { f(int(fd)) })
 }
 
-// Wait returns when the process has exited, and reaps a child. The exit status of another process may be in the log.
-// Wait may be called once; the process can't be used afterwards. The error is ErrStopped after Stop.
+// Wait blocks until the process exits, and reaps it if it is a child. For other processes, Wait may read the exit
+// status from log. It returns ErrStopped after Stop. Wait may be called only once, and p is unusable afterwards.
 func (p *Process) Wait(log ExitLog) (Exit, error) {
 	raw, err := p.fd.SyscallConn()
 	if err != nil {
@@ -125,7 +126,7 @@ func (p *Process) Wait(log ExitLog) (Exit, error) {
 }
 
 // ErrStopped is returned by Wait after Stop.
-var ErrStopped = errors.New("no longer watched")
+var ErrStopped = errors.New("the process is no longer watched")
 
 // Stop makes Wait return while the process keeps running.
 func (p *Process) Stop() { _ = p.fd.SetReadDeadline(time.Unix(1, 0)) }
@@ -161,8 +162,8 @@ func exitOf(status unix.WaitStatus) Exit {
 	return Exit{Known: true, Code: status.ExitStatus()}
 }
 
-// reapTimeout is how long the parent of an adopted process may take to reap it, after which the exit status is in
-// the places where another process can read it.
+// reapTimeout is how long to wait for an adopted process's parent to reap it, which makes the exit status available to
+// non-parents.
 const reapTimeout = 2 * time.Second
 
 // adoptedExit returns the exit status of a process that is not a child.
@@ -170,7 +171,8 @@ func (p *Process) adoptedExit(log ExitLog) (exit Exit) {
 	deadline := time.Now().Add(reapTimeout)
 	_ = p.control(func(fd int) {
 		for {
-			// Check before reading: an exit status is always recorded before the process is reaped.
+			// Check whether the process is reaped before reading its status. The status is recorded first, so this
+			// order cannot miss it.
 			reaped := p.isReaped()
 			if exit = p.recordedExit(fd, log); exit.Known || reaped || time.Now().After(deadline) {
 				return
@@ -209,5 +211,5 @@ func canReadExitCodes() bool {
 	return unix.Capget(&header, &data[0]) == nil && data[0].Effective&(1<<unix.CAP_SYS_PTRACE) != 0
 }
 
-// Exited returns a process that has exited: every Signal fails with ErrGone.
+// Exited returns a placeholder for an exited process. Its Signal method always returns ErrGone.
 func Exited() *Process { return &Process{} }

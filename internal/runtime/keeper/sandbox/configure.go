@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
-// Configure sets what can only be set from inside a sandbox's namespaces: it brings up the loopback
-// interface and sets hostname, sysctls and the owner of /dev/mqueue. pid is the sandbox's pause process.
+// Configure enters a sandbox's namespaces to bring up the loopback interface and set the hostname, sysctls and the owner of
+// /dev/mqueue. pid is the sandbox's pause process.
 func Configure(pid int, ns Namespaces, hostname string, sysctls map[string]string) error {
 	paths := make([]string, 0, len(sysctls))
 	for name := range sysctls {
@@ -81,8 +81,8 @@ func join(path string, flag int) error {
 	return nil
 }
 
-// chownMqueue changes the owner of the mqueue filesystem of the calling thread's IPC namespace. It belongs to the user who
-// created the namespace, who is unmapped in the pod.
+// chownMqueue changes the owner of the mqueue filesystem of the calling thread's IPC namespace. The initial owner is the
+// namespace's creator, who is unmapped in the pod.
 func chownMqueue(uid int) error {
 	config, err := unix.Fsopen("mqueue", unix.FSOPEN_CLOEXEC)
 	if err != nil {
@@ -114,10 +114,11 @@ func loopbackUp() error {
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, request)
 }
 
-// sysctlPath returns the file of a sysctl. It must belong to a namespace that the sandbox has for itself: a pod
-// may not change the host's.
+// sysctlPath returns the /proc/sys path of a sysctl. It rejects sysctls outside the sandbox's own namespaces, because a pod
+// must not change host settings.
 func sysctlPath(ns Namespaces, name string) (string, error) {
-	// Names may be written with dots or slashes: "net.ipv4.conf.eth0/1.forwarding" is eth0.1's forwarding.
+	// Names may use dots or slashes as separators. In the dotted form, a slash means a literal dot:
+	// "net.ipv4.conf.eth0/1.forwarding" refers to interface eth0.1.
 	path := name
 	if i := strings.IndexAny(name, "./"); i >= 0 && name[i] == '.' {
 		path = strings.NewReplacer(".", "/", "/", ".").Replace(name)
@@ -161,7 +162,7 @@ func setThreadEUID(uid int) error {
 }
 
 // hostGroupRange translates a range of the sandbox's groups, "FIRST LAST", to the host's IDs, and truncates it at the last
-// mapped group. It returns anything else unchanged.
+// mapped group. A value that cannot be translated is returned unchanged.
 func (ns Namespaces) hostGroupRange(value string) string {
 	var first, last int64
 	if _, err := fmt.Sscan(value, &first, &last); err != nil || first < 0 || len(ns.GIDMappings) != 1 {

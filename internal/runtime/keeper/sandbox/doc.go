@@ -1,7 +1,5 @@
-// Package sandbox makes what the containers of a pod share: namespaces, the
-// pause process that holds them, /dev/shm, and a store of descriptors that
-// outlives the keeper.
+// Package sandbox creates the resources that the containers of a pod share: namespaces, the pause process that holds
+// them, /dev/shm, and a store of descriptors that outlives the keeper.
 //
-// The package keeps no state; the keeper's server does. A function that fails
-// has undone what it did.
+// The package is stateless; the keeper's server owns all state. Functions roll back their changes on failure.
 package sandbox

@@ -10,19 +10,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The numbers of the socket's descriptors in the pause process (see pause.c).
+// These are the descriptor numbers of the FDStore's socket pair in the pause process (see pause.c).
 const (
 	pauseSendFD    = 3
 	pauseReceiveFD = 4
 )
 
-// FDStore keeps descriptors open while no keeper runs, like the file descriptor store of systemd. They are
-// messages in the queue of a socket pair whose two ends the pause process holds open. The next keeper gets
-// the two ends from pause with pidfd_getfd(2).
+// FDStore keeps descriptors open while no keeper runs, like the file descriptor store of systemd. The descriptors are queued
+// as messages in a socket pair that the pause process holds open. The next keeper gets the two ends from pause with
+// pidfd_getfd(2).
 type FDStore struct {
 	mu            sync.Mutex
 	send, receive *os.File
-	closed        bool // all methods fail with os.ErrClosed
+	closed        bool // once set, all methods fail with os.ErrClosed
 }
 
 func newFDStore() (*FDStore, error) {
@@ -47,7 +47,7 @@ func OpenFDStore(pidfd int) (*FDStore, error) {
 	return &FDStore{send: os.NewFile(uintptr(send), "fdstore send"), receive: os.NewFile(uintptr(receive), "fdstore receive")}, nil
 }
 
-// Close closes this keeper's ends. The store lives as long as the pause process.
+// Close closes this keeper's copies of the socket pair. The store lives as long as the pause process.
 func (s *FDStore) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,14 +77,14 @@ func (s *FDStore) Drop(prefix string) error {
 	return s.rotate(func(name string, _ int) bool { return !strings.HasPrefix(name, prefix) })
 }
 
-// Files returns copies of all stored descriptors, by name. A container that can trace the pause process can add
-// descriptors with any name.
+// Files returns copies of all stored descriptors, by name. The names are untrusted, because a container that can ptrace the
+// pause process can add descriptors with any name.
 func (s *FDStore) Files() (map[string]*os.File, error) {
 	files := map[string]*os.File{}
 	var errs []error
 	err := s.rotate(func(name string, fd int) bool {
 		if files[name] != nil {
-			return false // left by a keeper that was killed in rotate
+			return false // duplicate left by a keeper that was killed during rotate
 		}
 		copied, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 		if err == nil {
@@ -98,14 +98,14 @@ func (s *FDStore) Files() (map[string]*os.File, error) {
 }
 
 // rotate calls keep once for each stored descriptor and removes those for which it returns false. A kept descriptor is queued
-// again before it is dequeued, so that it is not lost if the keeper is killed: containers would get SIGPIPE.
+// again before it is dequeued, so that it is not lost if the keeper is killed. Losing it would send SIGPIPE to a container.
 func (s *FDStore) rotate(keep func(name string, fd int) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return fmt.Errorf("descriptor store: %w", os.ErrClosed)
 	}
-	left, err := unix.IoctlGetInt(int(s.receive.Fd()), unix.SIOCINQ) // the total length of all names
+	left, err := unix.IoctlGetInt(int(s.receive.Fd()), unix.SIOCINQ) // bytes queued, which is the total length of all names
 	for err == nil && left > 0 {
 		var n int
 		n, err = s.rotateFirst(keep)

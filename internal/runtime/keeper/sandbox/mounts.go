@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Paths holds where a sandbox's namespaces and /dev/shm are mounted on the host; empty for those that it
-// shares with the host.
+// Paths holds the host mount points of a sandbox's namespaces and /dev/shm. A path is empty if the sandbox shares that
+// resource with the host.
 type Paths struct {
 	Net, IPC, UTS, PID, User, Shm string
 }
@@ -49,8 +49,8 @@ func (p Paths) namespaces() map[string]string {
 	return map[string]string{"net": p.Net, "ipc": p.IPC, "uts": p.UTS, "pid": p.PID, "user": p.User}
 }
 
-// Mount bind-mounts the namespaces of the pause process, so that they outlive it, and mounts the sandbox's
-// /dev/shm: shmSize in bytes, 0 for the default, with an SELinux label unless that is empty.
+// Mount bind-mounts the namespaces of the pause process, so that they outlive it, and mounts the sandbox's /dev/shm.
+// shmSize is in bytes, and 0 selects the default. shmLabel is an optional SELinux label.
 func (p Paths) Mount(pid int, ns Namespaces, shmSize int64, shmLabel string) (err error) {
 	defer func() {
 		if err != nil {
@@ -99,7 +99,7 @@ func bindNamespace(source, path string) error {
 	return unix.Mount(source, path, "none", unix.MS_BIND, "")
 }
 
-// Unmount undoes Mount, also one that failed halfway.
+// Unmount undoes Mount, even if Mount failed partway.
 func (p Paths) Unmount() error {
 	var errs []error
 	for _, path := range p.namespaces() {
@@ -113,7 +113,7 @@ func (p Paths) Unmount() error {
 	}
 	if p.Shm != "" {
 		_ = unix.Unmount(p.Shm, unix.MNT_DETACH)
-		// Not RemoveAll, which would delete the pod's files if this were still mounted.
+		// Avoid RemoveAll, which would delete the pod's files if the unmount failed.
 		if err := unix.Rmdir(p.Shm); err != nil && err != unix.ENOENT {
 			errs = append(errs, &os.PathError{Op: "remove", Path: p.Shm, Err: err})
 		}

@@ -19,14 +19,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
-// Namespaces specifies which namespaces a sandbox has for itself; the others are the host's. Its JSON form is part of
-// the keeper's records.
+// Namespaces specifies which namespaces are private to a sandbox; the rest are shared with the host. Its JSON form is
+// part of the keeper's records.
 type Namespaces struct {
 	Net, IPC, UTS, PID       bool
 	UIDMappings, GIDMappings []specs.LinuxIDMapping
 }
 
-// AreDefault reports whether these are the namespaces that most pods have.
+// AreDefault reports whether ns is the usual pod configuration: private network, IPC and UTS namespaces only.
 func (ns Namespaces) AreDefault() bool {
 	return ns.Net && ns.IPC && ns.UTS && !ns.PID && len(ns.UIDMappings) == 0
 }
@@ -34,7 +34,7 @@ func (ns Namespaces) AreDefault() bool {
 // Root returns the host IDs of root in the sandbox's user namespace; mapped is false if there is no such user.
 func (ns Namespaces) Root() (uid, gid int, mapped bool) { return ns.HostIDs(0, 0) }
 
-// HostIDs translates a user and a group of the sandbox's user namespace; mapped is false if it lacks either.
+// HostIDs translates a UID and GID from the sandbox's user namespace to the host. mapped is false if either is unmapped.
 func (ns Namespaces) HostIDs(user, group uint32) (uid, gid int, mapped bool) {
 	uid, gid = hostID(ns.UIDMappings, user), hostID(ns.GIDMappings, group)
 	if uid < 0 || gid < 0 {
@@ -43,7 +43,7 @@ func (ns Namespaces) HostIDs(user, group uint32) (uid, gid int, mapped bool) {
 	return uid, gid, true
 }
 
-// hostID returns -1 for an unmapped ID.
+// hostID translates a container ID to a host ID, or returns -1 if id is unmapped.
 func hostID(mappings []specs.LinuxIDMapping, id uint32) int {
 	i := slices.IndexFunc(mappings, func(m specs.LinuxIDMapping) bool { return id >= m.ContainerID && id-m.ContainerID < m.Size })
 	if i < 0 {
@@ -70,8 +70,8 @@ func OpenProgram(path string) (*Program, error) {
 		return nil, fmt.Errorf("pause binary %s: %w", path, err)
 	}
 	defer unix.Close(fd)
-	// A high number, because os.StartProcess overwrites descriptors with low numbers before it executes the
-	// program (go.dev/issue/61751).
+	// Move the descriptor to a high number, because os.StartProcess overwrites descriptors with low numbers before it
+	// executes the program (go.dev/issue/61751).
 	high, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 100)
 	if err != nil {
 		return nil, fmt.Errorf("pause binary %s: %w", path, err)
@@ -82,18 +82,19 @@ func OpenProgram(path string) (*Program, error) {
 // Close closes the descriptor.
 func (p *Program) Close() error { return p.file.Close() }
 
-// pauseTimeout is how long a pause process may take to set itself up. A millisecond is usual; the rest is for
-// overloaded hosts.
+// pauseTimeout is how long a pause process may take to set itself up. Setup usually takes a millisecond; the margin is
+// for overloaded hosts.
 const pauseTimeout = 30 * time.Second
 
-// Pause is a pause process. It exits with this process unless Detach has been called.
+// Pause is a pause process. It exits when the keeper exits, unless Detach has been called.
 type Pause struct {
-	PID      int // the caller reaps it
+	PID      int // the caller must reap the process
 	FDs      *FDStore
-	recorded *os.File // write end of a pipe that the process waits for
+	recorded *os.File // pipe on which pause waits for Detach
 }
 
-// Detach lets the process outlive this one. Call it when the next keeper can find it.
+// Detach lets the pause process outlive the keeper. Call it after the sandbox is recorded, so that the next keeper can
+// find the process.
 func (p *Pause) Detach() error {
 	_, err := p.recorded.Write([]byte{0})
 	return errors.Join(err, p.recorded.Close())
@@ -111,8 +112,8 @@ func (p *Program) Start(ns Namespaces, user *keeper.User) (_ *Pause, err error) 
 	executable, opts := p.file, options{}
 	if ns.PID {
 		opts.SharedPIDNamespace = 1
-		// Containers can open /proc/1/exe, so it must not be the host's file. Where vm.memfd_noexec forbids a copy, pause
-		// keeps its default user, which hides the file from containers without CAP_SYS_PTRACE.
+		// Containers can open /proc/1/exe, so run a private copy of the host's binary. If vm.memfd_noexec forbids a copy,
+		// pause keeps its default user, which hides the file from containers without CAP_SYS_PTRACE.
 		private, err := memfile.Executable("pause", p.content)
 		if err == nil {
 			defer private.Close()
@@ -125,7 +126,7 @@ func (p *Program) Start(ns Namespaces, user *keeper.User) (_ *Pause, err error) 
 	return start(executable, ns, opts)
 }
 
-// options is struct options of pause.c.
+// options mirrors struct options in pause.c.
 type options struct{ SharedPIDNamespace, HasUser, UID, GID uint32 }
 
 func (o *options) setUser(user *keeper.User) {
@@ -177,8 +178,8 @@ func start(executable *os.File, ns Namespaces, opts options) (_ *Pause, err erro
 	return pause, nil
 }
 
-// execute starts the process, with a mount namespace that it empties itself.
-// The files follow the standard streams, which are /dev/null.
+// execute starts pause in a new mount namespace, which pause then empties. Its standard streams are /dev/null, and files
+// become descriptors 3 and up.
 func execute(executable *os.File, ns Namespaces, files ...*os.File) (process *os.Process, err error) {
 	null, err := mountns.OpenNull()
 	if err != nil {
@@ -211,7 +212,7 @@ func (ns Namespaces) attributes() *syscall.SysProcAttr {
 	if len(ns.UIDMappings) > 0 {
 		attributes.Cloneflags |= unix.CLONE_NEWUSER
 		attributes.UidMappings, attributes.GidMappings = idMap(ns.UIDMappings), idMap(ns.GIDMappings)
-		// Without these the child keeps the user and groups of the host's root.
+		// Switch to the new namespace's root. Otherwise the child would keep the UID and groups of the host's root.
 		attributes.GidMappingsEnableSetgroups = true
 		attributes.Credential = &syscall.Credential{}
 	}
@@ -238,7 +239,7 @@ func awaitReady(ready *os.File) error {
 	case n == 2:
 		return fmt.Errorf("step %q: %w", report[0], syscall.Errno(report[1]))
 	case errors.Is(err, io.EOF):
-		return errors.New("it exited before it was ready")
+		return errors.New("the process exited before it was ready")
 	default:
 		return err
 	}

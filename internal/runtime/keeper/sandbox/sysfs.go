@@ -14,8 +14,8 @@ import (
 // the returned file.
 //
 // All sysfs mounts of a network namespace share one superblock, and the first of them decides whether it is read-only. A
-// privileged container could otherwise not write to /sys once an unprivileged one runs in its pod. Read-only mounts stay
-// read-only, and the mount behind the file is attached nowhere.
+// privileged container could otherwise not write to /sys once an unprivileged one runs in its pod. Existing read-only
+// mounts stay read-only. The returned file refers to a detached mount.
 func HoldWritableSysfs(netns string) (mount *os.File, err error) {
 	err = osthread.Do(func() error {
 		if err := join(netns, unix.CLONE_NEWNET); err != nil {
@@ -45,8 +45,8 @@ func HoldWritableSysfs(netns string) (mount *os.File, err error) {
 	return mount, nil
 }
 
-// RemoveSysfs unmounts the writable sysfs that pause processes of earlier versions have on top of their root. Containers
-// that share the PID namespace can reach it through /proc/1/root. It does nothing if there is no such mount.
+// RemoveSysfs unmounts the writable sysfs that pause processes of earlier versions mounted over their root. Containers
+// that share the PID namespace can reach it through /proc/1/root. RemoveSysfs does nothing if there is no such mount.
 func RemoveSysfs(pid int) error {
 	return osthread.Do(func() error {
 		if err := unix.Unshare(unix.CLONE_FS); err != nil {
@@ -60,7 +60,7 @@ func RemoveSysfs(pid int) error {
 		if err := unix.Statfs("/", &fs); err != nil || fs.Type != unix.SYSFS_MAGIC {
 			return err
 		}
-		// An unmounted file system stays usable through open descriptors, so it becomes read-only first.
+		// An unmounted file system stays usable through open descriptors, so remount it read-only first.
 		const readOnly = unix.MS_REMOUNT | unix.MS_BIND | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 		return errors.Join(unix.Mount("", "/", "", readOnly, ""), unix.Unmount("/", unix.MNT_DETACH))
 	})

@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
 )
 
-// adopt takes over the sandboxes and containers of an earlier keeper: after a crash from the records on
-// disk and the sandboxes' descriptor stores, after an upgrade also from the handover.
+// adopt takes over the sandboxes and containers of an earlier keeper, using the records on disk and the sandboxes'
+// descriptor stores. After an upgrade it also uses the descriptors in h.
 func (s *Server) adopt(h *Handover) {
 	sandboxes, err := s.store.sandboxes()
 	if err != nil {
@@ -25,7 +25,8 @@ func (s *Server) adopt(h *Handover) {
 	stored := map[string]*os.File{}
 	for id, record := range sandboxes {
 		for name, f := range s.adoptSandbox(id, record) {
-			// A pod can add to its own store, and must not supply the streams of another pod's containers.
+			// Accept only descriptors for this sandbox's containers: a pod can write to its own descriptor store and
+			// could otherwise hijack another pod's streams.
 			if container, _, _ := strings.Cut(name, "/"); containers[container].Status.SandboxID == id {
 				stored[name] = f
 			} else {
@@ -60,7 +61,7 @@ func (s *Server) isUsed(f *os.File) bool {
 	return false
 }
 
-// adoptSandbox returns the descriptors in the sandbox's descriptor store.
+// adoptSandbox takes over a sandbox and returns the contents of its descriptor store.
 func (s *Server) adoptSandbox(id string, record sandboxRecord) map[string]*os.File {
 	e := &sandboxEntry{record: record, exited: make(chan struct{})}
 	s.sandboxes[id] = e
@@ -155,8 +156,8 @@ func (s *Server) finishStart(c *containerEntry) {
 	}
 }
 
-// findProcess finds the container's init process. One that has exited is found by its stored pidfd,
-// from which the exit code can be read on newer kernels.
+// findProcess finds the container's init process. If the process has exited, findProcess uses the stored pidfd, which
+// holds the exit code on newer kernels.
 func (s *Server) findProcess(id string, record containerRecord, stored map[string]*os.File) (*process.Process, error) {
 	proc, err := process.Watch(record.PID, record.StartTime)
 	pidfd := stored[storedPidfd(id)]

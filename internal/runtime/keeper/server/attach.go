@@ -14,18 +14,17 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/wire"
 )
 
-// attachment connects a client with the streams of a container, by pipes. The client has their other
-// ends.
+// attachment holds the keeper's ends of the pipes that connect an attached client to a container's streams.
 type attachment struct {
 	c      *containerEntry
 	stdin  *os.File // read end; nil if there is no stdin
-	stdout *os.File // write ends
+	stdout *os.File // write end
 	stderr *os.File // nil with TTY
 
 	detach []func()
-	// copying is done when no goroutine copies stdin.
+	// copying tracks the goroutine that copies stdin.
 	copying sync.WaitGroup
-	// pending is input of the client that is not written to the container yet.
+	// pending is client input that has been read but not yet written to the container.
 	pending []byte
 }
 
@@ -69,7 +68,7 @@ func (s *Server) startAttach(id string) (a *attachment, started keeper.AttachSta
 	return a, started, clientEnds, a.join(s)
 }
 
-// join connects the pipes to the container's streams, which close them from now on.
+// join connects the pipes to the container's streams, which take ownership of the pipes.
 func (a *attachment) join(s *Server) error {
 	c := a.c
 	c.streamMu.Lock()
@@ -137,18 +136,18 @@ func (s *Server) closeStdin(c *containerEntry) {
 	c.streams.stdin = nil
 }
 
-// serveAttach returns true when the client has closed the connection or the container has exited, false
-// when an upgrade interrupted it.
+// serveAttach serves an attach session. It returns true when the client disconnects or the container exits, and false
+// if an upgrade interrupts the session.
 func (s *Server) serveAttach(conn *wire.Conn, a *attachment) (finished bool) {
 	gone := make(chan error, 1)
 	go func() {
-		_, _, files, err := conn.Receive() // clients send nothing: this returns when the connection ends
+		_, _, files, err := conn.Receive() // the client sends nothing, so this blocks until it disconnects
 		wire.CloseAll(files)
 		gone <- err
 	}()
 	select {
 	case <-a.c.exited:
-		// The client is not detached: it reads the rest of the output until its pipes close.
+		// Leave the output pipes attached, so that the client can read the remaining output.
 		a.interruptStdin()
 		_ = conn.Close()
 		<-gone
@@ -161,8 +160,7 @@ func (s *Server) serveAttach(conn *wire.Conn, a *attachment) (finished bool) {
 			detach()
 		}
 		_ = conn.Close()
-		// The client's end of stdin is closed too. The copy ends by itself, as soon as the container has
-		// read what is left.
+		// The client has closed stdin too, so copyStdin returns once the container has read the remaining input.
 		return true
 	}
 }

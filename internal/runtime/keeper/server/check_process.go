@@ -10,8 +10,8 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 )
 
-// checkProcess rejects what runc does not start, for every runtime: a relative working directory, and NUL bytes, which would
-// truncate a string. Errors do not quote arguments or values, which may be secrets.
+// checkProcess applies runc's validation to every runtime. It rejects a relative working directory, and NUL bytes, which
+// would truncate a string. Errors omit arguments and values, which may be secrets.
 func checkProcess(p *specs.Process) error {
 	hasNUL := func(text string) bool { return strings.ContainsRune(text, 0) }
 	if !filepath.IsAbs(p.Cwd) {

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/wire"
 )
 
-// Kinds of connections; a Handover names them too.
+// These are the connection kinds. The values are also serialized in a Handover.
 const (
 	kindRequests = "requests"
 	kindEvents   = "events"
@@ -24,7 +24,7 @@ const (
 	kindUpgrade  = "upgrade" // waits for the response to its Upgrade request
 )
 
-// connection is a connection to one client. Only its goroutine uses the fields, while it runs.
+// connection is a connection to one client. While its goroutine runs, no other goroutine may use the fields.
 type connection struct {
 	conn   *wire.Conn
 	kind   string
@@ -42,7 +42,7 @@ type connections struct {
 	all        map[*connection]struct{}
 	suspending map[string]bool // kinds whose goroutines return after the current frame
 	running    map[string]int  // goroutines by kind
-	changed    chan struct{}   // capacity 1: running changed
+	changed    chan struct{}   // notified when running changes; capacity 1
 }
 
 func newConnections(s *Server) *connections {
@@ -180,7 +180,7 @@ func (cs *connections) execRequest(c *connection, body []byte, files []*os.File)
 		pass = append(pass, terminal)
 		defer terminal.Close()
 	}
-	// If sending fails, so does reading in serveExec, which then kills the process.
+	// Ignore a send error: the next read in serveExec fails too, and serveExec kills the process.
 	_ = c.conn.Send("", keeper.ExecStarted{PID: e.PID}, pass...)
 	c.exec = e
 	cs.setKind(c, kindExec)
@@ -206,8 +206,8 @@ func (cs *connections) attachRequest(c *connection, body []byte) bool {
 // eventWriteTimeout is how long a client may leave its events unread.
 const eventWriteTimeout = 10 * time.Second
 
-// serveEvents returns true when the client has closed the connection or was too slow, false when an
-// upgrade interrupted it.
+// serveEvents streams events to a client. It returns true when the client disconnects or falls behind, and false if an
+// upgrade interrupts the stream.
 func (s *Server) serveEvents(c *connection) (finished bool) {
 	if c.events != nil {
 		defer s.events.unsubscribe(c.events)
@@ -215,7 +215,7 @@ func (s *Server) serveEvents(c *connection) (finished bool) {
 	}
 	sub := s.events.subscribe()
 	defer s.events.unsubscribe(sub)
-	// The response is sent after subscribing: from then on the client misses nothing.
+	// Subscribe before responding, so that the client misses no event after the response.
 	if err := c.conn.Send("", nil); err != nil {
 		return true
 	}
@@ -225,7 +225,7 @@ func (s *Server) serveEvents(c *connection) (finished bool) {
 func (s *Server) sendEvents(c *connection, sub *subscriber) (finished bool) {
 	gone := make(chan error, 1)
 	go func() {
-		_, _, files, err := c.conn.Receive() // clients send nothing: this returns when the connection ends
+		_, _, files, err := c.conn.Receive() // the client sends nothing, so this blocks until it disconnects
 		wire.CloseAll(files)
 		gone <- err
 	}()
@@ -245,7 +245,7 @@ func (s *Server) sendEvents(c *connection, sub *subscriber) (finished bool) {
 			if !errors.Is(err, wire.ErrIdle) {
 				return true
 			}
-			for { // send what is queued: the next binary does not get the queue
+			for { // flush the queue, which does not survive the upgrade
 				select {
 				case e, open := <-sub.events:
 					if !open || send(e) != nil {
@@ -260,8 +260,8 @@ func (s *Server) sendEvents(c *connection, sub *subscriber) (finished bool) {
 	}
 }
 
-// suspend makes the goroutines of some kinds return between two frames. It returns when no more than except goroutines
-// remain, or an error when ctx is done first.
+// suspend stops the goroutines that serve connections of the given kinds at the next frame boundary, and waits for
+// them. The except argument is the number that may keep running. suspend returns an error if ctx is done first.
 func (cs *connections) suspend(ctx context.Context, except int, kinds ...string) error {
 	cs.mu.Lock()
 	for _, kind := range kinds {
@@ -286,12 +286,12 @@ func (cs *connections) suspend(ctx context.Context, except int, kinds ...string)
 		select {
 		case <-cs.changed:
 		case <-ctx.Done():
-			return fmt.Errorf("%d requests do not end: %w", left-except, ctx.Err())
+			return fmt.Errorf("%d requests are still running: %w", left-except, ctx.Err())
 		}
 	}
 }
 
-// continueServing serves suspended connections of a kind again, except the busy one.
+// continueServing resumes the suspended connections of a kind. It skips busy, whose goroutine is still running.
 func (cs *connections) continueServing(kind string, busy *connection) {
 	cs.mu.Lock()
 	cs.suspending[kind] = false
@@ -308,7 +308,7 @@ func (cs *connections) continueServing(kind string, busy *connection) {
 	}
 }
 
-// closeAll ends every connection.
+// closeAll closes every connection.
 func (cs *connections) closeAll() {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

@@ -12,11 +12,11 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
 )
 
-// containerEntry is one container. The life of a container is in container_create.go,
-// container_start.go and container_exit.go; this file looks containers up.
+// containerEntry is the in-memory state of a container. Its lifecycle is implemented in container_create.go,
+// container_start.go and container_exit.go.
 type containerEntry struct {
 	id string
-	// ctx is cancelled when the container exits or is killed. That aborts the starts of processes in it.
+	// ctx is cancelled when the container exits or is killed, which aborts any process start in progress.
 	ctx    context.Context
 	cancel context.CancelFunc
 
@@ -25,15 +25,15 @@ type containerEntry struct {
 	record  containerRecord
 	proc    *process.Process
 	streams *streams
-	// prepared is closed when the init process waits to be started, or when prepareErr reports why there is none.
+	// prepared is closed when preparation finishes: either the init process is waiting for Start, or prepareErr is set.
 	prepared   chan struct{}
 	prepareErr error
 	// startInterrupted is set if a previous keeper exited while starting this container, and the container's process
 	// has exited too. The exit code shows whether the command ran.
 	startInterrupted bool
 	exited           chan struct{} // closed when the container has exited
-	// execs is held for reading while a process is being started in the container, so that the
-	// container's exit can kill all processes in it.
+	// execs is read-locked while an exec process starts. containerExited takes the write lock, so that it does not miss a
+	// starting process when it kills the cgroup.
 	execs sync.RWMutex
 	// streamMu protects streams from being closed while in use by callers that do not hold op.
 	streamMu sync.Mutex
@@ -45,11 +45,11 @@ func newContainerEntry(id string, record containerRecord) *containerEntry {
 	return c
 }
 
-// processStartTimeout bounds the start of a process, which a container can delay forever. It is the kubelet's timeout for
-// runtime requests.
+// processStartTimeout bounds the start of a process, which a container can delay forever. The value matches the kubelet's
+// timeout for runtime requests.
 const processStartTimeout = 2 * time.Minute
 
-// containerRecordOf returns a container's record to callers that do not hold its op.
+// containerRecordOf returns a container's record. Use it when c.op is not held.
 func (s *Server) containerRecordOf(c *containerEntry) containerRecord {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +102,7 @@ func (s *Server) containersOf(sandboxID string) []*containerEntry {
 	return all
 }
 
-// runningContainer returns a running container. Otherwise the error names its actual state.
+// runningContainer returns the container if it is running, and otherwise an error that includes its state.
 func (s *Server) runningContainer(id string) (*containerEntry, error) {
 	c := s.findContainer(id)
 	if c == nil {

@@ -142,7 +142,8 @@ func (s *Server) startInit(c *containerEntry, spec *specs.Spec, sb sandboxRecord
 	return s.runtimeOf(c.record).Prepare(ctx, c.id, spec, io)
 }
 
-// blameMemoryLimit explains ENOMEM from setting up a cgroup: the kernel charges a new cgroup to the pod's.
+// blameMemoryLimit adds a hint to an ENOMEM error. The kernel charges a new cgroup's memory to the pod's cgroup, so a
+// tiny pod limit makes cgroup creation fail.
 func blameMemoryLimit(err error) error {
 	if !errors.Is(err, syscall.ENOMEM) {
 		return err
@@ -154,7 +155,7 @@ func isWritableSysfs(m specs.Mount) bool {
 	return m.Type == "sysfs" && !slices.Contains(m.Options, "ro")
 }
 
-// watchInit records the container's init process, begins to log its output and to wait for its exit.
+// watchInit records the container's init process, starts logging its output and watches for its exit.
 func (s *Server) watchInit(c *containerEntry, sb *sandboxEntry, pid int) error {
 	proc, err := process.Watch(pid, 0)
 	if err != nil {
@@ -175,9 +176,8 @@ func (s *Server) watchInit(c *containerEntry, sb *sandboxEntry, pid int) error {
 	return nil
 }
 
-// storeDescriptors puts copies of the container's descriptors into the sandbox's descriptor store,
-// where the next keeper finds them after a crash of this one. An error is logged: the container can
-// run without them.
+// storeDescriptors puts copies of the container's descriptors into the sandbox's descriptor store, where the next
+// keeper finds them if this keeper crashes. Errors are only logged, because the container can run without the copies.
 func (s *Server) storeDescriptors(c *containerEntry, sb *sandboxEntry) {
 	put := func(name string, f *os.File) {
 		if f == nil {

@@ -12,8 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/process"
 )
 
-// killTimeout is how long processes may take to end after SIGKILL. Only those in an uninterruptible
-// sleep take long.
+// killTimeout is how long processes may take to exit after SIGKILL. Only processes in uninterruptible sleep take long.
 const killTimeout = 30 * time.Second
 
 // containerExited records the exit of the container's init process. The order matters to clients:
@@ -25,11 +24,11 @@ func (s *Server) containerExited(c *containerEntry, exit process.Exit) {
 	defer c.op.Unlock()
 	record := c.record
 	finished := time.Now()
-	c.execs.Lock() // every exec in progress has put its process into the cgroup by now, or failed
+	c.execs.Lock() // wait until every starting exec has joined the cgroup or failed
 	oomKills := uint64(0)
 	if cg := record.Status.Cgroup; cg != "" {
 		oomKills = s.cgroups.OOMKills(cg)
-		// The kernel has killed all processes of a private PID namespace, but not those of a shared one.
+		// Kill any remaining processes. The kernel does so only if the container has a private PID namespace.
 		if err := s.cgroups.KillAll(cg, killTimeout); err != nil {
 			s.cfg.Log.Error("Failed to kill processes of an exited container", "container", c.id, "err", err)
 		}
@@ -62,7 +61,7 @@ func (s *Server) containerExited(c *containerEntry, exit process.Exit) {
 	}
 }
 
-// recordExit publishes the last status of a container; c.op is held.
+// recordExit saves and publishes a container's final status. The caller holds c.op.
 func (s *Server) recordExit(c *containerEntry, record containerRecord) {
 	if err := save(s.store.containerFile(c.id), record); err != nil {
 		s.cfg.Log.Error("Failed to save container", "container", c.id, "err", err)
@@ -109,8 +108,8 @@ func (s *Server) killContainer(ctx context.Context, c *containerEntry) error {
 	case <-ctx.Done():
 		return fmt.Errorf("kill container %s: %w", c.id, ctx.Err())
 	}
-	// c.proc does not change anymore. It is signalled without c.op, which a start holds while it waits for a stopped
-	// process.
+	// c.proc is immutable after preparation. Signal it without taking c.op, because a start may hold c.op indefinitely
+	// if the process is stopped.
 	if c.proc == nil {
 		c.op.Lock()
 		if c.record.Status.State == keeper.Created {
@@ -140,7 +139,7 @@ func (s *Server) removeContainer(ctx context.Context, id string) error {
 	c.op.Lock()
 	defer c.op.Unlock()
 	if s.findContainer(id) != c {
-		return nil // another call has removed it
+		return nil // a concurrent call removed the container
 	}
 	if err := s.deleteContainerState(c); err != nil {
 		return fmt.Errorf("remove container %s: %w", id, err)
@@ -156,7 +155,7 @@ func (s *Server) removeContainer(ctx context.Context, id string) error {
 func (s *Server) deleteContainerState(c *containerEntry) error {
 	err := s.runtimeOf(c.record).Delete(c.id)
 	if cg := c.record.Status.Cgroup; cg != "" {
-		// libcontainer has removed it as well, unless its state was lost.
+		// The runtime may have left the cgroup behind, for example if libcontainer's state was lost.
 		if rerr := s.cgroups.Remove(cg); rerr != nil {
 			return errors.Join(err, rerr)
 		}
@@ -164,5 +163,5 @@ func (s *Server) deleteContainerState(c *containerEntry) error {
 	if err != nil {
 		s.cfg.Log.Warn("Failed to delete container", "container", c.id, "err", err)
 	}
-	return os.RemoveAll(s.store.containerDir(c.id)) // plain files and FIFOs, no mounts
+	return os.RemoveAll(s.store.containerDir(c.id)) // safe, because the directory never contains mounts
 }

@@ -61,8 +61,7 @@ func (s *Server) startPrepared(c *containerEntry) (keeper.ContainerStatus, error
 }
 
 // runCommand calls start, which makes the init process run the container's command, and records the container as
-// running. The record on disk reports that a start is in progress before start is called, so that the next keeper
-// finishes it if this one exits in between.
+// running. It first persists the Starting flag, so that the next keeper can finish the start after a crash.
 func (s *Server) runCommand(c *containerEntry, start func() error) error {
 	record := c.record
 	st := &record.Status
@@ -88,8 +87,9 @@ func (s *Server) runCommand(c *containerEntry, start func() error) error {
 	return nil
 }
 
-// setQuota sets the container's CPU limit. It is not set earlier, because a small quota would slow down the preparation
-// (oci.Runtime.Start), and not later, because runtimes such as Go's and Java's read it once, when they start.
+// setQuota sets the container's CPU limit just before its command runs. Setting it earlier would slow down preparation
+// (see oci.Runtime.Start). Setting it later would be too late for runtimes such as Go and Java, which read it at
+// startup.
 func (s *Server) setQuota(record containerRecord) error {
 	if record.Quota <= 0 || record.Status.Cgroup == "" {
 		return nil
@@ -104,14 +104,14 @@ func (s *Server) setQuota(record containerRecord) error {
 	return nil
 }
 
-// recordStartError records a container that never had an init process as exited.
+// recordStartError marks a container as exited because its init process could not be created.
 func (s *Server) recordStartError(c *containerEntry, cause error) (keeper.ContainerStatus, error) {
 	record := withStartError(c.record, cause)
 	s.recordExit(c, record)
 	return record.Status, &keeper.StartError{ID: c.id, Message: cause.Error()}
 }
 
-// withStartError returns the record of a container whose command never ran.
+// withStartError returns a copy of record that is marked as exited with cause as its start error.
 func withStartError(record containerRecord, cause error) containerRecord {
 	st := &record.Status
 	st.State, st.PID, st.StartedAt, st.FinishedAt = keeper.Exited, 0, time.Time{}, time.Now()

@@ -1,5 +1,5 @@
-// Package server is the keeper itself: it serves the socket, owns the state below R/keeper and is the parent of all
-// pause processes and containers.
+// Package server implements the keeper. It serves the socket, is the parent of all pause processes and containers, and
+// owns this state in the run directory (R):
 //
 //	R/keeper.sock           where clients connect
 //	R/keeper/lock           held by the one keeper of this run directory
@@ -11,9 +11,9 @@
 //	R/{net,ipc,uts,pid,user}ns/ID, R/shm/ID   bind-mounted namespaces, shared memory
 //
 // Locking and order. Every sandbox and container has a mutex (op) that is held for the length of an operation. A status
-// change is first written to disk, then made visible under the server's mutex, then sent as an event. One goroutine for
-// each process waits for its exit (package process), one for each output stream copies it to the log (package crilog).
-// The streams of clients (events, exec, attach) belong to their connection.
+// change is first written to disk, then made visible under the server's mutex, then sent as an event. Each process has
+// a goroutine that waits for its exit (package process), and each output stream has one that copies it to the log
+// (package crilog). The streams of clients (events, exec, attach) belong to their connection.
 //
 // Restarts. When a keeper is killed, the processes, the FIFOs, the bind-mounted namespaces and the descriptor stores of
 // the sandboxes (package sandbox) stay, and the next keeper adopts the containers from them and from R/keeper. An

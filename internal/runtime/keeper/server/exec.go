@@ -27,8 +27,8 @@ type execSession struct {
 	exit chan process.Exit // receives one value
 }
 
-// startExec starts the process and closes the files. It starts none when the client has closed the
-// connection meanwhile, like a probe that timed out while other processes were being started.
+// startExec starts an exec process and closes files. It starts nothing if the client disconnected while waiting for a
+// start slot, as a timed-out probe does.
 func (s *Server) startExec(r keeper.ExecRequest, files []*os.File, alive func() bool) (e *execSession, terminal *os.File, err error) {
 	defer wire.CloseAll(files)
 	defer s.startLimit.acquire()()
@@ -146,7 +146,7 @@ func (s *Server) serveExec(conn *wire.Conn, e *execSession) (finished bool) {
 			return false
 		}
 		_ = conn.Close()
-		// The process group, that is the process and all it has started that did not leave the group.
+		// Kill the whole process group, so that the command's children exit too.
 		_ = unix.Kill(-e.PID, unix.SIGKILL)
 		_ = e.proc.Signal(syscall.SIGKILL)
 		<-e.exit

@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
 )
 
-// sandboxEntry is one sandbox. Its record is replaced under the server's mutex; op is held by whoever
-// changes the sandbox.
+// sandboxEntry is the in-memory state of a sandbox. Server.mu guards record, and op serializes operations on the
+// sandbox.
 type sandboxEntry struct {
 	op     sync.Mutex
 	record sandboxRecord
@@ -26,11 +26,11 @@ type sandboxEntry struct {
 	exited chan struct{} // closed when the pause process has exited
 }
 
-// namespacesOf returns the namespaces that a sandbox gets instead of the host's.
+// namespacesOf returns the private namespaces that a sandbox request calls for.
 func namespacesOf(r *keeper.Sandbox) sandbox.Namespaces {
 	return sandbox.Namespaces{
 		Net: !r.HostNetwork, IPC: !r.HostIPC, PID: r.SharePID,
-		// A pod in the host's network namespace has the host's name as well.
+		// A hostNetwork pod also shares the host's hostname.
 		UTS:         !r.HostNetwork,
 		UIDMappings: r.UIDMappings, GIDMappings: r.GIDMappings,
 	}
@@ -64,7 +64,7 @@ func (s *Server) startSandbox(r keeper.Sandbox) (keeper.SandboxStatus, error) {
 	return s.sandboxRecordOf(e).Status, nil
 }
 
-// createSandbox turns a spare sandbox into the requested one. On error it leaves nothing behind.
+// createSandbox takes a pause process from the pool and configures it as r specifies. It rolls back on error.
 func (s *Server) createSandbox(e *sandboxEntry, r keeper.Sandbox) (err error) {
 	ns := namespacesOf(&r)
 	paths := sandbox.PathsOf(s.cfg.Run, r.ID, ns)
@@ -77,7 +77,7 @@ func (s *Server) createSandbox(e *sandboxEntry, r keeper.Sandbox) (err error) {
 		ID: r.ID, PID: spare.PID, NetNS: paths.Net, IPCNS: paths.IPC, UTSNS: paths.UTS, PIDNS: paths.PID, UserNS: paths.User,
 		Shm: paths.Shm, Running: true, CreatedAt: time.Now(), Cgroup: r.Cgroup, Meta: r.Meta,
 	}}
-	// The record is written first, so that after a crash the next keeper finds and removes what follows.
+	// Write the record first, so that after a crash the next keeper can find and remove the resources created below.
 	if err = save(s.store.sandboxFile(r.ID), record); err == nil {
 		err = spare.Detach()
 	}
@@ -89,7 +89,7 @@ func (s *Server) createSandbox(e *sandboxEntry, r keeper.Sandbox) (err error) {
 		return errors.Join(blameMemoryLimit(err), s.deleteSandbox(record))
 	}
 	s.setSandboxRecord(e, record)
-	s.sandboxEvent(r.ID, keeper.EventStarted) // before watch can send EventExited
+	s.sandboxEvent(r.ID, keeper.EventStarted) // sent before watch starts, so that it precedes EventExited
 	s.watch(spare.proc, func(process.Exit) { s.pauseExited(e) })
 	return nil
 }
@@ -109,7 +109,7 @@ func (s *Server) configureSandbox(record sandboxRecord, r keeper.Sandbox) error 
 	return sandbox.Configure(pid, record.Namespaces, r.Hostname, r.Sysctls)
 }
 
-// deleteSandbox removes what configureSandbox created, and then the record. After an error the record stays, so that
+// deleteSandbox removes the sandbox's mounts and cgroup, and then its record. After an error the record stays, so that
 // the removal can be retried.
 func (s *Server) deleteSandbox(record sandboxRecord) error {
 	id := record.Status.ID
@@ -126,7 +126,7 @@ func (s *Server) deleteSandbox(record sandboxRecord) error {
 	return err
 }
 
-// sandboxRecordOf returns the record, which the exit of the pause process may replace at any time.
+// sandboxRecordOf returns a sandbox's record under s.mu, because pauseExited may replace the record at any time.
 func (s *Server) sandboxRecordOf(e *sandboxEntry) sandboxRecord {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -139,7 +139,7 @@ func (s *Server) setSandboxRecord(e *sandboxEntry, record sandboxRecord) {
 	s.mu.Unlock()
 }
 
-// pauseExited records the exit of a pause process, and with it the end of the sandbox.
+// pauseExited marks a sandbox as stopped after its pause process exits.
 func (s *Server) pauseExited(e *sandboxEntry) {
 	record := s.sandboxRecordOf(e)
 	record.Status.Running, record.Status.PID, record.Status.FinishedAt = false, 0, time.Now()
@@ -150,7 +150,7 @@ func (s *Server) pauseExited(e *sandboxEntry) {
 	if e.fds != nil {
 		_ = e.fds.Close()
 	}
-	s.sandboxEvent(record.Status.ID, keeper.EventExited) // before exited lets removeSandbox send EventRemoved
+	s.sandboxEvent(record.Status.ID, keeper.EventExited) // sent before e.exited is closed, so that it precedes EventRemoved
 	close(e.exited)
 }
 
@@ -176,7 +176,7 @@ func (s *Server) listSandboxes() []keeper.SandboxStatus {
 	defer s.mu.Unlock()
 	all := make([]keeper.SandboxStatus, 0, len(s.sandboxes))
 	for _, e := range s.sandboxes {
-		if e.record.Status.ID != "" { // without an ID it is still being created
+		if e.record.Status.ID != "" { // skip sandboxes that are still being created
 			all = append(all, e.record.Status)
 		}
 	}
@@ -199,7 +199,7 @@ func (s *Server) stopSandbox(ctx context.Context, id string) error {
 func (s *Server) killSandbox(ctx context.Context, e *sandboxEntry) error {
 	id := s.sandboxRecordOf(e).Status.ID
 	if id == "" {
-		return nil // its creation failed
+		return nil // the sandbox's creation failed
 	}
 	errs := make(chan error)
 	members := s.containersOf(id)
@@ -232,7 +232,7 @@ func (s *Server) removeSandbox(ctx context.Context, id string) error {
 	e.op.Lock()
 	defer e.op.Unlock()
 	if s.findSandbox(id) != e {
-		return nil // another call has removed it
+		return nil // a concurrent call removed the sandbox
 	}
 	if err := s.killSandbox(ctx, e); err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
 )
 
-// refillAfter is how long after the last start of a sandbox or container the pool is refilled, so that
-// this work does not slow down those starts.
+// refillAfter is the delay between the last sandbox or container start and a pool refill, so that refills do not slow
+// down starts.
 const refillAfter = 100 * time.Millisecond
 
 // spareSandbox is a pause process in dedicated namespaces that belongs to no sandbox yet. It exits when the keeper is
@@ -22,8 +22,8 @@ type spareSandbox struct {
 	proc *process.Process
 }
 
-// sandboxPool keeps a few spare sandboxes with the default namespaces ready, because making the
-// namespaces takes a good part of a pod's start.
+// sandboxPool keeps a few spare sandboxes with the default namespaces ready, because creating namespaces is a
+// significant part of pod start time.
 type sandboxPool struct {
 	s *Server
 
@@ -37,8 +37,8 @@ type sandboxPool struct {
 
 func newSandboxPool(s *Server) *sandboxPool { return &sandboxPool{s: s} }
 
-// get returns a spare sandbox with these namespaces, and creates one if there is none. The user matters only in a
-// shared PID namespace, which no spare has.
+// get returns a spare sandbox with these namespaces, and creates one if there is none. Pooled sandboxes can ignore
+// user, because it applies only to a shared PID namespace.
 func (p *sandboxPool) get(ns sandbox.Namespaces, user *keeper.User) (*spareSandbox, error) {
 	if ns.AreDefault() {
 		p.mu.Lock()
@@ -73,7 +73,7 @@ func (spare *spareSandbox) kill() {
 	_, _ = spare.proc.Wait(process.ExitLog{})
 }
 
-// refillLater refills the pool once nothing was started for a while.
+// refillLater schedules a refill after refillAfter, postponing any refill that is already scheduled.
 func (p *sandboxPool) refillLater() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -120,7 +120,7 @@ func (p *sandboxPool) close() {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
-	p.refilling.Lock() // a refill that is in progress sees closed and stops
+	p.refilling.Lock() // wait for a refill in progress to stop
 	defer p.refilling.Unlock()
 	p.mu.Lock()
 	spares := p.spares

@@ -27,21 +27,21 @@ type Stdio struct {
 	Stdin, Stdout, Stderr *os.File // nil = /dev/null
 }
 
-// Runtime starts processes in containers. They are children of the keeper, which waits for them by PID.
-// Prepare and Exec give up when their context is cancelled; it has no effect after they return.
+// Runtime starts processes in containers. The processes are children of the keeper, which waits for them by PID.
+// Prepare and Exec give up when their context is cancelled. Cancellation after they return has no effect.
 type Runtime interface {
 	// Prepare creates the container and its init process, which waits for Start to run the command. With TTY it returns
 	// the terminal's master end.
 	Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error)
 	Start(id string) error
-	// FinishStart completes a Start that was interrupted by the end of an earlier keeper. running is
-	// false when the process has exited; its exit code is InitFailed if the command never ran.
+	// FinishStart completes a Start that was interrupted when an earlier keeper exited. running is false when the
+	// process has exited; its exit code is InitFailed if the command never ran.
 	FinishStart(id string, pid int) (running bool, err error)
 	Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error)
 	Update(id string, r *specs.LinuxResources) error
-	// PrepareSeccomp precompiles a profile, where that saves time when a container starts.
+	// PrepareSeccomp precompiles a seccomp profile to speed up container starts. It may be a no-op.
 	PrepareSeccomp(profile *specs.LinuxSeccomp) error
-	// Delete removes what Prepare created, except for the cgroup. The caller has killed all processes.
+	// Delete undoes Prepare but may leave the cgroup. The caller must kill all of the container's processes first.
 	Delete(id string) error
 }
 
@@ -50,24 +50,24 @@ const InitFailed = 255
 
 // Config configures a keeper.
 type Config struct {
-	Run     string // the run directory, R
+	Run     string // the cluster's run directory
 	Pause   string // path of the pause binary
 	Pool    int    // number of spare sandboxes that are kept ready
 	Cgroup  string // cgroup that the keeper joins; "" = stay in the current one
 	Version string
 	// UnderReaper is true if the parent of this process is a reaper, which writes to ExitLogOf(Run).
 	UnderReaper bool
-	// ExitLogOnly makes the keeper learn exit codes as on kernels before 6.15, for tests.
+	// ExitLogOnly makes the keeper ignore the exit codes stored in pidfds, as on kernels before 6.15. It is for tests.
 	ExitLogOnly bool
 	Runtime     Runtime
-	// Libcontainer is Runtime for containers with keeper.Container.Libcontainer.
+	// Libcontainer is used instead of Runtime for containers that set keeper.Container.Libcontainer.
 	Libcontainer Runtime
-	// OtherRuntime returns the Runtime for keeper.Container.Runtime.
+	// OtherRuntime returns a Runtime that invokes an external OCI runtime command (see keeper.Container.Runtime).
 	OtherRuntime func(command []string) Runtime
 	Log          *slog.Logger
-	// Handover comes from the binary that this one replaced in an upgrade; nil otherwise.
+	// Handover is the state passed by the previous binary in an upgrade. It is nil on a normal start.
 	Handover *Handover
-	// Args and Env are what Upgrade executes the next binary with.
+	// Args and Env are the arguments and environment for the new binary in an upgrade.
 	Args, Env []string
 }
 
@@ -92,7 +92,7 @@ type Server struct {
 	mu         sync.Mutex
 	sandboxes  map[string]*sandboxEntry
 	containers map[string]*containerEntry
-	watched    map[int]*process.Process // by PID: the processes that a goroutine waits for
+	watched    map[int]*process.Process // processes being waited for, by PID
 
 	watchers  sync.WaitGroup // the goroutines that wait for processes
 	preparing sync.WaitGroup // the goroutines that prepare containers
@@ -142,7 +142,8 @@ func New(cfg Config) (*Server, error) {
 		}
 	}
 	s.pool = newSandboxPool(s)
-	// Subscribers first, so that they receive the events of containers that have exited meanwhile.
+	// Resume event subscriptions before adopting, so that subscribers learn of containers that exited during the
+	// upgrade.
 	s.conns.resumeEvents(cfg.Handover)
 	s.adopt(cfg.Handover)
 	s.exits.RemoveFinished()
@@ -164,7 +165,7 @@ func (s *Server) runtimeOf(record containerRecord) Runtime {
 	return s.cfg.Runtime
 }
 
-// ExitLogOf returns the log in which the reapers of a run directory's keepers record exit statuses.
+// ExitLogOf returns the process.ExitLog of a run directory.
 func ExitLogOf(run string) process.ExitLog {
 	return process.ExitLog{Dir: filepath.Join(run, "keeper", "exits")}
 }
@@ -197,8 +198,8 @@ func (s *Server) takeLock() error {
 	return nil
 }
 
-// lockTimeout is how long New waits for processes that a killed keeper was starting. Milliseconds are usual; the rest
-// is for overloaded hosts.
+// lockTimeout is how long New waits for a killed keeper's forked children to release the lock. That usually takes
+// milliseconds; the margin is for overloaded hosts.
 const lockTimeout = time.Minute
 
 // isServed reports whether a keeper listens on the run directory's socket.
@@ -223,7 +224,7 @@ func (s *Server) listen() error {
 		return nil
 	}
 	path := keeper.Socket(s.cfg.Run)
-	_ = os.Remove(path) // left by an earlier keeper: this one holds the lock
+	_ = os.Remove(path) // any existing socket is stale, because this keeper holds the lock
 	// The umask makes the socket private from the moment it is created.
 	old := syscall.Umask(0o177)
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
@@ -251,8 +252,8 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		select {
 		case <-s.stopped:
-			// The connections stay open until the process exits. Their closing tells the client that requested Shutdown
-			// that the lock is free.
+			// Leave the connections open until the process exits, so that EOF tells the Shutdown caller that the lock
+			// is released.
 			s.pool.close()
 			s.watchers.Wait()
 			return nil
@@ -266,13 +267,13 @@ func (s *Server) Run(ctx context.Context) error {
 		if errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("accept: %w", err)
 		}
-		// For example, out of file descriptors. That must not affect the containers.
+		// Retry after errors such as EMFILE, which must not affect running containers.
 		s.cfg.Log.Error("Failed to accept connection", "err", err)
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-// watch starts waiting for a process and calls exited once, when it has exited.
+// watch waits for p in the background and then runs the exited callback once.
 func (s *Server) watch(p *process.Process, exited func(process.Exit)) {
 	s.mu.Lock()
 	s.watched[p.PID] = p

@@ -52,7 +52,7 @@ func (s *Server) shutdown(force bool) error {
 	return nil
 }
 
-// removeEmptyDirs removes the directories that the keeper made, unless something is in them.
+// removeEmptyDirs removes the keeper's directories if they are empty.
 func (s *Server) removeEmptyDirs() {
 	for _, dir := range []string{"netns", "ipcns", "utsns", "pidns", "userns", "shm",
 		"keeper/sandboxes", "keeper/containers", "keeper/exits",

@@ -14,19 +14,19 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// sandboxRecord is the state of a sandbox on disk. Keepers of later versions read it.
+// sandboxRecord is the state of a sandbox on disk. Later versions must be able to read it.
 type sandboxRecord struct {
 	Status     keeper.SandboxStatus
 	Namespaces sandbox.Namespaces `json:"Kind"`
 	StartTime  uint64             // start time of the pause process, to detect PID reuse
 }
 
-// containerRecord is the state of a container on disk. Keepers of later versions read it.
+// containerRecord is the state of a container on disk. Later versions must be able to read it.
 type containerRecord struct {
 	Status       keeper.ContainerStatus
 	PID          int      // PID of the init process, once it is prepared
 	StartTime    uint64   // start time of the init process
-	Starting     bool     // the init process is being told to run the container's command
+	Starting     bool     // a Start is in progress
 	Runtime      []string `json:",omitempty"` // keeper.Container.Runtime
 	Libcontainer bool     `json:",omitempty"` // keeper.Container.Libcontainer
 	Quota        int64    // CPU limit, which is set just before the command runs
@@ -47,9 +47,9 @@ func (s store) containerFile(id string) string {
 	return filepath.Join(s.containerDir(id), "state.json")
 }
 
-// save writes a record. If the keeper is killed meanwhile, the file holds the old record or the new one. The file is
-// not synced to disk, which would take half of a container's start time where the run directory is not a tmpfs: only a
-// power failure can corrupt it, and that ends the processes it describes as well.
+// save writes a record atomically. It skips fsync, which would take half of a container's start time unless the run
+// directory is a tmpfs. Only a power failure can corrupt the file, and a power failure also kills the processes that
+// the file describes.
 func save(file string, record any) error {
 	text, err := json.Marshal(record)
 	if err != nil {

@@ -18,11 +18,11 @@ import (
 // streams holds the keeper's ends of a container's stdin, stdout and stderr.
 //
 // stdout and stderr are FIFOs, which the container has open for writing only. Copies of all the keeper's ends are in the
-// sandbox's descriptor store (sandbox.FDStore), for the next keeper. They also count as readers: without a keeper the
-// container blocks when a FIFO is full, and does not receive SIGPIPE.
+// sandbox's descriptor store (sandbox.FDStore), for the next keeper. The copies also count as readers, so while no keeper
+// runs, the container blocks on a full FIFO instead of receiving SIGPIPE.
 type streams struct {
 	file           *crilog.File
-	stdin          *os.File // nil without Stdin, with TTY, and once it is closed
+	stdin          *os.File // nil if the container has no stdin pipe or the pipe was closed
 	terminal       *os.File // nil without TTY
 	stdout, stderr *os.File // nil with TTY
 	outTee, errTee crilog.Tee
@@ -47,9 +47,9 @@ func openFIFO(dir, name string, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// newStreams makes both ends of a new container's streams. The caller closes the child's ends when the
-// container's process has them. On an SELinux host the FIFOs get the container's mount label; it could
-// not write to them otherwise.
+// newStreams creates both ends of a new container's streams. The caller closes the child's ends once the container's
+// process has inherited them. On an SELinux host the FIFOs get the container's mount label, so that the container may write
+// to them.
 func newStreams(dir string, st keeper.ContainerStatus, mountLabel string) (s *streams, child Stdio, err error) {
 	s = &streams{}
 	child.TTY = st.TTY
@@ -106,15 +106,15 @@ func stdinPipe() (r, w *os.File, err error) {
 	return os.NewFile(uintptr(fds[0]), "stdin"), os.NewFile(uintptr(fds[1]), "stdin"), nil
 }
 
-// adoptStreams opens the keeper's ends for a container that an earlier keeper started. The error reports what could not
-// be opened; the streams are usable without it.
+// adoptStreams opens the keeper's ends for a container that an earlier keeper started. On error, the result still holds the
+// streams that could be opened.
 func adoptStreams(dir string, st keeper.ContainerStatus, stored map[string]*os.File) (*streams, error) {
 	s := &streams{}
 	s.outTee.SkipBeginning()
 	s.errTee.SkipBeginning()
 	var err error
 	if s.file, err = crilog.Open(st.LogPath); err != nil {
-		// The container keeps running without a log until ReopenLog succeeds.
+		// Keep the container running, and discard its log output.
 		s.file, _ = crilog.Open("")
 	}
 	var errs []error
@@ -122,7 +122,7 @@ func adoptStreams(dir string, st keeper.ContainerStatus, stored map[string]*os.F
 	if st.TTY {
 		s.terminal = stored[storedTerminal(st.ID)]
 		if s.terminal == nil {
-			errs = append(errs, errors.New("the terminal was lost with the earlier keeper"))
+			errs = append(errs, errors.New("the terminal was lost when the previous keeper exited"))
 		}
 		return s, errors.Join(errs...)
 	}
@@ -134,8 +134,8 @@ func adoptStreams(dir string, st keeper.ContainerStatus, stored map[string]*os.F
 	return s, errors.Join(errs...)
 }
 
-// storedPrefix begins the names of a container's descriptors in the sandbox's descriptor store. The slash keeps one ID from
-// being the prefix of another's names.
+// storedPrefix returns the name prefix of a container's entries in the sandbox's descriptor store. The slash prevents a
+// match with a longer ID.
 func storedPrefix(id string) string   { return id + "/" }
 func storedStdin(id string) string    { return id + "/stdin" }
 func storedTerminal(id string) string { return id + "/terminal" }
@@ -163,7 +163,7 @@ func (s *streams) startLogging(log *slog.Logger) error {
 	)
 }
 
-// suspend stops reading. What is not read stays in the FIFOs for the next binary.
+// suspend stops reading. Unread output stays in the FIFOs for the next binary.
 func (s *streams) suspend() {
 	for _, copier := range s.copiers {
 		copier.Suspend()
@@ -171,7 +171,7 @@ func (s *streams) suspend() {
 	s.copiers = nil
 }
 
-// finish logs all that the container has written and closes the streams.
+// finish logs the container's remaining output and closes the streams.
 func (s *streams) finish() {
 	for _, copier := range s.copiers {
 		copier.Finish()
@@ -201,8 +201,8 @@ func (io Stdio) close() {
 	}
 }
 
-// chown gives the streams to the process's user in the pod's user namespace, if it has one. The user could not open
-// /dev/stdout otherwise, and the runtime cannot change an unmapped owner.
+// chown makes the container's user the owner of the streams if the pod has a user namespace. The user could not open
+// /dev/stdout otherwise, and the runtime cannot chown files whose owner is unmapped.
 func (io Stdio) chown(ns sandbox.Namespaces, user specs.User) error {
 	uid, gid, mapped := ns.HostIDs(user.UID, user.GID)
 	for _, f := range []*os.File{io.Stdin, io.Stdout, io.Stderr} {

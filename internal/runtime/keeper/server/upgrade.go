@@ -19,9 +19,9 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/wire"
 )
 
-// Handover lists the descriptors that a keeper's binary leaves open for the one that replaces it in the same process.
-// The next binary adopts everything else from disk, as after a crash, except that the containers are still its
-// children. Its JSON form must stay readable by later versions.
+// Handover lists the descriptors that stay open across the execve of an in-place upgrade. The next binary adopts
+// everything else from disk, as after a crash, except that the containers are still its children. The JSON form must
+// stay readable by later versions.
 type Handover struct {
 	Lock, Listener int
 	Conns          []ConnHandover
@@ -33,12 +33,12 @@ type Handover struct {
 type ConnHandover struct {
 	FD   int
 	Kind string
-	// Exec sessions.
+	// These fields describe an exec session.
 	ContainerID string `json:",omitempty"`
 	PID         int    `json:",omitempty"`
 	StartTime   uint64 `json:",omitempty"`
 	OOMKills    uint64 `json:",omitempty"`
-	// Attach sessions: the keeper's ends of the pipes, -1 = none.
+	// For an attach session, these are the keeper's ends of the pipes, or -1 if absent.
 	Stdin, Stdout, Stderr int
 	Pending               []byte `json:",omitempty"` // input that is read and not yet written
 }
@@ -50,7 +50,7 @@ func (h *Handover) files() map[string]int {
 	return h.Files
 }
 
-// HandoverFlag is the flag with the number of the descriptor that the next binary reads the Handover from.
+// HandoverFlag is the command-line flag that tells the new binary which descriptor holds the Handover.
 const HandoverFlag = "-handover"
 
 // CheckFlag makes a keeper print CheckResponse and exit. An upgrade rejects binaries that do not support it.
@@ -114,7 +114,7 @@ func (s *Server) upgrade(requester *connection, path string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	if err := s.conns.suspend(ctx, 1, kindRequests); err != nil { // all but the requester
+	if err := s.conns.suspend(ctx, 1, kindRequests); err != nil { // only the requester's goroutine keeps running
 		s.conns.continueServing(kindRequests, requester)
 		return fmt.Errorf("upgrade: %w", err)
 	}
@@ -137,11 +137,11 @@ func (s *Server) upgrade(requester *connection, path string) error {
 // abandon terminates a keeper that can neither continue nor be replaced. Its containers keep running, and proa starts
 // another keeper, which adopts them.
 func (s *Server) abandon(err error) {
-	s.cfg.Log.Error("Upgrade failed, the next keeper adopts everything", "err", err)
+	s.cfg.Log.Error("Upgrade failed; exiting so that a new keeper can adopt the containers", "err", err)
 	os.Exit(1)
 }
 
-// checkBinary runs the binary with CheckFlag to see that it is a keeper with this protocol or a newer one.
+// checkBinary runs the binary with CheckFlag to verify that it is a keeper with this protocol or a newer one.
 func checkBinary(path string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
@@ -215,7 +215,7 @@ func (s *Server) handover(requester *connection) (*Handover, error) {
 	return h, nil
 }
 
-// handOverAttachment stops copying the client's input and adds what the next binary needs to resume it.
+// handOverAttachment stops copying an attached client's input and saves the session's state in ch.
 func (s *Server) handOverAttachment(ch *ConnHandover, a *attachment) {
 	ch.ContainerID = a.c.id
 	ch.Stdin, ch.Stdout, ch.Stderr = s.keepFile(a.stdin), s.keepFile(a.stdout), s.keepFile(a.stderr)
@@ -231,7 +231,7 @@ func (s *Server) handOverAttachment(ch *ConnHandover, a *attachment) {
 	ch.Pending = a.pending
 }
 
-// keepFile is keepOpen for a file that may be nil.
+// keepFile calls keepOpen for f. It returns -1 if f is nil.
 func (s *Server) keepFile(f *os.File) int {
 	if f == nil {
 		return -1
@@ -239,8 +239,8 @@ func (s *Server) keepFile(f *os.File) int {
 	return s.keepOpen(f.SyscallConn())
 }
 
-// keepOpen duplicates a descriptor without close-on-exec, so that the next binary has it; -1 if that fails, because a
-// client has just closed the connection for example.
+// keepOpen duplicates a descriptor without close-on-exec, so that the new binary inherits it. It returns -1 on failure,
+// for example if the connection was just closed.
 func (s *Server) keepOpen(raw syscall.RawConn, err error) int {
 	fd := -1
 	if err == nil {
@@ -272,7 +272,7 @@ func (s *Server) execute(path string, h *Handover) error {
 	return fmt.Errorf("execute %s: %w", path, syscall.Exec(path, args, s.cfg.Env))
 }
 
-// resumeEvents continues the event subscriptions of the binary that was replaced.
+// resumeEvents resumes the event subscriptions inherited in an upgrade.
 func (cs *connections) resumeEvents(h *Handover) {
 	if h == nil {
 		return
@@ -283,7 +283,7 @@ func (cs *connections) resumeEvents(h *Handover) {
 		}
 		conn, err := inheritConn(ch.FD)
 		if err != nil {
-			cs.s.cfg.Log.Error("Failed to continue a subscription", "err", err)
+			cs.s.cfg.Log.Error("Failed to resume an event subscription after an upgrade", "err", err)
 			continue
 		}
 		c := &connection{conn: conn, kind: kindEvents, events: cs.s.events.subscribe()}
@@ -291,7 +291,7 @@ func (cs *connections) resumeEvents(h *Handover) {
 	}
 }
 
-// resume continues the other connections of the binary that was replaced.
+// resume resumes the connections inherited in an upgrade, except for event subscriptions (see resumeEvents).
 func (cs *connections) resume(h *Handover) {
 	if h == nil {
 		return
@@ -301,7 +301,7 @@ func (cs *connections) resume(h *Handover) {
 			continue
 		}
 		if err := cs.resumeOne(ch); err != nil {
-			cs.s.cfg.Log.Error("Failed to continue a connection", "kind", ch.Kind, "err", err)
+			cs.s.cfg.Log.Error("Failed to resume a connection after an upgrade", "kind", ch.Kind, "err", err)
 		}
 	}
 }

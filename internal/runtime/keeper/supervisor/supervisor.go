@@ -33,7 +33,7 @@ func Open(ctx context.Context, l layout.Layout, binaries string) (*keeper.Client
 	}
 	running, err := client.Version(ctx)
 	if err == nil && running.Version != version.Proa {
-		// The old keeper still works. A rejected upgrade is retried at the next start.
+		// A failed upgrade is not fatal: the old keeper keeps working, and the upgrade is retried at the next start.
 		if err := client.Upgrade(ctx, keeperPath(binaries)); err != nil {
 			slog.Warn("The keeper was not upgraded", "from", running.Version, "to", version.Proa, "err", err)
 		}
@@ -43,8 +43,8 @@ func Open(ctx context.Context, l layout.Layout, binaries string) (*keeper.Client
 
 func keeperPath(binaries string) string { return filepath.Join(binaries, "proa-keeper") }
 
-// launch connects to the cluster's keeper and starts one if none runs. The keeper gets a dedicated cgroup,
-// so that a service manager that kills proa's does not kill it.
+// launch connects to the cluster's keeper and starts one if none runs. The keeper gets a dedicated cgroup, so that it
+// survives when a service manager kills proa's cgroup.
 func launch(ctx context.Context, l layout.Layout, binaries string) (*keeper.Client, error) {
 	log, err := os.OpenFile(l.KeeperLog(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -61,8 +61,8 @@ func launch(ctx context.Context, l layout.Layout, binaries string) (*keeper.Clie
 	return client, nil
 }
 
-// enableCgroupNesting lets proa set limits for pods in a container without an init system, like that of a CI job.
-// Where systemd runs it manages the cgroup tree, and no other process may change it.
+// enableCgroupNesting lets proa set pod limits when proa itself runs in a container without an init system, such as a
+// CI job. It does nothing under systemd, which has exclusive control of the cgroup tree.
 func enableCgroupNesting() error {
 	if _, err := os.Stat("/run/systemd/system"); err == nil { // sd_booted(3)
 		return nil

@@ -1,5 +1,5 @@
 // Package wire is the transport between proa and proa-keeper, over a unix stream socket. A frame has a head (the method
-// of a request, the error of a response) and a JSON body. Descriptors are passed along with its first byte.
+// of a request, the error of a response) and a JSON body. Descriptors are passed along with the frame's first byte.
 //
 //	length u32 | head length u16 | head | body
 //
@@ -32,7 +32,7 @@ type Conn struct {
 	u *net.UnixConn
 }
 
-// NewConn takes over u.
+// NewConn wraps u and takes ownership of it.
 func NewConn(u *net.UnixConn) *Conn { return &Conn{u: u} }
 
 // Close closes the connection.
@@ -50,7 +50,7 @@ func (c *Conn) SetWriteDeadline(t time.Time) error { return c.u.SetWriteDeadline
 // File returns a duplicate of the connection's descriptor.
 func (c *Conn) File() (*os.File, error) { return c.u.File() }
 
-// Alive reports whether the peer of an idle connection has it open and has sent nothing.
+// Alive reports whether an idle connection is still open and has no unread data.
 func (c *Conn) Alive() bool {
 	raw, err := c.u.SyscallConn()
 	if err != nil {
@@ -66,7 +66,7 @@ func (c *Conn) Alive() bool {
 	return rerr == unix.EAGAIN
 }
 
-// Send writes one frame. The caller still closes the files.
+// Send writes one frame. The caller remains responsible for closing files.
 func (c *Conn) Send(head string, body any, files ...*os.File) error {
 	frame := make([]byte, prefix, 512)
 	frame = append(frame, head...)

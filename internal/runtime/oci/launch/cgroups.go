@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hierarchies are the mounted hierarchies of cgroup v1, which stay the same while the host runs.
+// hierarchies returns the cgroup v1 mounts. They are cached, because they do not change while the host runs.
 var hierarchies = sync.OnceValues(func() ([]cgroups.Mount, error) { return cgroups.GetCgroupMounts(false) })
 
-// cgroupMounts returns the mounts for a mount of type cgroup. With cgroup v1 these are a small file system and a bind mount
-// of the process's own cgroup for every hierarchy; links then has the names of controllers that share one.
+// cgroupMounts expands a mount of type cgroup. On cgroup v1, the result is a tmpfs plus one bind mount of the process's
+// cgroup per hierarchy, and links holds the symlinks for co-mounted controllers such as cpu,cpuacct.
 func cgroupMounts(m *configs.Mount, pid int) (mounts []*configs.Mount, links map[string]string, err error) {
 	if cgroups.IsCgroup2UnifiedMode() {
 		return []*configs.Mount{m}, nil, nil

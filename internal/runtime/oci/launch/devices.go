@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// deviceTypes are the file types of devices.
+// deviceTypes maps device types to mknod(2) file types.
 var deviceTypes = map[devices.Type]uint32{
 	devices.BlockDevice: unix.S_IFBLK, devices.CharDevice: unix.S_IFCHR, devices.FifoDevice: unix.S_IFIFO,
 }

@@ -6,6 +6,6 @@
 //
 // The package does what libcontainer would do for the same configuration, or fails: with ErrUnsupported for anything that it
 // does not implement, and with another error if a system call fails. The command has not run in either case. The caller then
-// leaves the container to libcontainer, whose error messages are the ones that users see. The package never enters a
-// running container. See ADR 9.
+// falls back to libcontainer, so users see only libcontainer's error messages. The package never enters a running container.
+// See ADR 9.
 package launch

@@ -18,15 +18,15 @@ import (
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
-// Name is the name of a process until it executes its command.
+// Name is the process name of a container's init process until it executes the command.
 const Name = "proa-init"
 
-// protocol is a string in pause binaries whose launch.c matches this package.
+// protocol is a version marker embedded in every pause binary whose launch.c is compatible with this package.
 const protocol = "proa-launch-2"
 
 // Launcher starts containers.
 type Launcher struct {
-	pause []byte // the binary; every container runs a private copy, which it can open as /proc/1/exe
+	pause []byte // content of the pause binary; each container runs a private copy, because it can open /proc/1/exe
 }
 
 // New returns a Launcher that runs the pause binary at path.
@@ -41,7 +41,7 @@ func New(path string) (*Launcher, error) {
 	return &Launcher{pause}, nil
 }
 
-// Container is a container with a process to start in it.
+// Container describes a container and its init process.
 type Container struct {
 	ID      string
 	Config  *configs.Config
@@ -61,7 +61,7 @@ func (l *Launcher) Start(ctx context.Context, c *Container, fifo string) (pid in
 	return pid, err
 }
 
-// start is Start on a thread that exits afterwards, because it enters the container's namespaces.
+// start implements Start. It enters the container's namespaces, so it must run on a thread that exits afterwards.
 func (l *Launcher) start(ctx context.Context, c *Container, fifo string) (pid int, err error) {
 	if err := errors.Join(c.supported(), supportedNamespaces(c.Config.Namespaces), supportedMounts(c.Config.Mounts), supportedPropagation(c.Config.RootPropagation)); err != nil {
 		return 0, err
@@ -80,7 +80,7 @@ func (l *Launcher) start(ctx context.Context, c *Container, fifo string) (pid in
 	return p.pid, nil
 }
 
-// onHost runs f in the keeper's namespaces, which every other goroutine is in.
+// onHost runs f on another goroutine, and therefore in the keeper's namespaces rather than the container's.
 func onHost(f func() error) error {
 	done := make(chan error)
 	go func() { done <- f() }()
@@ -142,14 +142,15 @@ func (c *Container) enterNamespaces() error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("new mount namespace: %w", err)
 	}
-	// Only this thread's umask: files get the modes that they are created with. unix.Umask would hide an error.
+	// Clear this thread's umask, so that files get exactly the requested modes. Use a raw system call, because
+	// unix.Umask hides errors.
 	if _, _, errno := unix.RawSyscall(unix.SYS_UMASK, 0, 0, 0); errno != 0 {
 		return fmt.Errorf("umask: %w", errno)
 	}
 	return nil
 }
 
-// setUp builds the container around its process.
+// setUp configures the cgroup, limits and file system of the spawned process, and then sends the process its plan.
 func (c *Container) setUp(p *process, r *rootfs) error {
 	var mounts []*configs.Mount
 	var links map[string]string
@@ -183,7 +184,7 @@ func (c *Container) setUp(p *process, r *rootfs) error {
 	return p.run(image)
 }
 
-// join enters the namespace at path, which must be of the kind that the clone(2) flag names.
+// join enters the namespace at path. kind is the namespace's CLONE_NEW* flag.
 func join(path string, kind int) error {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -221,8 +222,8 @@ func (c *Container) limit(pid int) error {
 	return nil
 }
 
-// mounts returns the mounts of the configuration, with those that a mount of type cgroup stands for, and links by their
-// paths.
+// mounts returns the configured mounts with cgroup mounts expanded. links maps the path of each required symlink to its
+// target.
 func (c *Container) mounts(pid int) (all []*configs.Mount, links map[string]string, err error) {
 	for _, m := range c.Config.Mounts {
 		if m.Device != "cgroup" {

@@ -56,7 +56,8 @@ func (r *rootfs) mount(m *configs.Mount, proc int) error {
 	return nil
 }
 
-// mayMount rejects the mount targets that a symlink in the image must not lead to: the root itself, and /proc.
+// mayMount rejects a mount target that resolves to the container's root or into /proc, which a symlink in the image
+// could cause.
 func (r *rootfs) mayMount(at int, m *configs.Mount) error {
 	var root, place unix.Stat_t
 	var fs unix.Statfs_t
@@ -69,7 +70,7 @@ func (r *rootfs) mayMount(at int, m *configs.Mount) error {
 	return nil
 }
 
-// bind returns a copy of the mount at the source, with the flags of m.
+// bind returns a detached bind mount of m.Source with m's flags applied.
 func (r *rootfs) bind(m *configs.Mount) (tree int, isFile bool, err error) {
 	if tree, err = r.hostMount(m.Source, m.Flags, unix.MS_SLAVE); err != nil {
 		return -1, false, err
@@ -78,7 +79,7 @@ func (r *rootfs) bind(m *configs.Mount) (tree int, isFile bool, err error) {
 	if err := unix.Fstat(tree, &st); err != nil {
 		return -1, false, err
 	}
-	// As with mount(8), flags that the options name replace all flags of the source.
+	// As with mount(8), specifying any flags replaces all flags inherited from the source.
 	if m.Flags&^(unix.MS_BIND|unix.MS_REC) != 0 || m.ClearedFlags != 0 {
 		change := unix.MountAttr{Attr_set: attributes(m.Flags)}
 		change.Attr_clr = attributes(unix.MS_RDONLY|unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC|unix.MS_NOSYMFOLLOW) &^ change.Attr_set
@@ -97,7 +98,7 @@ func writableFirst(m *configs.Mount) bool { return m.Device == "tmpfs" }
 
 func isDev(m *configs.Mount) bool { return filepath.Clean("/"+m.Destination) == "/dev" }
 
-// fileSystem returns a new mount of a file system of the kernel.
+// fileSystem creates a detached mount of a virtual file system such as tmpfs or sysfs.
 func fileSystem(m *configs.Mount) (int, error) {
 	kind, options, flags := m.Device, m.Data, m.Flags
 	if writableFirst(m) {
@@ -138,7 +139,8 @@ func fileSystem(m *configs.Mount) (int, error) {
 	return unix.Fsmount(context, unix.FSMOUNT_CLOEXEC, int(attributes(flags)))
 }
 
-// setAttributes changes the mount of a descriptor, and with MS_REC also those below it.
+// setAttributes calls mount_setattr(2) on a mount descriptor. If flags contains MS_REC, the change also applies to
+// submounts.
 func setAttributes(mount, flags int, change *unix.MountAttr) error {
 	at := uint(unix.AT_EMPTY_PATH)
 	if flags&unix.MS_REC != 0 {

@@ -25,8 +25,8 @@ import (
 // planAddress is where the container's process maps the plan.
 const planAddress = 0x1000000000
 
-// plan is struct plan of pause/launch.c: what the container's process does before it executes the command. Pointers are
-// addresses in the process.
+// plan mirrors struct plan in pause/launch.c. It describes the setup that the init process performs before executing the
+// command. Pointer fields hold addresses in that process.
 type plan struct {
 	Size                                                uint64
 	Keyring, AppArmor, Directory                        uint64
@@ -39,7 +39,7 @@ type plan struct {
 	Errors, ErrorCount                                  uint64
 }
 
-// image is the memory that the process maps: a plan, and what it points to.
+// image is the memory region that the init process maps: a plan, followed by the data that the plan points to.
 type image struct{ data []byte }
 
 func (i *image) add(data []byte) (address uint64) {
@@ -51,7 +51,7 @@ func (i *image) add(data []byte) (address uint64) {
 
 func (i *image) text(s string) uint64 { return i.add(append([]byte(s), 0)) }
 
-// texts adds an array of strings that ends with a null pointer.
+// texts appends a NULL-terminated array of C strings and returns its address.
 func (i *image) texts(all []string) uint64 {
 	addresses := make([]byte, 0, 8*len(all)+8)
 	for _, s := range all {
@@ -60,7 +60,7 @@ func (i *image) texts(all []string) uint64 {
 	return i.add(append(addresses, make([]byte, 8)...))
 }
 
-// image returns the plan in memory. root is a path to the container's root directory.
+// image serializes the container's plan. root is a path to the container's root directory.
 func (c *Container) image(root string) ([]byte, error) {
 	p, config := c.Process, c.Config
 	env, err := environment(p.Env, root, p.UID)
@@ -116,7 +116,7 @@ var filterFlags = map[specs.LinuxSeccompFlag]uint64{
 	specs.LinuxSeccompFlagLog: unix.SECCOMP_FILTER_FLAG_LOG, specs.LinuxSeccompFlagSpecAllow: unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW,
 }
 
-// capabilityNumbers has the capabilities that the kernel knows, by their names in a spec.
+// capabilityNumbers returns the numbers of the capabilities that the kernel supports, keyed by OCI name.
 var capabilityNumbers = sync.OnceValues(func() (map[string]uint, error) {
 	known, err := capability.ListSupported()
 	if err != nil {
@@ -155,14 +155,14 @@ func (p *plan) setCapabilities(own, config *configs.Capabilities) error {
 			}
 		}
 	}
-	// Includes capabilities that the kernel has and that have no name here yet.
+	// Drop everything outside the bounding set, including kernel capabilities that are too new for this binary to know.
 	p.Dropped = (1<<(last+1) - 1) &^ bounding
 	// Ambient capabilities must be both permitted and inheritable. Like libcontainer, skip any others.
 	p.Ambient &= p.Permitted & p.Inheritable
 	return nil
 }
 
-// errorTexts returns the texts of the errors that execve(2) may return, by their numbers.
+// errorTexts returns the messages for execve(2) errors, indexed by errno.
 var errorTexts = sync.OnceValue(func() []string {
 	texts := make([]string, unix.ELIBBAD+1)
 	for i := range texts {
@@ -171,8 +171,8 @@ var errorTexts = sync.OnceValue(func() []string {
 	return texts
 })
 
-// environment returns the variables of a process: the last one of each name, and HOME from the container's /etc/passwd if it
-// is not set.
+// environment deduplicates env, keeping the last value of each variable. If HOME is unset, it is added from the container's
+// /etc/passwd.
 func environment(env []string, root string, uid int) ([]string, error) {
 	out := make([]string, 0, len(env)+1)
 	seen := make(map[string]bool, len(env))
@@ -220,7 +220,7 @@ func homeOf(root string, uid int) (string, error) {
 	return found[0].Home, nil
 }
 
-// candidates returns the paths at which the command may be.
+// candidates returns the paths to try when executing args[0], based on the PATH in env.
 func candidates(args, env []string) ([]string, error) {
 	if len(args) == 0 || args[0] == "" {
 		return nil, errors.New("no command")

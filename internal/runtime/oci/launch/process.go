@@ -21,17 +21,17 @@ type process struct {
 	plan   *os.File // memory that the process maps
 }
 
-// request is struct request of pause/launch.c.
+// request mirrors struct request in pause/launch.c.
 type request struct {
 	JoinPIDNamespace, NewCgroupNamespace int32
 	ProcAttributes                       uint32
 }
 
-// inherited holds the files that the process starts with, other than those that start creates.
+// inherited holds the caller-supplied files that the new process inherits.
 type inherited struct {
 	streams      [3]*os.File
-	fifo         *os.File // O_PATH: neither a reader nor a writer
-	pidNamespace *os.File // nil unless the process joins one
+	fifo         *os.File // opened with O_PATH, so it counts as neither a reader nor a writer
+	pidNamespace *os.File // nil unless the process joins an existing PID namespace
 }
 
 func open(path string, flags int) (*os.File, error) {
@@ -42,7 +42,7 @@ func open(path string, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// start starts the process in the calling thread's namespaces and in new ones for the clone(2) flags.
+// start starts the process in the calling thread's namespaces. flags holds the clone(2) flags for any new namespaces.
 func (p *process) start(pause []byte, files inherited, flags uintptr) error {
 	program, err := memfile.Executable(Name, pause)
 	if err != nil {
@@ -109,7 +109,8 @@ func (p *process) wait() (status unix.WaitStatus, err error) {
 	return status, err
 }
 
-// send sends the request. A process that joins a PID namespace continues in a child, whose PID replaces p.pid.
+// send sends r to the process. To join a PID namespace, the process forks, and send replaces p.pid with the child's
+// PID.
 func (p *process) send(r request) error {
 	if err := binary.Write(p.socket, binary.NativeEndian, r); err != nil {
 		return err
@@ -119,7 +120,7 @@ func (p *process) send(r request) error {
 	}
 	status, err := p.wait()
 	if err != nil || status != 0 {
-		p.interrupt() // a child may hold the socket open, and no report may come
+		p.interrupt() // keep report from blocking if a child still holds the socket open
 	}
 	if err != nil {
 		return fmt.Errorf("wait for process: %w", err)
@@ -164,7 +165,7 @@ func (p *process) take(number int) (int, error) {
 	return fd, nil
 }
 
-// run gives the process its plan, and returns when it waits for the container's start.
+// run sends the serialized plan to the process and returns once the process is waiting for Start.
 func (p *process) run(image []byte) error {
 	if _, err := p.plan.Write(image); err != nil {
 		return err

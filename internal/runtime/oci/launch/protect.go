@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// protect makes paths read-only and hides others. It runs after pivot.
+// protect applies the configured read-only and masked paths. It must run after pivot.
 func (r *rootfs) protect(config *configs.Config) error {
 	for _, path := range config.ReadonlyPaths {
 		at, err := r.find(path, 0)

@@ -13,12 +13,12 @@ import (
 )
 
 // rootfs is a container's root file system while it is being built. Its methods run on a thread in the container's
-// mount namespace. Paths are resolved inside of it: a symlink in the image cannot escape it.
+// mount namespace. Paths are resolved relative to the container's root, so symlinks in the image cannot escape.
 type rootfs struct {
 	dir  int   // the root directory
 	dev  int   // the tmpfs that was mounted at /dev
 	open []int // descriptors to release in close
-	// readOnly has the mounts that become read-only when everything in them has been created.
+	// readOnly lists the mounts to make read-only once they have been populated.
 	readOnly []int
 }
 
@@ -37,7 +37,8 @@ func (r *rootfs) keep(fd int, err error) (int, error) {
 }
 
 // hostMount returns a copy of the host's mount at a path, including submounts if flags has MS_REC. A copy of a shared
-// mount starts as its peer, which would propagate the container's mounts to the host, so its propagation is changed.
+// mount starts in the same peer group, which would propagate the container's mounts to the host, so its propagation is
+// changed.
 func (r *rootfs) hostMount(path string, flags int, propagation uint64) (tree int, err error) {
 	how := uint(unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC)
 	if flags&unix.MS_REC != 0 {
@@ -56,7 +57,8 @@ func (r *rootfs) hostMount(path string, flags int, propagation uint64) (tree int
 	return tree, nil
 }
 
-// enter mounts the root file system in the container's mount namespace, which is a copy of the bare one.
+// enter mounts the root file system in the container's mount namespace, which is a copy of the minimal namespace from
+// mountns.JoinBare.
 func (r *rootfs) enter(config *configs.Config) (err error) {
 	propagation := uint64(unix.MS_PRIVATE)
 	if config.RootPropagation&unix.MS_SLAVE != 0 {
@@ -99,7 +101,7 @@ func (r *rootfs) directory(path string, resolve uint64) (int, error) {
 	return r.find(path, resolve)
 }
 
-// link creates a symbolic link, unless there is something in its place.
+// link creates a symbolic link at path, unless path already exists.
 func (r *rootfs) link(path, to string) error {
 	dir, err := r.directory(filepath.Dir(path), 0)
 	if err != nil {
@@ -115,7 +117,7 @@ func (r *rootfs) link(path, to string) error {
 func (r *rootfs) target(m *configs.Mount, isFile bool) (int, error) {
 	var resolve uint64
 	if m.Device == "proc" || m.Device == "sysfs" || isDev(m) {
-		resolve = unix.RESOLVE_NO_SYMLINKS // masked paths and security modules expect them at their usual places
+		resolve = unix.RESOLVE_NO_SYMLINKS // masked paths and security modules rely on the standard paths of these mounts
 	}
 	if !isFile {
 		return r.directory(m.Destination, resolve)
@@ -137,7 +139,7 @@ func (r *rootfs) target(m *configs.Mount, isFile bool) (int, error) {
 	return r.find(m.Destination, resolve)
 }
 
-// pivot makes the root file system the root of all processes in the mount namespace, and removes the old root from it.
+// pivot makes the root file system the root of all processes in the mount namespace, and unmounts the old root.
 func (r *rootfs) pivot(config *configs.Config) error {
 	old, err := r.keep(unix.Open("/", unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0))
 	if err != nil {

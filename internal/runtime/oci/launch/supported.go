@@ -39,7 +39,7 @@ func (c *Container) supported() error {
 		return unsupported("terminal or scheduling")
 	}
 	if strings.Contains(strings.Join(c.Process.Args, "")+c.Process.Cwd+c.Process.AppArmorProfile+c.Config.AppArmorProfile, "\x00") {
-		return unsupported("NUL byte") // it would end the C string early
+		return unsupported("NUL byte") // NUL would truncate a C string
 	}
 	if selinux.GetEnabled() {
 		return unsupported("SELinux")
@@ -82,8 +82,7 @@ func supportedNamespaces(all configs.Namespaces) error {
 	return nil
 }
 
-// supportedPropagation rejects a root whose mounts must propagate to the host: that needs a copy of the host's mount
-// namespace.
+// supportedPropagation rejects root propagation to the host, which would require a copy of the host's mount namespace.
 func supportedPropagation(root int) error {
 	if root != 0 && root != unix.MS_SLAVE|unix.MS_REC {
 		return unsupported("propagation of mounts to the host")
@@ -92,7 +91,7 @@ func supportedPropagation(root int) error {
 }
 
 func supportedMounts(all []*configs.Mount) error {
-	// mayMount protects /proc only from the mounts that follow it.
+	// /proc must be mounted first, because mayMount can protect it only from later mounts.
 	if len(all) == 0 || all[0].Device != "proc" || !slices.ContainsFunc(all, isDev) {
 		return unsupported("no /proc as the first mount, or no /dev")
 	}
@@ -108,7 +107,7 @@ func supportedMounts(all []*configs.Mount) error {
 				return unsupported("unusual /proc")
 			}
 		case m.Device == "tmpfs" && !strings.Contains(m.Data, "mode="):
-			return unsupported("tmpfs with the mode of its mount point")
+			return unsupported("tmpfs without an explicit mode")
 		case !slices.Contains([]string{"bind", "tmpfs", "devpts", "mqueue", "sysfs", "cgroup"}, m.Device):
 			return unsupported("file system " + m.Device)
 		}
@@ -116,7 +115,7 @@ func supportedMounts(all []*configs.Mount) error {
 	return nil
 }
 
-// knownFlags are the flags of mount(2) that attributes and fileSystem handle.
+// knownFlags are the mount(2) flags that this package supports.
 const knownFlags = unix.MS_BIND | unix.MS_REC | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_NOSYMFOLLOW | atimeFlags
 
 const atimeFlags = unix.MS_NOATIME | unix.MS_NODIRATIME | unix.MS_RELATIME | unix.MS_STRICTATIME

@@ -8,9 +8,9 @@ import (
 	"github.com/proa-project/proa/internal/runtime/registry/storage"
 )
 
-// Push is a tag that was just pushed.
+// Push describes a tag that was just pushed.
 type Push struct {
-	Host            string // as the client addressed the registry
+	Host            string // the request's Host header
 	Repository, Tag string
 	Manifest        storage.Manifest
 }
@@ -18,8 +18,8 @@ type Push struct {
 // Handler serves the paths below /v2/.
 type Handler struct {
 	Storage *storage.Storage
-	// Pushed is called before the client gets its response, which has the error as a warning. If it is nil, the
-	// registry is read-only.
+	// Pushed is called after a tag is pushed and before the response is sent. An error is passed to the client in a
+	// Warning header. If Pushed is nil, the registry is read-only.
 	Pushed func(Push) error
 }
 
@@ -54,7 +54,7 @@ func (h Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	return endpoint(h, w, request{r, name, reference})
 }
 
-// endpoints has the handlers by method and kind.
+// endpoints maps an HTTP method and resource kind to its handler.
 var endpoints = map[string]func(Handler, http.ResponseWriter, request) error{
 	"GET version":          Handler.version,
 	"GET catalog":          Handler.listRepositories,
@@ -71,7 +71,8 @@ var endpoints = map[string]func(Handler, http.ResponseWriter, request) error{
 	"DELETE blobs/uploads": Handler.cancelUpload,
 }
 
-// parsePath splits a path from its end, because a name has slashes, and may have elements such as "blobs".
+// parsePath parses a request path from right to left, because a repository name may contain slashes and segments such
+// as "blobs".
 func parsePath(path string) (name, kind, reference string, err error) {
 	rest, ok := strings.CutPrefix(path, "/v2/")
 	last := strings.LastIndexByte(rest, '/')

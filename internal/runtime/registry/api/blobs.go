@@ -27,7 +27,7 @@ func (h Handler) send(w http.ResponseWriter, r request, d digest.Digest, content
 	return nil
 }
 
-// startUpload mounts an existing blob, stores a whole one, or starts an upload.
+// startUpload handles a cross-repository blob mount, a monolithic upload or the start of a chunked upload.
 func (h Handler) startUpload(w http.ResponseWriter, r request) (err error) {
 	query := r.URL.Query()
 	if f, err := h.Storage.OpenBlob(digest.Digest(query.Get("mount"))); err == nil {

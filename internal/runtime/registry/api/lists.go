@@ -27,7 +27,7 @@ func (h Handler) listTags(w http.ResponseWriter, r request) error {
 	return writePage(w, r, "tags", tags)
 }
 
-// writePage responds with the part of a sorted list that the parameters n and last select.
+// writePage writes one page of a sorted list, selected by the "n" and "last" query parameters.
 func writePage(w http.ResponseWriter, r request, key string, items []string) error {
 	query := r.URL.Query()
 	items = slices.DeleteFunc(items, func(item string) bool { return item <= query.Get("last") })

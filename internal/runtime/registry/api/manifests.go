@@ -28,7 +28,7 @@ func (h Handler) putManifest(w http.ResponseWriter, r request) error {
 	if len(data) > maxManifest {
 		return errTooLarge
 	}
-	contentType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // most manifests name their own type
+	contentType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // the header is only a fallback for the manifest's mediaType
 	m, err := h.Storage.PutManifest(r.name, r.reference, contentType, data)
 	if err != nil {
 		return err

@@ -15,11 +15,11 @@ const jsonType, digestHeader = "application/json", "Docker-Content-Digest"
 var (
 	errPath     = errors.New("no such endpoint: this is an image registry")
 	errMethod   = errors.New("the registry does not support this operation")
-	errTooLarge = errors.New("a manifest may have at most 4 MiB")
-	errCount    = errors.New("n must be a number that is not negative")
+	errTooLarge = errors.New("the manifest exceeds the 4 MiB limit")
+	errCount    = errors.New("query parameter n must be a non-negative integer")
 )
 
-// errorCodes has the status and the specification's code for each kind of error.
+// errorCodes maps errors to HTTP statuses and OCI distribution error codes.
 var errorCodes = []struct {
 	err    error
 	status int
@@ -39,7 +39,7 @@ var errorCodes = []struct {
 	{errPath, http.StatusNotFound, "UNSUPPORTED"},
 	{errMethod, http.StatusMethodNotAllowed, "UNSUPPORTED"},
 	{errCount, http.StatusBadRequest, "UNSUPPORTED"},
-	// Clients retry a 5xx, and do not show its message.
+	// Report a full disk as 4xx, because clients retry a 5xx and hide its message.
 	{syscall.ENOSPC, http.StatusRequestEntityTooLarge, "DENIED"},
 }
 
@@ -66,7 +66,7 @@ func writeJSON(w http.ResponseWriter, status int, contentType string, v any) {
 	_ = json.NewEncoder(w).Encode(v) // fails only if the client has disconnected
 }
 
-// setLocation points to a resource in the request's repository.
+// setLocation sets the Location header to a resource in the request's repository.
 func setLocation(w http.ResponseWriter, r request, kind, reference string) {
 	w.Header().Set("Location", "http://"+r.Host+"/v2/"+r.name+"/"+kind+"/"+reference)
 }

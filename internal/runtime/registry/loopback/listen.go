@@ -9,7 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/localport"
 )
 
-// SocketFunc creates a socket in the host's network and user namespaces. A netlink socket is for sock_diag(7).
+// SocketFunc creates a socket in the host's network and user namespaces. For AF_NETLINK, it uses the sock_diag(7)
+// protocol.
 type SocketFunc func(domain, typ int) (fd int, err error)
 
 // Socket is the SocketFunc of a process that runs in the host's namespaces.
@@ -21,17 +22,17 @@ func Socket(domain, typ int) (fd int, err error) {
 	return unix.Socket(domain, typ|unix.SOCK_CLOEXEC, protocol)
 }
 
-// Listeners listen at one port of all loopback addresses.
+// Listeners holds one listener per loopback address, all on the same port.
 type Listeners []net.Listener
 
-// Close closes them all.
+// Close closes all listeners.
 func (all Listeners) Close() {
 	for _, l := range all {
 		l.Close()
 	}
 }
 
-// Listen listens at a port of localhost.
+// Listen listens on port on all loopback addresses.
 func Listen(socket SocketFunc, port int) (all Listeners, err error) {
 	err = localport.Bind(socket, unix.SOCK_STREAM, uint16(port), func(file *os.File) error {
 		l, err := net.FileListener(file)

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The structures of sock_diag(7). The netlink libraries cannot use a socket that another process has created.
+// These types mirror the sock_diag(7) structures. A netlink library is not an option, because the socket may come from
+// another process.
 type (
 	socketID struct {
 		SourcePort, DestinationPort [2]byte // big-endian
@@ -36,7 +37,7 @@ type (
 
 const noCookie = ^uint64(0)
 
-var errNoPeer = errors.New("the kernel reports no open socket of this host for the connection (is the module tcp_diag available?)")
+var errNoPeer = errors.New("no local socket found for the connection (is the tcp_diag kernel module available?)")
 
 // peer is the client's end of a connection.
 type peer struct {
@@ -44,7 +45,7 @@ type peer struct {
 	inode uint32
 }
 
-// findPeer asks the kernel for the socket that is connected from client to server.
+// findPeer uses sock_diag to look up the client's socket of a local TCP connection.
 func findPeer(socket SocketFunc, client, server netip.AddrPort) (peer, error) {
 	fd, err := socket(unix.AF_NETLINK, unix.SOCK_RAW)
 	if err != nil {
@@ -60,12 +61,13 @@ func findPeer(socket SocketFunc, client, server netip.AddrPort) (peer, error) {
 	}
 	var r diagResponse
 	buf := make([]byte, binary.Size(r))
-	n, _, err := unix.Recvfrom(fd, buf, unix.MSG_DONTWAIT) // the kernel has responded during the write
+	n, _, err := unix.Recvfrom(fd, buf, unix.MSG_DONTWAIT) // the kernel queues the response before Write returns
 	if err != nil {
 		return peer{}, err
 	}
 	_, err = binary.Decode(buf[:n], binary.NativeEndian, &r)
-	// The lookup falls back to listeners, and a socket that its process has closed appears to be root's.
+	// Require an established socket with an inode: the lookup can fall back to a listening socket, and a closed socket
+	// is reported with UID 0.
 	if err != nil || r.Header.Type != unix.SOCK_DIAG_BY_FAMILY || r.State != unix.BPF_TCP_ESTABLISHED || r.Inode == 0 {
 		return peer{}, errNoPeer
 	}

@@ -11,30 +11,31 @@ import (
 	"sync"
 )
 
-// process is what /proc shows of a process.
+// process holds the attributes of a process that are read from /proc.
 type process struct {
 	cgroups string // as in proc_pid_cgroup(5)
-	binary  string // the base name
+	binary  string // base name of the executable
 }
 
-// check rejects a client that acts for the users of a cluster. self is the process of the server.
+// check returns an error if p is in a pod, or is a node agent, which connects on behalf of pods. self is the server's
+// own process.
 func (p process) check(self process) error {
 	if p.binary == self.binary || slices.Contains([]string{"proa", "kubelet"}, p.binary) {
-		return errors.New("port forwards, probes and the nodes of other clusters have no access")
+		return errors.New("access denied for port forwards, probes and nodes of other clusters")
 	}
 	own := strings.Split(self.cgroups, "\n") // the server itself may run in a pod
 	for line := range strings.SplitSeq(p.cgroups, "\n") {
 		if strings.Contains(line, "kubepods") && !slices.Contains(own, line) {
-			return errors.New("pods have no access")
+			return errors.New("access denied for pods")
 		}
 	}
 	return nil
 }
 
-// readProcess reads a process's directory, which does not follow a reused PID.
+// readProcess reads an open /proc/PID directory. The open handle refers to the same process even if the PID is reused.
 func readProcess(dir *os.Root) (process, error) {
 	cgroups, err := dir.ReadFile("cgroup")
-	binary, binaryErr := dir.Readlink("exe") // fails once the process has begun to exit, and has left its cgroups
+	binary, binaryErr := dir.Readlink("exe") // fails for an exiting process, which may already have left its cgroups
 	return process{string(cgroups), filepath.Base(strings.TrimSuffix(binary, " (deleted)"))}, errors.Join(err, binaryErr)
 }
 
@@ -47,13 +48,14 @@ func readSelf() (process, error) {
 	return readProcess(dir)
 }
 
-// holders finds the process that has a socket open. It runs one search at a time, to limit what clients can cost.
+// holders finds the process that has a socket open. Searches are serialized to limit the load that clients can cause.
 type holders struct {
 	mu   sync.Mutex
 	last int // the PID that was found last
 }
 
-// find tries the previous client first, which is often the Docker daemon, and then the newest processes.
+// find returns the process that holds the socket with the given inode. It checks the previous client first, which is
+// often the Docker daemon, and then all PIDs in descending order.
 func (h *holders) find(inode uint32) (process, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,10 +76,10 @@ func (h *holders) find(inode uint32) (process, error) {
 			return p, nil
 		}
 	}
-	return process{}, errors.New("the client is no process that the server can see")
+	return process{}, errors.New("no process visible to the server owns the client's socket")
 }
 
-// holding returns a process if one of its descriptors links to target.
+// holding returns the process with the given PID if one of its /proc/PID/fd links points to target.
 func holding(pid int, target string) (p process, ok bool) {
 	dir, err := os.OpenRoot(fmt.Sprint("/proc/", pid))
 	if err != nil {

@@ -29,21 +29,21 @@ const (
 	maxHeaderBytes = 16 << 10
 )
 
-// Server guards a handler.
+// Server serves Handler to authorized local clients and calls Deny for all others.
 type Server struct {
 	Handler http.Handler
 	Deny    func(w http.ResponseWriter, reason error)
 	Socket  SocketFunc
-	// Owner returns the host's ID of the user who has access besides root.
+	// Owner returns the host UID of the one non-root user who has access.
 	Owner func() int
-	// UsersOnly omits the checks of processes. It is for a server in a user namespace, which cannot inspect the host's
-	// processes, and whose pods cannot reach the host's loopback addresses.
+	// UsersOnly checks only the client's UID, not its process. It is for a server in a user namespace, which cannot
+	// inspect the host's processes, and whose pods cannot reach the host's loopback addresses.
 	UsersOnly bool
 
 	holders holders
 }
 
-// verdictKey is the context key of a func() error that checks the connection once.
+// verdictKey is the context key of a func() error that authorizes the connection and caches the result.
 type verdictKey struct{}
 
 // Serve serves until ctx is cancelled, and closes the listeners.
@@ -71,7 +71,7 @@ func (s *Server) guard(w http.ResponseWriter, r *http.Request) {
 		err = r.Context().Value(verdictKey{}).(func() error)()
 	}
 	if err != nil {
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(headerTimeout)) // for the rest of the body
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(headerTimeout)) // bounds the time spent draining the body
 		w.Header().Set("Connection", "close")
 		s.Deny(w, err)
 		return
@@ -84,13 +84,14 @@ func IsHost(host string) bool {
 	return slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, (&url.URL{Host: host}).Hostname())
 }
 
-// checkHeaders rejects browsers. They mark every request to localhost, and DNS rebinding needs another name.
+// checkHeaders rejects browser requests. Browsers send Origin or Sec-Fetch-Site with every request to localhost, and
+// DNS rebinding results in a different Host.
 func checkHeaders(r *http.Request) error {
 	switch {
 	case !IsHost(r.Host):
 		return errors.New("the host name must be localhost")
 	case r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "":
-		return errors.New("browsers have no access")
+		return errors.New("access denied for browsers")
 	}
 	return nil
 }
@@ -101,7 +102,7 @@ func (s *Server) checkClient(c net.Conn) error {
 	case err != nil:
 		return fmt.Errorf("identify the client: %w", err)
 	case client.uid != 0 && client.uid != s.Owner():
-		return fmt.Errorf("user %d has no access: only root and the user who ran `proa up` have", client.uid)
+		return fmt.Errorf("user %d has no access: only root and the user who ran `proa up` are allowed", client.uid)
 	case s.UsersOnly:
 		return nil
 	}

@@ -10,11 +10,12 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// buildTag matches the tag that Tilt generates for every build. Only the newest one of a repository is permanent.
+// buildTag matches the tag that Tilt generates for every build. Only the newest such tag in a repository is protected from
+// garbage collection.
 var buildTag = lazyPattern(`^tilt-[0-9a-f]{16}$`)
 
-// Collect removes the uploads, manifests and blobs that are older than the cutoff, unless a permanent tag or a manifest in keep
-// leads to them. If a repository is unreadable, no blob is removed.
+// Collect removes uploads, manifests and blobs older than cutoff, unless they are reachable from a protected tag (see
+// repository.permanent) or a manifest in keep. If any repository is unreadable, no blob is removed.
 func (s *Storage) Collect(cutoff time.Time, keep map[digest.Digest]bool) error {
 	s.expireUploads(cutoff)
 	s.mu.Lock()
@@ -39,7 +40,7 @@ func (s *Storage) Collect(cutoff time.Time, keep map[digest.Digest]bool) error {
 	return sweep(filepath.Join(s.dir, blobsDir), needed, cutoff)
 }
 
-// prune removes a repository's dead manifests, and returns the digests that it still needs.
+// prune removes a repository's unreachable manifests, and returns the digests that it still needs.
 func (s *Storage) prune(name string, cutoff time.Time, keep map[digest.Digest]bool) (map[digest.Digest]bool, error) {
 	r, err := s.load(name)
 	if err != nil {
@@ -54,7 +55,8 @@ func (s *Storage) prune(name string, cutoff time.Time, keep map[digest.Digest]bo
 	return live, s.save(name, r)
 }
 
-// live returns the manifests that are permanent, recent or to keep, and recursively their children and referrers.
+// live returns the digests reachable, through children and referrers, from manifests that have a protected tag, are newer than
+// cutoff or are in keep.
 func (r repository) live(cutoff time.Time, keep map[digest.Digest]bool) map[digest.Digest]bool {
 	queue := r.permanent()
 	referrers := map[digest.Digest][]digest.Digest{}
@@ -74,7 +76,8 @@ func (r repository) live(cutoff time.Time, keep map[digest.Digest]bool) map[dige
 	return live
 }
 
-// permanent returns the manifests that have a permanent tag.
+// permanent returns the manifests that a tag protects from garbage collection. Every tag does so except superseded Tilt build
+// tags.
 func (r repository) permanent() (all []digest.Digest) {
 	var newest Manifest
 	for tag, d := range r.Tags {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Digests lists the blobs in a directory, which may be missing, or open in another process.
+// Digests lists the blob digests of the storage in dir. The storage may be missing or open in another process.
 func Digests(dir string) (digests []string, err error) {
 	entries, err := os.ReadDir(filepath.Join(dir, blobsDir))
 	if errors.Is(err, fs.ErrNotExist) {

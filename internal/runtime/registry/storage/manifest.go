@@ -14,14 +14,15 @@ import (
 
 // Manifest describes a stored manifest or index.
 type Manifest struct {
-	ocispec.Descriptor                 // as the referrers API lists it
+	ocispec.Descriptor                 // the descriptor returned by the referrers API
 	Subject            digest.Digest   `json:"subject,omitempty"`
 	Children           []digest.Digest `json:"children,omitempty"` // the config and layers, or the manifests of an index
 	Image              bool            `json:"image,omitempty"`    // a container image or an index, as opposed to an artifact
 	Pushed             time.Time       `json:"pushed"`
 }
 
-// parseManifest returns a manifest without its digest and time, and the content that must have been pushed before it.
+// parseManifest parses a manifest or index, leaving Digest and Pushed unset. required lists the content that must
+// already exist in the registry.
 func parseManifest(contentType string, data []byte) (m Manifest, required []ocispec.Descriptor, err error) {
 	var doc struct {
 		ocispec.Manifest
@@ -40,7 +41,7 @@ func parseManifest(contentType string, data []byte) (m Manifest, required []ocis
 		required, m.Image = doc.Manifests, m.ArtifactType == ""
 	case cimages.IsManifestType(m.MediaType):
 		required = append([]ocispec.Descriptor{doc.Config}, doc.Layers...)
-		// Signatures and SBOMs often have an image's config.
+		// Check the layer types too, because signatures and SBOMs often use the image config media type.
 		m.Image = cimages.IsConfigType(m.ArtifactType) && slices.ContainsFunc(doc.Layers, func(d ocispec.Descriptor) bool { return cimages.IsLayerType(d.MediaType) })
 	default:
 		return m, nil, fmt.Errorf("%w: unsupported media type %.200q", ErrManifest, m.MediaType)

@@ -21,16 +21,17 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// maxName leaves room for the host in an image name, and for affixes in a file name. Both have at most 255 bytes.
+// maxName is the maximum length of a repository name. It leaves room for the host in an image name and for affixes in a
+// file name, both of which are limited to 255 bytes.
 const maxName = 200
 
-// The grammar of the distribution specification.
+// These patterns implement the name and tag grammar of the OCI distribution specification.
 var (
 	namePattern = lazyPattern(`^[a-z0-9]+((\.|_|__|-+|/)[a-z0-9]+)*$`)
 	tagPattern  = lazyPattern(`^\w[\w.-]{0,127}$`)
 )
 
-// lazyPattern keeps the compilation out of the start of every command.
+// lazyPattern compiles a regexp on first use, so that it does not slow down the startup of every proa command.
 func lazyPattern(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }
@@ -68,7 +69,7 @@ func (s *Storage) repositoryPath(name string) string {
 	return filepath.Join(s.dir, repositoriesDir, strings.ReplaceAll(name, "/", "+")+".json")
 }
 
-// load returns an empty repository if there is none of that name.
+// load reads the named repository. It returns an empty repository if none exists.
 func (s *Storage) load(name string) (repository, error) {
 	r := repository{Tags: map[string]digest.Digest{}, Manifests: map[digest.Digest]Manifest{}}
 	if err := CheckName(name); err != nil {
@@ -90,7 +91,7 @@ func (s *Storage) save(name string, r repository) error {
 	return atomicfile.Write(s.repositoryPath(name), data, 0o600)
 }
 
-// update saves a repository unless change fails.
+// update loads a repository, applies change to it, and saves it if change succeeds.
 func (s *Storage) update(name string, change func(repository) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,7 +135,7 @@ func (s *Storage) Manifest(name, reference string) (Manifest, error) {
 	return r.find(reference)
 }
 
-// Referrers returns the manifests that have the subject, ordered by digest.
+// Referrers returns the manifests whose subject is the given digest, ordered by digest.
 func (s *Storage) Referrers(name string, subject digest.Digest) ([]ocispec.Descriptor, error) {
 	r, err := s.load(name)
 	found := []ocispec.Descriptor{}

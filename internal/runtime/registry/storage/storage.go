@@ -4,11 +4,12 @@
 //	repositories/NAME.json    the tags and manifests of a repository
 //	uploads/ID                unfinished blobs, which do not survive a restart
 //
-// A blob is flushed before it gets its name, and before a repository refers to it, so a crash leaves at most garbage.
+// A blob is flushed before it is renamed into place and before a repository refers to it, so a crash leaves at most
+// unreferenced files.
 package storage
 
 import (
-	_ "crypto/sha256" // digest algorithms
+	_ "crypto/sha256" // registers digest algorithms
 	_ "crypto/sha512"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// The errors that are the client's fault.
+// These errors are caused by invalid client requests.
 var (
 	ErrBlobUnknown     = errors.New("no such blob")
 	ErrUploadUnknown   = errors.New("no such upload")
@@ -31,16 +32,17 @@ var (
 	ErrDigest          = errors.New("invalid digest")
 	ErrManifest        = errors.New("invalid manifest")
 	ErrIncomplete      = errors.New("the manifest refers to content that was not pushed")
-	ErrOffset          = errors.New("the chunk does not continue the upload")
+	ErrOffset          = errors.New("the chunk does not start at the end of the upload")
 )
 
 const blobsDir, repositoriesDir, uploadsDir = "blobs", "repositories", "uploads"
 
-// Storage is safe for concurrent use, within one process. Its methods validate names and digests.
+// Storage is a registry's on-disk content. It is safe for concurrent use within one process. Its methods validate names
+// and digests.
 type Storage struct {
 	dir string
 
-	mu      sync.Mutex // serializes changes to repositories, and keeps them and new references apart from Collect
+	mu      sync.Mutex // serializes repository changes, new blob references and Collect
 	uploads sync.Map   // ID → *upload
 }
 
@@ -63,12 +65,13 @@ func checkDigest(d digest.Digest) error {
 	return nil
 }
 
-// blobPath needs a valid digest.
+// blobPath returns the path of a blob. The caller must validate d first.
 func (s *Storage) blobPath(d digest.Digest) string {
 	return filepath.Join(s.dir, blobsDir, d.Algorithm().String()+"-"+d.Encoded())
 }
 
-// OpenBlob opens a blob. It also restarts the blob's grace period, because a client that has found it does not push it.
+// OpenBlob opens a blob. It also updates the blob's mtime to postpone garbage collection, because a pushing client
+// skips blobs that already exist.
 func (s *Storage) OpenBlob(d digest.Digest) (*os.File, error) {
 	if err := checkDigest(d); err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// AtEnd is the offset of a chunk whose client does not specify one.
+// AtEnd is the offset that makes Append write at the current end of the upload.
 const AtEnd = -1
 
 // copyBuffer is the size of a write to an upload, in bytes.
@@ -56,10 +56,10 @@ func (s *Storage) lockUpload(id string) (*upload, error) {
 // discard removes an upload. The caller must hold the upload's lock.
 func (s *Storage) discard(u *upload) {
 	s.uploads.Delete(filepath.Base(u.path))
-	_ = os.Remove(u.path) // it has become a blob, or the next Open removes it
+	_ = os.Remove(u.path) // the file is gone after Commit; the next Open removes any leftover
 }
 
-// Append adds a chunk and returns the size of the upload. Any error but ErrOffset ends the upload.
+// Append adds a chunk and returns the size of the upload. Any error but ErrOffset discards the upload.
 func (s *Storage) Append(id string, offset int64, chunk io.Reader) (size int64, err error) {
 	u, err := s.lockUpload(id)
 	if err != nil {
@@ -86,7 +86,7 @@ func (u *upload) write(chunk io.Reader) error {
 	return errors.Join(err, f.Close())
 }
 
-// Cancel ends an upload.
+// Cancel discards an upload.
 func (s *Storage) Cancel(id string) error {
 	u, err := s.lockUpload(id)
 	if err != nil {
@@ -97,7 +97,7 @@ func (s *Storage) Cancel(id string) error {
 	return nil
 }
 
-// Commit ends an upload, and makes it a blob if it has that digest.
+// Commit stores an upload as a blob if its digest equals want, and discards it otherwise.
 func (s *Storage) Commit(id string, want digest.Digest) error {
 	u, err := s.lockUpload(id)
 	if err != nil {
@@ -129,12 +129,12 @@ func (u *upload) verifyAndFlush(want digest.Digest) error {
 		}
 	}
 	if got != want {
-		return fmt.Errorf("%w: the content has %s, not %s", ErrDigest, got, want)
+		return fmt.Errorf("%w: the content's digest is %s, not %s", ErrDigest, got, want)
 	}
 	return f.Sync()
 }
 
-// expireUploads ends the uploads that have been idle since before the cutoff.
+// expireUploads discards the uploads that have been idle since before the cutoff.
 func (s *Storage) expireUploads(cutoff time.Time) {
 	for _, value := range s.uploads.Range {
 		if u := value.(*upload); u.mu.TryLock() {

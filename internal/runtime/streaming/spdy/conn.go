@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// The control frames that matter here. Others are skipped.
+// These are the supported control frame types. Other types are ignored.
 const (
 	frameOpen    = 1 // SYN_STREAM
 	frameReply   = 2 // SYN_REPLY
@@ -42,13 +42,13 @@ var errTooMuchUnread = errors.New("too much unread data")
 type Config struct {
 	// Idle is the idle timeout: the connection is closed if no frame is sent or received for this long.
 	Idle time.Duration
-	// Check rejects a stream by its headers. It may be nil.
+	// Check, if set, validates a new stream's headers. An error resets the stream.
 	Check func(http.Header) error
 	// Opened is called with each new stream, in the order in which the client opens them. It must not block.
 	Opened func(*Stream)
 }
 
-// Conn is a connection whose client opens streams.
+// Conn is the server side of a SPDY connection. Only the client opens streams.
 type Conn struct {
 	cfg    Config
 	conn   net.Conn
@@ -66,12 +66,12 @@ type Conn struct {
 	replied bool
 }
 
-// New returns a connection over conn. r reads from conn, and may have read ahead.
+// New returns a connection over conn. r must read from conn and may already hold buffered data.
 func New(conn net.Conn, r *bufio.Reader, cfg Config) *Conn {
 	return &Conn{cfg: cfg, conn: conn, reader: r, streams: map[uint32]*Stream{}, idle: time.AfterFunc(cfg.Idle, func() { conn.Close() })}
 }
 
-// Serve reads what the client sends until it or Close ends the connection. All streams have ended then.
+// Serve reads frames until the connection closes. All streams are closed when it returns.
 func (c *Conn) Serve() error {
 	defer c.end()
 	for {
@@ -130,10 +130,10 @@ func (c *Conn) readFrame() error {
 		return c.readData(first, length, flags&flagLast != 0)
 	}
 	if v := first >> 16 & 0x7fff; v != version {
-		return fmt.Errorf("version %d", v)
+		return fmt.Errorf("unsupported version %d", v)
 	}
 	if length > maxControl {
-		return fmt.Errorf("a control frame of %d bytes", length)
+		return fmt.Errorf("control frame of %d bytes is too large", length)
 	}
 	body := make([]byte, length)
 	if _, err := io.ReadFull(c.reader, body); err != nil {
@@ -164,16 +164,16 @@ func (c *Conn) readData(id uint32, length int, last bool) error {
 }
 
 func (c *Conn) handleControl(kind int, body []byte, last bool) error {
-	// Each of these frames begins with the ID of a stream, or of a ping.
+	// fixed is the length of the frame's fixed fields, which start with a stream or ping ID.
 	fixed := map[int]int{frameOpen: 10, frameReset: 8, framePing: 4, frameHeaders: 4}[kind]
 	if len(body) < fixed {
-		return fmt.Errorf("a control frame of kind %d with %d bytes", kind, len(body))
+		return fmt.Errorf("control frame of type %d is too short: %d bytes", kind, len(body))
 	}
 	switch kind {
 	case frameOpen:
 		return c.open(binary.BigEndian.Uint32(body), body[fixed:], last)
 	case frameHeaders:
-		_, err := c.headers.read(body[fixed:]) // unused, but later headers may refer to them
+		_, err := c.headers.read(body[fixed:]) // decoded only to keep the zlib state in sync
 		return err
 	case frameReset:
 		if s := c.stream(binary.BigEndian.Uint32(body)); s != nil {
@@ -196,7 +196,7 @@ func (c *Conn) open(id uint32, block []byte, last bool) error {
 		return err
 	}
 	if id%2 == 0 || c.stream(id) != nil {
-		return fmt.Errorf("stream %d can't be opened", id)
+		return fmt.Errorf("stream ID %d is invalid or already in use", id)
 	}
 	if c.full() || c.cfg.Check != nil && c.cfg.Check(headers) != nil {
 		return c.control(frameReset, id, cancelled)
@@ -252,7 +252,7 @@ func (c *Conn) control(kind uint32, numbers ...uint32) error {
 	return c.write(controlBit|version<<16|kind, uint32(len(body)), body)
 }
 
-// data sends at most maxData bytes of a stream, and whether they are the last ones.
+// data sends one data frame of at most maxData bytes. If last is true, it sets FLAG_FIN.
 func (c *Conn) data(id uint32, data []byte, last bool) error {
 	second := uint32(len(data))
 	if last {

@@ -1,6 +1,6 @@
-// Package spdy is the server's side of SPDY/3.1, as far as clients of Kubernetes use it: the client opens all streams,
-// their headers identify their purpose, and there is no flow control. An idle connection takes a few kilobytes, whereas
-// a general implementation keeps a compressor of 600 kB for the replies' headers, which are empty.
+// Package spdy implements the server side of the SPDY/3.1 subset that Kubernetes clients use: the client opens all
+// streams, their headers identify their purpose, and there is no flow control. An idle connection takes a few
+// kilobytes, whereas a general implementation keeps a compressor of 600 kB for the replies' headers, which are empty.
 //
 //	conn.go        frames: reads them in one loop, writes them whole
 //	stream.go      one stream: what has arrived and was not read yet

@@ -17,15 +17,15 @@ const (
 	maxHeaderText = 16 << 10
 	// maxHeaderValues is how many values a stream's headers may have. Clients send three.
 	maxHeaderValues = 64
-	// maxWindow is how far back compressed data may refer.
+	// maxWindow is the size of the DEFLATE sliding window, in bytes.
 	maxWindow = 32 << 10
 )
 
 var inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
 
 // headerReader decodes a client's header blocks. Together they form one zlib stream, but SPDY requires a flush after
-// each. A block can therefore be decoded by a borrowed decompressor primed with the preceding text, and only that text
-// is kept between blocks.
+// each. A block can therefore be decoded by a pooled decompressor primed with the preceding text, and only that text is
+// kept between blocks.
 type headerReader struct {
 	begun bool
 	text  []byte // the most recent text, to which later blocks may refer
@@ -62,8 +62,8 @@ func (r *headerReader) read(block []byte) (http.Header, error) {
 	return parseHeaders(text)
 }
 
-// parseHeaders reads a number of pairs of names and values. Numbers and lengths have 32 bits; a zero byte separates the
-// values of one name.
+// parseHeaders parses a pair count followed by length-prefixed names and values. The count and lengths are 32-bit, and
+// a NUL byte separates multiple values of one name.
 func parseHeaders(text []byte) (http.Header, error) {
 	number := func() (n uint32, ok bool) {
 		if len(text) < 4 {
@@ -98,7 +98,7 @@ func parseHeaders(text []byte) (http.Header, error) {
 		}
 	}
 	if !ok {
-		return nil, errors.New("headers: cut off")
+		return nil, errors.New("headers: truncated block")
 	}
 	return out, nil
 }

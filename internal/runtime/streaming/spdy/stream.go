@@ -13,7 +13,7 @@ const maxUnread = 1 << 20
 // one-byte frames could use many times the limit.
 const chunkOverhead = 32
 
-// Stream is a stream that the client has opened. Close closes only the direction to the client.
+// Stream is a stream that the client has opened. Close closes only the write side.
 type Stream struct {
 	id      uint32
 	headers http.Header
@@ -23,8 +23,8 @@ type Stream struct {
 	changed sync.Cond
 	unread  [][]byte
 	waiting int  // bytes in unread, with their overhead
-	noMore  bool // the client sends no more, or nobody reads it
-	closed  bool // this side sends no more
+	noMore  bool // the read side is closed or discarded
+	closed  bool // the write side is closed
 }
 
 var _ io.ReadWriteCloser = (*Stream)(nil)
@@ -35,13 +35,13 @@ func newStream(c *Conn, id uint32, headers http.Header) *Stream {
 	return s
 }
 
-// ID is the number that the client has given to the stream.
+// ID returns the stream ID assigned by the client.
 func (s *Stream) ID() uint32 { return s.id }
 
-// Headers are those that the stream was opened with.
+// Headers returns the headers that the client sent when it opened the stream.
 func (s *Stream) Headers() http.Header { return s.headers }
 
-// Read returns io.EOF when the client has closed its direction or the connection has ended.
+// Read reads data from the client. It returns io.EOF after the client half-closes the stream or the connection closes.
 func (s *Stream) Read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +106,7 @@ func (s *Stream) Close() error {
 	return s.conn.data(s.id, nil, true)
 }
 
-// Reset ends both directions immediately and drops unread data.
+// Reset closes both directions immediately and drops unread data.
 func (s *Stream) Reset() error {
 	s.abort()
 	s.Discard()
