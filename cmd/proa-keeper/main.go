@@ -1,5 +1,5 @@
-// Command proa-keeper is the parent of every container of a node. See package
-// internal/runtime/keeper/server for what it does; proa starts it.
+// Command proa-keeper is the parent process of every container on a node. It is started by proa and implemented in
+// package internal/runtime/keeper/server.
 package main
 
 import (
@@ -27,9 +27,9 @@ import (
 // version is set by the linker.
 var version = "dev"
 
-// init runs on the main thread. In a container's init process oci.Init does not return. The keeper's main goroutine
-// stays on the main thread, because threads that enter namespaces must exit afterwards, which the main thread cannot
-// do.
+// init runs on the main thread. In a container's init process, oci.Init does not return. Otherwise the main goroutine
+// is locked to the main thread, so that no other goroutine uses that thread to enter a namespace: such threads must
+// exit afterwards, and the main thread cannot.
 func init() {
 	oci.Init()
 	runtime.LockOSThread()
@@ -112,7 +112,8 @@ func run() error {
 	return s.Run(ctx)
 }
 
-// pauseOfUpgrade returns the pause binary next to this executable. An upgrade passes in the previous version's path.
+// pauseOfUpgrade returns the pause binary next to this executable, if it exists. After an upgrade, the -pause flag
+// still points to the previous version's binary.
 func pauseOfUpgrade(old string) string {
 	self, err := os.Executable()
 	if err != nil {
@@ -151,7 +152,7 @@ func (a adapter) Exec(ctx context.Context, id string, p *specs.Process, io serve
 	return a.Runtime.Exec(ctx, id, p, oci.Stdio(io))
 }
 
-// libcontainerAdapter is adapter without the launcher.
+// libcontainerAdapter is an adapter that always starts containers with libcontainer, bypassing the fast launcher.
 type libcontainerAdapter struct{ adapter }
 
 func (a libcontainerAdapter) Prepare(ctx context.Context, id string, spec *specs.Spec, io server.Stdio) (int, *os.File, error) {

@@ -17,11 +17,11 @@ import (
 // underReaperFlag indicates that the parent of this process is a reaper.
 const underReaperFlag = "-under-reaper"
 
-// resetFlag marks a process that restart has executed. An upgrade does not pass it on.
+// resetFlag tells the keeper that restart has already re-executed it. An upgrade does not pass this flag on.
 const resetFlag = "-reset"
 
-// restart resets the process attributes that the keeper has inherited and executes it again, so that all its threads
-// have the new ones. It returns only errors.
+// restart resets the keeper's inherited process attributes and re-executes the keeper, so that the reset applies to all
+// of its threads. It returns only on failure.
 func restart(cfg server.Config, withReaper bool) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -42,7 +42,7 @@ func restart(cfg server.Config, withReaper bool) error {
 // before an upgrade, the reaper becomes the parent of its existing children. It returns only if no reaper can be
 // started.
 func startReaper(run, pause, self string, args []string) error {
-	// An older pause binary would ignore its arguments and sleep forever.
+	// Check that the pause binary supports reaper mode. An older binary would ignore its arguments and sleep forever.
 	binary, err := os.ReadFile(pause)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func startReaper(run, pause, self string, args []string) error {
 		return err
 	}
 	defer exits.Close()
-	// A duplicate, which stays open when this process executes the reaper.
+	// Duplicate the descriptor without close-on-exec, so that the reaper inherits it.
 	fd, err := unix.FcntlInt(exits.Fd(), unix.F_DUPFD, 3)
 	if err != nil {
 		return fmt.Errorf("exit log: %w", err)

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// row is a name and a value in the text and in the page's tables.
+// row is a name-value pair in the text or HTML output.
 type row struct{ name, value string }
 
 func (f facts) pod() []row {
 	rows := []row{{"pod", f.Pod}, {"namespace", f.Namespace}, {"IP", f.IP}, {"node", f.Node}, {"up for", f.Uptime}, {"requests", strconv.FormatInt(f.Requests, 10)}}
-	return slices.DeleteFunc(rows, func(r row) bool { return r.value == "" }) // unknown outside of a pod
+	return slices.DeleteFunc(rows, func(r row) bool { return r.value == "" }) // some values are empty outside a pod
 }
 
 func sorted(m map[string]string) []row {

@@ -21,7 +21,7 @@ type server struct {
 	stopping atomic.Bool
 }
 
-// facts are what the page shows. They are read for every request, because labels and
+// facts holds the pod details shown on the page. They are reread for every request, because the labels and the
 // ConfigMap may change while the pod runs.
 type facts struct {
 	Pod       string            `json:"pod"`
@@ -67,7 +67,7 @@ func (s *server) show(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		e := json.NewEncoder(w)
 		e.SetIndent("", "  ")
-		_ = e.Encode(f) // the client has closed the connection
+		_ = e.Encode(f) // fails only if the client has disconnected
 	case strings.Contains(accept, "text/html"):
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		fmt.Fprint(w, page(f))

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// ingressTimeout is how long `up` waits for the ingress addon's Service, which does not need Traefik's image.
+	// ingressTimeout is how long `up` waits for the ingress addon's Service to get a localhost port. The wait does not
+	// include pulling Traefik's image.
 	ingressTimeout = 20 * time.Second
 	httpPort       = 80
 	httpsPort      = 443
@@ -47,7 +48,7 @@ func (a *addonNames) Set(text string) error {
 	return a.Replace(append(*a, strings.Split(text, ",")...))
 }
 
-// printIngress says where the ingress addon responds, if it is selected.
+// printIngress prints the URL of the ingress addon, if the addon is enabled.
 func printIngress(ctx context.Context, out, warnings io.Writer, c config.Config) {
 	if !slices.Contains(c.Addons, addons.Ingress) || !c.LocalhostPorts {
 		return
@@ -72,8 +73,7 @@ func printIngress(ctx context.Context, out, warnings io.Writer, c config.Config)
 	}
 }
 
-// ingressPort returns the addon's HTTP port on localhost. An error means that there is no such port and that waiting
-// will not help.
+// ingressPort returns the addon's HTTP port on localhost, or 0 if it is not assigned yet. Errors are permanent.
 func ingressPort(status control.Status) (uint16, error) {
 	for _, f := range status.Localhost {
 		switch {
@@ -81,7 +81,7 @@ func ingressPort(status control.Status) (uint16, error) {
 		case f.Service == addons.IngressService && f.Port == httpPort:
 			return f.LocalPort, nil
 		case f.Service != addons.IngressService && (f.Port == httpPort || f.Port == httpsPort):
-			return 0, fmt.Errorf("the Service %s has port %d", f.Service, f.Port)
+			return 0, fmt.Errorf("the Service %s already uses port %d", f.Service, f.Port)
 		}
 	}
 	if reason := status.NotOnLocalhost[addons.IngressService]; reason != "" {

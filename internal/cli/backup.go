@@ -50,7 +50,7 @@ Use "proa restore" to restore it.`,
 func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, path string, volumes, allowPartial bool) error {
 	client := control.Dial(l.Control())
 	if _, err := client.Status(ctx); errors.Is(err, control.ErrNotRunning) {
-		return fmt.Errorf("no cluster runs in %s: start it with `proa up`, or restore from its snapshots (`proa restore` lists them)", l.Data)
+		return fmt.Errorf("no cluster is running in %s: start it with `proa up`, or restore from its snapshots (`proa restore` lists them)", l.Data)
 	} else if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func writeBackup(ctx context.Context, out, progress io.Writer, l layout.Layout, 
 	return err
 }
 
-// progressInterval is the time between two lines about the progress of a backup.
+// progressInterval is the interval between progress messages during a backup.
 const progressInterval = 2 * time.Second
 
 // byteProgress periodically reports how many bytes were written.
@@ -169,7 +169,7 @@ func listSnapshots(out io.Writer, l layout.Layout) error {
 		return err
 	}
 	if len(all) == 0 {
-		return fmt.Errorf("%s has no snapshots; name a file of `proa backup`", l.Data)
+		return fmt.Errorf("%s has no snapshots; specify a file written by `proa backup`", l.Data)
 	}
 	for _, s := range all {
 		fmt.Fprintf(out, "%s  %s\n", s.Name(), bytesText(s.Size))
@@ -183,7 +183,7 @@ func checkStopped(ctx context.Context, l layout.Layout) error {
 		return process.ErrNotRoot
 	}
 	if _, err := control.Dial(l.Control()).Status(ctx); !errors.Is(err, control.ErrNotRunning) {
-		return errors.Join(err, fmt.Errorf("the cluster in %s runs: stop it with `proa down` first", l.Data))
+		return errors.Join(err, fmt.Errorf("the cluster in %s is running: stop it with `proa down` first", l.Data))
 	}
 	return nil
 }
@@ -199,15 +199,15 @@ func runRestore(ctx context.Context, out io.Writer, c lifecycle.RestoreConfig) e
 	} else if done.Volumes {
 		what = append(what, "volumes of this node")
 	}
-	fmt.Fprintf(out, "restored of node %s, as of %s: %s\n", done.Node, done.Created.Local().Format(time.DateTime), strings.Join(what, ", "))
+	fmt.Fprintf(out, "restored from the backup of node %s, taken at %s: %s\n", done.Node, done.Created.Local().Format(time.DateTime), strings.Join(what, ", "))
 	if !c.SettingsOnly {
 		reportOtherNodes(out, c.File)
 	}
 	if done.Shared && !c.SettingsOnly {
-		fmt.Fprintln(out, "this is now the only server; once it runs, the others must join again with the command of `proa token create --server`")
+		fmt.Fprintln(out, "this is now the only server; once it runs, the others must join again with the command printed by `proa token create --server`")
 	}
 	if done.Replaced != "" {
-		fmt.Fprintf(out, "what was there before is in %s; remove it when all is well\n", done.Replaced)
+		fmt.Fprintf(out, "the previous files are in %s; delete them once you have verified the restore\n", done.Replaced)
 	}
 	if len(done.MissingFlags) > 0 {
 		fmt.Fprintln(out, "these flags were not restored; pass those that still apply to `proa up`:", done.MissingFlags)

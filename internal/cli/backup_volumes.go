@@ -37,10 +37,10 @@ type clusterBackup struct {
 type absentVolume struct {
 	v1.PersistentVolume
 	node    string
-	problem error // why it is not in the backup
+	problem error // why the volume cannot be backed up, or nil
 }
 
-// absentVolumes returns the volumes of the default storage class that have no directory under storage.
+// absentVolumes returns the volumes of the default storage class whose data is not in this node's storage directory.
 func absentVolumes(volumes []v1.PersistentVolume, nodes []v1.Node, self, storage string) (absent []absentVolume) {
 	names := map[string]string{}
 	for i := range nodes {
@@ -91,10 +91,10 @@ func (b clusterBackup) write(ctx context.Context, w io.Writer) error {
 	return b.check(ctx, absent)
 }
 
-// probeTimeout bounds the wait for the beginning of a node's archive.
+// probeTimeout is how long a node may take to start sending its volume archive.
 const probeTimeout = 30 * time.Second
 
-// probe returns the nodes that can send their volumes, and records the problems of the others.
+// probe returns the nodes that can send their volumes. It sets the problem field of the volumes on all other nodes.
 func (b clusterBackup) probe(ctx context.Context, absent []absentVolume) (sources []string) {
 	problems := map[string]error{}
 	for _, v := range absent {
@@ -174,7 +174,7 @@ func describeAbsent(absent []absentVolume) string {
 	return b.String()
 }
 
-// exportVolumes copies one node's volumes from a backup to a new one.
+// exportVolumes copies one node's volumes from a backup file into a new backup file.
 func exportVolumes(ctx context.Context, out io.Writer, from, to, node string) error {
 	f, err := os.Open(from)
 	if err != nil {
@@ -202,19 +202,19 @@ func restoreVolumes(ctx context.Context, out io.Writer, c lifecycle.RestoreConfi
 	}
 	fmt.Fprintf(out, "restored the volumes of node %s, as of %s\n", done.Node, done.Created.Local().Format(time.DateTime))
 	if done.Replaced != "" {
-		fmt.Fprintf(out, "what was there before is in %s; remove it when all is well\n", done.Replaced)
+		fmt.Fprintf(out, "the previous files are in %s; delete them once you have verified the restore\n", done.Replaced)
 	}
 	if command, local := lifecycle.LocalNodeStart(c.Layout); local {
 		fmt.Fprintln(out, "start the node with:", command)
 	} else if c.Layout.HoldsCluster() {
 		fmt.Fprintf(out, "start the node with: proa up%s\n", datadir.Flag(c.Layout.Data))
 	} else {
-		fmt.Fprintf(out, "join the cluster with the command of `proa token create`, and add: --node-name %s%s\n", done.Node, datadir.Flag(c.Layout.Data))
+		fmt.Fprintf(out, "join the cluster with the command printed by `proa token create`, and add: --node-name %s%s\n", done.Node, datadir.Flag(c.Layout.Data))
 	}
 	return nil
 }
 
-// reportOtherNodes names the nodes whose volumes a restore on this host leaves in the backup.
+// reportOtherNodes prints the other nodes that have volumes in the backup. Their volumes must be restored separately.
 func reportOtherNodes(out io.Writer, file string) {
 	if nodes := backup.OtherNodes(file); len(nodes) > 0 {
 		fmt.Fprintf(out, "the volumes of these nodes are restored separately, with `proa restore --volumes FILE` on each: %s\n", strings.Join(nodes, ", "))

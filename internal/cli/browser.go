@@ -13,9 +13,9 @@ import (
 // openBrowser opens a URL in the user's browser if there is a graphical session. The caller
 // must call the returned function when the URL is no longer served.
 //
-// The URL holds a secret, and every user of the host can read the arguments of commands.
-// So the browser gets the path of a file that leads to the URL. It is in the home directory, and
-// not hidden there, because browsers from sandboxed packages can read nothing else.
+// The URL contains a secret, and command-line arguments are visible to all users of the host, so the browser is given a
+// file that redirects to the URL. The file is a non-hidden file in the home directory, because sandboxed browsers
+// cannot read other locations.
 func openBrowser(url string) (done func()) {
 	done = func() {}
 	if os.Getenv("DISPLAY") == "" && os.Getenv("WAYLAND_DISPLAY") == "" {
@@ -31,19 +31,19 @@ func openBrowser(url string) (done func()) {
 		return done
 	}
 	open := exec.Command(opener, path)
-	open.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C is not for the browser
+	open.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // keep Ctrl-C from reaching the browser
 	if os.Getuid() != user.Owner.UID {                    // browsers don't run as root
 		open.Env = append(os.Environ(), "HOME="+user.Home, fmt.Sprintf("XDG_RUNTIME_DIR=/run/user/%d", user.Owner.UID),
 			fmt.Sprintf("DBUS_SESSION_BUS_ADDRESS=unix:path=/run/user/%d/bus", user.Owner.UID))
 		open.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(user.Owner.UID), Gid: uint32(user.Owner.GID)}
 	}
 	if open.Start() == nil {
-		go func() { _ = open.Wait() }() // it may run as long as the browser
+		go func() { _ = open.Wait() }() // xdg-open may not exit until the browser does
 	}
 	return func() { _ = os.Remove(path) }
 }
 
-// redirectFile writes a page that only the user can read and that leads to url.
+// redirectFile writes an HTML file that redirects to url and is readable only by the given user.
 func redirectFile(user userconfig.Account, url string) (path string, err error) {
 	f, err := os.CreateTemp(user.Home, "proa-ui-*.html")
 	if err != nil {

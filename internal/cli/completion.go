@@ -24,7 +24,7 @@ import (
 // completionTimeout keeps a cluster that does not respond from blocking the shell.
 const completionTimeout = 5 * time.Second
 
-// addCompletions adds shell completion to cmd and the commands below it.
+// addCompletions adds shell completion to cmd and its subcommands.
 func addCompletions(cmd *cobra.Command, selected *selection) {
 	pods := selected.completeFrom(podCompletions)
 	flags := map[string]cobra.CompletionFunc{
@@ -56,7 +56,7 @@ func completeClusters(_ *cobra.Command, _ []string, typed string) ([]string, cob
 	return offer(append(datadir.Names(), datadir.DefaultName), typed)
 }
 
-// offer returns the candidates that continue what was typed.
+// offer returns the sorted completion candidates that start with the typed prefix.
 func offer(candidates []string, typed string) ([]string, cobra.ShellCompDirective) {
 	candidates = slices.DeleteFunc(candidates, func(c string) bool { return !strings.HasPrefix(c, typed) || printable.Line(c) != c })
 	slices.Sort(candidates)
@@ -72,13 +72,13 @@ func firstArgument(complete cobra.CompletionFunc) cobra.CompletionFunc {
 	}
 }
 
-// completionQuery is a request for candidates from a running cluster.
+// completionQuery holds the inputs for fetching completion candidates from a running cluster.
 type completionQuery struct {
 	*connect.Cluster
 	namespace, typed string
 }
 
-// completeFrom completes with names from the cluster that the command would use. After an error it offers nothing.
+// completeFrom returns a completion function that calls list on the selected cluster. Errors yield no candidates.
 func (s *selection) completeFrom(list func(context.Context, completionQuery) ([]string, error)) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		s.cmd = cmd
@@ -138,7 +138,8 @@ func localNodeCompletions(ctx context.Context, q completionQuery) (names []strin
 	return names, nil
 }
 
-// imageCompletions returns the tags on this host's node, in their short form unless the long one is being typed.
+// imageCompletions returns the image tags on this host's node. It uses short names, such as nginx:1.29, unless the user
+// is typing a fully qualified name.
 func (s *selection) imageCompletions(ctx context.Context, q completionQuery) (names []string, err error) {
 	l, err := s.find()
 	if err != nil {

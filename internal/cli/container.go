@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// newContainerInit makes the entry point of the container image. Its arguments are those of proa.
+// newContainerInit returns the entrypoint command of proa's container image. It takes the same arguments as proa.
 func newContainerInit() *cobra.Command {
 	return &cobra.Command{
 		Use: "container-init", Hidden: true, DisableFlagParsing: true,
@@ -44,8 +44,8 @@ func newContainerInit() *cobra.Command {
 	}
 }
 
-// containerCommand completes the arguments of the container, and reports whether they run a node. Commands that would
-// start one in the background become their foreground equivalents, because the container ends with its command.
+// containerCommand converts the container's arguments to a proa command, and reports whether that command runs a node.
+// Background commands are replaced with their foreground equivalents, because a container stops when its command exits.
 func containerCommand(args []string) (command []string, serves bool) {
 	switch {
 	case slices.ContainsFunc(args, func(arg string) bool { return arg == "--help" || arg == "-h" || arg == "--version" }):

@@ -77,13 +77,13 @@ to 63b45cc, are not listed. Only "proa keys rotate" cuts off their copies.`,
 				return err
 			}
 			server := control.Dial(l.Control())
-			stale := server.SyncCredentials(cmd.Context()) // for what other servers have just issued
+			stale := server.SyncCredentials(cmd.Context()) // fetch credentials recently issued by other servers
 			revoked, err := users.File{Layout: l}.Revoke(slices.Compact(names)...)
 			if err != nil {
 				return err
 			}
 			if err := cmp.Or(server.SyncCredentials(cmd.Context()), stale); err != nil {
-				return fmt.Errorf("the revocation is recorded, but takes effect only once this server runs with a quorum; if another one does, repeat the command there: %w", err)
+				return fmt.Errorf("the revocation is recorded, but takes effect only once this server runs with a quorum; if another server has a quorum, repeat the command there: %w", err)
 			}
 			return printCredentials(cmd.OutOrStdout(), l, revoked, time.Now())
 		},

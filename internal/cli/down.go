@@ -103,12 +103,12 @@ func down(ctx context.Context, out, progress io.Writer, l layout.Layout, purge b
 	}
 	contexts, err := userconfig.Files(l)
 	if err != nil {
-		fmt.Fprintf(progress, "The kubeconfig files with this cluster are not known: %v\n", err)
+		fmt.Fprintf(progress, "Cannot determine which kubeconfig files refer to this cluster: %v\n", err)
 	}
 	if err := withNotice(progress, "Stopping", func() error { return lifecycle.Stop(ctx, l, purge) }); err != nil {
 		return err
 	}
-	deleteNode(ctx, progress) // only now: a running node would register again
+	deleteNode(ctx, progress) // must follow the stop, or the node would re-register
 	if purge {
 		defer userconfig.RemoveContexts(ctx, out, progress, l, contexts)
 	}

@@ -40,7 +40,8 @@ require root.`,
 	return cmd
 }
 
-// writeAssets writes the binaries for envtest into the user's cache, and returns their directory.
+// writeAssets writes envtest's wrapper scripts to the user's cache directory, and returns the directory that holds
+// them.
 func writeAssets() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// parentFlag passes the server of `proa up --ephemeral` the PID of the process whose exit stops it.
+// parentFlag passes a PID to the server started by `proa up --ephemeral`. The server stops when that process exits.
 const parentFlag = lifecycle.ParentFlag
 
 var errAPIOnly = errors.New("--api-only works with --ephemeral")

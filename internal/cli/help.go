@@ -79,7 +79,7 @@ func flagSections(flags *pflag.FlagSet) []section[*pflag.Flag] {
 			visible = append(visible, f)
 		}
 	})
-	const shortList = 10 // is easier to read without groups
+	const shortList = 10 // up to this many flags are listed without groups
 	var sections []section[*pflag.Flag]
 	if len(visible) > shortList {
 		sections, visible = divide(visible, flagGroups, func(f *pflag.Flag) string { return f.Name })

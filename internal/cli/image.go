@@ -48,7 +48,7 @@ func withImages(ctx context.Context, findCluster clusterFinder, fn func(images.M
 }
 
 // withPresentImages is like withImages, for commands that only use existing images. It does not create the data
-// directory, which would then look like a cluster's.
+// directory, which could later be mistaken for an existing cluster.
 func withPresentImages(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error {
 	l, err := findCluster()
 	if err != nil {

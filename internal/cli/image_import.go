@@ -29,7 +29,7 @@ compressed) or an OCI layout directory. Use - to read standard input.`,
 }
 
 func importFlags(cmd *cobra.Command) *images.ImportOptions {
-	// Pinned: no registry may have the image, so it is not removed when the disk fills up.
+	// Pin imported images so that garbage collection keeps them: there may be no registry to pull them from again.
 	opts := &images.ImportOptions{Pinned: true}
 	cmd.Flags().StringArrayVar(&opts.Names, "name", nil, "name for the image, instead of the one that it has; can be repeated")
 	cmd.Flags().StringVar(&opts.Platform, "platform", "", "platform to select from a multi-platform image, such as linux/arm64 (default: this host's)")
@@ -48,7 +48,7 @@ func (s *imageStores) importFile(cmd *cobra.Command, path string, opts images.Im
 	return s.importArchive(cmd, path, archive, opts)
 }
 
-// importArchive prints the imported images, and the pods that will not run them.
+// importArchive imports an image archive. It prints the imported images and any pods that will not pick them up.
 func (s *imageStores) importArchive(cmd *cobra.Command, source string, archive io.Reader, opts images.ImportOptions) error {
 	reader, release, err := s.archiveFor(archive)
 	if err != nil {

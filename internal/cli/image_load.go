@@ -50,7 +50,8 @@ Archives are accepted too, as by "proa image import".`,
 	return cmd
 }
 
-// isArchive reports whether an argument is meant as a file. A project's directory and binary often have the image's name.
+// isArchive reports whether arg names an archive rather than an image. Executables and directories other than OCI
+// layouts do not count, because a project's binary or directory often has the same name as its image.
 func isArchive(arg string) bool {
 	if arg == "-" || strings.IndexAny(arg, "./") == 0 || slices.Contains([]string{".tar", ".tgz", ".gz", ".zst"}, filepath.Ext(arg)) {
 		return true
@@ -59,8 +60,8 @@ func isArchive(arg string) bool {
 	return err == nil && info.Mode()&0o111 == 0 || fspath.Exists(filepath.Join(arg, ocispec.ImageLayoutFile))
 }
 
-// callersEngines returns the engines to search. Under sudo, each engine is tried as the invoking user first, who
-// probably built the image.
+// callersEngines returns the container engines to search for an image. Under sudo, each engine is first tried as the
+// invoking user, who probably built the image.
 func callersEngines(only string) (engines []engine.Engine, err error) {
 	user, _ := userconfig.CallingUser()
 	for _, binary := range []string{"docker", "podman"} {
@@ -78,7 +79,8 @@ func callersEngines(only string) (engines []engine.Engine, err error) {
 	return engines, nil
 }
 
-// load imports an engine's image under the name that the user has typed, which podman would prefix with localhost/.
+// load imports an image from a container engine. It keeps the name as the user typed it, without podman's localhost/
+// prefix.
 func (s *imageStores) load(cmd *cobra.Command, engines []engine.Engine, name string, opts images.ImportOptions) error {
 	if rootless.Inside() { // Docker and Podman are not reachable from the rootless namespaces
 		return errors.New("the cluster is not running: start it with `proa up`, or pipe `docker save` into `proa image import -`")

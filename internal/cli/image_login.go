@@ -24,7 +24,7 @@ import (
 func dockerLogin(ctx context.Context, warnings io.Writer, image string) *images.Auth {
 	named, err := imageref.ParseNormalizedNamed(image)
 	if err != nil {
-		return nil // the pull reports it
+		return nil // the pull will report the invalid name
 	}
 	user, _ := userconfig.CallingUser()
 	for _, dir := range dockerConfigDirs(user) {
@@ -43,7 +43,7 @@ func dockerLogin(ctx context.Context, warnings io.Writer, image string) *images.
 	return nil
 }
 
-// dockerConfigDirs returns $DOCKER_CONFIG, or else the directories of the user who invoked sudo and of this process.
+// dockerConfigDirs returns $DOCKER_CONFIG if set, and otherwise ~/.docker of both the sudo caller and the current user.
 func dockerConfigDirs(user userconfig.Account) (dirs []string) {
 	if dir := os.Getenv("DOCKER_CONFIG"); dir != "" {
 		return []string{dir}
@@ -64,10 +64,10 @@ func runAs(helper *exec.Cmd, user userconfig.Account, dir string) {
 	if os.Geteuid() != 0 {
 		return
 	}
-	if user.Owner.UID == 0 || !usersDir { // `su -m` keeps the home directory of another user
+	if user.Owner.UID == 0 || !usersDir { // after `su -m`, $HOME may belong to another user
 		path := filepath.Join(dir, "config.json")
 		if stat := new(syscall.Stat_t); syscall.Stat(path, stat) != nil || stat.Uid != 0 {
-			helper.Err = fmt.Errorf("not run as root, because root does not own %s", path)
+			helper.Err = fmt.Errorf("refusing to run the credential helper as root, because root does not own %s", path)
 		}
 		return
 	}
@@ -82,8 +82,8 @@ func dropTo(cmd *exec.Cmd, user userconfig.Account) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(user.Owner.UID), Gid: uint32(user.Owner.GID)}}
 }
 
-// pullWithLogin pulls with the credentials of docker login, if there are any. If they are denied it tries again without
-// them, so that an expired login blocks neither public images nor the credentials in registries.yaml.
+// pullWithLogin pulls an image with the `docker login` credentials, if any. If the registry rejects them, it retries
+// without them, so that public images and the credentials in registries.yaml still work after a login expires.
 func pullWithLogin(ctx context.Context, m images.Manager, image string, opts images.PullOptions, login *images.Auth) (images.Image, error) {
 	if login == nil {
 		return m.Pull(ctx, image, opts)

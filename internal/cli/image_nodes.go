@@ -18,7 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// imageStores are the stores that an image command works on: this host's, or those of the selected nodes.
+// imageStores selects the image stores that a command operates on: the local store, or the stores of the given nodes.
 type imageStores struct {
 	nodeSelection
 	findCluster clusterFinder
@@ -31,11 +31,11 @@ func newImageStores(cmd *cobra.Command, findCluster clusterFinder) *imageStores 
 	return s
 }
 
-// localStore calls fn with this host's store: withImages or withPresentImages.
+// localStore is a function, such as withImages, that calls fn with this host's image store.
 type localStore func(ctx context.Context, findCluster clusterFinder, fn func(images.Manager) error) error
 
-// inStores calls do for every selected store and returns the partial results and joined errors. For this host's store,
-// node is "".
+// inStores runs the callback on every selected store and returns the partial results and joined errors. The callback's
+// node argument is "" for this host's store.
 func inStores[T any](ctx context.Context, s *imageStores, local localStore, do func(node string, m images.Manager) ([]T, error)) (all []T, err error) {
 	if !s.namesNodes() {
 		if s.needsAPI() {
@@ -59,7 +59,7 @@ func inStores[T any](ctx context.Context, s *imageStores, local localStore, do f
 
 func (s *imageStores) namesNodes() bool { return s.all || len(s.names) > 0 }
 
-// needsAPI reports whether the caller reaches even this host's store with a kubeconfig.
+// needsAPI reports whether the caller must go through the API server to reach this host's image store.
 func (s *imageStores) needsAPI() bool {
 	if s.kubeconfig != "" {
 		return true
@@ -80,8 +80,8 @@ func (s *imageStores) throughAPI(ctx context.Context, _ clusterFinder, fn func(i
 	return errs[0]
 }
 
-// run prints the lines that do returns for each store, prefixed with the node name. The progress callback passed to do
-// only prints if there is a single store.
+// run runs the callback on each store and prints the returned lines, prefixed with the node name. Progress is shown
+// only if a single store is selected.
 func (s *imageStores) run(cmd *cobra.Command, local localStore, what string, do func(m images.Manager, progress func(images.Progress)) ([]string, error)) error {
 	line := newProgressLine(cmd.ErrOrStderr(), what)
 	line.live = line.live && !s.several()
@@ -99,8 +99,8 @@ func (s *imageStores) run(cmd *cobra.Command, local localStore, what string, do 
 	return err
 }
 
-// archiveFor returns a function that gives each store a reader of the whole archive. For several stores it is copied to a
-// temporary file, which release removes.
+// archiveFor returns a function that gives each store its own reader of the archive. If several stores are selected,
+// the archive is buffered in a temporary file; call release to free it.
 func (s *imageStores) archiveFor(archive io.Reader) (reader func() io.Reader, release func(), err error) {
 	if !s.several() {
 		return func() io.Reader { return archive }, func() {}, nil
@@ -110,7 +110,7 @@ func (s *imageStores) archiveFor(archive io.Reader) (reader func() io.Reader, re
 		return nil, nil, err
 	}
 	var size int64
-	if err = os.Remove(copied.Name()); err == nil { // so that it does not outlive a command that is killed
+	if err = os.Remove(copied.Name()); err == nil { // unlink now, so that a killed command leaves no file behind
 		size, err = io.Copy(copied, archive)
 	}
 	if err != nil {

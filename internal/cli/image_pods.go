@@ -23,7 +23,8 @@ var obstacleFormats = map[podimages.Obstacle]string{
 	podimages.OtherNode: "Pods on nodes that did not get this image: %s\n  → run the command with --all-nodes\n",
 }
 
-// printObstacles names the pods that do not run the imported images. It prints nothing if the caller cannot list pods.
+// printObstacles lists the pods that will not pick up the imported images. It prints nothing if the caller cannot list
+// pods.
 func (s *imageStores) printObstacles(ctx context.Context, w io.Writer, imported []images.Image) {
 	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
 	defer cancel()
@@ -50,20 +51,21 @@ func (s *imageStores) printObstacles(ctx context.Context, w io.Writer, imported 
 	}
 }
 
-// onlyNamed replaces the tags of the images with the names that the command has given them, if any. An image may have
-// other tags from a registry, for which the advice would be wrong.
+// onlyNamed replaces the images' tags with the given names, if there are any. An image may also have tags pulled from a
+// registry, and the advice of printObstacles does not apply to those tags.
 func onlyNamed(imported []images.Image, names []string) []images.Image {
 	for i := 0; len(names) > 0 && i < len(imported); i++ {
 		imported[i].Tags = nil
 		for _, name := range names {
-			full, _ := images.Normalize(name) // the import has validated it
+			full, _ := images.Normalize(name) // the import has already validated the name
 			imported[i].Tags = append(imported[i].Tags, full)
 		}
 	}
 	return imported
 }
 
-// openNodes returns the nodes that an import reaches. Local nodes follow the server's node.
+// openNodes connects to the cluster and returns the nodes that receive an import. By default, these are the server's
+// node followed by its local nodes.
 func (s *imageStores) openNodes(ctx context.Context) (*connect.Cluster, []string, error) {
 	if s.namesNodes() {
 		return s.open(ctx, s.findCluster)

@@ -83,7 +83,8 @@ func joinFlags(f *pflag.FlagSet, c *config.Config) {
 	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "when joining as a server, kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)")
 	f.StringVar(&c.Join.CAHash, "ca-hash", "", "hash of the cluster's CA key, as sha256:HASH, used to verify the server")
 	nodeFlags(f, c)
-	// These defaults apply to a host that joins as a server. Only `proa up` and `proa server` have flags for them.
+	// `proa join` and `proa agent` have no flags for these settings, so set the defaults in case the host joins as a
+	// server.
 	c.SnapshotInterval, c.Audit.LogMiB = backup.Interval, auditLogMiB
 }
 
@@ -108,7 +109,7 @@ func checkJoin(c config.Config) error {
 	if c.Join.Server != "" || fspath.Exists(c.Layout.Cluster()) {
 		return nil
 	}
-	return fmt.Errorf("%s is no node of a cluster yet: %w", c.Layout.Data, errors.New("`proa token create`, on the server, prints the command that joins"))
+	return fmt.Errorf("%s has not joined a cluster yet: %w", c.Layout.Data, errors.New("run `proa token create` on a server to get the join command"))
 }
 
 // tokenFlag names the flag with the join token. See also config.TokenEnv.

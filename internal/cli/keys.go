@@ -129,7 +129,7 @@ func requestKeys(ctx context.Context, findCluster clusterFinder, r rotation.Requ
 	return status, err
 }
 
-// unlistedKeyUsers describes the users of the old keys that the status cannot list.
+// unlistedKeyUsers describes the credentials that depend on the old keys but that `proa keys status` cannot list.
 const unlistedKeyUsers = "copies of kubeconfig files from before the rotation, and certificates from CertificateSigningRequests"
 
 func printKeys(out io.Writer, s rotation.Status) {

@@ -54,11 +54,12 @@ and $PROA_CLUSTER take precedence over $KUBECONFIG.`,
 	}
 }
 
-// useCluster points kubectl at the cluster, and returns its arguments. Commands that need no cluster never fail here.
+// useCluster points kubectl at the selected cluster and returns the updated kubectl arguments. It ignores errors if the
+// kubectl command needs no cluster.
 func useCluster(cmd *cobra.Command, findCluster clusterFinder, args []string) ([]string, error) {
 	optional := needsNoCluster(args)
 	if optional {
-		cmd.SetErr(io.Discard) // for the notice about the selected cluster
+		cmd.SetErr(io.Discard) // suppress the notice about which cluster was selected
 	}
 	l, err := findCluster()
 	if err == nil {
@@ -93,8 +94,8 @@ func reachServer(ctx context.Context, l layout.Layout, args []string) []string {
 	return append([]string{"--server=https://" + other, "--tls-server-name=" + join.ServerName}, args...)
 }
 
-// needsNoCluster reports whether kubectl can do without the cluster's kubeconfig: for commands
-// that work on this host alone, and when the arguments name another server.
+// needsNoCluster reports whether kubectl can run without the cluster's kubeconfig, either because the command is
+// client-only or because the arguments specify another server.
 func needsNoCluster(args []string) bool {
 	for i, arg := range args {
 		if arg == "--" {

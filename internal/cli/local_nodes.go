@@ -36,8 +36,8 @@ func (n *nodeCount) Set(text string) error {
 	return nil
 }
 
-// upLocalNodes adds the nodes that --nodes asks for, and waits for all local nodes. Without the flag, a node that fails
-// is only reported.
+// upLocalNodes adds the nodes requested by --nodes, and waits for all local nodes. If --nodes is not set, a node that
+// fails to start causes only a warning.
 func upLocalNodes(ctx context.Context, out, progress io.Writer, c config.Config, began time.Time) error {
 	if c.Nodes <= 1 && !localnode.Exist(c.Layout) {
 		return nil
@@ -71,7 +71,7 @@ func upLocalNodes(ctx context.Context, out, progress io.Writer, c config.Config,
 	return err
 }
 
-// newLocalNodeAgent makes the command that a server runs for each of its local nodes.
+// newLocalNodeAgent returns the hidden command that a server runs for each additional node on its host.
 func newLocalNodeAgent(run lifecycle.RunFunc) *cobra.Command {
 	return &cobra.Command{
 		Use: localnode.AgentCommand, Hidden: true, Args: cobra.NoArgs,
@@ -86,7 +86,7 @@ func newLocalNodeAgent(run lifecycle.RunFunc) *cobra.Command {
 	}
 }
 
-// dialLocalNodes returns the local nodes and the status of the cluster's running server.
+// dialLocalNodes returns a client for managing local nodes, and the status of the running server.
 func dialLocalNodes(ctx context.Context, findCluster clusterFinder) (control.LocalNodes, control.Status, error) {
 	l, err := findCluster()
 	if err != nil {
@@ -100,7 +100,7 @@ func dialLocalNodes(ctx context.Context, findCluster clusterFinder) (control.Loc
 	return client.LocalNodes(), status, err
 }
 
-// changeNodes calls change for each name, also after a failure, and prints the text that it returns.
+// changeNodes runs the callback for each named node and prints the returned text. It continues after errors.
 func changeNodes(cmd *cobra.Command, findCluster clusterFinder, notice string, names []string, change func(nodes control.LocalNodes, name string) (string, error)) error {
 	nodes, _, err := dialLocalNodes(cmd.Context(), findCluster)
 	if err != nil {

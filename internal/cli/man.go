@@ -23,7 +23,7 @@ func newMan() *cobra.Command {
 	}
 }
 
-// roff escapes text for troff; a line that begins with a dot would be a request.
+// roff escapes text for troff, which treats a line that starts with a dot as a formatting command.
 var roff = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'")
 
 // writeManual writes the proa(1) man page from the help texts of all commands and flags.

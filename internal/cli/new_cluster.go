@@ -38,13 +38,13 @@ func registerCluster(cmd *cobra.Command, c *config.Config) (release func(), err 
 	}
 	return func() {
 		reservation.Close()
-		inventory.Unregister(l) // only if no cluster was created
+		inventory.Unregister(l) // no-op if the cluster was created
 	}, nil
 }
 
 // choosePort sets --api-port to a free port.
 func choosePort(cmd *cobra.Command, l layout.Layout, orDefault bool) (reservation io.Closer, err error) {
-	port := rootless.Config{Run: l.UserRun()}.ForwardedPort() // by an earlier start that failed
+	port := rootless.Config{Run: l.UserRun()}.ForwardedPort() // reuse the port of an earlier failed start, if any
 	reservation = io.NopCloser(nil)
 	if port == 0 {
 		if port, reservation, err = inventory.ReservePort(inventory.List(userconfig.CallersFiles()), orDefault); err != nil {

@@ -35,7 +35,7 @@ shutdownGracePeriod, this happens automatically when the host shuts down.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if s.CriticalGrace > 0 && s.Grace == 0 {
-				return errors.New("--critical-grace is part of --grace: set that too")
+				return errors.New("--critical-grace requires --grace")
 			}
 			l, err := findCluster()
 			if err != nil {

@@ -28,10 +28,10 @@ func (s *nodeSelection) addFlags(cmd *cobra.Command) {
 	kubeconfigFlag(cmd, &s.kubeconfig)
 }
 
-// given reports whether the command is for other nodes.
+// given reports whether any of the node selection flags is set.
 func (s *nodeSelection) given() bool { return s.all || len(s.names) > 0 || s.kubeconfig != "" }
 
-// several reports whether the command may be for more than one node.
+// several reports whether more than one node may be selected.
 func (s *nodeSelection) several() bool { return s.all || len(s.names) > 1 }
 
 // open returns a connection to the cluster and the sorted names of the selected nodes.
@@ -62,8 +62,9 @@ func kubeconfigFlag(cmd *cobra.Command, file *string) {
 	cmd.Flags().StringVar(file, "kubeconfig", "", `kubeconfig file for use on a host that is not a server; see "proa kubeconfig"`)
 }
 
-// openAccess connects with a kubeconfig file or, without one, through the process on this host. If the local server is
-// down, it fails over to another one. An unprivileged user gets the access that their own kubeconfig has.
+// openAccess connects to the cluster using the given kubeconfig file or, if that is empty, through the local proa
+// process. If the local server is down, it fails over to another server. Unprivileged users connect with their own
+// kubeconfig.
 func openAccess(ctx context.Context, findCluster clusterFinder, kubeconfig string) (*connect.Cluster, error) {
 	if kubeconfig != "" {
 		return connect.FromKubeconfig(kubeconfig, "")

@@ -10,8 +10,9 @@ import (
 	"github.com/proa-project/proa/internal/cluster/datadir"
 )
 
-// equivalents translates commands of kind, k3d and minikube. The first match applies. They are not aliases, because their
-// flags and default clusters differ, and a deletion must not guess.
+// equivalents maps kind, k3d and minikube commands to a hint about the proa equivalent. The first match applies. The
+// commands are not accepted as aliases: their flags and default clusters differ, so an alias could delete the wrong
+// cluster.
 var equivalents = []struct{ commands, advice string }{
 	{"create cluster, cluster create, cluster start, init", "`proa up [--name NAME] [-f proa.yaml]` creates or starts a cluster"},
 	{"delete cluster, delete clusters, cluster delete, destroy, rm, remove, purge", "`proa down --purge [--name NAME]` deletes a cluster"},
@@ -32,7 +33,7 @@ var equivalents = []struct{ commands, advice string }{
 // explainUnknown returns an error with proa's equivalent if args are a command of another tool, and otherwise nil.
 func explainUnknown(root *cobra.Command, args []string) error {
 	if _, _, err := root.Find(args); err != nil {
-		for len(args) > 1 && strings.HasPrefix(args[0], "--") { // a flag that selects the cluster
+		for len(args) > 1 && strings.HasPrefix(args[0], "--") { // skip leading flags, which select the cluster
 			if !strings.Contains(args[0], "=") {
 				args = args[1:]
 			}
@@ -48,7 +49,7 @@ func explainUnknown(root *cobra.Command, args []string) error {
 	return nil
 }
 
-// noOperands is cobra.NoArgs with advice for an argument that belongs to a flag.
+// noOperands is like cobra.NoArgs, but its error suggests the flag that the stray argument was probably meant for.
 func noOperands(cmd *cobra.Command, args []string) error {
 	var flag string
 	switch {

@@ -42,7 +42,8 @@ func writeJSON(w io.Writer, value any) error {
 	return e.Encode(value)
 }
 
-// printRow writes one row of a tabwriter's table. Cells may come from images and from other nodes.
+// printRow writes one row to a tabwriter. It escapes the cells, which may hold untrusted text from images or other
+// nodes.
 func printRow(table io.Writer, cells ...string) {
 	escaped := make([]string, len(cells))
 	for i, cell := range cells {

@@ -78,7 +78,7 @@ A range cannot be removed again.`,
 	return cmd
 }
 
-// clusterRanges reads and changes the ranges of a running cluster.
+// clusterRanges reads and extends the pod CIDRs of a running cluster.
 type clusterRanges struct {
 	*connect.Cluster
 	saved podnet.Ranges
@@ -143,7 +143,7 @@ func (c clusterRanges) add(ctx context.Context, wanted []netip.Prefix, force boo
 // checkUnused returns an error if the API shows that Services or hosts have addresses in the range.
 func checkUnused(r netip.Prefix, services []networkingv1.ServiceCIDR, nodes []v1.Node) error {
 	for _, s := range services {
-		if used, _ := config.ParseRanges(s.Spec.CIDRs); slices.ContainsFunc(used, r.Overlaps) { // the API has validated them
+		if used, _ := config.ParseRanges(s.Spec.CIDRs); slices.ContainsFunc(used, r.Overlaps) { // the API server validates CIDRs
 			return fmt.Errorf("range %s overlaps the ServiceCIDR %s", r, s.Name)
 		}
 	}
@@ -158,7 +158,7 @@ func checkUnused(r netip.Prefix, services []networkingv1.ServiceCIDR, nodes []v1
 func (c clusterRanges) askNodes(ctx context.Context, nodes []v1.Node, wanted []netip.Prefix) error {
 	var names []string
 	for _, n := range nodes {
-		if n.Spec.PodCIDR != "" { // the others have not started: they are waiting for a range
+		if n.Spec.PodCIDR != "" { // nodes without a pod CIDR have not started yet
 			names = append(names, n.Name)
 		}
 	}

@@ -18,8 +18,8 @@ func prepareRuntime(ctx context.Context, progress io.Writer, c config.Config) er
 	return binaries.Prepare(ctx, progress)
 }
 
-// usesBuiltInRuntime predicts the choice of a server that starts with c. It is false for invalid node settings, which
-// the server reports before it needs a runtime.
+// usesBuiltInRuntime reports whether a server started with c would use the built-in runtime. It returns false for
+// invalid node settings, because the server would fail before it needs a runtime.
 func usesBuiltInRuntime(c config.Config) bool {
 	node, err := nodeconfig.Load(c.Node, c.Layout, slog.New(slog.DiscardHandler))
 	return !c.APIOnly && err == nil && config.RuntimeSocket(c.CRISocket, node.RuntimeSocket, config.PeekCluster(c.Layout).Runtime) == ""

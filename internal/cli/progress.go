@@ -8,7 +8,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/startup"
 )
 
-// withNotice runs work and prints what is being done if it takes longer than NoticeDelay.
+// withNotice runs the work function and prints a progress message if it takes longer than startup.NoticeDelay.
 func withNotice(progress io.Writer, what string, work func() error) error {
 	shown := time.AfterFunc(startup.NoticeDelay, func() { fmt.Fprintf(progress, "%s …\n", what) })
 	defer shown.Stop()

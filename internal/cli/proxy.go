@@ -23,7 +23,8 @@ func proxyFlags(f *pflag.FlagSet) {
 	f.String(noProxyFlag, "", "hosts, domains and CIDRs that bypass the proxy, separated by commas (default: $NO_PROXY, or the previous value)")
 }
 
-// exportProxyFlags sets the variables. The flags' Set methods cannot, because their errors quote the value.
+// exportProxyFlags sets the proxy environment variables from the flags. This is not done during flag parsing, because
+// pflag's errors quote the value, which may contain a password.
 func exportProxyFlags(f *pflag.FlagSet) error {
 	if proxy := f.Lookup(httpProxyFlag); proxy.Changed {
 		if err := setProxyVariables(proxy.Value.String()); err != nil {

@@ -123,7 +123,7 @@ func printQuickstart(w io.Writer, pod *v1.Pod, status control.Status, took time.
 		}
 	}
 	address := fmt.Sprintf(": http://%s:%d", pod.Status.PodIP, quickstart.Port)
-	if os.Geteuid() != 0 { // pods of an unprivileged user have a network of their own
+	if os.Geteuid() != 0 { // rootless pod IPs are not reachable from the host
 		address = ""
 	}
 	fmt.Fprintf(w, `

@@ -16,8 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// Servers are the entry points of package app. main injects them, so that nothing else imports the
-// composition root.
+// Servers holds the entry points of package app. They are injected by main, so that no other package imports app.
 type Servers struct {
 	All     func(ctx context.Context, c config.Config) error
 	Runtime func(ctx context.Context, c config.Config) error
@@ -45,7 +44,7 @@ func Main(args []string, servers Servers) int {
 	case errors.As(err, &exit):
 		return int(exit)
 	case !errors.Is(err, process.ErrReported):
-		fmt.Fprintln(os.Stderr, "error:", printable.Block(err.Error())) // it may quote a registry, a node or a pod
+		fmt.Fprintln(os.Stderr, "error:", printable.Block(err.Error())) // errors may contain untrusted text
 	}
 	return 1
 }

@@ -35,7 +35,7 @@ func downRootless(ctx context.Context, out io.Writer, l layout.Layout, keepPods 
 	case !datadir.NeedsRoot(l) && !l.Used() && !l.HasImageStore() && !(rootless.Config{Run: l.UserRun()}).Exist():
 		fmt.Fprintf(out, "there is no cluster in %s\n", l.Data)
 		return nil
-	case keepPods: // pods cannot outlive the rootless namespaces
+	case keepPods: // keep the rootless namespaces, which the pods need
 		return rerunRootless(ctx, l, rootless.Temporary)
 	}
 	return rerunRootless(ctx, l, rootless.Ending)
@@ -49,11 +49,11 @@ func restartRootless(ctx context.Context, progress io.Writer, l layout.Layout) e
 	return lifecycle.StartRootless(ctx, progress, config.Config{Layout: l})
 }
 
-// newRootlessCommands makes the hidden commands that RunRootless and package rootless call.
+// newRootlessCommands returns the hidden commands that lifecycle.RunRootless and package rootless execute.
 func newRootlessCommands() []*cobra.Command {
 	config := func(args []string) (c rootless.Config, err error) {
 		if len(args) == 0 {
-			return c, errors.New("want a configuration")
+			return c, errors.New("missing configuration argument")
 		}
 		c.Holder = []string{process.Executable(), lifecycle.RootlessHoldCommand, args[0]}
 		c.Broker = []string{process.Executable(), lifecycle.RootlessBrokerCommand}
@@ -95,7 +95,7 @@ func newRootlessCommands() []*cobra.Command {
 func imagesWithRootless(group *cobra.Command, findCluster clusterFinder) *cobra.Command {
 	for _, sub := range group.Commands() {
 		run := sub.RunE
-		if run == nil { // the cache belongs to no cluster
+		if run == nil { // skip the `image cache` group, which is not tied to a cluster
 			continue
 		}
 		sub.RunE = func(cmd *cobra.Command, args []string) error {

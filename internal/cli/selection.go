@@ -22,19 +22,19 @@ import (
 // The flags that select a cluster.
 const (
 	nameFlag    = "name"
-	clusterFlag = "cluster" // the same as --name, for commands where that has another meaning
+	clusterFlag = "cluster" // alias of --name, for commands that define their own --name
 	dataDirFlag = "data-dir"
 )
 
 var selectingFlags = []string{nameFlag, clusterFlag, dataDirFlag}
 
-// clusterFinder returns the layout of the cluster that the command is for.
+// clusterFinder returns the layout of the selected cluster.
 type clusterFinder func() (layout.Layout, error)
 
-// selection resolves the cluster of one command.
+// selection determines which cluster a command operates on.
 type selection struct {
-	flags *pflag.FlagSet // the root's
-	cmd   *cobra.Command // the one that runs
+	flags *pflag.FlagSet // the root command's persistent flags
+	cmd   *cobra.Command // the command being run
 	found *layout.Layout
 }
 
@@ -50,7 +50,8 @@ func newSelection(root *cobra.Command) *selection {
 	return s
 }
 
-// find is a clusterFinder. The first call decides, and reports an implicit choice on standard error.
+// find implements clusterFinder and caches its result. If the cluster is chosen implicitly, find reports the choice on
+// standard error.
 func (s *selection) find() (l layout.Layout, err error) {
 	if s.found != nil {
 		return *s.found, nil
@@ -68,7 +69,7 @@ func (s *selection) find() (l layout.Layout, err error) {
 	return l, err
 }
 
-// value returns a selecting flag's value, and whether it was given.
+// value returns the value of a cluster selection flag, and whether the flag was set.
 func (s *selection) value(flag string) (string, bool) {
 	f := s.flags.Lookup(flag)
 	return f.Value.String(), f.Changed
@@ -81,7 +82,8 @@ func selectsCluster(flags *pflag.FlagSet) bool {
 	return os.Getenv(datadir.NameEnv) != "" || slices.ContainsFunc(selectingFlags, flags.Changed)
 }
 
-// name returns the selected name and where it comes from; no source if there is none. Flags override the environment.
+// name returns the selected cluster name and the flag or environment variable that set it. Both are empty if no name
+// was given. Flags override the environment.
 func (s *selection) name() (name, source string, err error) {
 	name, hasName := s.value(nameFlag)
 	cluster, hasCluster := s.value(clusterFlag)
@@ -101,7 +103,7 @@ func (s *selection) name() (name, source string, err error) {
 // explicit returns the data directory that the user has selected, or "".
 func (s *selection) explicit() (string, error) {
 	data, hasData := s.value(dataDirFlag)
-	if data == "" && intentOf(s.cmd) == inventory.Destroy { // as from a variable that is not set
+	if data == "" && intentOf(s.cmd) == inventory.Destroy { // probably an unset shell variable
 		return "", errors.New("--data-dir is empty: name a directory, or use --name default")
 	}
 	if data == layout.DefaultData || data == "" {
@@ -133,9 +135,9 @@ func sameCluster(a, b string) bool {
 	return errA == nil && errB == nil && first.Data == second.Data
 }
 
-// acceptsNewName reports whether the command works without an existing cluster: it creates one, or wants it gone.
+// acceptsNewName reports whether cmd accepts the name of a nonexistent cluster, because it creates or purges clusters.
 func acceptsNewName(cmd *cobra.Command) bool {
-	purge, _ := cmd.Flags().GetBool("purge") // only down has it
+	purge, _ := cmd.Flags().GetBool("purge") // false for commands without --purge
 	return purge || slices.Contains([]string{"proa up", "proa server"}, cmd.CommandPath())
 }
 
@@ -151,9 +153,9 @@ func unknownName(cmd *cobra.Command, source, name string) error {
 	return fmt.Errorf("%s: there is no cluster named %q; %s", source, name, advice)
 }
 
-// implicit returns the data directory for a command that selects none.
+// implicit returns the data directory to use when the user has not selected a cluster.
 func (s *selection) implicit() (string, error) {
-	if ephemeral, _ := s.cmd.Flags().GetBool("ephemeral"); ephemeral { // it gets a temporary directory
+	if ephemeral, _ := s.cmd.Flags().GetBool("ephemeral"); ephemeral { // a temporary directory is assigned later
 		return datadir.Default(), nil
 	}
 	if name := userconfig.DroppedBySudo(datadir.NameEnv); name != "" && name != datadir.DefaultName {
@@ -172,9 +174,10 @@ func (s *selection) implicit() (string, error) {
 	return cmp.Or(dir, datadir.Default()), err
 }
 
-// intentOf classifies a command. Those that are not listed never follow the kubeconfig context.
+// intentOf classifies a command by its effect on the cluster. Unlisted commands count as inventory.Change, so they
+// never default to the cluster of the current kubeconfig context.
 func intentOf(cmd *cobra.Command) inventory.Intent {
-	purge, _ := cmd.Flags().GetBool("purge") // only down has it
+	purge, _ := cmd.Flags().GetBool("purge") // false for commands without --purge
 	switch {
 	case purge || slices.Contains([]string{"proa restore", "proa recover", "proa node remove"}, cmd.CommandPath()):
 		return inventory.Destroy
@@ -186,7 +189,7 @@ func intentOf(cmd *cobra.Command) inventory.Intent {
 	return inventory.Change
 }
 
-// ownNameFlag returns the command's --name if that does not select the cluster, such as the name of an image.
+// ownNameFlag returns the command's own --name flag, such as an image name, or nil if --name selects the cluster.
 func ownNameFlag(cmd *cobra.Command) *pflag.Flag {
 	if own := cmd.Flag(nameFlag); own != cmd.Root().PersistentFlags().Lookup(nameFlag) {
 		return own
@@ -194,7 +197,8 @@ func ownNameFlag(cmd *cobra.Command) *pflag.Flag {
 	return nil
 }
 
-// warnOfOwnName warns if a command's own --name is that of a cluster, which the user has probably meant to select.
+// warnOfOwnName warns if the value of a command's own --name flag matches a cluster name, because the user probably
+// meant --cluster.
 func (s *selection) warnOfOwnName() {
 	own := ownNameFlag(s.cmd)
 	if own == nil || !own.Changed || slices.ContainsFunc(selectingFlags, s.flags.Changed) {
@@ -207,7 +211,8 @@ func (s *selection) warnOfOwnName() {
 	}
 }
 
-// selects reports whether name is an existing cluster that --data-dir does not contradict. A rootless command gets both.
+// selects reports whether the named cluster exists and matches --data-dir, if that flag is set. A command that is rerun
+// in the rootless namespaces receives both a name and --data-dir.
 func (s *selection) selects(name string) bool {
 	if datadir.CheckName(name) != nil {
 		return false
@@ -217,8 +222,8 @@ func (s *selection) selects(name string) bool {
 	return exists && (!hasData || sameCluster(dir, data))
 }
 
-// protectLeadingName rewrites a --name in front of the command to --cluster if the command has its own --name, to which
-// cobra would assign it.
+// protectLeadingName rewrites `proa --name X COMMAND` to use --cluster if COMMAND defines its own --name flag.
+// Otherwise cobra would assign X to the command's flag.
 func protectLeadingName(root *cobra.Command, args []string) []string {
 	if cmd, _, err := root.Find(args); err != nil || ownNameFlag(cmd) == nil {
 		return args
@@ -236,8 +241,8 @@ func protectLeadingName(root *cobra.Command, args []string) []string {
 	return args
 }
 
-// cutFrom removes the selecting flags from kubectl's arguments, and applies them. They are accepted at the front. So is
-// a later --name of an existing cluster, unless kubectl's command has that flag itself.
+// cutFrom removes the cluster selection flags from kubectl's arguments and applies them. The flags must come first,
+// except that --name may come later if it names an existing cluster and the kubectl command has no --name flag.
 func (s *selection) cutFrom(args []string) (rest []string, err error) {
 	hasOwn := slices.Contains(args, "expose") || slices.Contains(args, "autoscale")
 	for ; len(args) > 0 && args[0] != "--"; args = args[1:] {

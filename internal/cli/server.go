@@ -59,7 +59,7 @@ container. Readiness is reported with sd_notify. Pods keep running when it exits
 	ephemeralFlags(cmd.Flags(), &c)
 	templateFlags(cmd.Flags(), &c.Template)
 	cmd.Flags().IntVar(&c.Parent, parentFlag, 0, "ID of the process whose exit stops and deletes the cluster")
-	_ = cmd.Flags().MarkHidden(parentFlag) // for `proa up --ephemeral`; fails only for unknown flags
+	_ = cmd.Flags().MarkHidden(parentFlag) // used only by `proa up --ephemeral`; the flag exists, so this cannot fail
 	return cmd
 }
 
@@ -130,7 +130,7 @@ func (p *prefixes) Set(text string) error {
 // auditLogMiB is the default size of an audit log.
 const auditLogMiB = 100
 
-// auditFlags adds the audit flags, named as those of kube-apiserver.
+// auditFlags adds the audit flags, using kube-apiserver's flag names.
 func auditFlags(f *pflag.FlagSet, c *config.Audit) {
 	f.Var((*file)(&c.PolicyFile), "audit-policy-file", "path to an audit Policy file (default: audit-policy.yaml in the data directory, if present)")
 	f.Var((*file)(&c.LogFile), "audit-log-path", "path of the audit log, or - for standard output (default: log/audit.log in the data directory, unless a webhook is set)")
@@ -140,7 +140,7 @@ func auditFlags(f *pflag.FlagSet, c *config.Audit) {
 	f.Var((*file)(&c.WebhookFile), "audit-webhook-config-file", "path to the kubeconfig of an audit webhook")
 }
 
-// nodeFlags adds the node's flags, named as those of kubelet.
+// nodeFlags adds the node flags, using the kubelet's flag names.
 func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 	c := &server.Node
 	f.StringVar(&server.CRISocket, "container-runtime-endpoint", "", "CRI socket of an external runtime, such as unix:///run/containerd/containerd.sock, or \"own\" for the built-in one (default: the previous value, or own)")
@@ -165,8 +165,8 @@ func nodeFlags(f *pflag.FlagSet, server *config.Config) {
 	f.StringSliceVar(&c.Taints, "register-with-taints", nil, "taints of a new node, as key=value:effect")
 }
 
-// commandFlags are handled by the command that starts a background server, so they are neither passed on nor saved. The
-// token is passed in the environment, because every user can read the arguments of a process.
+// commandFlags are the flags that the CLI handles itself; they are neither passed to the background server nor saved.
+// The join token is passed in the environment instead, because process arguments are world-readable.
 var commandFlags = []string{
 	dataDirFlag, nameFlag, clusterFlag, fileFlag, resetFlag, fromFlag, shareVolumesFlag,
 	tokenFlag, "kubeconfig", "service", "ephemeral", "images", "nodes", httpProxyFlag, noProxyFlag,

@@ -22,8 +22,9 @@ import (
 // serverTimeout bounds a request to one server.
 const serverTimeout = 5 * time.Second
 
-// currentServers returns the cluster's servers as HOST:PORT. The list on disk mirrors the Nodes, so after a restore or
-// recovery it includes former servers. It is the fallback if the local server cannot filter those out.
+// currentServers returns the cluster's servers as HOST:PORT. The saved list is derived from Node objects, so it
+// includes former servers after a restore or recovery. If the local server cannot report the current members, the saved
+// list is returned unfiltered.
 func currentServers(ctx context.Context, l layout.Layout) []string {
 	saved := join.Servers(l.Node())
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
@@ -33,7 +34,8 @@ func currentServers(ctx context.Context, l layout.Layout) []string {
 		return saved
 	}
 	local, err := url.Parse(access.LocalStatus.APIServer)
-	if err != nil || config.PeekCluster(l).Etcd != nil { // with an external etcd, the status lacks servers that are down
+	// With an external etcd, the status omits servers that are down, so it cannot be used as a filter.
+	if err != nil || config.PeekCluster(l).Etcd != nil {
 		return saved
 	}
 	nodes, err := access.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0", LabelSelector: discovery.ControlPlaneRole})
@@ -49,8 +51,8 @@ func currentServers(ctx context.Context, l layout.Layout) []string {
 	return discovery.ServerAddrs(members, local.Port())
 }
 
-// prepareNodeDeletion returns a function that deletes the Node of a server that has left, through another server. The
-// function does not need the data directory.
+// prepareNodeDeletion returns a function that asks a remaining server to delete this server's Node object. The function
+// still works after the data directory has been removed.
 func prepareNodeDeletion(l layout.Layout, node string) func(ctx context.Context, progress io.Writer) {
 	var others []*connect.Cluster
 	for _, addr := range join.OtherServers(l.Node()) {

@@ -126,27 +126,27 @@ func stateOf(s control.Status) string {
 // value are not printed.
 func describe(s control.Status, state string) [][2]string {
 	lines := [][2]string{{"node", s.Node + " (" + state + ")"}, {"API server", s.APIServer}, {"kubeconfig", s.Kubeconfig}}
-	if s.APIServer == "" { // the container runtime alone
+	if s.APIServer == "" { // only the container runtime is running
 		lines = [][2]string{{"runtime", s.CRISocket + " (" + state + ")"}}
 	}
 	lines = append(lines, [2]string{"servers", serversText(s)})
 	lines = append(lines, [2]string{"localhost", localhostText(s.Localhost)})
 	lines = append(lines, [2]string{"registry", s.Registry + s.RegistryProblem})
 	processes := fmt.Sprintf("proa %d, keeper %d", s.PID, s.KeeperPID)
-	if s.KeeperPID == 0 { // another container runtime
+	if s.KeeperPID == 0 { // an external container runtime is in use
 		processes = fmt.Sprintf("proa %d", s.PID)
 		lines = append(lines, [2]string{"runtime", s.CRISocket})
 	}
 	return append(lines, [2]string{"data", s.DataDir}, [2]string{"proxy", s.Proxy}, [2]string{"processes", processes}, [2]string{"version", s.Version}, [2]string{"expires", expires(s.Expiry)}, [2]string{"problem", s.Problem})
 }
 
-// serversText describes the servers of a cluster that has several, and how many more may fail.
+// serversText lists the servers of a multi-server cluster, and how many more failures the cluster can tolerate.
 func serversText(s control.Status) string {
 	if len(s.Servers) < 2 {
 		return ""
 	}
 	names := s.Servers
-	if len(s.Members) > 0 { // not with an external etcd
+	if len(s.Members) > 0 { // Members is empty with an external etcd
 		names = nil
 	}
 	for _, m := range s.Members {
@@ -185,5 +185,5 @@ func expires(e control.Expiry) string {
 	if e.Authority.IsZero() {
 		return ""
 	}
-	return fmt.Sprintf("the certificates on %s (renewed long before), their authority on %s", e.Certificate.Format(time.DateOnly), e.Authority.Format(time.DateOnly))
+	return fmt.Sprintf("certificates on %s (renewed automatically), CA on %s", e.Certificate.Format(time.DateOnly), e.Authority.Format(time.DateOnly))
 }

@@ -87,7 +87,7 @@ func bundleSource(ctx context.Context, l layout.Layout) bundle.Source {
 	}}
 	ctx, cancel := context.WithTimeout(ctx, connect.Timeout)
 	defer cancel()
-	if access, err := connect.Local(ctx, l); err == nil { // otherwise the bundle reports that there is no API
+	if access, err := connect.Local(ctx, l); err == nil { // on error, the bundle notes that the API is unavailable
 		s.API = access.API
 	}
 	return s

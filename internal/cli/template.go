@@ -20,7 +20,7 @@ func templateFlags(f *pflag.FlagSet, c *config.Template) {
 	f.BoolVar(&c.ShareHostVolumes, shareVolumesFlag, false, "with --from, let the copy write to the template's hostPath, local, NFS and CSI volumes")
 }
 
-// inheritFromTemplate sets the flags that a new copy takes from its template, unless the user has set them.
+// inheritFromTemplate copies flag values from the --from template, except for flags that the user has set.
 func inheritFromTemplate(f *pflag.FlagSet, c config.Config) error {
 	inherited, err := template.Flags(c)
 	if err != nil {
@@ -29,7 +29,8 @@ func inheritFromTemplate(f *pflag.FlagSet, c config.Config) error {
 	return inherited.Fill(f)
 }
 
-// templateName is the value of --from. An empty one, as from an unset variable, would silently give an empty cluster.
+// templateName is the value of --from. It rejects "", so that an unset shell variable does not silently create an empty
+// cluster.
 type templateName string
 
 var _ pflag.Value = (*templateName)(nil)
@@ -38,7 +39,7 @@ func (t *templateName) String() string { return string(*t) }
 
 func (t *templateName) Type() string { return "template" }
 
-// IsPath makes a path in proa.yaml relative to that file.
+// IsPath implements settings.PathValue. Any value that is not a valid cluster name is a path.
 func (t *templateName) IsPath(text string) bool { return datadir.CheckName(text) != nil }
 
 func (t *templateName) Set(text string) error {

@@ -30,8 +30,8 @@ func terminalStyle() explain.Style {
 	return s
 }
 
-// unicodeLocale reports whether the locale has Unicode characters. If no locale is set, as
-// in containers and services, it does.
+// unicodeLocale reports whether the locale uses UTF-8. It assumes UTF-8 if no locale is set, as is common in containers
+// and services.
 func unicodeLocale(env func(string) string) bool {
 	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
 		if value := strings.ToUpper(env(name)); value != "" {

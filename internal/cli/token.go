@@ -94,8 +94,8 @@ who has such a token can obtain the cluster's private keys.`,
 // asServer is the value of --server when it is given without an argument. The space distinguishes it from any URL.
 const asServer = "another server"
 
-// createToken creates a join token and prints the join command. The token is for a server if there are settings, and
-// otherwise for an agent.
+// createToken creates a join token and prints the join command. If server settings are given, the token joins a server;
+// otherwise it joins an agent.
 func createToken(ctx context.Context, out, notices io.Writer, config *rest.Config, server string, ttl time.Duration, settings []byte) error {
 	if ttl <= 0 {
 		return fmt.Errorf("--ttl %v: must be a positive duration, such as 24h", ttl)

@@ -49,7 +49,7 @@ credentials in $KUBECONFIG or, if that is unset, those of the cluster on this ho
 	return cmd
 }
 
-// uiAccess returns the same access to the cluster that `proa kubectl` has.
+// uiAccess returns the client configuration that `proa kubectl` would use.
 func uiAccess(l layout.Layout, named bool) (clientcmd.ClientConfig, error) {
 	overrides := &clientcmd.ConfigOverrides{}
 	if named || os.Getenv("KUBECONFIG") == "" {
@@ -61,7 +61,7 @@ func uiAccess(l layout.Layout, named bool) (clientcmd.ClientConfig, error) {
 			return nil, err
 		}
 	}
-	// The rules read $KUBECONFIG.
+	// The default loading rules honor $KUBECONFIG.
 	return clientcmd.NewNonInteractiveDeferredLoadingClientConfig(clientcmd.NewDefaultClientConfigLoadingRules(), overrides), nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 )
 
-// newUninstall makes the command that a package runs before it is removed.
+// newUninstall returns the hidden command that the OS package's pre-removal script runs.
 func newUninstall() *cobra.Command {
 	return &cobra.Command{
 		Use: "uninstall", Hidden: true, Args: cobra.NoArgs,

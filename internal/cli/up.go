@@ -59,7 +59,7 @@ root, it runs rootless in your own user namespace.`,
 	return cmd
 }
 
-// runUp completes the flags, which are bound to c, from proa.yaml and the saved settings, and starts the cluster.
+// runUp fills in unset flags from proa.yaml and the saved settings, then starts the cluster. The flags are bound to c.
 func runUp(cmd *cobra.Command, c *config.Config, sources settingSources, findCluster clusterFinder) (err error) {
 	ctx, progress := cmd.Context(), cmd.ErrOrStderr()
 	if err := errors.Join(sources.load(cmd, c), exportProxyFlags(cmd.Flags())); err != nil {
@@ -93,7 +93,7 @@ func runUp(cmd *cobra.Command, c *config.Config, sources settingSources, findClu
 	return upPersistent(cmd, c, sources.reset)
 }
 
-// upPersistent starts a cluster that keeps its settings.
+// upPersistent starts a non-ephemeral cluster, applying its saved settings.
 func upPersistent(cmd *cobra.Command, c *config.Config, reset []string) error {
 	ctx, progress := cmd.Context(), cmd.ErrOrStderr()
 	before, err := inheritSettings(cmd, c, reset)
@@ -119,8 +119,7 @@ func serviceFlag(f *pflag.FlagSet, c *config.Config) {
 	})
 }
 
-// up starts the server with args unless it runs with them, waits until the node is Ready, and updates the user's
-// kubeconfig.
+// up ensures that the server is running with args, waits until the node is Ready, and updates the user's kubeconfig.
 func up(ctx context.Context, out, progress io.Writer, c config.Config, args []string) error {
 	layout.ResetUmask()
 	if err := prepareRuntime(ctx, progress, c); err != nil {

@@ -80,7 +80,7 @@ func preloadImages(ctx context.Context, progress io.Writer, c config.Config) err
 		}
 		cmd := newCommand(func() (layout.Layout, error) { return c.Layout, nil })
 		cmd.SetContext(ctx)
-		cmd.SetOut(progress) // standard output may be a kubeconfig
+		cmd.SetOut(progress) // standard output may be reserved for the kubeconfig
 		cmd.SetErr(progress)
 		failed = errors.Join(failed, cmd.RunE(cmd, []string{source}))
 	}

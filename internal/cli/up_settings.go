@@ -24,7 +24,7 @@ const (
 	resetFlag = "reset"
 )
 
-// settingSources are the flags of `up` that determine where its other flags come from.
+// settingSources holds the --file and --reset flags of `proa up`.
 type settingSources struct {
 	file  string
 	reset []string
@@ -36,7 +36,7 @@ func (s *settingSources) addFlags(f *pflag.FlagSet) {
 	f.Lookup(resetFlag).NoOptDefVal = settings.All
 }
 
-// load sets the flags from the file, and determines what to reset.
+// load sets flags from the --file settings, and determines which saved settings to reset.
 func (s *settingSources) load(cmd *cobra.Command, c *config.Config) error {
 	keys := fileKeys(cmd.Flags())
 	for _, name := range s.reset {
@@ -68,7 +68,7 @@ func (s *settingSources) load(cmd *cobra.Command, c *config.Config) error {
 	}))
 }
 
-// validateFlags finds the mistakes that do not depend on the cluster, before anything is created or stopped.
+// validateFlags runs the checks that need no cluster state, so that they fail before anything is created or stopped.
 func validateFlags(c config.Config) error {
 	return errors.Join(c.Validate(), nodeconfig.CheckFlags(c.Node))
 }
@@ -85,7 +85,8 @@ func readSettingsFile(path string, stdin io.Reader) (*settings.File, error) {
 	return settings.Read(path, f)
 }
 
-// checkRereadable returns an error if the command could not read the file again in the rootless namespaces.
+// checkRereadable returns an error if --file is standard input or a pipe. A rootless start re-executes the command,
+// which reads the file a second time.
 func (s *settingSources) checkRereadable() error {
 	if info, err := os.Stat(s.file); s.file == "-" || err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("--%s: a rootless cluster needs a regular file, not standard input or a pipe", fileFlag)
@@ -110,7 +111,8 @@ func fileKeys(flags *pflag.FlagSet) *pflag.FlagSet {
 	return keys
 }
 
-// inheritSettings sets the remaining flags from the cluster's settings, which it returns. It reports what it keeps and resets.
+// inheritSettings fills in unset flags from the cluster's current settings and returns those settings. It prints which
+// settings are kept and which are reset.
 func inheritSettings(cmd *cobra.Command, c *config.Config, reset []string) (settings.Values, error) {
 	current, err := lifecycle.Settings(cmd.Context(), c.Layout)
 	if err != nil && !slices.Contains(reset, settings.All) {
@@ -138,7 +140,8 @@ func inheritSettings(cmd *cobra.Command, c *config.Config, reset []string) (sett
 	return current, nil
 }
 
-// reportRegistration reports changes that, as with the kubelet, do not affect a Node that exists.
+// reportRegistration warns about changed taints and removed labels. Like the kubelet, proa does not apply these changes
+// to an existing Node.
 func reportRegistration(w io.Writer, current settings.Values, node config.Node) {
 	if !slices.Equal(current["register-with-taints"], node.Taints) {
 		fmt.Fprintln(w, "Warning: --register-with-taints applies only to a new node; use `kubectl taint` for this one")
@@ -151,7 +154,7 @@ func reportRegistration(w io.Writer, current settings.Values, node config.Node) 
 	}
 }
 
-// secretsFlag adds the flag by which a background server gets its secret settings.
+// secretsFlag adds the hidden flag that passes the file of secret settings to a background server.
 func secretsFlag(f *pflag.FlagSet) {
 	f.Func(settings.SecretsFlag, "file with the flags that contain credentials", func(path string) error {
 		secrets, err := settings.Load(path)

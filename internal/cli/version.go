@@ -12,7 +12,7 @@ import (
 // versions are the fields of `proa version -o json`.
 type versions struct {
 	Version    string `json:"version"`
-	Kubernetes string `json:"kubernetes"` // whose API proa serves
+	Kubernetes string `json:"kubernetes"` // the Kubernetes API version that proa serves
 	Go         string `json:"go"`
 	Platform   string `json:"platform"`
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// volumesTimeout bounds the request for the volumes, which must not hold up the removal of a broken cluster.
+// volumesTimeout limits the PersistentVolume list request, so that a broken cluster can still be purged promptly.
 const volumesTimeout = 5 * time.Second
 
 // listVolumes returns the PersistentVolumes from the server's cache, which works without a quorum too.
@@ -45,7 +45,7 @@ func listVolumes(ctx context.Context, l layout.Layout) ([]v1.PersistentVolume, e
 // of the cluster keeps running, so users may not realize that this node has the only copy of the data.
 func confirmPurge(ctx context.Context, in io.Reader, w io.Writer, l layout.Layout) error {
 	c := config.PeekCluster(l)
-	dirs, _ := os.ReadDir(l.Storage()) // missing if there never was a volume
+	dirs, _ := os.ReadDir(l.Storage()) // the directory is missing if no volume was ever created
 	if len(dirs) == 0 || c.Server == "" && c.Joined == "" && c.EtcdPort == 0 {
 		return nil
 	}
@@ -65,14 +65,14 @@ func confirmPurge(ctx context.Context, in io.Reader, w io.Writer, l layout.Layou
 	return errors.New("nothing was changed; `proa backup FILE --volumes` saves the volumes")
 }
 
-// reportDeletedVolumes names the volumes of one node that purging the cluster in l deletes.
+// reportDeletedVolumes prints the given node's volumes, which are about to be deleted by a purge of cluster l.
 func reportDeletedVolumes(ctx context.Context, w io.Writer, l, node layout.Layout) {
-	dirs, _ := os.ReadDir(node.Storage()) // missing if there never was a volume
+	dirs, _ := os.ReadDir(node.Storage()) // the directory is missing if no volume was ever created
 	if len(dirs) == 0 {
 		return
 	}
 	known := map[string]string{}
-	volumes, _ := listVolumes(ctx, l) // without the API, the names of the directories must do
+	volumes, _ := listVolumes(ctx, l) // on error, fall back to the directory names
 	for _, volume := range volumes {
 		known[volume.Name] = volumeText(volume)
 	}
@@ -89,7 +89,7 @@ func volumeText(volume v1.PersistentVolume) string {
 	return volume.Name
 }
 
-// nodeOf returns the host name to which the provisioner has tied a volume.
+// nodeOf returns the hostname in a volume's node affinity, or "unknown".
 func nodeOf(volume v1.PersistentVolume) string {
 	if affinity := volume.Spec.NodeAffinity; affinity != nil && affinity.Required != nil {
 		for _, term := range affinity.Required.NodeSelectorTerms {

@@ -27,8 +27,8 @@ func (c *Cluster) SetPodRanges(own []netip.Prefix) {
 	}
 }
 
-// NodeAddrs returns the node's InternalIPs, the primary one first. They are on a dedicated link,
-// so they stay when the host's addresses change.
+// NodeAddrs returns the node's InternalIPs, primary first. They are assigned to a dedicated interface, so they remain
+// stable when the host's addresses change.
 func (c Cluster) NodeAddrs() (addrs []netip.Addr) {
 	for _, r := range c.PodRanges() {
 		addrs = append(addrs, r.Addr().Next())
@@ -39,8 +39,7 @@ func (c Cluster) NodeAddrs() (addrs []netip.Addr) {
 // NodeAddr returns the node's primary InternalIP.
 func (c Cluster) NodeAddr() netip.Addr { return c.NodeAddrs()[0] }
 
-// AdvertisedAddr returns the address of this node at which the "kubernetes" service finds the API
-// server: it is of the services' primary IP family.
+// AdvertisedAddr returns this node's endpoint address for the "kubernetes" Service, in the primary Service IP family.
 func (c Cluster) AdvertisedAddr() netip.Addr {
 	return podnet.InFamily(c.PodRanges(), c.Ranges.Service.Addr()).Addr().Next()
 }
@@ -48,8 +47,8 @@ func (c Cluster) AdvertisedAddr() netip.Addr {
 // ServiceAddr returns the address of the "kubernetes" service.
 func (c Cluster) ServiceAddr() netip.Addr { return c.Ranges.Service.Addr().Next() }
 
-// DNSAddrs returns the addresses of the kube-dns service: the tenth of each range, as in
-// clusters of kubeadm.
+// DNSAddrs returns the cluster IPs of the kube-dns Service. Like kubeadm, it uses the tenth address of each Service
+// CIDR.
 func (c Cluster) DNSAddrs() (addrs []netip.Addr) {
 	for _, r := range c.Ranges.Services() {
 		a := r.Addr()
@@ -66,7 +65,8 @@ func (c Cluster) Subnets() (all []podnet.Subnet) {
 	pods := c.PodRanges()
 	for i, r := range c.Ranges.Clusters() {
 		s := podnet.Subnet{Pods: pods[i], Cluster: r, Service: podnet.InFamily(c.Ranges.Services(), r.Addr()), Added: nft.FamilyOf(r.Addr()).Only(c.Ranges.Added)}
-		if !podnet.Containing(c.Ranges.Pods(), s.Pods).IsValid() { // a node that has just joined has yet to learn the added ranges
+		// A newly joined node does not yet know the CIDRs added by `proa pod-cidr add`.
+		if !podnet.Containing(c.Ranges.Pods(), s.Pods).IsValid() {
 			s.Added = append(s.Added, s.Pods)
 		}
 		all = append(all, s)

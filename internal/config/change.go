@@ -45,9 +45,9 @@ func (c Cluster) CheckRestart(want Config) error {
 	return nil
 }
 
-// RevertFlags undoes a failed start: each field that the start's flags may have changed gets its previous value back.
+// RevertFlags restores the fields that the flags of a failed start may have changed.
 func (c *Cluster) RevertFlags(failed Config, before Cluster) {
-	if before.Node == "" && failed.Join.Server != "" { // the node has joined with them
+	if before.Node == "" && failed.Join.Server != "" { // keep the flags that the node has just joined with
 		return
 	}
 	if failed.CRISocket != "" || failed.CNI.ConfDir != "" || len(failed.CNI.PluginDirs) > 0 {
@@ -59,7 +59,8 @@ func (c *Cluster) RevertFlags(failed Config, before Cluster) {
 	if failed.APIPort != 0 && before.APIPort != 0 {
 		c.APIPort = before.APIPort
 	}
-	if len(failed.Etcd.Endpoints) > 0 && (before.Etcd != nil || c.ID == "") { // otherwise the state is in the new etcd by now
+	// Keep the new etcd setting if the failed start has already created the cluster's state there.
+	if len(failed.Etcd.Endpoints) > 0 && (before.Etcd != nil || c.ID == "") {
 		c.Etcd = before.Etcd
 	}
 }

@@ -38,8 +38,8 @@ type Cluster struct {
 	// Server is set on a node whose control plane runs on another host: the URL of the API
 	// server. Ranges come from that server too.
 	Server string `json:"server,omitempty"`
-	// Pods is the node's pod CIDR. It is invalid on a node that has not joined yet, and on the
-	// first server of an older release, which has the first /24 of the cluster's range.
+	// Pods is the node's pod CIDR. It is unset on a node that has not joined yet. It is also unset on a first server
+	// created by an older release; that server uses the first /24 of the cluster CIDR.
 	Pods netip.Prefix `json:"pods,omitzero"`
 	// SecondPods is the node's pod CIDR of the second IP family, if the cluster has one.
 	SecondPods netip.Prefix `json:"secondPods,omitzero"`
@@ -51,8 +51,7 @@ type Cluster struct {
 	Template string `json:"template,omitempty"`
 }
 
-// ReadCluster reads cluster.json. It returns an error if that was written by a newer proa
-// with another format of the data directory.
+// ReadCluster reads cluster.json. It returns an error if the data directory's format is too new for this release.
 func ReadCluster(path string) (c Cluster, err error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -81,8 +80,8 @@ func (c Cluster) URL() string {
 	return "https://127.0.0.1:" + strconv.Itoa(c.APIPort)
 }
 
-// RanBefore reports whether an earlier start created the cluster's state. Files from before clusters
-// had IDs do not record that, but the kubeconfig is only written once the state exists.
+// RanBefore reports whether an earlier start created the cluster's state. An older cluster.json has no cluster ID, so
+// RanBefore also checks for the kubeconfig, which is written only after the state exists.
 func (c Cluster) RanBefore(l layout.Layout) bool {
 	if c.ID != "" {
 		return true

@@ -15,50 +15,50 @@ import (
 // Config is the configuration of one proa process, as given on the command line.
 type Config struct {
 	Layout     layout.Layout
-	APIPort    int    // 0 = the one used before, or 6443
-	Kubeconfig string // file to add the cluster to; "" = the calling user's
-	CRISocket  string // of an external runtime; "" = the built-in one
+	APIPort    int    // 0 means the previous port, or 6443
+	Kubeconfig string // file to add the cluster to; "" means the caller's kubeconfig
+	CRISocket  string // socket of an external runtime; "" means the built-in runtime
 	CNI        CNI
 	Network    NetworkFlags
 	Etcd       Etcd
 	Join       Join       // the remote control plane to join, if any
-	NodeIP     netip.Addr // address for other nodes; invalid = detected
+	NodeIP     netip.Addr // address that other nodes connect to; auto-detected if unset
 	Template   Template
 	Node       Node
 	Audit      Audit
 	Registry   Registry
-	// ClusterCIDRs and ServiceCIDRs are the ranges of pods and services, one for each IP
-	// family; none = as before, or free ones.
+	// ClusterCIDRs and ServiceCIDRs are the pod and Service ranges, one per IP family. If they are empty, an existing
+	// cluster keeps its ranges and a new cluster gets unused ranges.
 	ClusterCIDRs []netip.Prefix
 	ServiceCIDRs []netip.Prefix
 	NoService    bool // do not run the server as a systemd service
-	// Ephemeral requests a cluster that is kept in memory and is deleted when the calling process exits. Parent is that
-	// process once it is known; 0 = a persistent cluster.
+	// Ephemeral requests an in-memory cluster that is deleted when the calling process exits. Parent is the PID of that
+	// process, once known, and 0 for a persistent cluster.
 	Ephemeral bool
 	Parent    int
 	APIOnly   bool // run etcd and the API server without a node
-	// Controllers selects controllers as kube-controller-manager does; nil = all, or none
-	// with APIOnly.
+	// Controllers selects controllers in kube-controller-manager's syntax. If nil, all controllers run, unless APIOnly
+	// is set.
 	Controllers []string
-	Addons      []string     // built-in addons to have installed; nil = as before
-	Listener    net.Listener // of the API server; nil = one at APIPort
-	Encryption  string       // an EncryptionConfiguration; "" = encryption.yaml in the data directory, if it exists
-	// Authentication is an AuthenticationConfiguration; "" = authentication.yaml in the data directory, if it exists.
+	Addons      []string     // built-in addons to install; nil keeps the current set
+	Listener    net.Listener // the API server's listener; if nil, the server listens on APIPort
+	Encryption  string       // EncryptionConfiguration path; defaults to encryption.yaml in the data directory
+	// Authentication is the AuthenticationConfiguration path. It defaults to authentication.yaml in the data directory.
 	Authentication string
-	// SnapshotInterval is the time between two scheduled snapshots of the cluster; 0 = none.
+	// SnapshotInterval is the interval between automatic cluster snapshots; 0 disables them.
 	SnapshotInterval time.Duration
-	// Nodes is the least number of nodes on this host, including the server's; 0 = as before.
+	// Nodes is the minimum number of nodes on this host, including the server's node; 0 keeps the existing nodes.
 	Nodes int
-	// Owner is the server of a local node, and zero for any other process.
+	// Owner is set only for a local node (an additional node on a server's host), and is that server's layout.
 	Owner layout.Layout
 	// LocalhostPorts serves the ports of LoadBalancer Services on a server's loopback addresses.
 	LocalhostPorts bool
 	// Registries is the registries.yaml content from proa.yaml. A nil pointer keeps the previously generated file, and
 	// a pointer to nil removes it.
 	Registries *[]byte
-	// Images are the names and archives of images that `proa up` puts on the node.
+	// Images lists the image names and archive paths that `proa up` preloads on the node.
 	Images []string
-	// Flags are those of the command, for /flagz.
+	// Flags provides the command-line flags shown at /flagz.
 	Flags flagz.Reader
 	// Progress is called with a short description of each stage of the start.
 	Progress func(stage string)
@@ -68,8 +68,8 @@ type Config struct {
 	Renewed func(ctx context.Context) error
 }
 
-// NodeFiles returns the layout that has the node's configuration files, such as registries.yaml. A local node reads those
-// of its server.
+// NodeFiles returns the layout that holds the node's configuration files, such as registries.yaml. A local node uses
+// its server's files.
 func (c Config) NodeFiles() layout.Layout { return cmp.Or(c.Owner, c.Layout) }
 
 // IsLocalNode reports whether this process is an additional node on its server's host.
@@ -77,9 +77,9 @@ func (c Config) IsLocalNode() bool { return c.Owner.Data != "" }
 
 // CNI names the CNI plugins that attach pods to the network.
 type CNI struct {
-	// ConfDir has network configurations; "" = the one used before, or the built-in network.
+	// ConfDir is the CNI configuration directory. If empty, the previous directory or the built-in network is used.
 	ConfDir string `json:"confDir,omitempty"`
-	// PluginDirs are where plugins are searched for; none = the default.
+	// PluginDirs lists the directories to search for plugins. If empty, the default directories are used.
 	PluginDirs []string `json:"pluginDirs,omitempty"`
 }
 
@@ -94,15 +94,15 @@ type Etcd struct {
 
 // Join names a remote control plane. Token and CAHash are needed only to join.
 type Join struct {
-	Server string // URL; "" = the one joined before, or a local control plane
+	Server string // API server URL; "" means the previously joined server, if any
 	Token  string
 	CAHash string
 }
 
 // Audit specifies which API requests are audited, and where the events are written.
 type Audit struct {
-	PolicyFile                  string // "" = audit-policy.yaml in the data directory, if it exists
-	LogFile                     string // "" = audit.log among the logs, unless there is a webhook
+	PolicyFile                  string // defaults to audit-policy.yaml in the data directory, if present
+	LogFile                     string // defaults to log/audit.log, unless WebhookFile is set
 	LogDays, LogBackups, LogMiB int
 	WebhookFile                 string
 }
@@ -110,16 +110,16 @@ type Audit struct {
 // Node holds the node's settings, named after kubelet's flags. Empty fields fall back
 // to the configuration file, then to the defaults.
 type Node struct {
-	File                      string // a KubeletConfiguration; "" = kubelet.yaml in the data directory, if it exists
-	Name                      string // for a new cluster; "" = the host's
+	File                      string // KubeletConfiguration path; defaults to kubelet.yaml in the data directory
+	Name                      string // name of a new node; defaults to the hostname
 	ManifestPath, ManifestURL string
 	ManifestURLHeaders        []string // name:value
 	MaxPods                   int
 	EvictionHard              []string // signal<amount
 	Labels                    []string // key=value
 	Taints                    []string // key=value:effect
-	CredentialProviders       string   // a CredentialProviderConfig; "" = credential-providers.yaml in the data directory, if it exists
-	CredentialProviderDir     string   // of their binaries; "" = credential-providers in the data directory
+	CredentialProviders       string   // CredentialProviderConfig path; defaults to credential-providers.yaml in the data directory
+	CredentialProviderDir     string   // plugin directory; defaults to credential-providers in the data directory
 }
 
 // TokenEnv is the environment variable that may hold the join token. Unlike a flag, it is not

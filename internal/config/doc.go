@@ -1,4 +1,4 @@
-// Package config defines what a proa process is configured with.
+// Package config defines the configuration of a proa process.
 //
 // Config holds the flags of one start. Cluster is cluster.json, which records what must stay the same
 // across starts. LoadCluster combines the two and rejects changes that would break the cluster.

@@ -5,7 +5,7 @@ import "net/netip"
 // EtcdServer has the flags of etcd that envtest sets.
 type EtcdServer struct {
 	DataDir   string
-	ListenURL string // for clients
+	ListenURL string // URL to listen on for client requests
 	NoFsync   bool
 }
 
@@ -13,11 +13,11 @@ type EtcdServer struct {
 type APIServer struct {
 	BindAddress          string
 	SecurePort           int
-	CertDir              string // with apiserver.crt and apiserver.key
+	CertDir              string // contains apiserver.crt and apiserver.key
 	ClientCAFile         string
 	EtcdServers          []string
 	ServiceAccountIssuer string
-	SigningKeyFile       string // of service account tokens
+	SigningKeyFile       string // key that signs service account tokens
 	ServiceCIDRs         []netip.Prefix
 	DisabledAdmission    []string
 }

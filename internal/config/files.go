@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// FileOrDefault returns flag if it is set. Otherwise it returns the default path inData if that file exists, or else
-// "".
+// FileOrDefault returns the flag's value if set, the default path inData if that file exists, and "" otherwise.
 func FileOrDefault(flag, inData string) string {
 	if flag != "" {
 		return flag
@@ -20,8 +19,8 @@ func FileOrDefault(flag, inData string) string {
 	return inData
 }
 
-// EncryptionFile returns the path of the EncryptionConfiguration, or "" if there is none. A file that looks like a
-// misnamed one is an error, because ignoring it would store Secrets in plain text.
+// EncryptionFile returns the path of the EncryptionConfiguration, or "" if there is none. A similarly named file, such
+// as encryption.yml, is an error, because ignoring it would leave Secrets unencrypted.
 func (c Config) EncryptionFile() (string, error) {
 	path := c.Layout.Encryption()
 	if file := FileOrDefault(c.Encryption, path); file != "" {

@@ -17,19 +17,19 @@ import (
 
 // handlersFile is the content of runtimes.yaml.
 type handlersFile struct {
-	// Launcher selects what starts the containers of the built-in runtime: "fast", the default, or "libcontainer".
+	// Launcher selects how the built-in runtime starts containers: "fast" (the default) or "libcontainer".
 	Launcher string `json:"launcher,omitempty"`
 	// Handlers is keyed by the handler field of a RuntimeClass.
 	Handlers map[string]struct {
 		// Path of an OCI runtime, like /usr/bin/crun.
 		Path string `json:"path"`
-		// Options are put before the runtime's command, like --platform=kvm.
+		// Options are global flags that precede the runtime's subcommand, such as --platform=kvm.
 		Options []string `json:"options,omitempty"`
 	} `json:"handlers"`
 }
 
-// RuntimeHandlers reads the handlers of RuntimeClasses; a missing file has none. It returns the command of each one's
-// OCI runtime.
+// RuntimeHandlers reads runtimes.yaml and returns the OCI runtime command line for each RuntimeClass handler. It
+// returns nil if the file does not exist.
 func RuntimeHandlers(path string) (map[string][]string, error) {
 	file, err := readHandlersFile(path)
 	if err != nil || file.Handlers == nil {

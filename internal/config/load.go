@@ -18,7 +18,7 @@ import (
 // LoadCluster reads cluster.json and applies the requested flags to it. For a new cluster it creates the file, with
 // address ranges that do not overlap the ranges of the other clusters.
 func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
-	network, err := Network{}.with(want.Network) // for a new cluster.json
+	network, err := Network{}.with(want.Network) // used only if cluster.json does not exist yet
 	if err != nil {
 		return Cluster{}, err
 	}
@@ -32,7 +32,8 @@ func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
 		return Cluster{}, err
 	case errors.Is(err, fs.ErrNotExist) && want.Join.Server != "":
 		node, err := nodeName(want.Node.Name)
-		return Cluster{Node: node, Server: want.Join.Server, Network: network}, err // registerNode saves it after the server has accepted the node
+		// cluster.json is saved later, after the server has accepted the node.
+		return Cluster{Node: node, Server: want.Join.Server, Network: network}, err
 	case errors.Is(err, fs.ErrNotExist):
 		return createCluster(path, want, network, others)
 	case err != nil:
@@ -41,24 +42,25 @@ func LoadCluster(want Config, others []podnet.Ranges) (Cluster, error) {
 	return c.apply(path, want)
 }
 
-// with applies the flags that differ from before, or returns an error for one that can't change.
+// with returns a copy of c with the requested flags applied. It fails if a flag would change an immutable setting.
 func (c Cluster) with(want Config) (Cluster, error) {
 	c.Mark = layout.CurrentMark()
 	if name := want.Node.Name; name != "" && name != c.Node {
-		return Cluster{}, fmt.Errorf("the node here is %s and can't become %s: pods are bound to it by its name", c.Node, name)
+		return Cluster{}, fmt.Errorf("cannot rename node %s to %s: pods are bound to the node by name", c.Node, name)
 	}
 	for _, r := range []struct {
 		flag, advice string
 		want, has    []netip.Prefix
 	}{{"--cluster-cidr", "; `proa pod-cidr add` adds a range", want.ClusterCIDRs, c.Ranges.Clusters()}, {"--service-cidr", "", want.ServiceCIDRs, c.Ranges.Services()}} {
 		if len(r.want) > 0 && !slices.Equal(r.want, r.has) {
-			return Cluster{}, fmt.Errorf("%s %s: the cluster here uses %s and can't change it: its objects name these addresses%s", r.flag, podnet.Join(r.want), podnet.Join(r.has), r.advice)
+			return Cluster{}, fmt.Errorf("%s %s: the cluster already uses %s, which cannot be changed because existing objects use these addresses%s", r.flag, podnet.Join(r.want), podnet.Join(r.has), r.advice)
 		}
 	}
 	switch {
-	case want.Join.Server != "" && (c.Joined != "" || c.EtcdPort != 0): // it rejoins, or its service still has the flags with which it joined
+	// This server is rejoining, or its systemd service still passes the original join flags.
+	case want.Join.Server != "" && (c.Joined != "" || c.EtcdPort != 0):
 	case want.Join.Server != "" && c.Server == "":
-		return Cluster{}, errors.New("the directory holds a cluster of its own: choose another with --data-dir, or remove this one with `proa down --purge`")
+		return Cluster{}, errors.New("the data directory already holds a cluster: choose another directory with --data-dir, or delete the cluster with `proa down --purge`")
 	case want.Join.Server != "":
 		c.Server = want.Join.Server
 	case want.APIPort != 0 && c.Server != "":
@@ -77,7 +79,7 @@ func (c Cluster) with(want Config) (Cluster, error) {
 	return c, err
 }
 
-// apply saves the result of with, if it differs.
+// apply applies the requested flags to c, and saves the result if anything changed.
 func (c Cluster) apply(path string, want Config) (Cluster, error) {
 	before := c
 	c, err := c.with(want)
@@ -117,11 +119,10 @@ func createCluster(path string, want Config, network Network, others []podnet.Ra
 // errCorrupt means that a file in the data directory is corrupt or missing.
 var errCorrupt = errors.New("the data directory is corrupt")
 
-const restoreSettings = "It has the cluster's settings; the state is not affected. `proa restore --settings` brings the settings back from the latest snapshot"
+const restoreSettings = "The file holds only the cluster's settings; the state is not affected. `proa restore --settings` brings the settings back from the latest snapshot"
 
-// checkNoCluster returns an error if the directory without cluster.json has the state or the
-// keys of a cluster. A new cluster there would have other address ranges than the objects
-// in the state.
+// checkNoCluster returns an error if a directory that lacks cluster.json still holds etcd data or keys. Creating a new
+// cluster.json there would assign address ranges that do not match the stored objects.
 func checkNoCluster(l layout.Layout) error {
 	if !l.HoldsCluster() {
 		return nil

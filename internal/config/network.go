@@ -7,11 +7,11 @@ import (
 
 // Network holds the node's network settings. They are saved, so that a start without flags does not reset them.
 type Network struct {
-	PodMTU            int  `json:"podMTU,omitempty"` // 0 = follow the host
+	PodMTU            int  `json:"podMTU,omitempty"` // 0 means derived from the host's MTU
 	RequireEncryption bool `json:"requireEncryption,omitempty"`
 }
 
-// NetworkFlags change Network. An empty value keeps the saved setting.
+// NetworkFlags holds the flags that override the Network settings. An empty value keeps the saved setting.
 type NetworkFlags struct {
 	PodMTU     string // a number, or "auto"
 	Encryption string // "required" or "auto"

@@ -8,10 +8,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// maxNodeName is how long a node's name may be, which is also the value of a label.
+// maxNodeName is the maximum length of a node name, which must also be a valid label value.
 const maxNodeName = validation.LabelValueMaxLength
 
-// nodeName returns wanted if it is a valid name, or else one made of the host's name.
+// nodeName validates and returns the requested name. If the name is empty, it is derived from the hostname.
 func nodeName(wanted string) (string, error) {
 	if wanted != "" {
 		problems := validation.IsDNS1123Subdomain(wanted)

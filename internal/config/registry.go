@@ -12,7 +12,7 @@ const DefaultRegistryPort = 5000
 // Registry is the value of --registry: true, false or a port.
 type Registry struct {
 	Enabled bool
-	Port    int // 0 = the previous one, or a free one
+	Port    int // 0 means the previous port, or any free port
 }
 
 // Set implements pflag.Value.

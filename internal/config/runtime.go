@@ -7,13 +7,12 @@ import (
 	"strings"
 )
 
-// builtIn is the value of --container-runtime-endpoint and --cni-conf-dir that switches back from an
-// external runtime, and from CNI plugins.
+// builtIn is the value of --container-runtime-endpoint and --cni-conf-dir that selects the built-in runtime or network.
 const builtIn = "own"
 
-// RuntimeSocket returns the first endpoint that is set: by a flag, in the configuration file, or
-// used at the last start. An external runtime is remembered because its pods would otherwise keep running
-// alongside new ones in the built-in runtime.
+// RuntimeSocket returns the first non-empty endpoint, or "" for the built-in runtime. Callers pass the flag, the
+// configuration file's value and the previous endpoint, in that order. The previous endpoint is remembered because an
+// external runtime's pods would otherwise keep running alongside new pods in the built-in runtime.
 func RuntimeSocket(named ...string) string {
 	switch socket := cmp.Or(named...); {
 	case socket == builtIn:

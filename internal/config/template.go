@@ -1,6 +1,6 @@
 package config
 
-// Template names the cluster that a new one is a copy of.
+// Template specifies the existing cluster or backup from which a new cluster is copied.
 type Template struct {
 	From string // a cluster's name, a data directory or a backup file; "" = none
 	// ShareHostVolumes allows a template with writable volumes that cannot be copied.

@@ -26,7 +26,7 @@ import (
 
 const (
 	fieldManager = "proatest"
-	// servedTimeout bounds the wait for a new resource, and pollInterval is the polling interval.
+	// servedTimeout is how long to wait for a new CRD to be served, polling every pollInterval.
 	servedTimeout = time.Minute
 	pollInterval  = 20 * time.Millisecond
 )
@@ -119,7 +119,7 @@ func (c *Cluster) apply(objects []*unstructured.Unstructured) error {
 type applier struct {
 	client    dynamic.Interface
 	mapper    *restmapper.DeferredDiscoveryRESTMapper
-	namespace string // default for objects without one
+	namespace string // default for objects that specify no namespace
 }
 
 func (a applier) apply(ctx context.Context, o *unstructured.Unstructured) error {
@@ -157,7 +157,7 @@ func (a applier) awaitServed(ctx context.Context, definition *unstructured.Unstr
 			if err == nil {
 				_, err = a.client.Resource(mapping.Resource).List(ctx, metav1.ListOptions{Limit: 1})
 			}
-			return err == nil, nil // the reason is in the definition's conditions
+			return err == nil, nil // retry on any error; the CRD's conditions report the cause
 		})
 		if err != nil {
 			return fmt.Errorf("version %s is not served: %w", name, err)

@@ -15,8 +15,8 @@ import (
 	"runtime"
 )
 
-// ImageFromGo builds a Go main package and imports an image that runs it. name needs a tag other than latest, which
-// Kubernetes would try to pull.
+// ImageFromGo builds a Go main package and imports an image that runs it. The image name must have a tag other than
+// "latest", because Kubernetes always pulls that tag by default.
 func (c *Cluster) ImageFromGo(name, packagePath string) {
 	c.t.Helper()
 	dir := c.t.TempDir()
@@ -28,8 +28,8 @@ func (c *Cluster) ImageFromGo(name, packagePath string) {
 	c.ImageFromFS(name, os.DirFS(dir), "/app")
 }
 
-// ImageFromFS imports an image that contains fsys and has command as its entrypoint. name needs a tag other than
-// latest, which Kubernetes would try to pull.
+// ImageFromFS imports an image that contains fsys and uses the given command as its entrypoint. The image name must
+// have a tag other than "latest", because Kubernetes always pulls that tag by default.
 func (c *Cluster) ImageFromFS(name string, fsys fs.FS, command ...string) {
 	c.t.Helper()
 	archive, err := imageArchive(name, fsys, command)

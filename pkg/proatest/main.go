@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// shared is the cluster of a package whose tests are run by Main.
+// shared is the cluster that all tests of a package share when they are run by Main.
 var shared sharedServer
 
 type sharedServer struct {
@@ -24,8 +24,8 @@ type sharedServer struct {
 	err     error
 }
 
-// Main runs the tests of a package with one cluster for all of them, and exits. The first
-// test that calls [Start] starts it.
+// Main runs a package's tests against one shared cluster, and exits. The cluster is started by the first call to
+// [Start].
 //
 //	func TestMain(m *testing.M) { proatest.Main(m) }
 func Main(m *testing.M, with ...Option) {

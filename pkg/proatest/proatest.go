@@ -29,7 +29,7 @@ type Cluster struct {
 	t         testing.TB
 	server    *server
 	namespace string
-	path      string // of the kubeconfig
+	path      string // path of the kubeconfig file
 }
 
 // Option changes the cluster that [Start] starts.
@@ -47,10 +47,10 @@ func Controllers(selection ...string) Option {
 	return func(o *options) { o.args = append(o.args, "--controllers="+strings.Join(selection, ",")) }
 }
 
-// From starts the cluster as a copy of a template, with its objects, volumes and images. The template is the name or
-// data directory of a running or stopped cluster, or a backup file, which has no images. It is never changed. [Start]
-// waits for the pods that were Ready in the template. Pods and volumes that the copy lacks are named in the test's log.
-// From cannot be combined with [APIOnly].
+// From starts the cluster as a copy of a template, including its objects, volumes and images. The template is the name
+// or data directory of a running or stopped cluster, or a backup file, which contains no images. The template is never
+// modified. [Start] waits for the pods that were Ready in the template. Pods and volumes that are missing from the copy
+// are listed in the test log. From cannot be combined with [APIOnly].
 func From(template string) Option {
 	return func(o *options) { o.args = append(o.args, "--from="+template) }
 }
@@ -108,7 +108,7 @@ func newCluster(t testing.TB, s *server, namespace string) *Cluster {
 // Config returns a client configuration with administrator permissions.
 func (c *Cluster) Config() *rest.Config { return rest.CopyConfig(c.server.config) }
 
-// Kubeconfig returns the path of a kubeconfig file that gives the same access.
+// Kubeconfig returns the path of a kubeconfig file with administrator permissions.
 func (c *Cluster) Kubeconfig() string { return c.path }
 
 // Namespace returns the test's namespace.

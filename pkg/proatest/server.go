@@ -25,8 +25,8 @@ type server struct {
 	config     *rest.Config // parsed from kubeconfig
 }
 
-// startServer starts proa and waits until its node is Ready or, without a node, until the API is. The server exits when
-// this process does.
+// startServer starts proa and waits until its node, or its API server in API-only mode, is ready. The server exits when
+// this process exits.
 func startServer(with []Option) (*server, error) {
 	binary, err := findBinary()
 	if err != nil {
@@ -54,7 +54,7 @@ func startServer(with []Option) (*server, error) {
 		if err != nil {
 			return nil, errors.Join(err, s.stop())
 		}
-		s.config.QPS = -1 // the server limits requests itself
+		s.config.QPS = -1 // disable client-side rate limiting; the server has its own limits
 		return s, nil
 	}
 	err = errors.Join(err, s.cmd.Wait())
@@ -101,7 +101,7 @@ func findBinary() (string, error) {
 // tailSize is how much of the server's log is kept, in bytes.
 const tailSize = 8 << 10
 
-// tail keeps the end of what is written to it.
+// tail is an io.Writer that retains the last tailSize bytes.
 type tail struct {
 	mu   sync.Mutex
 	text []byte

@@ -8,10 +8,10 @@ import (
 
 const maxWarnings = 10
 
-// warnings keeps the lines of the server's output that are meant for the user, such as what a copy lacks.
+// warnings is an io.Writer that collects the "Warning: " lines of the server's output.
 type warnings struct {
 	mu      sync.Mutex
-	partial string // the last line, until it ends
+	partial string // the current incomplete line
 	lines   []string
 }
 

@@ -20,12 +20,12 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// WebhookServer is where the API server expects the test's webhooks. Its fields are those of
-// the options of controller-runtime's webhook server.
+// WebhookServer describes the server on which the test must serve its webhooks. Its fields match controller-runtime's
+// webhook.Options.
 type WebhookServer struct {
 	Host    string
 	Port    int
-	CertDir string // with tls.crt and tls.key
+	CertDir string // contains tls.crt and tls.key
 }
 
 // Webhooks applies only those manifests that configure admission or conversion webhooks. It replaces each Service

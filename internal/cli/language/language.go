@@ -22,11 +22,11 @@ func init() {
 		return i18n.LoadTranslations("kubectl", nil)
 	})
 	if err != nil {
-		panic(err) // kubectl's texts were translated before
+		panic(err) // kubectl has already loaded its translations
 	}
 }
 
-// isEnglish reports whether kubectl has no translation for the locale, like de_DE.UTF-8, other than the English one.
+// isEnglish reports whether kubectl uses its English texts for a locale, which has the form de_DE.UTF-8.
 func isEnglish(locale string) bool {
 	name, _, hasEncoding := strings.Cut(locale, ".")
 	return !hasEncoding || name == "C" || strings.HasPrefix(name, "en")

@@ -1,5 +1,5 @@
-// Package httpproxy holds a node's HTTP proxy setting, which is stored in proxy.yaml in the data directory. Proxy URLs
-// can contain passwords, so no error or description of this package includes one.
+// Package httpproxy manages a node's HTTP proxy settings, which are stored in proxy.yaml in the data directory. Proxy
+// URLs can contain passwords, which this package never includes in errors or descriptions.
 package httpproxy
 
 import (
@@ -26,15 +26,15 @@ type Settings struct {
 	NoProxy string `json:"noProxy"`
 }
 
-// Path returns the path of the file in a data directory.
+// Path returns the path of proxy.yaml in a data directory.
 func Path(dataDir string) string { return filepath.Join(dataDir, "proxy.yaml") }
 
 func (s *Settings) variables() map[string]*string {
 	return map[string]*string{"HTTP_PROXY": &s.HTTP, "HTTPS_PROXY": &s.HTTPS, "NO_PROXY": &s.NoProxy}
 }
 
-// WithEnvironment returns s overridden by the variables that are set, in upper or lower case. An empty one clears its
-// field.
+// WithEnvironment returns s overridden by the proxy environment variables, in upper or lower case. A variable that is
+// set but empty clears its field.
 func (s Settings) WithEnvironment() Settings {
 	for name, field := range s.variables() {
 		upper, hasUpper := os.LookupEnv(name)
@@ -46,7 +46,7 @@ func (s Settings) WithEnvironment() Settings {
 	return s
 }
 
-// InEnvironment reports whether the environment specifies a proxy, or specifies none with an empty variable.
+// InEnvironment reports whether HTTP_PROXY or HTTPS_PROXY is set, in either case, even to an empty value.
 func InEnvironment() bool {
 	return slices.ContainsFunc([]string{"HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"}, func(name string) bool {
 		_, set := os.LookupEnv(name)
@@ -54,7 +54,7 @@ func InEnvironment() bool {
 	})
 }
 
-// Export sets the variables of this process. Go reads them once, at the first HTTP request.
+// Export sets this process's proxy environment variables. net/http reads them only once, on the first request.
 func (s Settings) Export() error {
 	var errs []error
 	for name, field := range s.variables() {
@@ -63,7 +63,7 @@ func (s Settings) Export() error {
 	return errors.Join(errs...)
 }
 
-// Exempt returns s with more entries in NoProxy.
+// Exempt returns a copy of s with the entries appended to NoProxy.
 func (s Settings) Exempt(entries ...string) Settings {
 	all := slices.DeleteFunc(append([]string{s.NoProxy}, entries...), func(e string) bool { return e == "" })
 	s.NoProxy = strings.Join(all, ",")
@@ -155,7 +155,7 @@ func (s Settings) Save(path string) error {
 	return atomicfile.Write(path, data, 0o600)
 }
 
-// Source provides the setting of a running node.
+// Source provides the current proxy settings of a running node.
 type Source struct {
 	Path      string
 	Inherited Settings // from the environment; applies while the file does not exist
@@ -165,7 +165,7 @@ type Source struct {
 // Configured returns the current setting as the user gave it.
 func (s Source) Configured() (Settings, error) { return Load(s.Path, s.Inherited) }
 
-// Effective returns the current setting with the exemptions.
+// Effective returns the current settings, with s.Exempt appended to NoProxy.
 func (s Source) Effective() (Settings, error) {
 	settings, err := s.Configured()
 	return settings.Exempt(s.Exempt...), err

@@ -6,15 +6,14 @@ import (
 	"github.com/proa-project/proa/internal/config/version"
 )
 
-// Format is the version of the data directory's format that this release writes. It is
-// increased when older releases can't use the directory any more. Directories without a mark have
-// format 1.
+// Format is the data directory format version that this release writes. It is incremented when older releases can no
+// longer use the directory. If cluster.json records no format, the format is 1.
 const Format = 1
 
 // Mark is the part of cluster.json that records which release wrote the data directory.
 type Mark struct {
 	Format  int    `json:"format,omitempty"`
-	Version string `json:"version,omitempty"` // of the last proa that used the directory
+	Version string `json:"version,omitempty"` // the last proa version that used the directory
 }
 
 // CurrentMark returns the mark of this release.

@@ -1,6 +1,5 @@
-// Package layout defines the paths of a cluster's files. All of them, and all names that
-// the kernel sees, follow from the path of the data directory, so several clusters can run on
-// one host.
+// Package layout defines the paths of a cluster's files. These paths and the names of kernel objects, such as cgroups,
+// are derived from the data directory's path, so several clusters can run on one host.
 package layout
 
 import (
@@ -18,15 +17,15 @@ const (
 	DefaultData = "/var/lib/proa"
 	// RunDir holds the Run directory of every cluster that is running or was not stopped gracefully.
 	RunDir = "/run/proa"
-	// EphemeralSource is the source of the tmpfs that an ephemeral cluster has as data directory.
+	// EphemeralSource is the mount source of the tmpfs that holds an ephemeral cluster's data directory.
 	EphemeralSource = "proa"
 )
 
 // Layout has the paths of one cluster's files.
 type Layout struct {
-	ID   string // first 8 hex digits of the hash of Data; part of every name the kernel sees
+	ID   string // first 8 hex digits of the hash of Data; used in the names of kernel objects
 	Data string // data directory, an absolute path
-	Run  string // for state that a reboot discards: sockets, locks, records of processes and mounts
+	Run  string // directory for state that a reboot discards: sockets, locks, process and mount records
 }
 
 // For returns the layout for a data directory; an empty path means DefaultData.
@@ -43,7 +42,7 @@ func For(data string) (Layout, error) {
 	id := hex.EncodeToString(sum[:4])
 	l := Layout{ID: id, Data: abs, Run: filepath.Join(RunDir, id)}
 	if _, err := os.Stat(l.Run); err != nil && os.Geteuid() != 0 {
-		l.Run = filepath.Join(l.UserRun(), id) // the user's own cluster, or none
+		l.Run = filepath.Join(l.UserRun(), id) // the cluster is rootless or not running
 	}
 	return l, nil
 }
@@ -63,8 +62,7 @@ func resolve(path string) string {
 	return filepath.Join(resolve(parent), filepath.Base(path))
 }
 
-// HoldsCluster reports whether the data directory has the settings, the state or the keys of a
-// cluster. Some of them may be lost.
+// HoldsCluster reports whether the data directory contains at least one of cluster.json, etcd data and the CA key.
 func (l Layout) HoldsCluster() bool {
 	for _, path := range []string{l.Cluster(), filepath.Join(l.Etcd(), "member"), filepath.Join(l.PKI(), "ca.key")} {
 		if _, err := os.Stat(path); err == nil {
@@ -104,8 +102,8 @@ func (l Layout) Make() error {
 			return fmt.Errorf("create directory: %w", err)
 		}
 	}
-	// Containers in user namespaces run as unprivileged users, and their root file systems
-	// are below Run: they must be able to pass through.
+	// Containers in user namespaces run as unprivileged users, and must be able to traverse Run to reach their root
+	// file systems.
 	for _, dir := range []string{filepath.Dir(l.Run), l.Run} {
 		if err := os.Chmod(dir, 0o711); err != nil {
 			return fmt.Errorf("open directory: %w", err)
@@ -129,7 +127,7 @@ func makeLink(link, target string) error {
 
 func (l Layout) Kubeconfig() string { return filepath.Join(l.Data, "kubeconfig") }
 
-// KubeconfigFiles lists the users' kubeconfig files that have a context of the cluster.
+// KubeconfigFiles is the file that lists the user kubeconfigs that contain a context for this cluster.
 func (l Layout) KubeconfigFiles() string { return filepath.Join(l.Data, "kubeconfig-files.json") }
 
 func (l Layout) Cluster() string { return filepath.Join(l.Data, "cluster.json") }
@@ -155,7 +153,8 @@ func (l Layout) CredentialProviderBinDir() string {
 	return filepath.Join(l.Data, "credential-providers")
 }
 
-// Credentials is this server's copy of the records of users' credentials. It is in no backup, so that a restore keeps it.
+// Credentials is this server's record of issued user credentials. Backups exclude it, so a restore does not roll it
+// back.
 func (l Layout) Credentials() string { return filepath.Join(l.Data, "credentials.json") }
 
 func (l Layout) Authentication() string  { return filepath.Join(l.Data, "authentication.yaml") }
@@ -165,8 +164,8 @@ func (l Layout) Pods() string            { return filepath.Join(l.Data, "pods") 
 func (l Layout) Plugins() string         { return filepath.Join(l.Data, "plugins") }
 func (l Layout) PluginsRegistry() string { return filepath.Join(l.Data, "plugins_registry") }
 
-// Addons is the directory of objects that are kept applied; ImageArchives is that of images
-// to import at each start. Users fill them.
+// Addons is the directory for user-provided manifests that proa keeps applied. ImageArchives is the directory for
+// user-provided images that proa imports at each start.
 func (l Layout) Addons() string        { return filepath.Join(l.Data, "addons") }
 func (l Layout) ImageArchives() string { return filepath.Join(l.Data, "image-archives") }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// Marker is the file that proves that proa has used the data directory. It lists the files that were there before.
+// Marker is the file that marks a data directory as used by proa. It lists the directory's pre-existing files.
 func (l Layout) Marker() string { return filepath.Join(l.Data, markerName) }
 
 const (
@@ -23,11 +23,12 @@ const (
 	markerHeader = "# This is a data directory of proa. `proa down --purge` deletes all of it except the names below.\n"
 )
 
-// Used reports whether proa has used the data directory. etcd/member and pki/ca.key do not prove that, because kubeadm
-// has them too.
+// Used reports whether proa has used the data directory. It does not rely on etcd/member or pki/ca.key, because kubeadm
+// creates those paths too.
 func (l Layout) Used() bool { return fspath.Exists(l.Marker()) || l.usedWithoutMarker() }
 
-// usedWithoutMarker recognizes the directory of an older release, by the link to a run directory or by cluster.json.
+// usedWithoutMarker reports whether a release that predates the marker file used the directory, judging by the run
+// symlink or cluster.json.
 func (l Layout) usedWithoutMarker() bool {
 	if target, err := os.Readlink(filepath.Join(l.Data, "run")); err == nil {
 		if parent := filepath.Dir(target); parent == RunDir || filepath.Base(parent) == filepath.Base(l.UserRun()) {
@@ -42,7 +43,7 @@ func (l Layout) usedWithoutMarker() bool {
 	return err == nil && json.Unmarshal(data, &settings) == nil && settings.Node != "" && settings.Ranges != nil
 }
 
-// mark writes the marker unless it exists.
+// mark creates the marker file if it does not exist.
 func (l Layout) mark() error {
 	if fspath.Exists(l.Marker()) {
 		return nil
@@ -51,7 +52,8 @@ func (l Layout) mark() error {
 	if err != nil {
 		return err
 	}
-	for _, dir := range []string{l.Pods(), l.Plugins()} { // such as a kubelet's: the node would unmount and delete their contents
+	// The node would unmount and delete the contents of these directories, even if they belong to a kubelet.
+	for _, dir := range []string{l.Pods(), l.Plugins()} {
 		if slices.Contains(foreign, filepath.Base(dir)) {
 			return fmt.Errorf("%s belongs to other software: choose an empty directory with --data-dir", dir)
 		}
@@ -60,7 +62,8 @@ func (l Layout) mark() error {
 	for _, name := range foreign {
 		text += strconv.Quote(name) + "\n"
 	}
-	if err := atomicfile.Write(l.Marker(), []byte(text), 0o600); err != nil && !l.usedWithoutMarker() { // a cluster must start on a full disk
+	// Ignore a write error for an existing cluster, which must be able to start on a full disk.
+	if err := atomicfile.Write(l.Marker(), []byte(text), 0o600); err != nil && !l.usedWithoutMarker() {
 		return fmt.Errorf("mark the data directory: %w", err)
 	}
 	return nil
@@ -72,8 +75,8 @@ var inputs = []string{
 	"addons", "image-archives", "credential-providers", "seccomp", "credentials.json",
 }
 
-// ForeignFiles returns the names in the data directory that were there before proa first used it, and that it must
-// never delete. Its own settings, an image store and empty directories do not count.
+// ForeignFiles returns the entries that were in the data directory before proa first used it. They must never be
+// deleted. The result excludes proa's configuration files, an image store and empty directories.
 func (l Layout) ForeignFiles() (names []string, err error) {
 	if text, err := os.ReadFile(l.Marker()); !errors.Is(err, fs.ErrNotExist) {
 		for line := range strings.Lines(string(text)) {
@@ -94,7 +97,8 @@ func (l Layout) ForeignFiles() (names []string, err error) {
 	})
 }
 
-// HasImageStore reports whether Images is a store, which `proa image` also creates before there is a cluster.
+// HasImageStore reports whether the Images directory holds an image store. `proa image` can create the store before the
+// cluster exists.
 func (l Layout) HasImageStore() bool {
 	return fspath.Exists(filepath.Join(l.Images(), "meta.db")) && fspath.Exists(filepath.Join(l.Images(), "content"))
 }
@@ -104,15 +108,16 @@ func (l Layout) HasImageStore() bool {
 // that end in .yaml are settings and allowed too.
 var allowedInNew = []string{markerName, "images", "seccomp", "bin", "log", "pods", "node", "run", "lost+found", "snapshots", "replaced", "restore.unfinished", "restore.ready", "addons", "image-archives", "credential-providers", "sockets", "config.json", "credentials.json"}
 
-// UnknownFiles returns the names in the data directory that proa does not know, if the directory
-// holds no cluster. No cluster must be created there.
+// UnknownFiles returns the unrecognized entries of a data directory that holds no cluster. If there are any, a cluster
+// must not be created in the directory.
 func (l Layout) UnknownFiles() ([]string, error) {
 	used := l.Used()
-	if _, err := os.ReadFile(l.Cluster()); used && l.HoldsCluster() || errors.Is(err, fs.ErrPermission) { // the caller cannot change it either
+	// A permission error is harmless, because the caller cannot modify the directory either.
+	if _, err := os.ReadFile(l.Cluster()); used && l.HoldsCluster() || errors.Is(err, fs.ErrPermission) {
 		return nil, nil
 	}
 	return l.names(func(name string) bool {
-		restored := used && name == filepath.Base(l.Storage()) // volumes are restored before their node joins
+		restored := used && name == filepath.Base(l.Storage()) // volumes can be restored before the node joins a cluster
 		return filepath.Ext(name) != ".yaml" && !slices.Contains(allowedInNew, name) && !restored
 	})
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// SecretsFlag names the server's flag with the file of its secret settings. Every user can read the arguments of a
-// process, and a systemd unit.
+// SecretsFlag is the server flag that points to the file of secret settings. Secrets are passed in a file because
+// process arguments and systemd units are world-readable.
 const SecretsFlag = "secret-flags"
 
 // Command is the command line of a background server.
@@ -43,7 +43,7 @@ func ParseCommand(l layout.Layout, args []string) (Command, bool) {
 		c.Flags[name] = append(c.Flags[name], value)
 	}
 	if c.Flags[SecretsFlag] != nil {
-		secrets, _ := Load(SecretsPath(l)) // if they are lost, they count as a change
+		secrets, _ := Load(SecretsPath(l)) // on error, the missing secrets count as changed settings
 		c.Flags = c.Flags.With(secrets)
 		delete(c.Flags, SecretsFlag)
 	}

@@ -25,7 +25,7 @@ const (
 
 // File is a proa.yaml whose syntax and version are valid.
 type File struct {
-	name       string // for messages
+	name       string // file name for error messages
 	dir        string // absolute; the base of relative paths
 	settings   []entry
 	registries *yaml.Node
@@ -74,7 +74,7 @@ func readText(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
-	for i, line := range strings.Split(text, "\n") { // the YAML parser reports these without a line
+	for i, line := range strings.Split(text, "\n") { // the YAML parser reports bad characters without a line number
 		if !utf8.ValidString(line) || strings.ContainsFunc(line, func(r rune) bool { return r != '\t' && unicode.IsControl(r) }) {
 			return nil, errorAt(i+1, "not valid text: save the file as UTF-8")
 		}
@@ -110,7 +110,7 @@ func (f *File) parse(text []byte) error {
 	return nil
 }
 
-// onlyDocument returns the content of the one document that is not empty, or an empty mapping.
+// onlyDocument returns the file's single non-empty YAML document, or an empty mapping if there is none.
 func onlyDocument(text []byte) (*yaml.Node, error) {
 	root, found := &yaml.Node{Kind: yaml.MappingNode, Line: 1}, false
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
@@ -122,7 +122,7 @@ func onlyDocument(text []byte) (*yaml.Node, error) {
 			return nil, syntaxError(text, err)
 		case isNull(document.Content[0]):
 		case found:
-			return nil, errorAt(document.Content[0].Line, "a second document: the file describes one cluster")
+			return nil, errorAt(document.Content[0].Line, "found a second document, but the file can describe only one cluster")
 		default:
 			root, found = document.Content[0], true
 		}
@@ -134,7 +134,8 @@ var (
 	bareStar  = regexp.MustCompile(`(?m)^([^#"'\n]*[-:\[,])?[ \t]*\*`)
 )
 
-// syntaxError rewords an error of the YAML parser, which omits line 1 and quotes a value that looks like an alias.
+// syntaxError rewrites a YAML parser error. The parser omits the line number for line 1, and quotes values that look
+// like aliases, which could reveal a secret.
 func syntaxError(text []byte, err error) error {
 	lineOf := func(match []int) int { return 1 + bytes.Count(text[:match[0]], []byte("\n")) }
 	if match := tabIndent.FindIndex(text); match != nil {
@@ -154,7 +155,7 @@ func syntaxError(text []byte, err error) error {
 	return errorAt(1, "%s", message)
 }
 
-// rejectAliases keeps a small file from expanding to a huge one.
+// rejectAliases returns an error if n contains YAML aliases, which could make a small file expand enormously.
 func rejectAliases(n *yaml.Node) error {
 	if n.Kind == yaml.AliasNode {
 		return errorAt(n.Line, "YAML aliases are not supported")

@@ -13,13 +13,13 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// PathValue is a flag's value that may name files. In proa.yaml, they are relative to that file.
+// PathValue is implemented by flag values that may be paths. Paths in proa.yaml are relative to that file's directory.
 type PathValue interface {
 	IsPath(element string) bool
 }
 
-// Fill sets the flags that are not set yet. A key without a flag is an error. check is called after each flag is set, so
-// that its error gets a line.
+// Fill sets the unset flags from the file. A key that matches no flag is an error. The check callback runs after each
+// flag is set, so that its error can be reported with a line number.
 func (f *File) Fill(flags *pflag.FlagSet, check func(name string) error) error {
 	for _, e := range f.settings {
 		flag := flags.Lookup(e.key.Value)
@@ -43,10 +43,10 @@ func (f *File) Fill(flags *pflag.FlagSet, check func(name string) error) error {
 	return nil
 }
 
-// booleans are YAML 1.1's, which Kubernetes manifests also accept.
+// booleans maps the YAML 1.1 boolean words, which Kubernetes manifests also accept, to flag values.
 var booleans = map[string]string{"yes": "true", "on": "true", "no": "false", "off": "false"}
 
-// elements converts a value to the syntax of its flag.
+// elements converts a YAML value to the strings that the flag accepts.
 func (f *File) elements(flag *pflag.Flag, n *yaml.Node) ([]string, error) {
 	elements, err := textsOf(flag, n)
 	paths, hasPaths := flag.Value.(PathValue)
@@ -98,7 +98,7 @@ func textsOf(flag *pflag.Flag, n *yaml.Node) (texts []string, err error) {
 	return texts, err
 }
 
-// explain replaces the errors of strconv, which name Go functions.
+// explain replaces strconv errors, which mention Go function names, with user-friendly messages.
 func explain(flag *pflag.Flag, err error) error {
 	syntax, ok := errors.AsType[*strconv.NumError](err)
 	switch {
@@ -110,7 +110,7 @@ func explain(flag *pflag.Flag, err error) error {
 	return fmt.Errorf("%.40q is not a valid integer", syntax.Num)
 }
 
-// Suggest returns advice for a name that is none of the flags.
+// Suggest returns a hint for an unknown setting name, such as a similarly named flag.
 func Suggest(flags *pflag.FlagSet, name string) string {
 	fold := func(s string) string {
 		return strings.TrimSuffix(strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(s)), "s")
@@ -124,7 +124,7 @@ func Suggest(flags *pflag.FlagSet, name string) string {
 	return advice
 }
 
-// WriteFile prints the settings as a proa.yaml. Secret ones are only mentioned in a comment.
+// WriteFile writes the settings in proa.yaml format. Secret settings appear as comments, without their values.
 func (v Values) WriteFile(w io.Writer) error {
 	scalar := func(text string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: text} }
 	root := &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{scalar("apiVersion"), scalar(apiVersion), scalar("kind"), scalar(kind)}}

@@ -10,19 +10,21 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
-// recordedDefaults has the recorded settings, each with the value that restores its default; "" if there is none.
+// recordedDefaults lists the settings that the server records in the cluster's state instead of settings.json. Each
+// maps to the flag value that restores its default, or to "" if it cannot be reset.
 var recordedDefaults = map[string]string{
 	"addons": "none", "pod-mtu": "auto", "pod-encryption": "auto", "container-runtime-endpoint": "own", "cni-conf-dir": "own", "cni-bin-dir": "",
 	"api-port": "", "node-name": "", "cluster-cidr": "", "service-cidr": "", "etcd-servers": "", "etcd-cafile": "", "etcd-certfile": "", "etcd-keyfile": "",
 }
 
-// transient are the server's flags that apply to one start only.
+// transient lists the server flags that apply to a single start and are never saved.
 var transient = []string{"server", "ca-hash", "api-only", "ephemeral-parent"}
 
-// protected settings are reset only by name, because their default would turn encryption off or strand running pods.
+// protected lists the settings that --reset skips unless they are named explicitly, because resetting them would
+// disable encryption or orphan running pods.
 var protected = []string{"encryption-provider-config", "pod-encryption", "container-runtime-endpoint", "cni-conf-dir"}
 
-// All stands for all settings in a call of Inherit.
+// All is the name that selects every setting in Inherit's reset list.
 const All = "all"
 
 func isRecorded(name string) bool {
@@ -33,7 +35,8 @@ func isRecorded(name string) bool {
 // IsSaved reports whether a server's flag belongs in settings.json.
 func IsSaved(name string) bool { return !isRecorded(name) && !slices.Contains(transient, name) }
 
-// Recorded returns the recorded settings of a cluster with the given built-in addons. Defaults are left out.
+// Recorded returns the non-default settings that are stored in the cluster's state, including the given built-in
+// addons.
 func Recorded(c config.Cluster, addons []string) Values {
 	etcd := cmp.Or(c.Etcd, &config.Etcd{})
 	v := Values{
@@ -50,7 +53,8 @@ func Recorded(c config.Cluster, addons []string) Values {
 	return v.Only(func(name string) bool { return len(v[name]) > 0 && v[name][0] != "" && v[name][0] != "0" })
 }
 
-// Inherit returns the flags that a start needs to keep the current settings, except for those to reset.
+// Inherit returns the flags that preserve the current settings on the next start, except for the settings listed in
+// reset.
 func Inherit(current Values, reset []string) (Values, error) {
 	flags := Values{}
 	for _, name := range current.Names() {
@@ -68,8 +72,8 @@ func Inherit(current Values, reset []string) (Values, error) {
 	return flags, nil
 }
 
-// Changes returns the wanted flags that are not in effect in a server with the running flags and recorded settings. A
-// setting that returns to its default has no elements.
+// Changes returns the wanted settings that are not yet in effect, given the running server's flags and the settings
+// recorded in the cluster's state. A setting that reverts to its default has an empty value.
 func Changes(running, recorded, wanted Values) Values {
 	changes := Values{}
 	for name := range running.With(wanted) {

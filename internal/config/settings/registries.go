@@ -20,7 +20,8 @@ const RegistriesKey = "registries"
 // registriesHeader marks a registries.yaml that proa may replace and remove.
 const registriesHeader = "# Written by `proa up --file`, which replaces it. To maintain it yourself, remove this line.\n"
 
-// Registries returns the registries.yaml that the file describes, or nil. check validates the text of such a file.
+// Registries returns the file's registries section in registries.yaml format, or nil if there is none. The check
+// callback validates the generated text.
 func (f *File) Registries(check func(text []byte) error) ([]byte, error) {
 	if f.registries == nil {
 		return nil, nil
@@ -63,8 +64,8 @@ func registriesText(content ...*yaml.Node) ([]byte, error) {
 	return append([]byte(registriesHeader), text...), err
 }
 
-// ReplaceRegistries writes the result of File.Registries to the data directory; for nil, it removes an earlier one. It
-// returns the text that reverts the change. A registries.yaml that the user has written is never changed.
+// ReplaceRegistries writes text to registries.yaml, or removes the generated file if text is nil. It returns the
+// previous content, for rollback. It never modifies a user-written registries.yaml.
 func ReplaceRegistries(l layout.Layout, text []byte) (previous []byte, err error) {
 	previous, err = os.ReadFile(l.Registries())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// Values holds settings by the names of their flags. Only a list has more than one element.
+// Values maps flag names to their values. Only list flags have more than one element.
 type Values map[string][]string
 
 // hidden replaces the value of a secret setting in all output.
@@ -47,7 +47,7 @@ func (v Values) Fill(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// set gives a flag its whole value. Unlike on the command line, a list's elements are not split at commas.
+// set replaces a flag's value. Unlike command-line parsing, it does not split list elements at commas.
 func set(f *pflag.Flag, elements []string) error {
 	f.Changed = true
 	if list, ok := f.Value.(pflag.SliceValue); ok {

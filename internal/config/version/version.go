@@ -15,8 +15,7 @@ var Proa = cmp.Or(linked, moduleVersion(), "v0.1.0-dev")
 // Kubernetes is the version whose API proa serves.
 const Kubernetes = "v1.37.2"
 
-// moduleVersion returns the version that `go install` has built. It is empty for a build
-// in a checkout.
+// moduleVersion returns the module version of a binary built by `go install`, or "" for a build from a source checkout.
 func moduleVersion() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok || info.Main.Version == "(devel)" || info.Main.Path != "github.com/proa-project/proa" {

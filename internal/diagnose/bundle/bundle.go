@@ -1,10 +1,10 @@
-// Package bundle writes a support bundle: one archive with what a bug report needs, and without secrets.
+// Package bundle writes a support bundle: an archive of diagnostics for a bug report, with secrets removed.
 //
-// It has two defenses. Objects are reduced to a list of harmless fields (objects.go), and configuration files and keys
-// are never included. All text, including logs, then passes a scrubber that removes the secrets that the cluster and
-// the host are known to have, and whatever looks like a credential (scrub.go).
+// Secrets are kept out in two ways. First, objects are reduced to an allowlist of fields (objects.go), and
+// configuration files and keys are never included. Second, all text, including logs, is scrubbed of the known cluster
+// and host secrets and of anything that looks like a credential (scrub.go).
 //
-// A part that cannot be collected is listed in errors.txt, so that a bundle can be made of a broken host.
+// Collection errors are listed in errors.txt and are not fatal, so a bundle can be created on a broken host.
 package bundle
 
 import (
@@ -23,13 +23,13 @@ import (
 )
 
 const (
-	// fileLimit is the size in bytes of the largest file in a bundle.
+	// fileLimit is the maximum size of each file in a bundle, in bytes.
 	fileLimit = 4 << 20
 	// partTimeout bounds the collection of one file.
 	partTimeout = 20 * time.Second
 )
 
-// Part is a file of a bundle. What Write has written before an error is kept.
+// Part is one file in a bundle. If Write fails, its partial output is kept.
 type Part struct {
 	Name  string
 	Write func(ctx context.Context, w io.Writer) error
@@ -38,9 +38,9 @@ type Part struct {
 // Source is the host and the cluster that a bundle describes.
 type Source struct {
 	Layout layout.Layout
-	PID    int                  // of the server or agent; 0 if none is running
+	PID    int                  // PID of the server or agent; 0 if neither is running
 	API    kubernetes.Interface // nil on an agent, and if the server is down
-	Parts  []Part               // further files
+	Parts  []Part               // additional files to include
 }
 
 // Write writes the bundle to w as a compressed tar file. It returns the names of the files that are incomplete.
@@ -51,8 +51,8 @@ func Write(ctx context.Context, w io.Writer, s Source) (incomplete []string, err
 	parts := append(hostParts(s), s.Parts...)
 	if s.API == nil {
 		problems.WriteString("nodes, pods and events: there is no API server on this host, or it is not running\n")
-	} else if err := known.addCluster(ctx, s.API); err != nil { // messages about objects could quote them
-		fmt.Fprintf(&problems, "nodes, pods and events are left out, because the secrets to remove from them are unknown: %v\n", err)
+	} else if err := known.addCluster(ctx, s.API); err != nil { // status messages and events may contain secrets
+		fmt.Fprintf(&problems, "nodes, pods and events are left out, because the secrets to redact could not be listed: %v\n", err)
 		incomplete = append(incomplete, "objects")
 	} else {
 		parts = append(parts, objectParts(s.API)...)
@@ -75,7 +75,8 @@ func Write(ctx context.Context, w io.Writer, s Source) (incomplete []string, err
 
 var errTooLarge = fmt.Errorf("truncated at %d MiB", fileLimit>>20)
 
-// limited is a buffer of at most fileLimit bytes. It cuts after a line, since the scrubber cannot recognize half a secret.
+// limited is a buffer of at most fileLimit bytes. It truncates at a line boundary, because the scrubber cannot
+// recognize a partial secret.
 type limited struct {
 	text []byte
 	full bool
@@ -109,7 +110,7 @@ func add(archive *tar.Writer, name, text string) error {
 	if text == "" {
 		return nil
 	}
-	text = text[:min(len(text), fileLimit)] // scrubbing may have made it longer
+	text = text[:min(len(text), fileLimit)] // scrubbing may have lengthened the text
 	if err := archive.WriteHeader(&tar.Header{Name: "proa-support/" + name, Mode: 0o600, Size: int64(len(text)), ModTime: time.Now()}); err != nil {
 		return err
 	}

@@ -56,7 +56,8 @@ func tail(path string) func(context.Context, io.Writer) error {
 	}
 }
 
-// commands writes the output of each command line. It fails only if all of them do, since hosts have different tools.
+// commands returns a function that runs the command lines and writes their output. The function fails only if every
+// command fails, because the installed tools vary between hosts.
 func commands(lines ...string) func(context.Context, io.Writer) error {
 	return func(ctx context.Context, w io.Writer) error {
 		var failed []error
@@ -77,7 +78,7 @@ func commands(lines ...string) func(context.Context, io.Writer) error {
 	}
 }
 
-// splitFlags returns a server's arguments without the values of secret flags, and those values.
+// splitFlags returns a server's arguments with secret values redacted, and separately the secret values.
 func splitFlags(args []string) (shown, hidden []string) {
 	valueFollows := false
 	for _, arg := range args {

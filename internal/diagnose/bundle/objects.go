@@ -55,7 +55,8 @@ func reduceNode(n *v1.Node) *v1.Node {
 	return out
 }
 
-// reducePod leaves out commands, variables, probes, hooks and volumes, and what containers have written.
+// reducePod returns a copy of the pod without commands, environment variables, probes, hooks, volumes and container
+// output.
 func reducePod(p *v1.Pod) *v1.Pod {
 	out := &v1.Pod{ObjectMeta: reduceMeta(p.ObjectMeta), Status: *p.Status.DeepCopy(), Spec: v1.PodSpec{
 		NodeName: p.Spec.NodeName, HostNetwork: p.Spec.HostNetwork, RestartPolicy: p.Spec.RestartPolicy, RuntimeClassName: p.Spec.RuntimeClassName,
@@ -87,7 +88,7 @@ func reduceEvent(e *v1.Event) *v1.Event {
 	return out
 }
 
-// reduceMessage cuts the command and the output from a message about a probe or a hook.
+// reduceMessage redacts the command and its output in a probe or hook message.
 func reduceMessage(reason, message string) string {
 	quotes := reason == "Unhealthy" || strings.Contains(reason, "Probe") || strings.Contains(reason, "Hook")
 	if i := strings.IndexAny(message, ":(["); quotes && i >= 0 {

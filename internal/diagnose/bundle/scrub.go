@@ -26,14 +26,14 @@ import (
 
 const redacted = "[redacted]"
 
-// Values outside these lengths in bytes are not searched for: short ones are also common words, and long ones are not
-// quoted in messages.
+// Only secrets within this length range, in bytes, are scrubbed. Shorter values would match common words, and longer
+// values do not appear in messages.
 const minSecret, maxSecret = 8, 4096
 
 // secrets is a set of values that must not appear in a bundle.
 type secrets map[string]bool
 
-// add adds each line of a value, also as it appears in a quoted string, and the value in base64.
+// add records a secret in the forms in which it may appear: line by line, escaped as in a quoted string, and in base64.
 func (s secrets) add(value string) {
 	if len(value) < minSecret || !utf8.ValidString(value) {
 		return
@@ -46,7 +46,7 @@ func (s secrets) add(value string) {
 	}
 }
 
-// addCluster adds the data of Secrets and ConfigMaps, and the values of containers' variables.
+// addCluster adds the data of Secrets and ConfigMaps, and the values of container environment variables.
 func (s secrets) addCluster(ctx context.Context, api kubernetes.Interface) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*partTimeout)
 	defer cancel()
@@ -86,8 +86,8 @@ func (s secrets) addCluster(ctx context.Context, api kubernetes.Interface) error
 
 var secretName = regexp.MustCompile(`(?i)password|token|secret|^auth$|header|^value$`)
 
-// addHost adds the credentials in the node's settings, and in the flags and the environment of its process. Sources that
-// cannot be read are skipped: none of them is part of the bundle.
+// addHost adds the credentials found in the node's configuration files and in the server's flags and environment.
+// Unreadable sources are skipped, because their contents are not included in the bundle.
 func (s secrets) addHost(l layout.Layout, pid int) {
 	files, _ := filepath.Glob(filepath.Join(l.Data, "*.yaml"))
 	for _, file := range files {
@@ -132,12 +132,12 @@ func (s secrets) addSettings(value any, secret bool) {
 	}
 }
 
-// credentials match text that looks like a credential. The first group of each is kept.
+// credentials are patterns for text that looks like a credential. Everything after the first capture group is redacted.
 var credentials = []*regexp.Regexp{
 	regexp.MustCompile(`(lifecycle hook \()[^\n]*`), // a hook's command and output
 	regexp.MustCompile(`(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----).*?(?:-----END [A-Z ]*-----|$)`),
 	regexp.MustCompile(`(://)[^\s"/]*@`),                          // the user and password of a URL
-	regexp.MustCompile(`(https?://[^\s"?]*\?)[^\s"\\]+`),          // its query
+	regexp.MustCompile(`(https?://[^\s"?]*\?)[^\s"\\]+`),          // the query string of a URL
 	regexp.MustCompile(`(?i)(\b(?:bearer|basic) )[\w.~+/=-]{8,}`), // an Authorization header
 	regexp.MustCompile(`()\beyJ[\w-]+\.[\w-]+\.[\w-]*`),           // a JWT
 	regexp.MustCompile(`(\b[a-z0-9]{6}\.)[a-z0-9]{16}\b`),         // a join token
@@ -150,12 +150,14 @@ var mask = regexp.MustCompile(`\x00+`)
 // scrubber returns a function that removes the secrets and anything else that looks like a credential.
 func (s secrets) scrubber() func(string) string {
 	var pairs []string
-	for _, value := range slices.SortedFunc(maps.Keys(s), func(a, b string) int { return cmp.Compare(len(b), len(a)) }) { // one may begin with another
+	// Replace the longest secrets first, because one secret may be a prefix of another.
+	for _, value := range slices.SortedFunc(maps.Keys(s), func(a, b string) int { return cmp.Compare(len(b), len(a)) }) {
 		pairs = append(pairs, value, strings.Repeat("\x00", len(value)))
 	}
 	known := strings.NewReplacer(pairs...)
 	return func(text string) string {
-		// Patterns search the original, because a known value such as "password" may be the very text that they look for.
+		// Match the patterns against the unmasked text. Masking a known secret such as "password" could otherwise hide
+		// a keyword that a pattern relies on.
 		masked := []byte(known.Replace(text))
 		for _, pattern := range credentials {
 			for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {

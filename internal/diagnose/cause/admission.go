@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
-// missingAtAdmission lists the rejections that name a missing object.
+// missingAtAdmission lists the admission errors that refer to a missing object.
 var missingAtAdmission = []struct {
 	message *regexp.Regexp
 	kind    kind[Resource]
@@ -32,7 +32,7 @@ var (
 	podSecurity   = regexp.MustCompile(`violates PodSecurity .*`)
 )
 
-// rejection explains the error with which the API server rejected a controller's object. It returns nothing for "".
+// rejection explains why the API server rejected a controller's create request. It returns nil if message is empty.
 func (e *engine) rejection(namespace, message string) []finding {
 	if message == "" {
 		return nil
@@ -53,7 +53,7 @@ func (e *engine) rejection(namespace, message string) []finding {
 	return []finding{e.violation(namespace, message)}
 }
 
-// violation explains a rejection by a policy.
+// violation explains a rejection by an admission policy, such as a ResourceQuota, a LimitRange or Pod Security.
 func (e *engine) violation(namespace, message string) finding {
 	if m := quotaExceeded.FindStringSubmatch(message); m != nil {
 		return e.rejectedByQuota(namespace, m[1], finding{Reason: "QuotaExceeded", What: "has too little left", Because: "at the last attempt, " + m[2], Remedy: "raise the quota, request less, or delete what uses it up"})
@@ -89,7 +89,7 @@ func (e *engine) rejectedByQuota(namespace, name string, f finding) finding {
 
 var quotaRequest = regexp.MustCompile(`requested: (\S+), used`)
 
-// hasRoom reports whether a quota would now admit the request that a rejection's message quotes.
+// hasRoom reports whether the quota would now admit the request described in an "exceeded quota" message.
 func hasRoom(q *v1.ResourceQuota, message string) bool {
 	m := quotaRequest.FindStringSubmatch(message)
 	return m != nil && !slices.ContainsFunc(strings.Split(m[1], ","), func(request string) bool {
@@ -101,7 +101,8 @@ func hasRoom(q *v1.ResourceQuota, message string) bool {
 	})
 }
 
-// reportedMissing returns the finding for an object that a component did not find at its last attempt.
+// reportedMissing returns the finding for an object that was reported as not found. If the object has since been
+// created, the finding reports a pending retry.
 func (e *engine) reportedMissing(k kind[Resource], namespace, name, field string) finding {
 	if slices.ContainsFunc(k.hints(e, namespace), func(o Resource) bool { return o.GetName() == name }) {
 		return retrying(k.ref(namespace, name), "exists now")

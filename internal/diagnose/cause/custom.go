@@ -13,14 +13,15 @@ import (
 
 const gatewayGroup = "gateway.networking.k8s.io"
 
-// badStatus has the condition types whose polarity is conventional, each with the status that indicates a problem.
+// badStatus maps well-known condition types to the status that indicates a problem.
 var badStatus = map[string]string{
 	"Ready": "False", "Available": "False", "Healthy": "False", "Synced": "False", "Reconciled": "False", "Succeeded": "False",
 	"Accepted": "False", "Programmed": "False", "ResolvedRefs": "False", "Established": "False", "NamesAccepted": "False",
 	"Degraded": "True", "Failed": "True", "Error": "True", "Stalled": "True", "Conflicted": "True",
 }
 
-// custom examines an object without a Go type: by its references where they are known, and by its conditions.
+// custom examines an unstructured object. It checks the object's conditions and, for known kinds, follows its
+// references.
 func (e *engine) custom(u *unstructured.Unstructured) verdict {
 	v := verdict{state: "reports no failing condition"}
 	failing := failingConditions(u)
@@ -39,11 +40,12 @@ func (e *engine) custom(u *unstructured.Unstructured) verdict {
 		v.add(e.route(u)...)
 	case u.GetNamespace() != "":
 		for _, owned := range workloadKinds {
-			if owned != jobs.groupKind() || len(failing) > 0 { // a failed Job may have been superseded
+			// Follow Jobs only if the object is failing, because a later Job may have superseded a failed one.
+			if owned != jobs.groupKind() || len(failing) > 0 {
 				v.add(follow(e, kind[Resource](owned).ownedBy(e, u)...)...)
 			}
 		}
-		v.add(failing...) // they may be unrelated to its workloads
+		v.add(failing...) // the failing conditions may be unrelated to the owned workloads
 		return v
 	}
 	if !hasError(v.findings) {
@@ -54,7 +56,7 @@ func (e *engine) custom(u *unstructured.Unstructured) verdict {
 
 func failingConditions(u *unstructured.Unstructured) (found []finding) {
 	conditions := items(u.Object, "status", "conditions")
-	for _, part := range []string{"parents", "listeners", "ancestors"} { // the Gateway API reports on each
+	for _, part := range []string{"parents", "listeners", "ancestors"} { // the Gateway API nests conditions in these lists
 		for _, status := range items(u.Object, "status", part) {
 			conditions = append(conditions, items(status, "conditions")...)
 		}

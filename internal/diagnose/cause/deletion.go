@@ -30,7 +30,8 @@ func (e *engine) deletion(o Resource) verdict {
 				instances, _ := kind[Resource]{Group: text(crd.Object, "spec", "group"), Kind: text(crd.Object, "spec", "names", "kind")}.list(e, "")
 				v.add(follow(e, instances...)...)
 			}
-		case metav1.FinalizerOrphanDependents, localpath.Finalizer: // removing them by hand would delete dependents or leak data
+		// Do not suggest removing these finalizers: doing so would delete dependents or leak volume data.
+		case metav1.FinalizerOrphanDependents, localpath.Finalizer:
 		default:
 			foreign = append(foreign, finalizer)
 		}

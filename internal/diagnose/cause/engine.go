@@ -16,8 +16,8 @@ type finding = explain.Finding
 
 // verdict is the result of a rule.
 type verdict struct {
-	state    string    // a predicate, such as "has 0 of 2 replicas available"
-	findings []finding // those without an Object are about the examined one
+	state    string    // a verb phrase, such as "has 0 of 2 replicas available"
+	findings []finding // a finding with no Object refers to the examined object
 }
 
 func (v *verdict) add(findings ...finding) { v.findings = append(v.findings, findings...) }
@@ -27,8 +27,8 @@ type engine struct {
 	*Snapshot
 	needs    Needs
 	verdicts map[explain.Ref]verdict
-	samples  map[string]*v1.Pod        // by podSignature
-	owners   map[explain.Ref]types.UID // the controllers of pods
+	samples  map[string]*v1.Pod        // one representative pod per podSignature
+	owners   map[explain.Ref]types.UID // maps each pod to its controller's UID
 	indexes  map[List]index
 }
 
@@ -43,13 +43,14 @@ func Object(s *Snapshot, o Resource) (*explain.Diagnosis, Needs) {
 	switch o.(type) {
 	case *v1.Namespace:
 		v.add(e.survey(ref.Name, nil)...)
-	case *v1.ResourceQuota, *v1.LimitRange: // they fail only by rejecting other objects
+	case *v1.ResourceQuota, *v1.LimitRange: // problems with these kinds show up as rejections of other objects
 		v.add(slices.DeleteFunc(e.survey(ref.Namespace, nil), func(f finding) bool { return f.Object != ref })...)
 	}
 	return &explain.Diagnosis{Object: ref, State: v.state, Namespace: ref.Namespace, Findings: e.merge(v.findings)}, e.needs
 }
 
-// Survey diagnoses a namespace or, for "", the cluster. If only is not nil, it starts from the objects of that kind.
+// Survey diagnoses a namespace, or the whole cluster if namespace is "". A non-nil Kind restricts the survey to objects
+// of that kind and their dependencies.
 func Survey(s *Snapshot, namespace string, only *Kind) (*explain.Diagnosis, Needs) {
 	e := newEngine(s)
 	return &explain.Diagnosis{Namespace: namespace, Findings: e.merge(e.survey(namespace, only))}, e.needs
@@ -69,7 +70,8 @@ func (e *engine) survey(namespace string, only *Kind) (found []finding) {
 	return withoutInfo(found)
 }
 
-// isHistory reports whether a later attempt may have superseded an object. Its controller's rule decides whether it matters.
+// isHistory reports whether o is a CronJob's Job or a controller's finished pod. A later run may have superseded such
+// an object, so it is examined only through its controller.
 func isHistory(o Resource) bool {
 	owner := metav1.GetControllerOfNoCopy(o)
 	if owner == nil || o.GetDeletionTimestamp() != nil {
@@ -79,7 +81,8 @@ func isHistory(o Resource) bool {
 	return owner.Kind == cronJobs.Kind || isPod && finished(pod)
 }
 
-// examine applies an object's rule once. Within a dependency cycle, the object has no findings.
+// examine applies the rule for an object and caches the verdict. To break dependency cycles, a recursive call for the
+// same object returns no findings.
 func (e *engine) examine(o Resource) verdict {
 	ref := refOf(o)
 	if v, seen := e.verdicts[ref]; seen {
@@ -111,7 +114,7 @@ func follow[T Resource](e *engine, objects ...T) (found []finding) {
 	return found
 }
 
-// causeKey is equal for findings with the same root cause.
+// causeKey identifies a root cause. Findings with equal keys are merged.
 type causeKey struct {
 	object                explain.Ref
 	owner                 types.UID
@@ -123,7 +126,7 @@ func (e *engine) keyOf(f finding) causeKey {
 	if f.Because == noIngressClass {
 		return causeKey{reason: f.Reason, what: f.Remedy}
 	}
-	if owner := e.owners[f.Object]; owner != "" { // replicas fail alike
+	if owner := e.owners[f.Object]; owner != "" { // merge the same failure across a controller's replicas
 		return causeKey{owner: owner, subject: f.Subject, reason: f.Reason, severity: f.Severity}
 	}
 	return causeKey{object: f.Object, subject: f.Subject, reason: f.Reason, what: f.What, severity: f.Severity}

@@ -7,15 +7,15 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// indexKey selects objects of a list by one of its fields. The zero value selects all.
+// indexKey is a lookup key with at most one field set. The zero value matches all objects.
 type indexKey struct {
 	name       string
 	controller types.UID
-	involved   types.UID // of an event
+	involved   types.UID // UID of an event's involved object
 	label      [2]string // key and value
 }
 
-// index keeps a survey from scanning all pods for each workload and Service.
+// index groups objects by indexKey, to avoid scanning all pods for each workload and Service.
 type index map[indexKey][]Resource
 
 func newIndex(objects []Resource) index {
@@ -38,7 +38,7 @@ func newIndex(objects []Resource) index {
 	return x
 }
 
-// lookup returns the objects of a list that have a key. The caller must not modify the slice.
+// lookup returns the objects in list l that match key. The caller must not modify the slice.
 func (e *engine) lookup(l List, key indexKey) (objects []Resource, known bool) {
 	if objects, known = e.list(l); key == (indexKey{}) {
 		return objects, known
@@ -49,7 +49,8 @@ func (e *engine) lookup(l List, key indexKey) (objects []Resource, known bool) {
 	return e.indexes[l][key], known
 }
 
-// rarestLabel returns the key with the fewest pods that includes all matches of a selector.
+// rarestLabel returns the index key of the selector's most selective exact-match label, or the zero key if no label
+// narrows the search.
 func (e *engine) rarestLabel(namespace string, selector labels.Selector) (rarest indexKey) {
 	l := List{pods.groupKind(), namespace}
 	fewest, _ := e.list(l)

@@ -18,7 +18,7 @@ const (
 	installAddon   = "install a controller with `proa up --addons ingress`"
 )
 
-// noIngressClass is a cause that all Ingresses share.
+// noIngressClass is a cluster-wide cause, so its findings are merged across Ingresses.
 const noIngressClass = "the cluster has no IngressClass"
 
 func (e *engine) ingress(in *networkingv1.Ingress) verdict {
@@ -46,8 +46,8 @@ func (e *engine) ingress(in *networkingv1.Ingress) verdict {
 	return v
 }
 
-// ingressController explains why no controller serves an Ingress. A controller may lack an IngressClass or may not
-// publish an address, so either one counts as evidence that a controller exists.
+// ingressController explains why no controller serves an Ingress. Either a matching IngressClass or a published address
+// counts as evidence of a controller, because not all controllers provide both.
 func (e *engine) ingressController(in *networkingv1.Ingress) []finding {
 	classes, known := ingressClasses.list(e, "")
 	name := ptr.Deref(in.Spec.IngressClassName, in.Annotations["kubernetes.io/ingress.class"])
@@ -61,7 +61,8 @@ func (e *engine) ingressController(in *networkingv1.Ingress) []finding {
 	}
 	f := finding{Reason: "NoIngressController", What: "is not served by any ingress controller"}
 	switch {
-	case len(in.Status.LoadBalancer.Ingress) > 0 && (name != addonName || i >= 0 || !known): // the address outlasts the addon
+	// An address implies a controller, unless the address was left behind by the removed ingress addon.
+	case len(in.Status.LoadBalancer.Ingress) > 0 && (name != addonName || i >= 0 || !known):
 		return nil
 	case !known:
 		f.Severity, f.What = e.settled(in, explain.Warning), "has no address from an ingress controller"

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
-// jobEnd returns the condition that ends a Job, or nil.
+// jobEnd returns a Job's terminal condition, or nil if it has none.
 func jobEnd(j *batchv1.Job) *batchv1.JobCondition {
 	for i, c := range j.Status.Conditions {
 		if c.Status == v1.ConditionTrue && slices.Contains([]batchv1.JobConditionType{batchv1.JobComplete, batchv1.JobFailed, batchv1.JobFailureTarget}, c.Type) {
@@ -46,7 +46,7 @@ func (e *engine) job(j *batchv1.Job) verdict {
 		v.add(finding{Reason: scaledToZero.Reason, Severity: explain.Info, What: "starts no pods, because its parallelism is 0"})
 	}
 	for i, p := range owned {
-		if i == 0 || !finished(p) { // earlier failures have been retried
+		if i == 0 || !finished(p) { // skip older finished pods, which the Job has already replaced
 			v.add(e.lingering(p)...)
 			v.add(follow(e, p)...)
 		}

@@ -37,7 +37,7 @@ func (e *engine) networkPolicy(p *networkingv1.NetworkPolicy) (v verdict) {
 	return v
 }
 
-// blockedDNS reports the pods that no policy allows to query the cluster DNS.
+// blockedDNS reports the pods whose egress policies block the cluster DNS.
 func (e *engine) blockedDNS(namespace string, selected []*v1.Pod) []finding {
 	policies, _ := networkPolicies.list(e, namespace)
 	dns, _ := services.get(e, clusterdns.Namespace, "kube-dns")
@@ -61,7 +61,7 @@ func (e *engine) blockedDNS(namespace string, selected []*v1.Pod) []finding {
 	}}
 }
 
-// unmatchedPeers reports a rule none of whose peers exists.
+// unmatchedPeers reports a NetworkPolicy rule whose peers match no pod or namespace.
 func (e *engine) unmatchedPeers(namespace string, peers []networkingv1.NetworkPolicyPeer) (found []finding) {
 	for _, peer := range peers {
 		var f finding
@@ -93,7 +93,7 @@ func (e *engine) isolation(p *v1.Pod, port v1.ServicePort, number int32) []findi
 	policies = slices.DeleteFunc(policies, func(n *networkingv1.NetworkPolicy) bool {
 		return !labels.ValidatedSetSelector(n.Spec.PodSelector.MatchLabels).Matches(labels.Set(p.Labels))
 	})
-	for i := range policies { // without their peers, the rules show whether anyone may connect
+	for i := range policies { // drop the peer restrictions to test whether any client can connect
 		policies[i] = policies[i].DeepCopy()
 		for j := range policies[i].Spec.Ingress {
 			policies[i].Spec.Ingress[j].From = nil

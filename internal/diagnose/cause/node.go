@@ -20,7 +20,7 @@ import (
 
 const reasonNodeNotReady = "NodeNotReady"
 
-// pressures maps the conditions that are bad when true to their taints.
+// pressures maps node conditions that indicate a problem when True to the corresponding taints.
 var pressures = map[v1.NodeConditionType]string{
 	v1.NodeDiskPressure:       v1.TaintNodeDiskPressure,
 	v1.NodeMemoryPressure:     v1.TaintNodeMemoryPressure,
@@ -61,7 +61,7 @@ func node(n *v1.Node) verdict {
 func (e *engine) eligibleNodes(spec *v1.PodSpec) (eligible []*v1.Node, known bool) {
 	affinity := nodeaffinity.GetRequiredNodeAffinity(&v1.Pod{Spec: *spec})
 	return nodes.where(e, "", func(n *v1.Node) bool {
-		matches, _ := affinity.Match(n) // as for the scheduler, an invalid term matches nothing
+		matches, _ := affinity.Match(n) // an invalid term matches nothing, as in the scheduler
 		return matches
 	})
 }
@@ -73,7 +73,7 @@ func Untolerated(spec *v1.PodSpec, n *v1.Node) []v1.Taint {
 	})
 }
 
-// unavailableNodes returns the problems of a pod's eligible nodes, if they keep the pod off all of them.
+// unavailableNodes returns the findings of a pod's eligible nodes if all of those nodes are unhealthy or cordoned.
 func (e *engine) unavailableNodes(p *v1.Pod) []finding {
 	eligible, _ := e.eligibleNodes(&p.Spec)
 	for _, n := range eligible {
@@ -84,7 +84,7 @@ func (e *engine) unavailableNodes(p *v1.Pod) []finding {
 	return follow(e, eligible...)
 }
 
-// compareWithNodes adds the specifics that the scheduler's message omits.
+// compareWithNodes adds details that the scheduler's message omits to an Unschedulable finding.
 func (e *engine) compareWithNodes(p *v1.Pod, f *finding) {
 	eligible, known := e.eligibleNodes(&p.Spec)
 	if !known || !strings.HasPrefix(f.Because, "0/") {
@@ -99,7 +99,7 @@ func (e *engine) compareWithNodes(p *v1.Pod, f *finding) {
 		return
 	}
 	if slices.ContainsFunc(eligible, func(n *v1.Node) bool { return len(Untolerated(&p.Spec, n)) == 0 }) {
-		// Advise on what that node lacks. The others are reserved, unhealthy or unwanted.
+		// At least one node passes the taint and affinity checks, so base the advice on the remaining reasons.
 		f.Remedy = explain.Advice(strings.NewReplacer("untolerated taint", "", "node affinity/selector", "", "unschedulable", "").Replace(f.Because))
 	}
 	if taints := blockingTaints(&p.Spec, eligible); taints != "" {
@@ -126,7 +126,7 @@ func blockingTaints(spec *v1.PodSpec, eligible []*v1.Node) string {
 	return explain.Enumerate(sets.List(taints))
 }
 
-// exceedsNodes explains a request that not even an empty node could satisfy.
+// exceedsNodes explains a resource request that exceeds the allocatable amount of every eligible node.
 func exceedsNodes(p *v1.Pod, eligible []*v1.Node) (because, remedy string) {
 	requests := resourcehelper.PodRequests(p, resourcehelper.PodResourcesOptions{})
 	for _, name := range slices.Sorted(maps.Keys(requests)) {

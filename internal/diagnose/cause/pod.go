@@ -17,7 +17,7 @@ import (
 	podspec "github.com/proa-project/proa/internal/kube/pods"
 )
 
-// Pod returns all findings of a pod's report, preceded by those of the node or claims that block the pod.
+// Pod returns the findings of any node or claims that block a pod, followed by the findings in the pod's report.
 func Pod(s *Snapshot, report *explain.Report) ([]explain.Finding, Needs) {
 	e := newEngine(s)
 	own := e.ownFindings(*report)
@@ -104,7 +104,7 @@ func (e *engine) sampleReport(p *v1.Pod) explain.Report {
 func podSignature(p *v1.Pod) string {
 	owner := metav1.GetControllerOfNoCopy(p)
 	if owner == nil || owner.Kind != replicaSets.Kind && owner.Kind != jobs.Kind {
-		return string(p.UID) // its siblings may have another spec
+		return string(p.UID) // pods of other controllers may differ in spec, so never group them
 	}
 	parts := []any{owner.UID, podState(p), p.Spec.NodeName, p.Status.Reason, len(p.Spec.SchedulingGates)}
 	for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
@@ -114,7 +114,7 @@ func podSignature(p *v1.Pod) string {
 	return fmt.Sprintln(parts...)
 }
 
-// ownFindings returns the findings of a report, completed with what other objects show.
+// ownFindings returns the findings in a pod's report, with added details from nodes and events.
 func (e *engine) ownFindings(report explain.Report) []finding {
 	report.Now = e.Now
 	report.Find()
@@ -145,7 +145,7 @@ func pulls(report explain.Report) (found []finding) {
 			continue
 		}
 		f := finding{Subject: a.Container, Reason: "Pulling", Severity: explain.Progress, What: "is pulling its image", Because: a.Why, Since: a.Since}
-		if strings.Contains(a.Why, "; try ") { // an unreachable registry keeps each attempt running for long
+		if strings.Contains(a.Why, "; try ") { // attempts against an unreachable registry are slow to fail
 			f.Severity, f.What = explain.Warning, "is retrying a failed pull"
 		}
 		found = append(found, f)
@@ -153,7 +153,7 @@ func pulls(report explain.Report) (found []finding) {
 	return found
 }
 
-// essential drops the findings of a pod that only follow from others. It keeps at most one per container.
+// essential drops pod findings that are consequences of other findings. It keeps at most one finding per container.
 func essential(all []finding) (kept []finding) {
 	explain.Sort(all)
 	for _, f := range all {

@@ -11,7 +11,7 @@ import (
 func (e *engine) binding(o Resource, role rbacv1.RoleRef, subjects []rbacv1.Subject) verdict {
 	v := verdict{state: "binds " + strings.ToLower(role.Kind) + "/" + role.Name}
 	if o.GetLabels()["kubernetes.io/bootstrapping"] != "" || strings.HasPrefix(o.GetName(), "system:") {
-		return v // default bindings name the accounts of optional components
+		return v // default bindings refer to service accounts that may not be installed
 	}
 	const field = "the binding's roleRef, which requires recreating the binding"
 	if role.Kind == roles.Kind {

@@ -16,7 +16,8 @@ import (
 
 const reasonNotFound = "NotFound"
 
-// missing returns the finding for a reference to an object that does not exist. field names the reference.
+// missing returns the finding for a reference to a nonexistent object. The field argument describes the referring
+// field.
 func (k kind[T]) missing(e *engine, namespace, name, field string) finding {
 	f := finding{Object: k.ref(namespace, name), Reason: reasonNotFound, Severity: explain.Error, What: "does not exist", Remedy: "create it, or correct " + field}
 	similar := slices.DeleteFunc(k.hints(e, namespace), func(o T) bool { return o.GetName() == name || !explain.Similar(o.GetName(), name) })
@@ -44,13 +45,13 @@ func (k kind[T]) require(e *engine, namespace, name, field string) []finding {
 	return nil
 }
 
-// follow returns the findings of a referenced object, or that it does not exist.
+// follow returns the findings of a referenced object, or a NotFound finding if the object does not exist.
 func (k kind[T]) follow(e *engine, namespace, name, field string) []finding {
 	found, _ := k.among(e, namespace, indexKey{name: name}, func(o T) bool { return o.GetName() == name })
 	return append(follow(e, found...), k.require(e, namespace, name, field)...)
 }
 
-// asWarnings turns errors into warnings, and adds their consequence if it is not "".
+// asWarnings downgrades error findings to warnings, and prepends the consequence text, if any, to their Because field.
 func asWarnings(findings []finding, consequence string) []finding {
 	for i := range findings {
 		if f := &findings[i]; isError(*f) {
@@ -60,12 +61,13 @@ func asWarnings(findings []finding, consequence string) []finding {
 	return findings
 }
 
-// lines joins the texts that are not empty.
+// lines joins the non-empty texts with newlines.
 func lines(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), "\n")
 }
 
-// lastWarning returns the message of an object's newest event with one of the reasons, unless it is older than since.
+// lastWarning returns the message of the object's newest event that has one of the given reasons. It ignores events
+// before the given time.
 func (e *engine) lastWarning(o Resource, since time.Time, reasons ...string) (message string) {
 	found, _ := events.among(e, o.GetNamespace(), indexKey{involved: o.GetUID()}, func(event *v1.Event) bool {
 		return event.InvolvedObject.UID == o.GetUID() && slices.Contains(reasons, event.Reason)

@@ -53,7 +53,7 @@ var (
 	validatingWebhooks = kind[Resource]{Group: admissionv1.GroupName, Kind: "ValidatingWebhookConfiguration"}
 )
 
-// surveyed lists the built-in kinds from which a survey starts. It also starts from all custom kinds.
+// surveyed lists the built-in kinds that Survey examines. Survey also examines all custom kinds.
 var surveyed = []schema.GroupKind{
 	nodes.groupKind(), namespaces.groupKind(), pods.groupKind(), services.groupKind(), claims.groupKind(), volumes.groupKind(),
 	deployments.groupKind(), replicaSets.groupKind(), statefulSets.groupKind(), daemonSets.groupKind(), jobs.groupKind(), cronJobs.groupKind(),
@@ -115,7 +115,7 @@ func (e *engine) rule(o Resource) verdict {
 		return e.binding(o, o.RoleRef, o.Subjects)
 	case *unstructured.Unstructured:
 		return e.custom(o)
-	case *v1.Namespace, *v1.LimitRange: // see Object
+	case *v1.Namespace, *v1.LimitRange: // func Object runs the checks for these kinds
 		return verdict{state: "is active"}
 	}
 	return verdict{state: "exists; this kind is checked only for a stuck deletion"}

@@ -15,11 +15,11 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
-// selection is what a label selector matches in a namespace.
+// selection holds the objects that a label selector matches in a namespace.
 type selection struct {
-	pods      []*v1.Pod  // that have not finished
-	workloads []Resource // whose pods would match; set only if there are no pods
-	nothing   bool       // it is known that neither exists
+	pods      []*v1.Pod  // matching pods that have not finished
+	workloads []Resource // workloads with a matching pod template; set only if no pod matches
+	nothing   bool       // true if it is certain that no pod or workload matches
 }
 
 func (e *engine) selectPods(namespace string, selector labels.Selector) (s selection) {
@@ -65,7 +65,7 @@ func selectorOf(s *metav1.LabelSelector) labels.Selector {
 	return selector
 }
 
-// selectsNothing returns the finding for a selector without matches, with the pod that comes closest.
+// selectsNothing returns the finding for a selector that matches no pods. The finding names the closest match, if any.
 func (e *engine) selectsNothing(namespace string, selector labels.Selector, severity explain.Severity) finding {
 	f := finding{
 		Reason: "NoMatchingPods", Severity: severity, What: "selects no pods",

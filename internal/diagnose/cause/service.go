@@ -87,7 +87,7 @@ func resolve(port v1.ServicePort, p *v1.Pod) int32 {
 	return explain.ResolvePort(port.TargetPort, port.Protocol, podspec.LongRunning(&p.Spec)...)
 }
 
-// targetPort checks that p, one of a Service's pods, accepts the connections to one of its ports.
+// targetPort checks that backend pod p accepts connections for the given Service port.
 func (e *engine) targetPort(s *v1.Service, port v1.ServicePort, p *v1.Pod, all []*v1.Pod) []finding {
 	number := resolve(port, p)
 	if number == 0 {
@@ -106,7 +106,7 @@ func (e *engine) targetPort(s *v1.Service, port v1.ServicePort, p *v1.Pod, all [
 	f.What, f.Because = failsOnPort(port), fmt.Sprintf("it forwards to port %d of pod %s\n%s", number, p.Name, f.Because)
 	switch {
 	case s.Spec.ClusterIP == v1.ClusterIPNone && f.Reason != explain.LoopbackOnly:
-		return nil // clients connect to the pods directly, and the port is often a placeholder
+		return nil // headless: clients connect to pods directly, and the port is often a placeholder
 	case f.Reason != explain.LoopbackOnly:
 		f.Severity = explain.After(explain.Patience, lastStart(p), e.Now, explain.Error)
 	}
@@ -158,7 +158,7 @@ func (e *engine) pendingLoadBalancer(s *v1.Service) finding {
 	return f
 }
 
-// backend examines the port of a Service to which another object sends requests. field names the reference.
+// backend examines a Service port that another object refers to. The field argument describes the referring field.
 func (e *engine) backend(namespace, name string, port networkingv1.ServiceBackendPort, field string) []finding {
 	s, _ := services.get(e, namespace, name)
 	if s == nil || s.Spec.Type == v1.ServiceTypeExternalName {
@@ -179,7 +179,7 @@ func (e *engine) backend(namespace, name string, port networkingv1.ServiceBacken
 		}}
 	}
 	for i := range found {
-		if found[i].Reason == scaledToZero.Reason { // requests fail because of it
+		if found[i].Reason == scaledToZero.Reason { // a backend with no replicas makes requests fail
 			found[i].Severity = explain.Warning
 		}
 	}

@@ -26,7 +26,7 @@ type Resource interface {
 type Kind struct {
 	schema.GroupKind
 	Namespaced bool
-	Custom     bool // it has no Go type in client-go
+	Custom     bool // true if client-go has no Go type for the kind
 }
 
 // List identifies the objects of a kind in one namespace or, with Namespace "", in the whole cluster.
@@ -35,11 +35,11 @@ type List struct {
 	Namespace string
 }
 
-// Snapshot is what is known about a cluster.
+// Snapshot holds the cluster state that has been fetched so far.
 type Snapshot struct {
 	Now       time.Time
 	Kinds     []Kind
-	Reports   map[types.UID]*explain.Report // what nodes and the scheduler know about pods
+	Reports   map[types.UID]*explain.Report // per-pod details from nodes and the scheduler
 	Listeners map[types.UID]control.Listeners
 	lists     map[List][]Resource
 }
@@ -67,14 +67,14 @@ func (s *Snapshot) list(l List) (objects []Resource, known bool) {
 	return objects, known
 }
 
-// Needs is what the rules looked for in a snapshot and did not find.
+// Needs lists the data that the rules requested but the snapshot does not contain yet.
 type Needs struct {
-	Lists     map[List]bool // false if the list would only improve a remedy
+	Lists     map[List]bool // true if the list is required, false if it only refines a remedy
 	Reports   []*v1.Pod
 	Listeners []*v1.Pod
 }
 
-// kind gives rules typed access to the snapshot, and records their needs.
+// kind gives rules typed access to the snapshot, and records missing lists in Needs.
 type kind[T Resource] schema.GroupKind
 
 func (k kind[T]) groupKind() schema.GroupKind { return schema.GroupKind(k) }
@@ -102,7 +102,7 @@ func (k kind[T]) list(e *engine, namespace string) (objects []T, known bool) {
 	return k.read(e, namespace, indexKey{}, true)
 }
 
-// hints is like list, for objects that only improve a remedy.
+// hints is like list, but marks the list as optional because it is used only to refine a remedy.
 func (k kind[T]) hints(e *engine, namespace string) []T {
 	objects, _ := k.read(e, namespace, indexKey{}, false)
 	return objects
@@ -113,7 +113,7 @@ func (k kind[T]) where(e *engine, namespace string, match func(T) bool) (objects
 	return k.among(e, namespace, indexKey{}, match)
 }
 
-// among is like where, but tries only the objects that have a key.
+// among returns the objects that are indexed under key and satisfy match.
 func (k kind[T]) among(e *engine, namespace string, key indexKey, match func(T) bool) (objects []T, known bool) {
 	objects, known = k.read(e, namespace, key, true)
 	return slices.DeleteFunc(objects, func(o T) bool { return !match(o) }), known

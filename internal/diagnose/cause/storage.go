@@ -46,7 +46,7 @@ func (e *engine) unboundClaim(c *v1.PersistentVolumeClaim) finding {
 	if !absent {
 		return e.provisioning(c, class)
 	}
-	if candidates, _ := e.candidates(c); len(candidates) > 0 { // static volumes need no class object
+	if candidates, _ := e.candidates(c); len(candidates) > 0 { // static volumes can bind without a StorageClass object
 		return e.staticBinding(c)
 	}
 	f := storageClasses.missing(e, "", name, "the claim's storageClassName")
@@ -56,7 +56,7 @@ func (e *engine) unboundClaim(c *v1.PersistentVolumeClaim) finding {
 	return f
 }
 
-// provisioning explains a claim that waits for the provisioner of its class, which is nil if unknown.
+// provisioning explains a claim that is waiting for dynamic provisioning. The class argument is nil if unknown.
 func (e *engine) provisioning(c *v1.PersistentVolumeClaim, class *storagev1.StorageClass) finding {
 	// An event about a missing class is outdated once the class exists.
 	if message := e.lastWarning(c, time.Time{}, "ProvisioningFailed"); message != "" && (class == nil || !strings.HasPrefix(message, "storageclass.")) {
@@ -83,7 +83,7 @@ func waitsForConsumer(c *v1.PersistentVolumeClaim, class *storagev1.StorageClass
 	return class != nil && ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer && c.Annotations[storagehelpers.AnnSelectedNode] == ""
 }
 
-// candidates returns the volume that a claim names, or else those of its class.
+// candidates returns the volume named by the claim's volumeName or, if that is unset, all volumes of the claim's class.
 func (e *engine) candidates(c *v1.PersistentVolumeClaim) (found []*v1.PersistentVolume, known bool) {
 	return volumes.where(e, "", func(pv *v1.PersistentVolume) bool {
 		return pv.Name == c.Spec.VolumeName || c.Spec.VolumeName == "" && storagehelpers.GetPersistentVolumeClass(pv) == storagehelpers.GetPersistentVolumeClaimClass(c)

@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
-// webhook is what mutating and validating webhooks have in common.
+// webhook holds the fields common to mutating and validating webhooks.
 type webhook struct {
 	name    string
 	service *admissionv1.ServiceReference
@@ -53,7 +53,7 @@ func (e *engine) webhookConfiguration(o Resource) verdict {
 	return v
 }
 
-// apiBackend examines a Service that the API server calls on behalf of a registration.
+// apiBackend examines the Service behind a webhook configuration or an APIService.
 func (e *engine) apiBackend(namespace, name string, port int32, registration Resource) []finding {
 	field := "the reference to it; if its application was uninstalled, run " + kubectl("delete", registration)
 	return e.backend(namespace, name, networkingv1.ServiceBackendPort{Number: port}, field)

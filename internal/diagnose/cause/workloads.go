@@ -80,7 +80,8 @@ func (e *engine) replicas(o Resource, ready, want int32, failure string) verdict
 	if ready >= want || hasError(v.findings) {
 		return v
 	}
-	// A node that rejects or evicts every replacement leaves only failed pods.
+	// Also examine the newest finished pod: if a node rejects or evicts every replacement, no active pod shows the
+	// cause.
 	if i := slices.IndexFunc(owned, finished); i >= 0 && e.Now.Sub(created(owned[i])) < time.Minute {
 		v.add(follow(e, owned[i])...)
 	}
@@ -140,7 +141,7 @@ func (e *engine) daemonSet(d *appsv1.DaemonSet) verdict {
 	f := finding{Reason: "NoEligibleNodes", Severity: e.settled(d, explain.Warning), What: "runs on no node"}
 	eligible, known := e.eligibleNodes(spec)
 	switch taints := blockingTaints(spec, eligible); {
-	case spec.NodeSelector[v1.LabelOSStable] == string(v1.Windows): // charts commonly include one
+	case spec.NodeSelector[v1.LabelOSStable] == string(v1.Windows): // Helm charts often include a Windows DaemonSet
 		f.Severity, f.Because = explain.Info, "it is for Windows nodes"
 	case known && len(eligible) == 0:
 		f.Severity, f.Because, f.Remedy = explain.Warning, unmatchedNodes(spec), labelANode

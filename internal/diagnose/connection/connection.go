@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/network/policy"
 )
 
-// Verdict reports whether the NetworkPolicies allow a connection, and which ones decide that.
+// Verdict reports whether a connection is allowed, and which NetworkPolicies determine the result.
 type Verdict struct {
 	From      string            `json:"from"`
 	To        string            `json:"to"`
@@ -28,8 +28,8 @@ type Verdict struct {
 	Other  *Verdict `json:"other,omitempty"`
 }
 
-// Explain evaluates all NetworkPolicies for a connection. from and to are each a pod name, optionally with a namespace,
-// or an IP address; to may also have a port.
+// Explain evaluates all NetworkPolicies for a connection. The source and destination are each [NAMESPACE/]POD or an IP
+// address. The destination may also have a port.
 func Explain(ctx context.Context, access *connect.Cluster, namespace, from, to string) (*Verdict, error) {
 	if err := access.RequireAPI(); err != nil {
 		return nil, err

@@ -51,8 +51,8 @@ func findEndpoint(ctx context.Context, api kubernetes.Interface, namespace, name
 	return endpoint{policy.PeerOf(pod, ns.Labels), namespace + "/" + name}, nil
 }
 
-// findAddress returns the endpoint with an address. A Service IP is rejected, because policies apply to the
-// pod behind it.
+// findAddress returns the endpoint for an IP address. It rejects Service IPs other than the cluster DNS, because
+// policies apply to the backend pods.
 func findAddress(ctx context.Context, api kubernetes.Interface, addr netip.Addr) (endpoint, error) {
 	services, err := api.CoreV1().Services(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 // its duration, so that a 200 ms start stays visible in a history of days.
 type axis struct {
 	times   []time.Time // event times in ascending order, including both ends of the axis
-	offsets []float64   // columns from the left, one for each time
+	offsets []float64   // column position of each entry in times
 	width   int
 }
 
@@ -69,7 +69,7 @@ func (a axis) at(column int) time.Time {
 	return a.times[len(a.times)-1]
 }
 
-// ruler returns a line of ticks, and a line with the times since the beginning below them.
+// ruler returns a line of tick marks, and a line that labels each tick with the elapsed time.
 func (a axis) ruler(s Style) (ticks, labels string) {
 	line, tick := '-', '+'
 	if s.Unicode {

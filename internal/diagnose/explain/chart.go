@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// symbol is how a kind of span is drawn in the chart. If several fall in one column, the last in symbols wins.
+// symbol describes how a kind of span is drawn. If spans overlap in a column, the kind listed last in symbols is drawn.
 type symbol struct {
 	kind           string
 	unicode, ascii rune
@@ -36,7 +36,7 @@ var symbols = []symbol{
 	{"release", '·', '.', dim, ""},
 }
 
-// phaseSymbols are the symbols of the pod's phases, in its own lane.
+// phaseSymbols maps pod phases to the symbols drawn in the pod's row of the chart.
 var phaseSymbols = map[string]symbol{
 	"Admitting":    {unicode: '·', ascii: '.', color: dim},
 	"Preparing":    {unicode: '▒', ascii: ':', color: blue},

@@ -11,7 +11,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// WantedLogs returns the containers whose logs a diagnosis can use, each with whether it needs the previous instance.
+// WantedLogs returns the containers whose logs would help a diagnosis. The map value is true if the log of the previous
+// instance is needed.
 func WantedLogs(pod *v1.Pod, now time.Time) map[string]bool {
 	previous := map[string]bool{}
 	for _, s := range statuses(pod) {
@@ -19,7 +20,7 @@ func WantedLogs(pod *v1.Pod, now time.Time) map[string]bool {
 		case restartedRecently(s, now):
 			previous[s.Name] = true
 		case !s.Ready && (s.State.Running != nil || lastExit(s) != nil):
-			previous[s.Name] = false // for a waiting container, the node serves the last instance
+			previous[s.Name] = false // for a waiting container, the node returns the last instance's log anyway
 		}
 	}
 	return previous
@@ -48,7 +49,7 @@ func describeExit(t *v1.ContainerStateTerminated) string {
 	return strings.TrimPrefix(fmt.Sprintf("%s, exit code %d", informativeReason(t.Reason), t.ExitCode), ", ")
 }
 
-// stopCodes are the exit codes that a shutdown or reboot of the node also causes.
+// stopCodes are exit codes that may result from a node shutdown or reboot rather than a crash.
 var stopCodes = []int32{0, 137, 143, 255}
 
 // restarts explains crashed containers that are not in back-off at this moment.
@@ -76,13 +77,13 @@ func (a *Report) restarts() (out []Finding) {
 	return out
 }
 
-// killDecision returns the node's reason for stopping an instance, if that was a failed probe or hook.
+// killDecision returns the probe or hook failure for which the node stopped a container, or "" if there was none.
 func (a *Report) killDecision(container string, exit *v1.ContainerStateTerminated) string {
 	if a.Explanation == nil || exit == nil {
 		return ""
 	}
 	for _, e := range slices.Backward(a.Explanation.Log) {
-		during := e.At.After(exit.StartedAt.Time) && e.At.Before(exit.FinishedAt.Add(time.Second)) // the status has whole seconds
+		during := e.At.After(exit.StartedAt.Time) && e.At.Before(exit.FinishedAt.Add(time.Second)) // status times are truncated to seconds
 		switch {
 		case !during || e.Subject != container:
 		case e.What == "postStart hook failed":
@@ -96,14 +97,14 @@ func (a *Report) killDecision(container string, exit *v1.ContainerStateTerminate
 
 var probeKill = regexp.MustCompile(`^(liveness|startup) probe failed`)
 
-// explainExit corrects a finding whose exit code alone is misleading.
+// explainExit refines a crash finding when the real cause is a failed probe or hook, an OOM kill or a common mistake.
 func (a *Report) explainExit(f *Finding) {
 	c, exit := container(a.Pod, f.Subject), lastExit(a.status(f.Subject))
 	if c == nil {
 		return
 	}
 	decision := a.killDecision(c.Name, exit)
-	if f.Reason == ProbeKill { // it is being stopped now
+	if f.Reason == ProbeKill { // the container is still being stopped
 		decision = f.Because
 	}
 	switch {

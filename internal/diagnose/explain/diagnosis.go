@@ -11,14 +11,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// Diagnosis holds the root causes of what is wrong with one object, a namespace or the cluster.
+// Diagnosis holds the root causes of the problems with one object, a namespace or the cluster.
 type Diagnosis struct {
 	Object    Ref       `json:"object,omitzero"`     // zero unless one object was examined
-	State     string    `json:"state,omitempty"`     // of Object
+	State     string    `json:"state,omitempty"`     // summary of the object's state
 	Resource  string    `json:"resource,omitempty"`  // set if only the objects of one resource were examined
 	Namespace string    `json:"namespace,omitempty"` // "" for the cluster
 	Findings  []Finding `json:"findings"`
-	// Unchecked lists what could not be read. Findings may then be incomplete.
+	// Unchecked lists the data that could not be read. If it is not empty, Findings may be incomplete.
 	Unchecked []Unchecked `json:"unchecked,omitempty"`
 }
 

@@ -10,20 +10,20 @@ import (
 
 // Finding is a reason why an object does not work, or how a pod ended.
 type Finding struct {
-	Object   Ref       `json:"object,omitzero"`   // where the cause is; zero in a pod's Report for the pod itself
-	Subject  string    `json:"subject,omitempty"` // container; "" is the whole object
+	Object   Ref       `json:"object,omitzero"`   // the object at fault; in a pod's Report, zero means the pod itself
+	Subject  string    `json:"subject,omitempty"` // container name, or "" for the whole object
 	Reason   string    `json:"reason,omitempty"`  // the class of the cause, in CamelCase
 	Severity Severity  `json:"severity,omitempty"`
 	What     string    `json:"what"`
 	Because  string    `json:"because,omitempty"`
 	Since    time.Time `json:"since,omitzero"`
 	Until    time.Time `json:"until,omitzero"`
-	Log      []string  `json:"log,omitempty"` // the container's last lines
+	Log      []string  `json:"log,omitempty"` // the container's last log lines
 	Remedy   string    `json:"remedy,omitempty"`
-	Affects  []Effect  `json:"affects,omitempty"` // the nearest to the cause first
+	Affects  []Effect  `json:"affects,omitempty"` // affected objects, direct dependents first
 }
 
-// Reasons that rules refer to.
+// Values of Finding.Reason that the diagnosis rules check for.
 const (
 	Crash         = "Crash"
 	DoesNotFit    = "DoesNotFit"
@@ -42,7 +42,7 @@ const (
 	resizePending = "ResizePending"
 )
 
-// Effect is the state in which a cause leaves another object.
+// Effect describes how a finding affects another object.
 type Effect struct {
 	Object Ref    `json:"object"`
 	What   string `json:"what"`
@@ -101,7 +101,7 @@ func After(wait time.Duration, since, now time.Time, severity Severity) Severity
 	return severity
 }
 
-// Enumerate joins the first few items with commas, and counts the others.
+// Enumerate joins the first few items with commas, and summarizes the rest as "and N more".
 func Enumerate(items []string) string {
 	const shown = 5
 	if len(items) > shown {
@@ -110,7 +110,7 @@ func Enumerate(items []string) string {
 	return strings.Join(items, ", ")
 }
 
-// Count returns a number with a noun in the singular or the regular plural.
+// Count formats a number and a noun, such as "1 pod" or "2 pods".
 func Count(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun

@@ -18,8 +18,8 @@ func pullFailed(s v1.ContainerStatus) bool {
 	return w != nil && (strings.Contains(w.Reason, "Image") || w.Reason == "RegistryUnavailable")
 }
 
-// compareImages points out that the node has the image that it cannot pull, or one with a similar name. The remedy for
-// the pull remains, because the user may really want the registry's image.
+// compareImages extends a pull failure finding if the node already has the image or a similarly named image. It keeps
+// the advice for fixing the pull, because the user may really want the registry's image.
 func (a *Report) compareImages(f *Finding) {
 	c := container(a.Pod, f.Subject)
 	if c == nil {
@@ -57,7 +57,8 @@ func parseTagged(image string) reference.NamedTagged {
 	return tagged
 }
 
-// similarImages returns the images that differ in their registry, their path or by a typo; or else those with another tag.
+// similarImages returns the images that differ from the wanted image only by registry, path or a typo. If there are
+// none, it returns the images with the same base name and a different tag.
 func similarImages(wanted reference.NamedTagged, images []string) []string {
 	var sameTag, otherTag []string
 	for _, image := range images {

@@ -14,10 +14,10 @@ import (
 var (
 	execFailed    = regexp.MustCompile(`exec: ("(?:[^"\\]|\\.)*"): .*(permission denied|not found in \$PATH|no such file or directory)`)
 	mountMismatch = regexp.MustCompile(`error mounting .* to rootfs at "([^"]+)".*not a directory`)
-	// The runtime logs this after it has found the command, so the missing file is another one.
+	// The runtime logs this error only after finding the command, so the missing file must be the interpreter.
 	noInterpreter = regexp.MustCompile(`^exec (\S+): no such file or directory$`)
 	wrongFormat   = regexp.MustCompile(`^exec \S+: exec format error$`)
-	// The formats of C and Go programs, nginx, Python and Node.js.
+	// These patterns cover the error formats of C and Go programs, nginx, Python and Node.js.
 	readOnlyWrite = regexp.MustCompile(`(?i)(?:^|[\s'"])(/[^\s:'"]+)['"]?(?::| failed \(30:) read-only file system|read-only file system(?::|, \w+) '(/[^']+)'`)
 	portInUse     = regexp.MustCompile(`(?i)address (already )?in use`)
 	localRefused  = regexp.MustCompile(`(?i)(127\.0\.0\.1|localhost|\[::1\]).*connection refused|ECONNREFUSED (127\.0\.0\.1|::1)`)
@@ -106,7 +106,7 @@ func memoryUnitMistake(p *v1.Pod) string {
 	return ""
 }
 
-// volumeAt returns the volume that provides a file of a container, or nil, and whether its mount is read-only.
+// volumeAt returns the volume that contains the given container path, or nil, and whether it is mounted read-only.
 func volumeAt(p *v1.Pod, c *v1.Container, file string) (volume *v1.Volume, readOnly bool) {
 	var name, deepest string
 	for _, m := range c.VolumeMounts {

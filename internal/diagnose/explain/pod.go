@@ -25,7 +25,7 @@ type Evidence struct {
 	Now time.Time
 	// StatusOnly is set if the node was not queried, or the user may not query it.
 	StatusOnly bool
-	Logs       map[string][]string // the last lines by container; see [WantedLogs]
+	Logs       map[string][]string // the last log lines of each container; see [WantedLogs]
 	Listeners  control.Listeners
 	Images     []string // the normalized tags of the node's images
 }
@@ -34,7 +34,7 @@ type Evidence struct {
 type Node struct {
 	Name    string   `json:"name"`
 	Reasons []string `json:"reasons"`
-	// Taints are those that keep the pod off the node.
+	// Taints lists the node's taints that the pod does not tolerate.
 	Taints []v1.Taint `json:"taints,omitempty"`
 }
 
@@ -143,7 +143,7 @@ func ended(pod *v1.Pod) []Finding {
 	for _, s := range statuses(pod) {
 		if t := s.State.Terminated; t != nil && (t.ExitCode != 0 || t.Message != "") {
 			severity := f.Severity
-			if t.ExitCode == 0 || pod.Status.Reason != "" { // the node stopped it
+			if t.ExitCode == 0 || pod.Status.Reason != "" { // the container succeeded or was stopped by the node
 				severity = Info
 			}
 			out = append(out, Finding{

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/cluster/control"
 )
 
-// unready explains running containers that are not ready, by their probes.
+// unready explains which probe is keeping each running container from becoming ready.
 func (a *Report) unready() (out []Finding) {
 	if a.Pod.Status.Phase != v1.PodRunning && a.Pod.Status.Phase != v1.PodPending {
 		return nil
@@ -34,7 +34,7 @@ func (a *Report) unready() (out []Finding) {
 		if failed {
 			a.checkProbePort(&f, c, probe)
 		}
-		// A startup probe is expected to fail until the node stops the container.
+		// Only readiness failures become errors. Startup probe failures are normal until the node kills the container.
 		if kind == "Readiness" && (failed || a.Explanation == nil) && a.Pod.DeletionTimestamp == nil {
 			firstResult := (time.Duration(probe.InitialDelaySeconds) + time.Duration(probe.PeriodSeconds)) * time.Second
 			f.Severity = After(firstResult+Patience, s.State.Running.StartedAt.Time, a.Now, Error)
@@ -58,7 +58,7 @@ func probed(s v1.ContainerStatus, kind string, probe *v1.Probe, e *control.Expla
 	f.Because = its + " has no result yet"
 	for _, span := range e.Spans {
 		if span.Lane == s.Name && span.Kind == "ready" && span.To.After(f.Since) {
-			f.Since = span.To // it was ready before
+			f.Since = span.To // count from when the container was last ready
 		}
 	}
 	for _, p := range e.Probes {
@@ -92,7 +92,7 @@ func (a *Report) checkProbePort(f *Finding, c *v1.Container, probe *v1.Probe) {
 		return
 	}
 	if a.status(c.Name).State.Running == nil {
-		return // the sockets belong to other containers
+		return // the container is not running, so any sockets belong to other containers
 	}
 	if closed, found := CheckPort(a.Listeners, v1.ProtocolTCP, port, "the probe's port"); found {
 		f.Because += "\n" + closed.Because
@@ -102,7 +102,7 @@ func (a *Report) checkProbePort(f *Finding, c *v1.Container, probe *v1.Probe) {
 	}
 }
 
-// loopbackOnly notes a ready pod that listens, but that no other pod can connect to.
+// loopbackOnly reports a ready pod that listens only on loopback addresses, which other pods cannot reach.
 func (a *Report) loopbackOnly() []Finding {
 	sockets := a.Listeners[string(v1.ProtocolTCP)]
 	if len(sockets) == 0 || readiness(a.Pod) != "ready" || slices.ContainsFunc(sockets, func(s netip.AddrPort) bool { return !s.Addr().IsLoopback() }) {
@@ -128,8 +128,8 @@ func ResolvePort(port intstr.IntOrString, protocol v1.Protocol, containers ...v1
 	return 0
 }
 
-// CheckPort returns the Reason, Because and Remedy for a port that is known to be closed at a pod's address. field names
-// the setting that refers to the port.
+// CheckPort reports whether a port is known to be closed on the pod's IP address. If so, the finding has Reason,
+// Because and Remedy set. The field argument describes the setting that refers to the port.
 func CheckPort(listeners control.Listeners, protocol v1.Protocol, port int32, field string) (f Finding, closed bool) {
 	sockets, known := listeners[string(protocol)]
 	var loopback netip.AddrPort

@@ -9,7 +9,8 @@ import (
 
 const freeDiskSpace = "free disk space on the node, or lower evictionHard in its settings; `proa doctor` on the node shows the free space"
 
-// conditionTaints are the taints that the cluster sets for a node's condition. A toleration would not make the pod run.
+// conditionTaints describes the taints that reflect node conditions. Their remedies fix the node, because a toleration
+// would not make the pod run.
 var conditionTaints = map[string]struct{ meaning, remedy string }{
 	v1.TaintNodeDiskPressure:       {"is low on disk space", freeDiskSpace},
 	v1.TaintNodeMemoryPressure:     {"is low on memory", "free memory on the node; until then it accepts only pods with resource requests"},
@@ -19,8 +20,8 @@ var conditionTaints = map[string]struct{ meaning, remedy string }{
 	v1.TaintNodeNetworkUnavailable: {"has no pod network", "`proa doctor` on the node shows why it has no pod network"},
 }
 
-// explainTaints returns a suffix for the node's reasons that names its taints, and the remedy if one of them stands for
-// a condition.
+// explainTaints returns a list of the node's taints, to append to the scheduler's reasons. It also returns a remedy if
+// one of the taints reflects a node condition.
 func explainTaints(n Node) (because, remedy string) {
 	var named []string
 	for _, t := range n.Taints {
@@ -36,7 +37,7 @@ func explainTaints(n Node) (because, remedy string) {
 	return ": " + strings.Join(named, ", "), remedy
 }
 
-// ConditionTaint returns what a taint that stands for a node's condition means, and its remedy. Both are "" for other keys.
+// ConditionTaint returns the meaning and remedy of a node condition taint. Both are "" for other taint keys.
 func ConditionTaint(key string) (meaning, remedy string) {
 	return conditionTaints[key].meaning, conditionTaints[key].remedy
 }

@@ -28,7 +28,7 @@ func (a *Report) waits() (waits []control.Wait) {
 	return waits
 }
 
-// waitOfStatus describes a waiting container in the node agent's words.
+// waitOfStatus describes a waiting container in the same format as the node agent's control.Wait messages.
 func waitOfStatus(s v1.ContainerStatus) string {
 	w := s.State.Waiting
 	switch exit := lastExit(s); {

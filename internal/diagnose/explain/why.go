@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// Why writes the answer as text, including at most the last limit decisions.
+// Why writes the report as text. The limit argument caps the number of recent node decisions shown.
 func (a *Report) Why(w io.Writer, s Style, now time.Time, limit int) {
 	fmt.Fprintln(w, s.paint(bold, printable.Line(a.headline(now))))
 	for _, f := range a.Findings {
@@ -69,7 +69,7 @@ func grace(pod *v1.Pod) time.Duration {
 	return 0
 }
 
-// began returns the time when the node accepted the pod, or else its creation.
+// began returns the pod's start time or, if that is unset, its creation time.
 func began(pod *v1.Pod) time.Time {
 	if pod.Status.StartTime != nil {
 		return pod.Status.StartTime.Time
@@ -91,7 +91,7 @@ func (a *Report) namespace() string {
 	return a.Pod.Namespace
 }
 
-// subject names what the finding is about, for a reader who assumes the given namespace.
+// subject returns the display name of the finding's object, omitting its namespace if it equals the given namespace.
 func (f Finding) subject(namespace string) string {
 	switch {
 	case f.Object == Ref{}:
@@ -126,8 +126,8 @@ func (f Finding) write(w io.Writer, s Style, now time.Time, namespace string) {
 	}
 }
 
-// indented prepares a message for printing below a finding. Its later lines are indented too, so that
-// they cannot pose as other findings.
+// indented escapes a message for printing below a finding. It indents continuation lines, so that they cannot be
+// mistaken for other findings.
 func indented(message string) string {
 	return strings.ReplaceAll(printable.Block(strings.TrimRight(message, "\r\n")), "\n", "\n    ")
 }

@@ -32,8 +32,7 @@ type Network interface {
 // Checker runs one check at a time, because all checks use the same sandbox IDs.
 type Checker struct{ mu sync.Mutex }
 
-// connectTimeout bounds one connection attempt. Linux sends a lost SYN again
-// after 1 s and after 3 s.
+// connectTimeout limits one connection attempt. It allows for Linux's SYN retransmissions after 1 s and 3 s.
 const connectTimeout = 4 * time.Second
 
 // Run attaches two network namespaces to the pod network and tries the connections that pods need. The error lists the
@@ -44,7 +43,7 @@ func (c *Checker) Run(ctx context.Context, network Network, saved config.Cluster
 	defer c.mu.Unlock()
 	var pods [2]testPod
 	for i := range pods {
-		// The names are fixed, so the next check reuses those of an interrupted one.
+		// Fixed sandbox names let the next check reuse anything left behind by an interrupted check.
 		detach, err := pods[i].attach(ctx, network, fmt.Sprintf("network-check-%d", i))
 		if err != nil {
 			return err
@@ -137,12 +136,12 @@ func (p *testPod) attach(ctx context.Context, n Network, name string) (detach fu
 		return nil, err
 	}
 	return func() {
-		_ = n.Detach(context.WithoutCancel(ctx), name) // the next check detaches it again
+		_ = n.Detach(context.WithoutCancel(ctx), name) // on failure, the next check retries the detach
 		p.namespace.Close()
 	}, nil
 }
 
-// inside calls do in the pod's network namespace. Sockets that it opens stay in that namespace.
+// inside runs the callback in the pod's network namespace. Sockets opened by the callback stay in that namespace.
 func (p *testPod) inside(do func() error) error {
 	return onOwnThread(func() error {
 		if err := netns.Set(p.namespace); err != nil {
@@ -160,9 +159,8 @@ func (p *testPod) listen(addr netip.Addr) (l net.Listener, err error) {
 	return l, err
 }
 
-// onOwnThread calls do, which may enter another network namespace, on a dedicated thread. It restores
-// the namespace afterwards: the thread may be the main one, which never exits and whose namespace
-// /proc/PID/ns/net shows.
+// onOwnThread runs the callback on a dedicated thread, then restores the thread's network namespace. The restore is
+// needed because the thread may be the main thread, which never exits and determines /proc/PID/ns/net.
 func onOwnThread(do func() error) error {
 	return osthread.Do(func() error {
 		own, err := netns.Get()

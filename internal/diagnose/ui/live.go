@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// resources are what the page lists, with their paths in the API.
+// resources lists the resources shown on the page, with their API group paths.
 var resources = []struct{ name, group string }{
 	{"nodes", "/api/v1"},
 	{"pods", "/api/v1"},

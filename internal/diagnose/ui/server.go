@@ -26,10 +26,11 @@ var embedded embed.FS
 type Config struct {
 	API       *rest.Config // the API server, and the credentials that the page uses
 	Namespace string       // shown if the user may not list all namespaces
-	// Explain returns the diagnosis of the pods with a name, which is sent to the page as JSON. It must use the same
-	// credentials as API.
+	// Explain returns the diagnosis of the named pod, which is sent to the page as JSON. It must use the same
+	// credentials as the API field.
 	Explain func(ctx context.Context, namespace, name string) (any, error)
-	// Diagnose is like Explain for any other object, given as its resource and name, or for the cluster if object is empty.
+	// Diagnose is like Explain for other objects. The object argument is {resource, name}, or empty for the whole
+	// cluster.
 	Diagnose func(ctx context.Context, namespace string, object []string) (any, error)
 }
 
@@ -108,7 +109,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func serveJSON(respond func(context.Context, url.Values) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// client-go would log every read that the browser cancels by leaving a page.
+		// Discard client-go's logs, which would report every request that the browser cancels when it leaves a page.
 		report, err := respond(klog.NewContext(r.Context(), klog.Logger{}), r.URL.Query())
 		if err != nil {
 			writeError(w, err)

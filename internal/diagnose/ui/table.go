@@ -20,7 +20,7 @@ const asTable = "application/json;as=Table;g=meta.k8s.io;v=v1"
 // listChunk is the page size of list requests.
 const listChunk = 500
 
-// row is an object as the page lists it.
+// row is one object in a table on the page.
 type row struct {
 	UID       string    `json:"uid"`
 	Namespace string    `json:"namespace,omitempty"`
@@ -76,7 +76,7 @@ func (t *table) rows() []row {
 	return rows
 }
 
-// change is an update to one resource's rows. The page applies its fields in order.
+// change is an update to one resource's rows. The browser applies the fields in declaration order.
 type change struct {
 	Resource string   `json:"resource"`
 	Columns  []string `json:"columns,omitempty"` // starts a new list, replacing all earlier rows

@@ -32,14 +32,15 @@ func discover(ctx context.Context, config *rest.Config) (all catalog, err error)
 		return nil, err
 	}
 	lists, err := discovery.ServerPreferredResourcesWithContext(ctx, client)
-	if err != nil && !discovery.IsGroupDiscoveryFailedError(err) { // the rule for APIServices reports failed groups
+	// Groups that fail discovery are reported later, when APIServices are diagnosed.
+	if err != nil && !discovery.IsGroupDiscoveryFailedError(err) {
 		return nil, fmt.Errorf("query the API server: %w", err)
 	}
 	for _, list := range lists {
 		gv, _ := schema.ParseGroupVersion(list.GroupVersion)
 		slices.SortFunc(list.APIResources, func(a, b metav1.APIResource) int { return cmp.Compare(a.Name, b.Name) })
 		for _, r := range list.APIResources {
-			if slices.Contains(r.Verbs, "list") && slices.Contains(r.Verbs, "delete") { // metrics and reviews are not stored
+			if slices.Contains(r.Verbs, "list") && slices.Contains(r.Verbs, "delete") { // skip virtual resources, such as metrics
 				r.Group, r.Version = gv.Group, gv.Version
 				all = append(all, r)
 			}
@@ -80,8 +81,8 @@ func kindOf(r *metav1.APIResource) cause.Kind {
 	return cause.Kind{GroupKind: gvkOf(r).GroupKind(), Namespaced: r.Namespaced, Custom: !scheme.Scheme.Recognizes(gvkOf(r))}
 }
 
-// read returns the named object of a resource or, for name "", all of them. Of Secrets and ConfigMaps it requests only
-// the metadata, and of events only warnings.
+// read returns the named object, or all objects of the resource if name is "". It fetches only the metadata of Secrets
+// and ConfigMaps, and lists only Warning events.
 func (s *session) read(ctx context.Context, r *metav1.APIResource, namespace, name string) ([]cause.Resource, error) {
 	prefix, metadata := path.Join("/apis", r.Group, r.Version), "PartialObjectMetadataList"
 	if r.Group == "" {
@@ -103,7 +104,7 @@ func (s *session) read(ctx context.Context, r *metav1.APIResource, namespace, na
 	result := request.SetHeader("Accept", accept).Do(ctx)
 	body, err := result.Raw()
 	if err != nil {
-		return nil, result.Error() // it has the server's message
+		return nil, result.Error() // unlike err, this includes the server's message
 	}
 	return decode(decoder, body, gvkOf(r), name == "")
 }

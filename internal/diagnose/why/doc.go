@@ -1,9 +1,9 @@
-// Package why reads what the API, the scheduler and the nodes know, for `proa why` and `proa ui`. Packages cause and
-// explain derive the findings and render them.
+// Package why collects data from the API server, the scheduler and the nodes for `proa why` and `proa ui`. Packages
+// cause and explain derive the findings and render them.
 //
-//	question.go  what a command's arguments refer to
-//	catalog.go   the cluster's resources, and reading them
-//	session.go   the loop that fills a snapshot with what package cause needs
-//	pod.go       the history of the pods with a name
+//	question.go  resolves a command's arguments to objects
+//	catalog.go   API discovery and reads
+//	session.go   the loop that fetches the data that package cause requests
+//	pod.go       reports for current and recently deleted pods
 //	evidence.go  a pod's logs and sockets, and its node's images
 package why

@@ -17,14 +17,15 @@ import (
 	"github.com/proa-project/proa/internal/sys/printable"
 )
 
-// Limits of the log that a finding quotes.
+// Size limits for the log excerpt in a finding.
 const (
 	logLines     = 10
 	logLineBytes = 400
 	logBytes     = 1 << 20
 )
 
-// addEvidence reads what can make a pod's findings more specific. Whatever fails stays unknown. api may be nil.
+// addEvidence adds the pod's listening sockets, its logs and its node's images to the report, ignoring errors. If api
+// is nil, only the sockets are added.
 func addEvidence(ctx context.Context, cluster *connect.Cluster, api kubernetes.Interface, report *explain.Report) {
 	report.Now = time.Now()
 	p := report.Pod
@@ -53,7 +54,7 @@ func addEvidence(ctx context.Context, cluster *connect.Cluster, api kubernetes.I
 	}
 }
 
-// colors matches the escape sequences of colored logs. Renderers escape all others.
+// colors matches ANSI color sequences, which are stripped from logs. Other control sequences are escaped when printed.
 var colors = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 func splitLog(log string) (lines []string) {

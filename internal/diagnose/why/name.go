@@ -2,7 +2,7 @@ package why
 
 import "strings"
 
-// ParsePodName returns namespace and name of the pod that arg names: POD, NAMESPACE/POD, or pod/POD as kubectl prints it.
+// ParsePodName parses an argument of the form POD, NAMESPACE/POD or pod/POD into a namespace and a name.
 func ParsePodName(namespace, arg string) (ns, name string) {
 	kind, rest, ok := strings.Cut(arg, "/")
 	switch {

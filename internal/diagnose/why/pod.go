@@ -21,7 +21,7 @@ const schedulerLease = "kube-scheduler"
 
 var errNoPod = errors.New("not found")
 
-// Pod returns the findings for the pods that a command's argument names, or an error if there are none.
+// Pod returns reports for the current and recently deleted pods named by arg, or an error if there are none.
 func Pod(ctx context.Context, a *connect.Cluster, namespace, arg string) ([]*explain.Report, error) {
 	namespace, name := ParsePodName(namespace, arg)
 	reports, err := collect(ctx, a, namespace, name)
@@ -47,7 +47,8 @@ func PodFromAPI(ctx context.Context, cluster *connect.Cluster, namespace, name s
 	return reports, err
 }
 
-// complete sets the findings of reports. If the API server responds, they include causes in other objects.
+// complete computes the findings of each report. If the API server is reachable, it also looks for causes in other
+// objects.
 func complete(ctx context.Context, a *connect.Cluster, reports []*explain.Report) {
 	bounded, cancel := context.WithTimeout(ctx, connect.Timeout)
 	defer cancel()
@@ -67,8 +68,8 @@ func complete(ctx context.Context, a *connect.Cluster, reports []*explain.Report
 	}
 }
 
-// collect gathers what the API, the scheduler and the nodes know about the pods with a name: the existing one, and
-// deleted ones of the last hour. Other nodes that don't respond, or that the user may not query, are skipped.
+// collect queries the API server, the scheduler and the nodes about the named pod, including pods of that name deleted
+// in the last hour. It skips remote nodes that are unreachable or that the user may not query.
 func collect(ctx context.Context, a *connect.Cluster, namespace, name string) ([]*explain.Report, error) {
 	pod, err := getPod(ctx, a, namespace, name)
 	if err != nil {
@@ -114,7 +115,7 @@ func getPod(ctx context.Context, a *connect.Cluster, namespace, name string) (*v
 	return pod, err
 }
 
-// otherNodes returns the names of the other nodes that may know the pod: the one it is bound to, or all if it was deleted.
+// otherNodes returns the remote nodes to query about a pod: its assigned node, or all nodes if the pod was deleted.
 func otherNodes(ctx context.Context, a *connect.Cluster, pod *v1.Pod) (names []string) {
 	switch {
 	case a.API == nil:
@@ -126,8 +127,8 @@ func otherNodes(ctx context.Context, a *connect.Cluster, pod *v1.Pod) (names []s
 	return slices.DeleteFunc(names, func(n string) bool { return n == a.LocalStatus.Node })
 }
 
-// rejectingNodes asks the scheduler on which nodes an unscheduled pod does not fit, and why. If it does not respond,
-// the pod's condition still summarizes the reasons.
+// rejectingNodes asks the scheduler why an unscheduled pod does not fit on each node. Errors are ignored, because the
+// PodScheduled condition also summarizes the reasons.
 func rejectingNodes(ctx context.Context, a *connect.Cluster, namespace, name string) (nodes []explain.Node) {
 	lease, err := a.API.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, schedulerLease, metav1.GetOptions{})
 	if err != nil || lease.Spec.HolderIdentity == nil || *lease.Spec.HolderIdentity == "" {
@@ -147,7 +148,7 @@ func addTaints(ctx context.Context, a *connect.Cluster, pod *v1.Pod, nodes []exp
 	}
 	list, err := a.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return // the reasons remain
+		return // report the scheduler's reasons without the taints
 	}
 	taints := map[string][]v1.Taint{}
 	for i := range list.Items {

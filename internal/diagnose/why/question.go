@@ -18,17 +18,18 @@ import (
 	"github.com/proa-project/proa/internal/diagnose/explain"
 )
 
-// Question is what a user asks about.
+// Question specifies the objects to diagnose.
 type Question struct {
 	// Args is empty, POD, NAMESPACE/POD, KIND, KIND/NAME, or KIND and NAME.
 	Args []string
-	// Namespace is "" if the user gave none. Names are then looked up in "default", and surveys cover the cluster.
+	// Namespace is "" if the user gave none. Named objects are then looked up in "default", and queries without a name
+	// cover all namespaces.
 	Namespace string
-	// Fallback is the namespace that a survey covers if the user may not list the whole cluster.
+	// Fallback is the namespace to examine if the user is not allowed to list pods in all namespaces.
 	Fallback string
 }
 
-// Answer has either the reports of the pods with a name, or the diagnosis of anything else.
+// Answer is the result of Ask. Pods is set for a question about one pod, and Diagnosis for any other question.
 type Answer struct {
 	Pods      []*explain.Report
 	Diagnosis *explain.Diagnosis
@@ -42,7 +43,8 @@ func (a Answer) MarshalJSON() ([]byte, error) {
 	return json.Marshal(a.Pods)
 }
 
-// Ask answers a question. A single argument that names an existing pod is never read as a kind.
+// Ask diagnoses the objects that q refers to. If a single argument matches both an existing pod and a kind, the pod
+// wins.
 func Ask(ctx context.Context, cluster *connect.Cluster, q Question) (Answer, error) {
 	kind, name, err := splitArgs(q.Args)
 	if err != nil {
@@ -67,7 +69,7 @@ func Ask(ctx context.Context, cluster *connect.Cluster, q Question) (Answer, err
 		}
 	}
 	var podErr error
-	if len(q.Args) == 1 { // this comes late, because finding a deleted pod queries every node
+	if len(q.Args) == 1 { // look for a deleted pod last, because doing so queries every node
 		if a, podErr = askPod(ctx, cluster, namespace, q.Args[0]); podErr == nil {
 			return a, nil
 		}
@@ -88,14 +90,15 @@ func askPod(ctx context.Context, cluster *connect.Cluster, namespace, arg string
 	return Answer{Pods: reports}, err
 }
 
-// mayBePod reports whether arg names an existing pod, or the API server is unavailable, so that only pods can be explained.
+// mayBePod reports whether arg should be treated as a pod name: either the pod exists, or the API server is unavailable
+// and only pods can be diagnosed.
 func mayBePod(ctx context.Context, cluster *connect.Cluster, namespace, arg string) bool {
 	namespace, name := ParsePodName(namespace, arg)
 	pod, err := getPod(ctx, cluster, namespace, name)
 	return cluster.API == nil || err == nil && pod != nil || err != nil && !apierrors.IsForbidden(err)
 }
 
-// splitArgs returns the two parts of A/B or of A B. Parts that are not given are "".
+// splitArgs splits arguments of the form "KIND/NAME" or "KIND NAME". Missing parts are returned as "".
 func splitArgs(args []string) (first, second string, err error) {
 	if len(args) == 0 {
 		return "", "", nil
@@ -120,7 +123,7 @@ func (s *session) object(ctx context.Context, r *metav1.APIResource, namespace, 
 	})
 }
 
-// survey diagnoses all objects of a resource or, if that is nil, everything.
+// survey diagnoses all objects of resource r, or of all resources if r is nil.
 func (s *session) survey(ctx context.Context, q Question, r *metav1.APIResource) (*explain.Diagnosis, error) {
 	var only *cause.Kind
 	if r != nil {
@@ -151,8 +154,8 @@ func (s *session) survey(ctx context.Context, q Question, r *metav1.APIResource)
 	return d, err
 }
 
-// suggest returns an error with the command for an object that the user may have meant, or nil. Without kinds, it tries
-// the common ones.
+// suggest returns a "did you mean" error if an object with a similar name exists, and nil otherwise. If no kinds are
+// given, it searches workloads, Services and pods.
 func (s *session) suggest(ctx context.Context, namespace, name string, kinds ...string) error {
 	if len(kinds) == 0 {
 		kinds = []string{"deployments", "statefulsets", "daemonsets", "cronjobs", "jobs", "services", "pods"}
@@ -174,7 +177,8 @@ func (s *session) suggest(ctx context.Context, namespace, name string, kinds ...
 	return nil
 }
 
-// ContextNamespace returns the namespace of a kubeconfig's current context, or "". For path "", it uses kubectl's default.
+// ContextNamespace returns the namespace of a kubeconfig's current context, or "". An empty path selects kubectl's
+// default kubeconfig.
 func ContextNamespace(path string) string {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath, rules.WarnIfAllMissing, rules.MigrationRules = path, false, nil

@@ -36,11 +36,11 @@ type session struct {
 	api     kubernetes.Interface
 	catalog catalog
 
-	// What has been requested. Nothing is requested twice.
+	// These sets record past requests, so that no request is repeated.
 	lists              sets.Set[cause.List]
 	reports, listeners sets.Set[types.UID]
 
-	mu         sync.Mutex // guards the rest while reads run
+	mu         sync.Mutex // guards the fields below during concurrent reads
 	snapshot   *cause.Snapshot
 	listErrors map[cause.List]error
 	nodeErrors map[string]error
@@ -69,7 +69,7 @@ func newSession(ctx context.Context, cluster *connect.Cluster) (*session, error)
 	}, nil
 }
 
-// settle calls decide, and reads what it needs, until there is nothing new to read.
+// settle alternates between calling decide and fetching the data that decide requests, until nothing new is requested.
 func settle[T any](ctx context.Context, s *session, decide func(*cause.Snapshot) (T, cause.Needs)) (T, cause.Needs) {
 	for {
 		result, needs := decide(s.snapshot)
@@ -82,7 +82,7 @@ func settle[T any](ctx context.Context, s *session, decide func(*cause.Snapshot)
 		for _, read := range reads {
 			g.Go(func() error { read(); return nil })
 		}
-		_ = g.Wait() // reads record their errors
+		_ = g.Wait() // each read stores its error in the session
 	}
 }
 
@@ -163,7 +163,7 @@ func (s *session) readListeners(ctx context.Context, p *v1.Pod) (err error) {
 	return err
 }
 
-// diagnose is like settle, and adds to the result what could not be read.
+// diagnose is like settle, but also lists the data that could not be fetched in the result's Unchecked field.
 func (s *session) diagnose(ctx context.Context, decide func(*cause.Snapshot) (*explain.Diagnosis, cause.Needs)) (*explain.Diagnosis, error) {
 	d, needs := settle(ctx, s, decide)
 	byReason := map[string][]string{}

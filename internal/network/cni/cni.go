@@ -14,7 +14,7 @@ import (
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 )
 
-// podLink is the name of the link in the pod.
+// podLink is the name of the pod's network interface.
 const podLink = "eth0"
 
 // Config configures a Network. All fields except Log are required unless noted.
@@ -25,7 +25,7 @@ type Config struct {
 	// PodCIDRs are the node's ranges of pod addresses, one per IP family, the primary one first. Plugins get them if
 	// their configuration has the capability ipRanges.
 	PodCIDRs []netip.Prefix
-	Log      *slog.Logger // nil = discard
+	Log      *slog.Logger // if nil, logs are discarded
 }
 
 // Network runs the plugins. Its methods may be called concurrently for different sandboxes.
@@ -52,7 +52,7 @@ type Port struct {
 	HostIP        string `json:"hostIP"`
 }
 
-// New returns the network. It runs no plugin.
+// New returns a Network. It does not run any CNI plugins.
 func New(c Config) (*Network, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -151,7 +151,7 @@ func (n *Network) runtimeConf(p Pod) libcni.RuntimeConf {
 	}
 }
 
-// ipRanges returns one set of ranges for each address that a pod gets.
+// ipRanges returns the argument of the CNI "ipRanges" capability, with one range set per pod CIDR.
 func ipRanges(pods []netip.Prefix) (sets [][]map[string]string) {
 	for _, p := range pods {
 		sets = append(sets, []map[string]string{{"subnet": p.String()}})
@@ -159,7 +159,7 @@ func ipRanges(pods []netip.Prefix) (sets [][]map[string]string) {
 	return sets
 }
 
-// addrs returns the addresses of the pod's link, those of the primary IP family first.
+// addrs returns the pod interface's addresses from a CNI result, with the primary IP family first.
 func (n *Network) addrs(result types.Result) (addrs []netip.Addr, err error) {
 	r, err := types100.GetResult(result)
 	if err != nil {

@@ -43,7 +43,7 @@ func (n *Network) configured(ctx context.Context) (*libcni.NetworkConfigList, er
 		return list, nil
 	}
 	if _, err := n.records.plugins(n.config.PluginDirs).ValidateNetworkList(ctx, list); err != nil {
-		text := strings.TrimSuffix(strings.TrimPrefix(err.Error(), "["), "]") // the library prints a list
+		text := strings.TrimSuffix(strings.TrimPrefix(err.Error(), "["), "]") // libcni formats its errors as a bracketed list
 		return nil, fmt.Errorf("CNI network %s in %s: %s", list.Name, path, text)
 	}
 	n.checked.bytes = list.Bytes
@@ -73,7 +73,7 @@ func firstNetwork(dir string) (list *libcni.NetworkConfigList, path string, err 
 	return list, path, nil
 }
 
-// singlePlugin reads a network of one plugin, the older form of the file.
+// singlePlugin reads a legacy single-plugin configuration file and converts it to a plugin list.
 func singlePlugin(path string) (*libcni.NetworkConfigList, error) {
 	conf, err := libcni.ConfFromFile(path) //nolint:staticcheck // other runtimes read these files too
 	if err != nil {

@@ -78,7 +78,7 @@ func (s records) write(r record) error {
 	return atomicfile.Write(s.path(r.Runtime.ContainerID), data, 0o600)
 }
 
-// all returns the records that can be read; the error names the others.
+// all returns every readable record, and a joined error for the unreadable records.
 func (s records) all() (all []record, err error) {
 	entries, err := os.ReadDir(s.dir)
 	if errors.Is(err, os.ErrNotExist) {

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// maxCached is the number of entries; beyond it a random one is evicted.
+	// maxCached is the maximum number of cache entries. When the cache is full, a random entry is evicted.
 	maxCached = 4096
-	// maxCachedSize limits the uncompressed size of an entry in bytes, because the domain's owner controls that size.
+	// maxCachedSize limits the uncompressed size of a cache entry, in bytes, because response sizes are untrusted.
 	maxCachedSize = 8 << 10
-	// maxPositive and maxNegative bound upstream's own TTLs (RFC 8767, RFC 2308).
+	// maxPositive and maxNegative cap how long positive and negative responses are cached (RFC 8767, RFC 2308).
 	maxPositive = 5 * time.Minute
 	maxNegative = 30 * time.Second
 )
@@ -30,7 +30,7 @@ type cachedAnswer struct {
 	since, expiry time.Time
 }
 
-// answerCache holds upstream's answers.
+// answerCache caches responses from upstream DNS servers.
 type answerCache struct {
 	mu      sync.Mutex
 	entries map[cacheKey]cachedAnswer
@@ -38,7 +38,7 @@ type answerCache struct {
 
 func newAnswers() *answerCache { return &answerCache{entries: map[cacheKey]cachedAnswer{}} }
 
-// get returns a copy with its TTLs reduced by the time it has been cached.
+// get returns a copy of the cached response, with its TTLs reduced by the entry's age.
 func (c *answerCache) get(k cacheKey, now time.Time) (*dns.Msg, bool) {
 	c.mu.Lock()
 	e, ok := c.entries[k]

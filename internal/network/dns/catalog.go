@@ -16,7 +16,8 @@ type Catalog interface {
 	Namespace(name string) bool
 	Service(namespace, name string) (*v1.Service, bool)
 	Slices(namespace, service string) []*discovery.EndpointSlice
-	// ServicesAt returns the services with this cluster IP, SlicesAt the slices with this endpoint.
+	// ServicesAt returns the Services with the given cluster IP. SlicesAt returns the EndpointSlices that contain the
+	// given address.
 	ServicesAt(netip.Addr) []*v1.Service
 	SlicesAt(netip.Addr) []*discovery.EndpointSlice
 }
@@ -24,7 +25,7 @@ type Catalog interface {
 // byAddress is the name of the indexes that this package adds to the shared informers.
 const byAddress = "dns.address"
 
-// informerCatalog is a Catalog on the shared informers.
+// informerCatalog is a Catalog backed by the shared informers.
 type informerCatalog struct {
 	namespaces corelisters.NamespaceLister
 	services   corelisters.ServiceLister

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// clients decides who may query the server. Any host with a route to the node can reach it, and would otherwise learn
-// the cluster's names and get an open resolver.
+// clients is the server's access control list. Without it, any host with a route to the node could look up cluster
+// names and use the server as an open resolver.
 type clients struct {
 	cluster     []netip.Prefix
 	foreignPods bool
@@ -33,7 +33,7 @@ func (c clients) allows(client net.Addr) bool {
 	return routes[0].Type == unix.RTN_LOCAL || c.foreignPods && leadsToContainers(routes[0])
 }
 
-// leadsToContainers reports whether a route ends on a kind of link that CNI plugins attach pods to.
+// leadsToContainers reports whether r is a direct route over a veth or bridge, as CNI plugins use for pods.
 func leadsToContainers(r netlink.Route) bool {
 	link, err := netlink.LinkByIndex(r.LinkIndex)
 	return err == nil && r.Gw == nil && (link.Type() == "veth" || link.Type() == "bridge")

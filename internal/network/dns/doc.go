@@ -2,14 +2,13 @@
 // Kubernetes DNS specification 1.1.0, and forwards all other queries to the resolvers that
 // the node itself uses.
 //
-// In: Services, EndpointSlices and Namespaces, by the shared informers; the
-// node's resolv.conf. Out: a resolver on UDP and TCP. State: a cache of upstream's
-// answers, in memory.
+// It reads Services, EndpointSlices and Namespaces from the shared informers, and upstream servers from the node's
+// resolv.conf. It serves UDP and TCP. Its only state is an in-memory cache of upstream responses.
 //
 //	query ─▶ Zone.Resolve (pure) ─ cluster name ──────────────▶ answer
 //	                 │                └─ ExternalName (CNAME) ─┐
 //	                 └─ other name ─▶ forwarder ─▶ cache ─▶ upstream
 //
-// Every node runs one, so names resolve while the control plane is down, and a query never
-// crosses the network (docs/adr/0005-own-resolver.md).
+// Every node runs its own resolver, so names resolve while the control plane is down, and queries for cluster names
+// never leave the node (docs/adr/0005-own-resolver.md).
 package dns

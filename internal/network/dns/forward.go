@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// attemptTimeout bounds one query to one upstream server, upstreamTimeout all of them
-	// together. A stub resolver waits 5 s for us (resolv.conf(5)).
+	// attemptTimeout limits one attempt against one upstream server. upstreamTimeout limits all attempts together, and
+	// is below the client's default timeout of 5 s (resolv.conf(5)).
 	attemptTimeout  = 2 * time.Second
 	upstreamTimeout = 4500 * time.Millisecond
 	// maxInFlight limits concurrent upstream queries; additional ones fail immediately.
@@ -28,7 +28,7 @@ var (
 	errTooMany    = errors.New("too many concurrent upstream queries")
 )
 
-// forwarder answers queries from upstream, with a cache.
+// forwarder forwards queries to upstream DNS servers and caches the responses.
 type forwarder struct {
 	servers *upstreams
 	answers *answerCache
@@ -76,7 +76,7 @@ func (f *forwarder) exchange(ctx context.Context, k cacheKey) (*dns.Msg, error) 
 	default:
 		return nil, errTooMany
 	}
-	// Other clients may still be waiting for this response after the first one is canceled.
+	// Detach from the first client's context, because other clients may be waiting for the same response.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), upstreamTimeout)
 	defer cancel()
 	servers := f.servers.get(f.now())
@@ -123,11 +123,11 @@ func exchangeWith(ctx context.Context, server netip.AddrPort, k cacheKey) (*dns.
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("ask %s: %w", server, err)
+		return nil, fmt.Errorf("query %s: %w", server, err)
 	case len(answer.Question) != 1 || !strings.EqualFold(answer.Question[0].Name, k.name) || answer.Question[0].Qtype != k.qtype:
 		return nil, fmt.Errorf("query %s: the response does not match the query", server)
 	case answer.Rcode == dns.RcodeServerFailure || answer.Rcode == dns.RcodeRefused:
-		return nil, fmt.Errorf("ask %s: %s", server, dns.RcodeToString[answer.Rcode])
+		return nil, fmt.Errorf("query %s: %s", server, dns.RcodeToString[answer.Rcode])
 	}
 	return answer, nil
 }

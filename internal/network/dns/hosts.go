@@ -11,14 +11,14 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 )
 
-// maxRecords exceeds what fits in a 64 KiB message, so a response that reaches it is truncated anyway.
+// maxRecords caps the records in a response. More would not fit in a 64 KiB DNS message anyway.
 const maxRecords = 4096
 
-// host is what a service's name resolves to: its cluster IP, or one address of an endpoint.
+// host is a resolution target of a Service name: either the Service's cluster IPs or a single endpoint address.
 type host struct {
 	name  string // fully qualified
 	addrs []netip.Addr
-	ports []hostPort // shared by the hosts of a slice
+	ports []hostPort // shared by all hosts from the same EndpointSlice
 }
 
 type hostPort struct {
@@ -47,7 +47,7 @@ func (z *Zone) hosts(n name, s *v1.Service) []host {
 	return all
 }
 
-// selects removes the ports that the name does not ask for.
+// selects returns the ports that match the port name and protocol in the query name.
 func (n name) selects(ports []hostPort) []hostPort {
 	return slices.DeleteFunc(ports, func(p hostPort) bool {
 		return n.port != "" && p.name != n.port || n.proto != "" && p.proto != n.proto
@@ -80,8 +80,7 @@ func portsOf(slice *discovery.EndpointSlice) (ports []hostPort) {
 	return ports
 }
 
-// endpointHosts returns the ready endpoints of a slice. One without a hostname is named by
-// its address.
+// endpointHosts returns the ready endpoints of a slice. An endpoint without a hostname is named after its IP address.
 func (z *Zone) endpointHosts(slice *discovery.EndpointSlice, ports []hostPort) (hosts []host) {
 	service := z.fqdn(serviceOf(slice), slice.Namespace)
 	for i := range slice.Endpoints {

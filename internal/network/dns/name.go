@@ -68,7 +68,7 @@ func parseService(labels []string) name {
 		}
 		return name{kind: endpointName, namespace: labels[2], service: labels[1], endpoint: labels[0]}
 	case 4:
-		// As with CoreDNS, the underscores are optional, and one alone matches every port or protocol.
+		// As in CoreDNS, the underscore prefixes are optional, and a bare "_" matches any port or protocol.
 		port, proto := strings.TrimPrefix(labels[0], "_"), strings.TrimPrefix(labels[1], "_")
 		return name{kind: portName, namespace: labels[3], service: labels[2], port: port, proto: proto}
 	}
@@ -92,7 +92,7 @@ func parsePod(labels []string) name {
 // parseAddressLabel parses an address whose dots or colons are written as dashes.
 func parseAddressLabel(label string) (netip.Addr, bool) {
 	if strings.Trim(label, "0123456789abcdef-") != "" {
-		return netip.Addr{}, false // ParseAddr would accept a zone
+		return netip.Addr{}, false // ParseAddr would accept an IPv6 zone suffix
 	}
 	if a, err := netip.ParseAddr(strings.ReplaceAll(label, "-", ".")); err == nil {
 		return a, true
@@ -101,13 +101,13 @@ func parseAddressLabel(label string) (netip.Addr, bool) {
 	return a, err == nil
 }
 
-// addressLabel writes an address as one label.
+// addressLabel encodes an IP address as a single DNS label, such as 10-42-0-7.
 func addressLabel(a netip.Addr) string {
 	if a.Is4() {
 		return strings.ReplaceAll(a.String(), ".", "-")
 	}
 	label := strings.ReplaceAll(a.String(), ":", "-")
-	if strings.HasSuffix(label, "-") { // a host name does not end in a dash
+	if strings.HasSuffix(label, "-") { // a hostname must not end in a dash
 		label += "0"
 	}
 	return label
@@ -141,7 +141,7 @@ func parseReverseName(labels []string) (netip.Addr, bool) {
 	if err != nil {
 		return netip.Addr{}, false
 	}
-	// Labels can contain any byte, so only the canonical spelling counts.
+	// DNS labels can contain arbitrary bytes, so reject names that are not in canonical reverse-lookup form.
 	if a.Is4() != (len(parts) == 4) || a.Zone() != "" || a.Is6() && slices.ContainsFunc(parts, func(p string) bool { return len(p) != 1 || p == ":" }) {
 		return netip.Addr{}, false
 	}

@@ -37,7 +37,7 @@ type Answer struct {
 	ExternalAlias string
 }
 
-// Resolve answers q. It returns false if the name is not the cluster's.
+// Resolve answers q. It returns false if the zone is not authoritative for the name.
 func (z *Zone) Resolve(q dns.Question) (Answer, bool) {
 	labels := dns.SplitDomainName(strings.ToLower(q.Name))
 	if below, ok := z.relativeLabels(labels); ok {
@@ -127,7 +127,8 @@ func (z *Zone) service(q dns.Question, n name, s *v1.Service, aliases int) Answe
 	}
 	hosts := z.hosts(n, s)
 	if len(hosts) == 0 {
-		return Answer{Rcode: dns.RcodeNameError} // per the specification, also for a headless Service without ready endpoints
+		// The specification also requires NXDOMAIN for a headless Service without ready endpoints.
+		return Answer{Rcode: dns.RcodeNameError}
 	}
 	if q.Qtype == dns.TypeSRV {
 		return z.ports(q, hosts)
@@ -139,9 +140,9 @@ func (z *Zone) service(q dns.Question, n name, s *v1.Service, aliases int) Answe
 	return z.addresses(q, addrs)
 }
 
-// alias answers with a CNAME for an ExternalName, and resolves its target if that is in the cluster. As with CoreDNS, an
-// IP address is served as an address record, and the name has no data for other types than A, AAAA, TXT and CNAME, or if
-// the chain loops or ends at a cluster name without such records.
+// alias answers a query for an ExternalName Service with a CNAME, and resolves in-cluster targets. As in CoreDNS, a
+// target that is an IP address is served as an address record. The response is empty (NODATA) if the query type is not
+// A, AAAA, TXT or CNAME, if the CNAME chain loops, or if an in-cluster target has no matching records.
 func (z *Zone) alias(q dns.Question, target string, aliases int) Answer {
 	if addr, err := netip.ParseAddr(target); err == nil {
 		return z.addresses(q, []netip.Addr{addr})
@@ -186,7 +187,8 @@ func (z *Zone) reverse(q dns.Question, addr netip.Addr) (Answer, bool) {
 	return a, true
 }
 
-// namesOf returns the service with this cluster IP, or else the ready endpoints of any service at the address.
+// namesOf returns the DNS name of the Service with this cluster IP or, if there is none, the names of the ready
+// endpoints with this address.
 func (z *Zone) namesOf(addr netip.Addr) (names []string) {
 	for _, s := range z.Catalog.ServicesAt(addr) {
 		names = append(names, z.fqdn(s.Name, s.Namespace))

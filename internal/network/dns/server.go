@@ -38,8 +38,8 @@ const (
 
 // Config configures a Server. All fields are required unless noted.
 type Config struct {
-	Addrs         []netip.Addr // the only addresses to listen on: this node's, one per IP family
-	ServiceIPs    []netip.Addr // cluster IPs by which pods reach it
+	Addrs         []netip.Addr // node addresses to listen on, one per IP family
+	ServiceIPs    []netip.Addr // cluster IPs of the DNS Service
 	Domain        string       // cluster domain
 	ClusterRanges []netip.Prefix
 	// ForeignPods is true if CNI plugins or an external runtime assign the pods' addresses, possibly outside ClusterRanges.
@@ -126,7 +126,7 @@ func (s *Server) close() {
 // because pods reach the server through the Service's DNAT.
 func listen(addr netip.Addr) (sockets, error) {
 	l, err := listenOn(netip.AddrPortFrom(addr, Port))
-	for range 10 { // a free UDP port need not be a free TCP port
+	for range 10 { // retry, because the chosen UDP port may be in use for TCP
 		if !errors.Is(err, syscall.EADDRINUSE) {
 			break
 		}
@@ -189,7 +189,7 @@ func (s *Server) Run(ctx context.Context) error {
 
 func (s *Server) serve(ctx context.Context, w dns.ResponseWriter, q *dns.Msg) {
 	if !s.queries.TryAcquire(1) {
-		return // the client retries
+		return // drop the query; the client will retry
 	}
 	defer s.queries.Release(1)
 	answer := new(dns.Msg).SetRcode(q, dns.RcodeRefused)

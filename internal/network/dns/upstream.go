@@ -16,7 +16,7 @@ const resolvConfPeriod = 2 * time.Second
 // upstreams are the resolvers in the node's resolv.conf.
 type upstreams struct {
 	path     string       // resolv.conf; loopback servers are queried too
-	excluded []netip.Addr // our own addresses: the node may use its cluster's resolver
+	excluded []netip.Addr // this server's own addresses, skipped to avoid forwarding loops
 
 	mu      sync.Mutex
 	checked time.Time

@@ -39,8 +39,8 @@ func New(t testing.TB, name string) (path string) {
 	return "/run/netns/" + name
 }
 
-// Inside calls do in the network namespace at path. Sockets that do opens stay in that namespace; goroutines that it
-// starts run outside it.
+// Inside runs the callback in the network namespace at path. Sockets opened by the callback stay in that namespace, but
+// goroutines started by it run outside the namespace.
 func Inside(path string, do func() error) error {
 	return away(func() error {
 		ns, err := netns.GetFromPath(path)

@@ -29,10 +29,10 @@ const (
 	OutsideAddr = "192.0.2.100"
 )
 
-// PodAddr is the IPv4 address of a pod by its number.
+// PodAddr returns the IPv4 address of the i-th pod.
 func PodAddr(i int) string { return fmt.Sprintf("10.42.0.%d", i+2) }
 
-// PodAddr6 is the IPv6 address of a pod by its number.
+// PodAddr6 returns the IPv6 address of the i-th pod.
 func PodAddr6(i int) string { return fmt.Sprintf("fd00:42::%d", i+2) }
 
 // NewNode creates a Node with the given number of pods. It is deleted when the test ends.
@@ -162,7 +162,7 @@ func hostRoutes(link string, addrs ...string) error {
 	return nil
 }
 
-// Within calls do in a namespace and fails the test if it returns an error.
+// Within runs the callback in the network namespace at path, and fails the test on error.
 func (n *Node) Within(path string, do func() error) {
 	n.Helper()
 	if err := Inside(path, do); err != nil {

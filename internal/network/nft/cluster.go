@@ -1,6 +1,6 @@
 package nft
 
-// Constants shared by the pod network and by the packet filter, which opens other firewalls for it.
+// Constants shared by package podnet and by package packetfilter, which allows pod traffic through host firewalls.
 const (
 	// VXLANPort is the IANA-assigned port. WireGuardPort is adjacent, so that one firewall rule covers both.
 	VXLANPort, WireGuardPort = 4789, 4790
@@ -8,7 +8,7 @@ const (
 	TunnelPeers = "peers"
 )
 
-// IsTunnelPort reports whether a UDP port of the hosts carries the traffic between nodes.
+// IsTunnelPort reports whether port is the UDP port of the VXLAN or WireGuard tunnel between nodes.
 func IsTunnelPort(port uint16) bool { return port == VXLANPort || port == WireGuardPort }
 
 // PodLinkPrefix returns the name prefix of a cluster's pod links. Link names are limited to 15 bytes.

@@ -13,8 +13,8 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// Key returns the kernel's form of a concatenation. Parts are netip.Addr, uint8
-// (a protocol), uint16 (a port) and uint32 (a number); each fills whole registers.
+// Key encodes a concatenated set key in the kernel's format. Each part is a netip.Addr, a uint8 (protocol), a uint16
+// (port) or a uint32, and is padded to a multiple of four bytes.
 func Key(parts ...any) string {
 	var b []byte
 	for _, p := range parts {
@@ -73,7 +73,7 @@ func typeNames(types []nftables.SetDatatype) string {
 	return strings.Join(names, " . ")
 }
 
-// describe prints a key or a value by its types.
+// describe formats an encoded set key or value as text, according to its data types.
 func describe(types []nftables.SetDatatype, data string) string {
 	texts := make([]string, len(types))
 	for i, t := range types {
@@ -111,7 +111,7 @@ func (v VerdictTarget) String() string {
 	return fmt.Sprint("verdict ", v.kind)
 }
 
-// Verdicts that rules and verdict maps give.
+// Verdicts for use in rules and verdict maps.
 var (
 	Accept = VerdictTarget{true, expr.VerdictAccept, ""}
 	Drop   = VerdictTarget{true, expr.VerdictDrop, ""}

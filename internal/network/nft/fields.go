@@ -22,7 +22,7 @@ type Family struct {
 	Table       nftables.TableFamily
 	Loopback    netip.Prefix
 	Address     nftables.SetDatatype
-	source      uint32 // offsets in the header
+	source      uint32 // offset of the source address in the IP header
 	destination uint32
 	unreachable map[Unreachable]uint8
 }
@@ -89,7 +89,7 @@ var (
 	}}
 )
 
-// load puts fields into the first registers, as a concatenation if there are several.
+// load returns the nft text and the expressions that load the fields into consecutive registers.
 func load(fields []Field) (text string, exprs []expr.Any) {
 	texts, register := make([]string, len(fields)), uint32(firstRegister)
 	for i, f := range fields {

@@ -10,8 +10,8 @@ import (
 	"github.com/google/nftables"
 )
 
-// Hash returns a name for the values. Tenants choose them, and objects with the same name are shared, so the hash is
-// cryptographic: nobody can construct the name of another tenant's set or chain.
+// Hash derives a set or chain name from the values. The values are user-controlled and objects with equal names are
+// shared, so a cryptographic hash is used to keep one tenant from forging the name of another tenant's object.
 func Hash(values ...any) string {
 	h := sha256.New()
 	fmt.Fprintln(h, values...)
@@ -43,8 +43,8 @@ func RangesOf(prefixes []netip.Prefix) []AddrRange {
 	return ranges
 }
 
-// RangeSet returns an interval set of the addresses in the ranges, which may overlap. The set is named by prefix and a
-// hash of its contents, so it is replaced as a whole and never modified.
+// RangeSet returns an interval set of the addresses in the ranges, which may overlap. The set's name is the given
+// prefix plus a hash of its contents, so the set is replaced as a whole and never modified.
 func (f *Family) RangeSet(prefix string, ranges []AddrRange) (Set, []Element) {
 	ranges = merged(ranges)
 	elements := make([]Element, 0, 2*len(ranges))
@@ -57,7 +57,7 @@ func (f *Family) RangeSet(prefix string, ranges []AddrRange) (Set, []Element) {
 	return Set{Name: prefix + Hash(ranges), Key: []nftables.SetDatatype{f.Address}, Interval: true}, elements
 }
 
-// merged returns sorted ranges of which none overlaps or touches another, as the kernel requires.
+// merged sorts the ranges and merges overlapping or adjacent ranges, as the kernel requires.
 func merged(ranges []AddrRange) (all []AddrRange) {
 	ranges = slices.Clone(ranges)
 	slices.SortFunc(ranges, func(a, b AddrRange) int { return a.First.Compare(b.First) })

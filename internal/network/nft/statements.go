@@ -49,8 +49,7 @@ func (f *Family) DNAT(mapName string, fields ...Field) Statement {
 	return Statement{"dnat to " + text + " map @" + mapName, append(exprs, f.dnatToRegisters(firstRegister))}
 }
 
-// RandomDNAT rewrites the destination to the address and port that a map gives for a random
-// number below count.
+// RandomDNAT rewrites the destination to a random entry of the named map, whose keys must be 0 to count-1.
 func (f *Family) RandomDNAT(mapName string, count uint32) Statement {
 	text, number := random(count)
 	return Statement{"dnat to " + text + " map @" + mapName, []expr.Any{
@@ -68,7 +67,7 @@ func (f *Family) DNATTo(to netip.AddrPort) Statement {
 	}}
 }
 
-// RandomVerdict gives the verdict that a map holds for a random number below count.
+// RandomVerdict applies a random entry of the named verdict map, whose keys must be 0 to count-1.
 func RandomVerdict(mapName string, count uint32) Statement {
 	text, number := random(count)
 	return Statement{text + " vmap @" + mapName, []expr.Any{number, &expr.Lookup{SourceRegister: firstRegister, IsDestRegSet: true, SetName: mapName}}}
@@ -78,15 +77,15 @@ func random(count uint32) (text string, number expr.Any) {
 	return fmt.Sprintf("numgen random mod %d", count), &expr.Numgen{Register: firstRegister, Modulus: count, Type: unix.NFT_NG_RANDOM}
 }
 
-// UpdateSet adds a field's value to a dynamic set, or restarts its timeout if it is there. If the set
-// is full, it stays as it is, and the rule's further statements are skipped.
+// UpdateSet adds a field's value to a dynamic set, or refreshes the timeout of an existing element. If the set is full,
+// nothing is added and the rest of the rule is skipped.
 func UpdateSet(set string, f Field, timeout time.Duration) Statement {
 	text, exprs := load([]Field{f})
 	return Statement{fmt.Sprintf("update @%s { %s timeout %ds }", set, text, int(timeout.Seconds())),
 		append(exprs, &expr.Dynset{SrcRegKey: firstRegister, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout})}
 }
 
-// dnatToRegisters rewrites the destination to an address and a port that lie in registers.
+// dnatToRegisters rewrites the destination to the address and port stored starting at the given register.
 func (f *Family) dnatToRegisters(register uint32) expr.Any {
 	return &expr.NAT{
 		Type: expr.NATTypeDestNAT, Family: uint32(f.Table), Specified: true,
@@ -158,12 +157,12 @@ func Established() Statement {
 	return Statement{"ct state established,related", flags(&expr.Ct{Key: expr.CtKeySTATE, Register: firstRegister}, expr.CtStateBitESTABLISHED|expr.CtStateBitRELATED)}
 }
 
-// Marked matches packets with a bit of their mark set.
+// Marked matches packets whose mark has the given bit set.
 func Marked(bit uint32) Statement {
 	return Statement{fmt.Sprintf("meta mark & %#x != 0", bit), flags(&expr.Meta{Key: expr.MetaKeyMARK, Register: firstRegister}, bit)}
 }
 
-// flags matches if one of the bits is set in the value that load puts into the first register.
+// flags evaluates the load expression and matches if the loaded value has any of the given bits set.
 func flags(load expr.Any, bits uint32) []expr.Any {
 	return []expr.Any{
 		load,
@@ -239,9 +238,9 @@ func TCPSyn() Statement {
 	)}
 }
 
-// ClampMSS lowers the maximum segment size of a SYN to what the routes in both directions can carry. It never raises it.
+// ClampMSS lowers the MSS option of a SYN packet to fit the route MTU in both directions. It never increases the MSS.
 func ClampMSS() Statement {
-	const maxSegment = 2 // the kind of the TCP option
+	const maxSegment = 2 // TCP option kind for MSS
 	return Statement{"tcp option maxseg size set rt mtu", []expr.Any{
 		&expr.Rt{Register: firstRegister, Key: expr.RtTCPMSS},
 		&expr.Byteorder{SourceRegister: firstRegister, DestRegister: firstRegister, Op: expr.ByteorderHton, Len: 2, Size: 2},

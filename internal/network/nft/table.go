@@ -25,21 +25,21 @@ var familyNames = map[nftables.TableFamily]string{
 	nftables.TableFamilyNetdev: "netdev", nftables.TableFamilyBridge: "bridge",
 }
 
-// Hook is where a base chain sees packets.
+// Hook specifies the netfilter hook and priority of a base chain.
 type Hook struct {
 	Type     nftables.ChainType
 	Number   nftables.ChainHook
 	Priority nftables.ChainPriority
 }
 
-// Chain is a list of rules. A chain without Hook is only reached by verdicts.
+// Chain is a list of rules. A chain without a Hook is reachable only through jump or goto.
 type Chain struct {
 	Name  string
 	Hook  *Hook
 	Rules []Rule
 }
 
-// Rule is a list of statements: each is evaluated if those before it matched.
+// Rule is a list of statements. Evaluation stops at the first statement that does not match.
 type Rule []Statement
 
 // Statement is a match or an action.
@@ -51,7 +51,7 @@ type Statement struct {
 // Set is a named set, map or verdict map. A set's definition must not change without a change of name.
 type Set struct {
 	Name     string
-	Key      []nftables.SetDatatype // more than one is a concatenation
+	Key      []nftables.SetDatatype // key type; multiple types form a concatenation
 	Value    []nftables.SetDatatype // value type of a map; nil for a set
 	Verdicts bool                   // true for a verdict map
 	Interval bool                   // elements are ranges; see RangeSet
@@ -70,15 +70,15 @@ type Element struct {
 	End     bool          // for interval sets: Key is the exclusive end of a range
 }
 
-// VerdictTarget is what happens to a packet. The zero value is no verdict.
+// VerdictTarget is an nftables verdict, such as accept, drop or goto. The zero value means no verdict.
 type VerdictTarget struct {
 	given bool // distinguishes the zero value from drop, which is 0 in the kernel
 	kind  expr.VerdictKind
 	chain string // target of goto and jump
 }
 
-// Change is a set of additions, replacements and deletions in a table. What it does not name
-// stays as it is. A nil value in a map deletes the object with that name.
+// Change is a set of additions, replacements and deletions in a table. Objects that are not listed are left unchanged.
+// A nil map value deletes the object with that name.
 type Change struct {
 	Table    TableID
 	Chains   map[string]*Chain

@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// DroppingChains returns the foreign base chains that can still drop pod traffic after openFirewalls: those on other
-// hooks, and those that run before the packet is marked.
+// DroppingChains returns the base chains of other firewalls that can drop pod traffic despite our accept rules. Such a
+// chain either uses a hook that openFirewalls does not cover, or runs before packets get nft.AcceptMark.
 func DroppingChains() ([]string, error) {
 	conn, err := nftables.New()
 	if err != nil {

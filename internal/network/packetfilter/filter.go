@@ -27,7 +27,7 @@ const (
 // Config configures a Filter.
 type Config struct {
 	ClusterID string // 8 hex digits; the suffix of every table name
-	NetNS     int    // descriptor of the network namespace; 0 = the process's own
+	NetNS     int    // network namespace file descriptor; 0 means the current namespace
 	Log       *slog.Logger
 }
 
@@ -39,7 +39,7 @@ type Filter struct {
 	mu     sync.Mutex // guards tables and serializes transactions
 	tables map[nft.TableID]*table
 
-	peersChanged chan struct{} // signals that other firewalls may need to admit new nodes
+	peersChanged chan struct{} // signals that host firewalls need updating for new tunnel peers
 	problem      atomic.Pointer[error]
 }
 
@@ -158,7 +158,7 @@ func (f *Filter) Run(ctx context.Context) error {
 		}
 		err = errors.Join(err, f.openFirewalls())
 		if err != nil && fmt.Sprint(f.Problem()) != err.Error() {
-			f.config.Log.Warn("The packet filter is not complete", "err", err)
+			f.config.Log.Warn("Failed to sync the packet filter rules", "err", err)
 		}
 		f.problem.Store(&err)
 		var retry <-chan time.Time

@@ -22,7 +22,7 @@ const (
 	firewalldPath  = "/org/fedoraproject/FirewallD1"
 	// trustedZone is built in and accepts everything, like the zone that Docker creates for its bridges.
 	trustedZone = "trusted"
-	// firewalldTimeout bounds a session. Calls wait while firewalld reloads.
+	// firewalldTimeout limits a D-Bus session, whose calls block while firewalld reloads.
 	firewalldTimeout = 15 * time.Second
 )
 
@@ -35,7 +35,7 @@ type firewalld struct {
 	clusterID string
 }
 
-// errNoFirewalld means that the owner of the table does not respond on the system bus.
+// errNoFirewalld means that firewalld is not reachable on the system bus.
 var errNoFirewalld = errors.New("firewalld does not respond on the system D-Bus")
 
 func withFirewalld(clusterID string, do func(firewalld) error) error {
@@ -73,7 +73,8 @@ func (d firewalld) close() error {
 	return errors.Join(d.moveLinks(trustedZone, "zone.removeInterface"), d.setPeers(nil))
 }
 
-// moveLinks calls method with trustedZone for each of the cluster's links that is in zone from; "" = in none.
+// moveLinks calls the given D-Bus method to add the cluster's interfaces to trustedZone or remove them from it. It
+// skips interfaces that are not in the "from" zone; "" matches interfaces that have no zone.
 func (d firewalld) moveLinks(from, method string) error {
 	for _, link := range clusterLinks(d.clusterID) {
 		var zone string
@@ -88,7 +89,8 @@ func (d firewalld) moveLinks(from, method string) error {
 	return nil
 }
 
-// setPeers updates the default zone and all active ones, since any may contain the link to a peer.
+// setPeers allows tunnel traffic from the peers in the default zone and in all active zones, because a peer may be
+// reached through any zone.
 func (d firewalld) setPeers(peers []netip.Addr) error {
 	var fallback string
 	var active map[string]map[string][]string
@@ -105,7 +107,8 @@ func (d firewalld) setPeers(peers []netip.Addr) error {
 }
 
 func (d firewalld) setPeersIn(zone string, peers []netip.Addr) error {
-	// A rich rule has no comment, so its priority identifies the cluster. A positive one yields to the administrator's rules.
+	// Rich rules cannot have comments, so the priority identifies the cluster. It is positive so that the
+	// administrator's rules take precedence.
 	prefix := fmt.Sprintf(`rule priority="%d" `, 10000+crc32.ChecksumIEEE([]byte(d.clusterID))%20000)
 	suffix := fmt.Sprintf(` port port="%d-%d" protocol="udp" accept`, nft.VXLANPort, nft.WireGuardPort)
 	missing := map[string]bool{}
@@ -133,7 +136,8 @@ func (d firewalld) setPeersIn(zone string, peers []netip.Addr) error {
 	return errors.Join(failed...)
 }
 
-// openOwned opens the firewall of a table that only its owning process may modify, or returns an error with the remedy.
+// openOwned allows pod traffic through a table that another process owns exclusively. Only firewalld is supported; for
+// other owners it returns an error with instructions.
 func (f *Filter) openOwned(table nft.TableID) error {
 	if table.Name != firewalldTable {
 		return fmt.Errorf("another process owns the nftables table %s, which may drop pod traffic: configure it to begin its input, forward and output chains with `meta mark & %#x != 0 accept comment %q`",
@@ -159,8 +163,8 @@ func (f *Filter) tunnelPeers() (peers []netip.Addr) {
 	return peers
 }
 
-// closeFirewalld removes the cluster's settings. They are lost when firewalld stops, so it is not an error if it is not
-// running.
+// closeFirewalld removes the cluster's runtime settings from firewalld. It succeeds if firewalld is not running,
+// because runtime settings are discarded when firewalld stops.
 func closeFirewalld(clusterID string) error {
 	if err := withFirewalld(clusterID, firewalld.close); err != nil && !errors.Is(err, errNoFirewalld) {
 		return fmt.Errorf("firewalld: %w", err)

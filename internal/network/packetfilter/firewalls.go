@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// ruleset holds the kernel's chains and rules from foreign tables.
+// ruleset holds the chains and rules of foreign tables, that is, tables not created by proa.
 type ruleset struct {
 	conn   *nftables.Conn
 	chains []*nftables.Chain
@@ -62,7 +62,7 @@ func (r *ruleset) rulesOf(c *nftables.Chain) ([]*nftables.Rule, error) {
 	return rules, nil
 }
 
-// canDrop reports whether a chain, or one that it leads to, drops or rejects anything.
+// canDrop reports whether c, or any chain that it jumps to, can drop or reject packets.
 func (r *ruleset) canDrop(c *nftables.Chain, seen map[string]bool) (bool, error) {
 	if c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop {
 		return true, nil
@@ -137,7 +137,7 @@ func isMarked(r *nftables.Rule, want string) bool {
 func (f *Filter) openFirewalls() error {
 	owned, err := f.insertAcceptRules()
 	for table := range owned {
-		err = errors.Join(err, f.openOwned(table)) // without the lock: firewalld can take seconds
+		err = errors.Join(err, f.openOwned(table)) // called without f.mu, because firewalld can take seconds
 	}
 	return err
 }
@@ -174,7 +174,7 @@ func (f *Filter) insertAcceptRules() (owned tableSet, err error) {
 	return owned, errors.Join(failed...)
 }
 
-// ownedTables returns the tables with NFT_TABLE_F_OWNER, as far as they can be listed.
+// ownedTables returns the tables that have the NFT_TABLE_F_OWNER flag. It ignores listing errors.
 func ownedTables(conn *nftables.Conn) tableSet {
 	// The library does not convert the flags from network byte order.
 	owner := binary.NativeEndian.Uint32([]byte{0, 0, 0, 2})

@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// legacyFilter is the legacy ip_tables packet filter for one IP family, which is invisible to nftables. Older firewalls
-// manage it with the binary named by program.
+// legacyFilter is the legacy ip_tables packet filter of one IP family. It is invisible to nftables, and is managed with
+// the iptables-legacy binaries.
 type legacyFilter struct {
 	executable string
 	tables     string // the file that lists the tables in use
@@ -54,7 +54,7 @@ func legacyRule(mark string) []string {
 
 var legacyChains = []string{"INPUT", "FORWARD", "OUTPUT"}
 
-// openLegacy does for ip_tables what openFirewalls does for nftables.
+// openLegacy inserts the accept rules into the legacy ip_tables filter. It is the counterpart of openFirewalls.
 func openLegacy(mark string) error {
 	var failed []error
 	for _, l := range legacyFilters {
@@ -101,7 +101,7 @@ func (l legacyFilter) close(mark string) error {
 	}
 	rules, err := l.run("-S")
 	if errors.Is(err, errNoLegacyBinary) {
-		return nil // so none of our rules are installed
+		return nil // without the binary, we cannot have installed any rules
 	}
 	for _, chain := range legacyChains {
 		if err == nil && hasLegacyRule(rules, chain, mark) {
@@ -111,7 +111,7 @@ func (l legacyFilter) close(mark string) error {
 	return err
 }
 
-// hasLegacyRule looks for our comment in what `iptables -S` printed.
+// hasLegacyRule reports whether the `iptables -S` output has a rule with our comment in the given chain.
 func hasLegacyRule(rules, chain, mark string) bool {
 	for line := range strings.Lines(rules) {
 		if strings.HasPrefix(line, "-A "+chain+" ") && strings.Contains(line, "--comment "+mark+" ") {

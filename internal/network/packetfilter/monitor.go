@@ -118,7 +118,7 @@ func (f *Filter) receive(ctx context.Context, conn *netlink.Conn, reports chan<-
 				}
 				continue
 			}
-			// The end of a transaction.
+			// NFT_MSG_NEWGEN marks the end of a transaction.
 			if !f.socket.isOwn(m.Header.PID) {
 				report(changed)
 			}

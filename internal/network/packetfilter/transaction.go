@@ -36,7 +36,7 @@ func (tx *transaction) commit() error {
 // install replaces the kernel's copy of the table.
 func (tx *transaction) install(t *nft.Table) {
 	table := kernelTable(t.ID)
-	tx.conn.AddTable(table) // so that deleting it can't fail
+	tx.conn.AddTable(table) // ensure that the table exists, so that DelTable cannot fail
 	tx.conn.DelTable(table)
 	tx.conn.AddTable(table)
 	tx.update(t.All(), nft.NewChange(t.ID))
@@ -81,7 +81,7 @@ func (tx *transaction) update(added, removed *nft.Change) {
 	tx.remove(table, added, removed)
 }
 
-// remove deletes chains and sets that nothing refers to once their own rules are gone.
+// remove deletes the removed chains and sets. It flushes the chains first, to drop the references held by their rules.
 func (tx *transaction) remove(table *nftables.Table, added, removed *nft.Change) {
 	var chains []*nftables.Chain
 	for name := range removed.Chains {

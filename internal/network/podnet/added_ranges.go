@@ -8,14 +8,13 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// maxAdded bounds the added ranges, since each one adds rules that packets traverse.
+// maxAdded limits how many pod CIDRs can be added to a cluster, because each CIDR adds rules to the packet path.
 const maxAdded = 16
 
-// Pods returns all cluster CIDRs: those that the cluster was created with, then the added ones.
+// Pods returns all cluster CIDRs: the initial CIDRs followed by r.Added.
 func (r Ranges) Pods() []netip.Prefix { return append(r.Clusters(), r.Added...) }
 
-// Add returns the ranges with another one for pods, or an error if the cluster cannot use it. Adding a range again
-// changes nothing.
+// Add returns a copy of r with p as an additional pod CIDR, or an error if the cluster cannot use p. It is idempotent.
 func (r Ranges) Add(p netip.Prefix) (Ranges, error) {
 	if slices.Contains(r.Added, p) {
 		return r, nil
@@ -49,7 +48,7 @@ func (r Ranges) checkKind(p netip.Prefix) error {
 	return validate("range", p, false)
 }
 
-// CheckRoutes returns an error if this host reaches another network by addresses in the range.
+// CheckRoutes returns an error if p overlaps a host route, other than a default route or one of the cluster's routes.
 func CheckRoutes(clusterID string, p netip.Prefix) error {
 	used, err := routes(p.Addr().Is6())
 	if err != nil {
@@ -74,7 +73,7 @@ func Containing(ranges []netip.Prefix, p netip.Prefix) netip.Prefix {
 // clusters returns the cluster CIDRs.
 func (s Subnet) clusters() []netip.Prefix { return append([]netip.Prefix{s.Cluster}, s.Added...) }
 
-// inCluster returns rules that apply the statements to packets whose field is a pod address.
+// inCluster returns rules that apply the statements to packets whose address field f is in a cluster CIDR.
 func (s Subnet) inCluster(f nft.Field, statements ...nft.Statement) (rules []nft.Rule) {
 	for _, r := range s.clusters() {
 		rules = append(rules, append(nft.Rule{f.In(r)}, statements...))
@@ -82,7 +81,7 @@ func (s Subnet) inCluster(f nft.Field, statements ...nft.Statement) (rules []nft
 	return rules
 }
 
-// outsideCluster matches packets whose field is not a pod address.
+// outsideCluster matches packets whose address field f is outside all cluster CIDRs.
 func (s Subnet) outsideCluster(f nft.Field) (matches nft.Rule) {
 	for _, r := range s.clusters() {
 		matches = append(matches, f.NotIn(r))
@@ -105,7 +104,7 @@ func (n *Network) AddRanges(added []netip.Prefix) error {
 	return addNodeLink(n.current())
 }
 
-// changeSubnets replaces the chains with those of the changed subnets, in one transaction.
+// changeSubnets applies the callback to each subnet, then rebuilds the nftables chains in one transaction.
 func (n *Network) changeSubnets(change func(i int, s *Subnet)) error {
 	n.ranges.Lock()
 	defer n.ranges.Unlock()

@@ -17,9 +17,9 @@
 //
 // Pods on other nodes are reached through a tunnel (Tunnel, Peers):
 //
-//	10.42.4.0/24   ─▶ proax<cluster> ─ VXLAN over the machines' network ─▶ the other node's IP layer
+//	10.42.4.0/24   ─▶ proax<cluster> ─ VXLAN over the hosts' network ─▶ the other node's IP layer
 //	10.42.4.0/25 ┐
-//	10.42.4.128/25 ┴▶ proaw<cluster> ─ WireGuard, once the other node has answered ─▶ the same
+//	10.42.4.128/25 ┴▶ proaw<cluster> ─ WireGuard, after a successful handshake ─▶ the other node's IP layer
 //
 // The more specific WireGuard routes win while they exist, so traffic falls back to plaintext if either host lacks
 // WireGuard or the network between them blocks it. Tunnel.RequireEncryption disables that fallback.

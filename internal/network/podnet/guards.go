@@ -18,7 +18,8 @@ func guardChains(c Config, s Subnet) []nft.Chain {
 	pods, plain, encrypted := nft.FromLinks(linkPrefix(c.ClusterID)), tunnelName(c.ClusterID), wireguardName(c.ClusterID)
 	raw := []nft.Rule{
 		{pods, daddr.In(f.Loopback), drop},
-		slices.Concat(nft.Rule{pods}, s.outsideCluster(saddr), nft.Rule{drop}), // also link-local addresses, which no policy selects
+		// This also drops link-local source addresses, which no NetworkPolicy selects.
+		slices.Concat(nft.Rule{pods}, s.outsideCluster(saddr), nft.Rule{drop}),
 		{pods, nft.NoReversePath(), drop},
 	}
 	for _, link := range []string{plain, encrypted} {
@@ -28,8 +29,8 @@ func guardChains(c Config, s Subnet) []nft.Chain {
 	if c.ForeignPods {
 		return chains
 	}
-	// Drop spoofed pod addresses from the host's other networks. A peer may send over either tunnel, regardless of
-	// which one we route to it.
+	// Drop packets from the host's other networks that spoof a pod address. Both tunnels are exempt from the reverse
+	// path check, because a peer may send over one tunnel while we route to it over the other.
 	impostors := append([]nft.Rule{
 		{nft.Established(), nft.Accept.Do()},
 		{nft.FromLinks(plain), nft.Accept.Do()},
@@ -40,16 +41,16 @@ func guardChains(c Config, s Subnet) []nft.Chain {
 
 // Sets of the tunnel's table.
 const (
-	tunnelPeers    = nft.TunnelPeers   // hosts of other nodes
+	tunnelPeers    = nft.TunnelPeers   // host addresses of other nodes
 	plaintextPeers = "plaintext_peers" // peers that may send unencrypted VXLAN
 )
 
-// table returns the tunnel's rules for one IP family. VXLAN has no authentication, so it is accepted only from the
-// hosts of peers that do not encrypt, and never with the source address of our pods or those of a peer that encrypts.
-// It is forwarded only for peers, and never reached by a Service: a pod's packet would be masqueraded on the way, and
-// arrive with the address of a host.
+// table returns the tunnel's rules for one IP family. VXLAN has no authentication, so VXLAN packets are accepted only
+// from peers that do not use WireGuard. Their inner source address must not belong to a local pod or to a pod of a
+// WireGuard peer. VXLAN packets are also dropped if they were DNATed by a Service, or would be forwarded for a
+// non-peer; otherwise masquerading would give a pod's forged packet a trusted host address.
 //
-// The table is separate from the node's, so that it stays in effect from a restart until the first Sync.
+// The table is separate from the node's main table, so that it stays in effect between a restart and the first Sync.
 func (t *Tunnel) table(f *nft.Family, peers []Peer, encrypts func(Peer) bool) *nft.Table {
 	change := nft.NewChange(nft.TableID{Family: f.Table, Name: "proa-tunnel-" + t.clusterID})
 	change.PutSet(nft.Set{Name: tunnelPeers, Key: []nftables.SetDatatype{f.Address}})
@@ -88,7 +89,8 @@ func (t *Tunnel) table(f *nft.Family, peers []Peer, encrypts func(Peer) bool) *n
 	return table
 }
 
-// guard applies the rules for these peers, in every IP family that pods or hosts use or have used.
+// guard installs the tunnel's filter rules for these peers. It covers each IP family that pods or hosts use, or that
+// already has a table.
 func (t *Tunnel) guard(peers []Peer) error {
 	var changes []*nft.Change
 	for _, f := range []*nft.Family{nft.IPv4, nft.IPv6} {
@@ -105,5 +107,5 @@ func (t *Tunnel) guard(peers []Peer) error {
 	return t.filter.Apply(changes...)
 }
 
-// encrypts reports whether plaintext from a peer is rejected.
+// encrypts reports whether traffic from the peer must arrive over WireGuard.
 func (t *Tunnel) encrypts(p Peer) bool { return t.RequireEncryption || t.wireguard.settled(p) }

@@ -2,8 +2,8 @@ package podnet
 
 import "net/netip"
 
-// ipam allocates the addresses of a range round-robin. A released address is reused as late as possible, so that a
-// client that still uses it does not reach another pod.
+// ipam allocates pod addresses round-robin. A released address is reused as late as possible, so that clients of a
+// deleted pod do not reach a different pod.
 type ipam struct {
 	pod  netip.Prefix
 	last netip.Addr

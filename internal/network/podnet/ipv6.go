@@ -42,7 +42,8 @@ func checkIPv6Lookups() error {
 	return explainIPv6Lookups(conn.Flush())
 }
 
-// explainIPv6Lookups ignores errors that say nothing about the kernel, such as missing permissions.
+// explainIPv6Lookups adds advice to errors that indicate missing kernel support. It returns nil for other errors, such
+// as missing permissions.
 func explainIPv6Lookups(err error) error {
 	if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.EAFNOSUPPORT) {
 		return fmt.Errorf("the kernel lacks CONFIG_NFT_FIB_IPV6, which IPv6 clusters need (%w): run `modprobe nft_fib_ipv6`, use another kernel, or leave out the IPv6 ranges", err)

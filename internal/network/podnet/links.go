@@ -35,7 +35,7 @@ func isOwnLink(clusterID, link string) bool {
 // (MACAddressPolicy=persistent in systemd.link(5)), which would invalidate our neighbor entries.
 func hardwareAddr(a netip.Addr) net.HardwareAddr {
 	b := a.AsSlice()
-	if a.Is6() { // hash it, because all nodes' IPv6 addresses end in the same bytes
+	if a.Is6() { // hash the address, because all nodes' IPv6 addresses end in the same bytes
 		h := fnv.New32a()
 		h.Write(b)
 		b = h.Sum(nil)
@@ -52,8 +52,8 @@ func linkName(clusterID, sandboxID string) string {
 	return fmt.Sprintf("%s%08x", linkPrefix(clusterID), h.Sum32())
 }
 
-// addNodeLink creates the node link with the node's addresses and the routes to the cluster's ranges. The link has no
-// neighbors: a packet to an address that no pod has ends there.
+// addNodeLink creates the node link: an empty bridge that holds the node's addresses and the routes to the cluster's
+// CIDRs. Packets to unassigned cluster addresses are routed there and go no further.
 func addNodeLink(c Config) error {
 	name := nodeLinkName(c.ClusterID)
 	err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name, HardwareAddr: hardwareAddr(c.Subnets[0].node())}})
@@ -99,7 +99,7 @@ func addSubnet(link netlink.Link, s Subnet) error {
 	return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0)
 }
 
-// addNodeAddr gives a link an address of the node, which other links may have too.
+// addNodeAddr assigns a node address to a link. The same address may be assigned to several links.
 func addNodeAddr(link netlink.Link, a netip.Addr) error {
 	name := link.Attrs().Name
 	if a.Is6() {
@@ -113,8 +113,8 @@ func addNodeAddr(link netlink.Link, a netip.Addr) error {
 	return nil
 }
 
-// prepareNodesLink configures an inter-node link for masqueraded clients. Masquerading uses the link's address; without
-// the node's address on it, replies would bypass the link or be lost.
+// prepareNodesLink assigns the node's addresses to a tunnel link. Masquerading uses the outgoing link's address as the
+// source, so without these addresses replies would bypass the tunnel or be lost.
 func prepareNodesLink(link netlink.Link, own []netip.Addr) error {
 	for _, a := range own {
 		if err := addNodeAddr(link, a); err != nil {
@@ -122,7 +122,7 @@ func prepareNodesLink(link netlink.Link, own []netip.Addr) error {
 		}
 	}
 	if !slices.ContainsFunc(own, netip.Addr.Is4) {
-		return nil // no IPv4 rules would protect the loopback addresses
+		return nil // route_localnet is unsafe without our IPv4 filter rules
 	}
 	return routeLoopbackClients(link.Attrs().Name)
 }
@@ -138,12 +138,12 @@ func address(a netip.Addr) *netlink.Addr {
 }
 
 func linkExists(name string) bool {
-	_, err := netlink.LinkByName(name) // net.InterfaceByName lists all links
+	_, err := netlink.LinkByName(name) // cheaper than net.InterfaceByName, which lists all links
 	return err == nil
 }
 
-// addPodLink creates the veth, with one end in the pod's namespace, and the routes on both
-// sides. gateways are the node's addresses, one for each of the pod's.
+// addPodLink creates a veth pair with one end in the pod's namespace, and adds routes on both sides. The gateways are
+// the node's addresses, one per pod address.
 func addPodLink(a attachment, path string, gateways []netip.Addr, mtu int) error {
 	ns, err := netns.GetFromPath(path)
 	if err != nil {
@@ -162,7 +162,7 @@ func addPodLink(a attachment, path string, gateways []netip.Addr, mtu int) error
 	if err := configurePodEnd(ns, a, gateways); err != nil {
 		return err
 	}
-	return configureHostEnd(veth, a, gateways) // LinkAdd has set its index
+	return configureHostEnd(veth, a, gateways) // LinkAdd has filled in the veth's index
 }
 
 // configurePodEnd sets the addresses and default routes through the node. The node's hardware address is a permanent
@@ -226,9 +226,10 @@ func configureHostEnd(link netlink.Link, a attachment, gateways []netip.Addr) er
 	return nil
 }
 
-// restrictPodLink sets what the node accepts from a pod. The rules cover only the IP families that the pod has, so the
-// other one is switched off: the pod could reach the node by its link-local address, past every policy. Without an IPv4
-// address, rp_filter drops all IPv4 and ARP. Router advertisements would change the node's routes.
+// restrictPodLink hardens the host end of a pod's veth. The nftables rules cover only the pod's IP families, so any
+// unused family is blocked here; otherwise the pod could bypass all policies by using link-local addresses. IPv6 is
+// blocked with disable_ipv6. IPv4 and ARP are blocked by rp_filter if the pod has no IPv4 address. Router
+// advertisements are ignored, because they could change the node's routes.
 func restrictPodLink(a attachment) error {
 	errs := []error{
 		os.WriteFile("/proc/sys/net/ipv4/conf/"+a.Link+"/rp_filter", []byte("1"), 0),

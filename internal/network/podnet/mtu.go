@@ -20,8 +20,8 @@ var (
 	internet6 = netip.MustParseAddr("2001:db8:ffff::1")
 )
 
-// podMTU returns the MTU of a new pod: the configured one, or that of the host's current path to the internet. Pods that
-// exist already, and narrower paths to other destinations, rely on MSS clamping and path MTU discovery.
+// podMTU returns the MTU for a new pod: c.MTU if set, and otherwise the MTU of the host's current route to the
+// internet. Existing pods, and destinations with a smaller MTU, rely on MSS clamping and path MTU discovery.
 func (c Config) podMTU() int {
 	mtu := ethernetMTU
 	for _, s := range c.Subnets {
@@ -41,7 +41,7 @@ func (c Config) minMTU() int {
 	return MinMTU
 }
 
-// pathMTU returns the MTU of the first hop to an address, at most ethernetMTU, which is also assumed without a route.
+// pathMTU returns the first-hop MTU for an address, capped at ethernetMTU. It returns ethernetMTU if there is no route.
 func pathMTU(to netip.Addr) int {
 	routes, err := netlink.RouteGet(to.AsSlice())
 	if err != nil || len(routes) == 0 {

@@ -19,7 +19,7 @@ import (
 type Config struct {
 	ClusterID string   // 8 hex digits; part of every kernel object's name
 	Subnets   []Subnet // one per IP family, the primary one first
-	StateDir  string   // below the run directory
+	StateDir  string   // directory for sandbox state files, under the run directory
 	Filter    PacketFilter
 	// NodePorts are the node's own TCP ports that the cluster needs (API server and kubelet). The host's other
 	// firewalls are opened so that pods and nodes can reach them.
@@ -59,9 +59,9 @@ func (c Config) Validate() error {
 	for _, s := range c.Subnets {
 		switch {
 		case !s.Pods.IsValid() || !s.Cluster.IsValid() || !slices.ContainsFunc(s.clusters(), s.Pods.Overlaps):
-			return fmt.Errorf("network: the cluster's range %q does not hold the node's %q", s.Cluster, s.Pods)
+			return fmt.Errorf("network: cluster CIDR %q does not contain the node's pod CIDR %q", s.Cluster, s.Pods)
 		case s.Service.Overlaps(s.Cluster):
-			return fmt.Errorf("network: the range of services %q: want one apart from the pods' %q", s.Service, s.Cluster)
+			return fmt.Errorf("network: Service CIDR %q overlaps cluster CIDR %q", s.Service, s.Cluster)
 		}
 	}
 	return nil
@@ -70,7 +70,7 @@ func (c Config) Validate() error {
 // HostPort maps a port of the node to a port of the pod.
 type HostPort struct {
 	Protocol      string     `json:"protocol"` // "tcp", "udp" or "sctp"
-	HostIP        netip.Addr `json:"hostIP"`   // invalid = every address of the node
+	HostIP        netip.Addr `json:"hostIP"`   // the zero value means all node addresses
 	HostPort      uint16     `json:"hostPort"`
 	ContainerPort uint16     `json:"containerPort"`
 }
@@ -140,7 +140,7 @@ func New(config Config) (*Network, error) {
 		return nil, err
 	}
 	for id, a := range n.pods {
-		a.HostPorts = slices.DeleteFunc(a.HostPorts, config.reserves) // the pod may be older than the reservation
+		a.HostPorts = slices.DeleteFunc(a.HostPorts, config.reserves) // the port may have been reserved after the pod started
 		n.pods[id] = a
 		for i, addr := range a.addrs() {
 			n.ipams[i].markUsed(addr)
@@ -252,7 +252,7 @@ func (n *Network) reserve(sandboxID string, ports []HostPort) (a attachment, don
 		addr, ok := n.ipams[i].allocate()
 		if !ok {
 			n.releaseAddrs(a)
-			return attachment{}, false, fmt.Errorf("no address is free in %s, which is the share of this node; delete pods, or let some run on another node", n.ipams[i].pod)
+			return attachment{}, false, fmt.Errorf("no address is free in %s, this node's pod CIDR; delete pods, or move some to another node", n.ipams[i].pod)
 		}
 		*to = addr
 	}
@@ -351,8 +351,8 @@ func (n *Network) hostPortChange(f *nft.Family, a attachment, add bool) (*nft.Ch
 	return change, nil
 }
 
-// otherHostPorts returns the host port elements of all other pods, by set and key. A terminated pod may still be
-// attached after its successor has taken the port.
+// otherHostPorts returns the host port elements of all other pods, by set and key. Two pods can have the same host
+// port, because a terminated pod may still be attached when its replacement starts.
 func (n *Network) otherHostPorts(f *nft.Family, than attachment) (map[string]map[string]nft.Element, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -377,8 +377,8 @@ func (n *Network) otherHostPorts(f *nft.Family, than attachment) (map[string]map
 	return others, nil
 }
 
-// deleteStaleFlows deletes UDP conntrack entries for a pod's host ports: those that point elsewhere if the pod is
-// attached, and those that point to it otherwise.
+// deleteStaleFlows deletes stale UDP conntrack entries for a pod's host ports. After an attach, it deletes entries that
+// point elsewhere; after a detach, it deletes entries that point to the pod.
 func deleteStaleFlows(f *nft.Family, a attachment, attached bool) error {
 	ports := map[uint16]bool{}
 	for _, p := range a.HostPorts {

@@ -19,11 +19,11 @@ type claims struct {
 	own     []netip.Prefix // this node's pod ranges
 	cluster Ranges
 	addrs   MachineAddrs
-	routed  map[string]Peer // the previous result
+	routed  map[string]Peer // the peers accepted by the previous validation
 }
 
-// peers returns the nodes that packets may be sent to, and why the others are rejected, both by node name. If two nodes
-// claim the same pod addresses or the same key, the one that has them already keeps them, or else the older one.
+// peers validates the nodes and returns the accepted peers and the rejection reasons, keyed by node name. If two nodes
+// claim the same pod CIDR or WireGuard key, the current holder wins; otherwise the older Node wins.
 func (c claims) peers(nodes []*v1.Node) (accepted map[string]Peer, rejected map[string]error) {
 	accepted, rejected = map[string]Peer{}, map[string]error{}
 	var candidates []*v1.Node
@@ -71,7 +71,8 @@ func (c claims) peers(nodes []*v1.Node) (accepted map[string]Peer, rejected map[
 	return accepted, rejected
 }
 
-// usesIPv4 returns the tunnel's underlay IP family: this host's if a peer has it too, or else the first peer's.
+// usesIPv4 reports whether the tunnel runs over IPv4. The tunnel uses this host's IP family if any peer shares that
+// family, and otherwise the first peer's family.
 func (c claims) usesIPv4(candidates []*v1.Node, claimed map[string]Peer) bool {
 	own := c.addrs.Own
 	if own.IsValid() && slices.ContainsFunc(candidates, func(n *v1.Node) bool { return claimed[n.Name].Machine.Is4() == own.Is4() }) {
@@ -80,8 +81,8 @@ func (c claims) usesIPv4(candidates []*v1.Node, claimed map[string]Peer) bool {
 	return len(candidates) == 0 || claimed[candidates[0].Name].Machine.Is4()
 }
 
-// peerOf returns the zero Peer for this node, and for one that has no pod range or address yet. A node without
-// MachineAnnotation runs on the control plane's host.
+// peerOf converts a Node to a Peer. It returns an invalid Peer for the local node, and for a node that has no pod CIDR
+// or host address yet. A node without MachineAnnotation is assumed to run on the control plane's host.
 func (c claims) peerOf(n *v1.Node) (Peer, error) {
 	if n.Name == c.self || len(n.Spec.PodCIDRs) == 0 {
 		return Peer{}, nil
@@ -138,7 +139,8 @@ func podCIDRsOf(n *v1.Node, cluster Ranges) (pods []netip.Prefix, err error) {
 	return pods, nil
 }
 
-// disjoint has prefixes that don't overlap, sorted by address, so that with thousands of nodes only neighbors are compared.
+// disjoint is a sorted list of non-overlapping prefixes. An overlap check compares only adjacent entries, so it scales
+// to thousands of nodes.
 type disjoint []netip.Prefix
 
 func (d disjoint) search(p netip.Prefix) int {

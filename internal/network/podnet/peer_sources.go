@@ -9,14 +9,14 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// SourcesAnnotation of a Node lists the addresses, besides MachineAnnotation, from which its host sends to other nodes,
-// separated by commas. A host with several networks uses a different one in each.
+// SourcesAnnotation is the Node annotation that lists, separated by commas, the source addresses of the host's tunnel
+// packets other than MachineAnnotation. A multi-homed host uses a different source address on each network.
 const SourcesAnnotation = "proa.dev/tunnel-sources"
 
 const (
-	// maxSources bounds SourcesAnnotation.
+	// maxSources is the maximum number of addresses in SourcesAnnotation.
 	maxSources = 7
-	// controlPlaneLabel marks servers. A node may not set it.
+	// controlPlaneLabel marks server nodes. A node cannot set this label on itself.
 	controlPlaneLabel = "node-role.kubernetes.io/control-plane"
 )
 
@@ -28,8 +28,8 @@ func (p Peer) senders() []netip.Addr {
 	return slices.DeleteFunc(append(p.sources[:], p.Machine), func(a netip.Addr) bool { return !a.IsValid() })
 }
 
-// sourcesOf returns the valid addresses that a node lists. A server may also send from the address at which this node
-// reaches the control plane, which covers releases without the annotation.
+// sourcesOf returns the valid addresses in a node's SourcesAnnotation. For a server it adds the control plane's
+// address, because older releases do not set the annotation.
 func (c claims) sourcesOf(n *v1.Node) (s sources) {
 	texts := strings.SplitN(n.Annotations[SourcesAnnotation], ",", maxSources+1)
 	for i, text := range texts[:min(len(texts), maxSources)] {
@@ -41,7 +41,7 @@ func (c claims) sourcesOf(n *v1.Node) (s sources) {
 	return s
 }
 
-// ownSources returns the value of SourcesAnnotation for this host, whose announced address is own.
+// ownSources computes this host's SourcesAnnotation, excluding the address already published in MachineAnnotation.
 func ownSources(peers []Peer, own netip.Addr) string {
 	var texts []string
 	for _, p := range peers {

@@ -26,19 +26,18 @@ const MachineAnnotation = "proa.dev/machine-address"
 // KeyAnnotation is the Node annotation with the public key that other nodes use to encrypt traffic to its pods.
 const KeyAnnotation = nodemeta.WireGuardKey
 
-// responsePeriod is the interval for checking whether a peer responds over the encrypted link. After responseChecks it
-// is looked at every addressPeriod.
+// responsePeriod is the polling interval while a WireGuard handshake is pending. After responseChecks polls, the
+// interval becomes addressPeriod.
 const (
 	responsePeriod = 500 * time.Millisecond
 	responseChecks = 40
 )
 
-// addressPeriod is how soon a host notices that its address, or the server's, has
-// changed.
+// addressPeriod is the interval for checking whether this host's or the server's address has changed.
 const addressPeriod = 10 * time.Second
 
-// restForEach is how long Peers rests for each node after it has looked at all of them: some ten times as long as that
-// takes. Thousands of new nodes would otherwise keep a processor busy.
+// restForEach is the pause after each sync, per node in the cluster, and is about ten times the cost of the sync.
+// Without the pause, thousands of joining nodes would keep a CPU busy.
 const restForEach = 50 * time.Microsecond
 
 // MachineAddrs are the addresses at which hosts reach each other. Either may be invalid.
@@ -60,7 +59,7 @@ type PeersConfig struct {
 	Cluster  Ranges
 	Nodes    Nodes
 	Tunnel   *Tunnel
-	// Grow is called when the API shows a larger pod CIDR of this node, which begins with the same address.
+	// Grow is called when this node's pod CIDR has been enlarged, keeping the same base address.
 	Grow     func(podCIDRs []netip.Prefix) error
 	Remote   bool // the control plane is on another host
 	Addrs    func(context.Context) MachineAddrs
@@ -79,7 +78,7 @@ type Peers struct {
 	rejected          map[string]error
 }
 
-// NewPeers registers with the informer.
+// NewPeers returns a Peers and registers its event handler with the Node informer.
 func NewPeers(c PeersConfig) (*Peers, error) {
 	if c.Node == "" || len(c.PodCIDRs) == 0 || !c.Cluster.Cluster.IsValid() || c.Nodes == nil || c.Tunnel == nil || c.Grow == nil || c.Addrs == nil || c.Announce == nil || c.Log == nil {
 		return nil, errors.New("network: all fields of PeersConfig are required")
@@ -118,7 +117,7 @@ func (p *Peers) notify() {
 	}
 }
 
-// Run keeps the tunnel's peers equal to the cluster's other nodes until ctx is canceled.
+// Run keeps the tunnel's peers in sync with the cluster's nodes until ctx is canceled.
 func (p *Peers) Run(ctx context.Context) error {
 	if !cache.WaitFor(ctx, "", p.synced) {
 		return nil
@@ -178,11 +177,11 @@ func (p *Peers) followPodCIDRs() {
 	}
 	for i, old := range p.PodCIDRs {
 		if now[i].Addr() != old.Addr() || now[i].Bits() > old.Bits() {
-			return // the Node was created by someone else
+			return // not an enlargement: another client has recreated the Node
 		}
 	}
 	if err := p.Grow(now); err != nil {
-		p.Log.Warn("The node's larger pod CIDR is not in use", "podCIDRs", now, "err", err)
+		p.Log.Warn("Failed to apply the node's enlarged pod CIDR", "podCIDRs", now, "err", err)
 		return
 	}
 	p.Log.Info("The node's pod CIDR has grown", "old", p.PodCIDRs, "new", now)
@@ -205,8 +204,8 @@ func (p *Peers) announceKey() (waiting bool) {
 	return e.Waiting
 }
 
-// refresh returns the current addresses, and announces this host's if it has changed. While the host is offline it
-// returns the old ones.
+// refresh returns the current addresses, and updates MachineAnnotation if this host's address has changed. While the
+// host is offline, it returns the old addresses.
 func (p *Peers) refresh(ctx context.Context, old MachineAddrs) MachineAddrs {
 	now := p.Addrs(ctx)
 	if !now.Own.IsValid() || p.Remote && !now.Server.IsValid() {
@@ -219,7 +218,7 @@ func (p *Peers) refresh(ctx context.Context, old MachineAddrs) MachineAddrs {
 	return now
 }
 
-// accept returns the peers among the nodes, and logs each rejection once.
+// accept returns the nodes that pass validation as peers, and logs each rejected node once.
 func (p *Peers) accept(nodes []*v1.Node, addrs MachineAddrs) []Peer {
 	accepted, rejected := claims{self: p.Node, own: p.PodCIDRs, cluster: *p.ranges.Load(), addrs: addrs, routed: p.routed}.peers(nodes)
 	for name, err := range rejected {
@@ -234,7 +233,7 @@ func (p *Peers) accept(nodes []*v1.Node, addrs MachineAddrs) []Peer {
 	return slices.Collect(maps.Values(accepted))
 }
 
-// announceSources publishes the further addresses from which this host sends to its peers.
+// announceSources updates this node's SourcesAnnotation.
 func (p *Peers) announceSources(own netip.Addr) {
 	text := ownSources(slices.Collect(maps.Values(p.routed)), own)
 	if n, err := p.Nodes.Lister().Get(p.Node); err == nil && n.Annotations[SourcesAnnotation] != text {

@@ -16,7 +16,7 @@ import (
 // Ranges are a cluster's pod and Service CIDRs. SecondCluster and SecondService belong to the secondary IP family and
 // are invalid in a single-stack cluster.
 type Ranges struct {
-	Cluster       netip.Prefix `json:"cluster"` // pods of all nodes
+	Cluster       netip.Prefix `json:"cluster"` // the CIDR from which all nodes get their pod CIDRs
 	Service       netip.Prefix `json:"service"`
 	SecondCluster netip.Prefix `json:"secondCluster,omitzero"`
 	SecondService netip.Prefix `json:"secondService,omitzero"`
@@ -93,8 +93,8 @@ func PodsIn(share netip.Prefix) int {
 	return 1<<min(32, share.Addr().BitLen()-share.Bits()) - 3
 }
 
-// sizes returns the supported prefix lengths. They allow at most 2^16 nodes and leave room for the built-in Services,
-// of which DNS uses the tenth address.
+// sizes returns the range of supported prefix lengths. A cluster CIDR may hold at most 2^16 nodes. A Service CIDR must
+// have room for the built-in Services, including DNS at the tenth address.
 func sizes(r netip.Prefix, service bool) (from, to int) {
 	switch {
 	case r.Addr().Is4() && service:
@@ -144,12 +144,12 @@ type route struct {
 	link string
 }
 
-// isDefault reports whether the route is part of a default route, like the two halves by which a VPN overrides it. Such
-// a route does not imply that any particular network exists.
+// isDefault reports whether the route is broad enough to act as a default route, such as a VPN's 0.0.0.0/1 and
+// 128.0.0.0/1. Such a route does not indicate that its addresses are in use.
 func (u route) isDefault() bool { return u.to.Bits() < 8 || u.to.Addr().Is6() && u.to.Bits() == 8 }
 
-// inside reports whether the route competes with ours for a range. A wider one, such as a VPN's to 10.0.0.0/8, does not:
-// it keeps working for all other addresses.
+// inside reports whether the route lies within the given cluster range, and so conflicts with the cluster's route. A
+// broader route, such as a VPN's 10.0.0.0/8, is not a conflict, because it still works for all other addresses.
 func (u route) inside(own netip.Prefix) bool { return own.Overlaps(u.to) && u.to.Bits() >= own.Bits() }
 
 // routes returns the host's routes from all routing tables, since VPNs often use a dedicated one.
@@ -189,8 +189,9 @@ func routes(ipv6 bool) ([]route, error) {
 	return all, nil
 }
 
-// ChooseRanges fills in the unset ranges of want with ranges that the host has no route to, avoiding conflicts with
-// other clusters, VPNs and container runtimes. It also avoids others, the ranges of clusters that may be stopped.
+// ChooseRanges fills in the unset ranges with CIDRs that the host has no route to, which avoids conflicts with running
+// clusters, VPNs and container runtimes. It also avoids the given ranges of other clusters, which have no routes while
+// they are stopped.
 func ChooseRanges(want Ranges, others ...Ranges) (Ranges, error) {
 	if err := want.Validate(); err != nil {
 		return Ranges{}, err
@@ -239,7 +240,7 @@ func choices(ipv6 bool) (all []choice) {
 	return all
 }
 
-// chooseRanges chooses ranges for each IP family in want, or for IPv4 if want is empty.
+// chooseRanges chooses ranges for each requested IP family, or for IPv4 if no range was requested.
 func chooseRanges(want Ranges, used []route, others ...Ranges) (Ranges, error) {
 	families := want.Clusters()
 	if len(families) == 0 {
@@ -278,7 +279,7 @@ func chooseRanges(want Ranges, used []route, others ...Ranges) (Ranges, error) {
 	return r, nil
 }
 
-// choose fills in the unset ranges of want.
+// choose fills in the unset CIDRs of one IP family with the first free candidates.
 func choose(want choice, ipv6 bool, taken func(netip.Prefix) bool) (choice, error) {
 	for _, c := range choices(ipv6) {
 		if want.cluster.IsValid() {

@@ -16,7 +16,7 @@ import (
 // everyLink is the link index that means all links: a host-wide setting changed, or notifications were lost.
 const everyLink = -1
 
-// The sizes of struct rtmsg and struct netconfmsg, and NETCONFA_IFINDEX.
+// routeHeader and settingHeader are the sizes of struct rtmsg and struct netconfmsg. settingLink is NETCONFA_IFINDEX.
 const routeHeader, settingHeader, settingLink = 12, 4, 1
 
 // removalGroups are the rtnetlink(7) multicast groups for addresses, routes, settings and routing rules.
@@ -52,7 +52,7 @@ func watchRemovals(ctx context.Context) (<-chan map[int]bool, error) {
 // subscribe joins removalGroups. A BPF socket filter drops notifications of new addresses, new routes and per-link
 // settings in the kernel, because each pod start causes a dozen of them.
 func subscribe(conn *netlink.Conn) error {
-	// A filter loads numbers in network byte order.
+	// BPF loads values in network byte order, but netlink headers are in host byte order.
 	swapped := func(kind uint16) uint32 {
 		return uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, kind)))
 	}
@@ -78,7 +78,7 @@ func subscribe(conn *netlink.Conn) error {
 	return err
 }
 
-// removalsEnded returns why the removals channel was closed, or nil if ctx was canceled.
+// removalsEnded returns the error to report when the watchRemovals channel closes, or nil if ctx was canceled.
 func removalsEnded(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
@@ -104,7 +104,7 @@ func receiveRemovals(ctx context.Context, conn *netlink.Conn, removed chan<- int
 	}
 }
 
-// gather coalesces link indexes from removed into sets and sends them to reports, until removed is closed.
+// gather batches the link indexes from the input channel into sets and sends each set, until the input is closed.
 func gather(removed <-chan int, reports chan<- map[int]bool) {
 	links := map[int]bool{}
 	for {

@@ -14,7 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/network/netdump"
 )
 
-// repairPause is the minimum interval between repairs. Every pod deletion causes a route removal notification.
+// repairPause is the minimum interval between repairs. It is needed because every pod deletion removes a route, which
+// triggers a repair.
 const repairPause = time.Second
 
 // Run restores addresses, routes and IP forwarding that other processes remove, until ctx is canceled. systemd-networkd
@@ -29,7 +30,7 @@ func (n *Network) Run(ctx context.Context, log *slog.Logger) error {
 		var retry <-chan time.Time
 		restored, err := n.repair()
 		if err != nil {
-			log.Warn("The pod network is not complete", "err", err)
+			log.Warn("Failed to repair the pod network", "err", err)
 			retry = time.After(10 * repairPause)
 		}
 		if restored > 0 {

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/network/netdump"
 )
 
-// rulePriority is ahead of the rules that VPNs add for their own routing tables: strongSwan's 220, Tailscale's 5270.
+// rulePriority makes our routing rules precede the rules of VPNs, such as strongSwan (220) and Tailscale (5270).
 const rulePriority = 98
 
 // routingRule returns a rule that looks up a range in the main table, which holds all our routes, before any VPN's
@@ -24,8 +24,8 @@ func routingRule(to *net.IPNet) *netlink.Rule {
 	return rule
 }
 
-// ignoreWithoutRules ignores the expected error, and the errors of a kernel without policy routing, which has no other
-// tables.
+// ignoreWithoutRules returns nil if err is the expected error or means that the kernel lacks policy routing. Such a
+// kernel has no other routing tables, so no rule is needed.
 func ignoreWithoutRules(err, expected error) error {
 	if errors.Is(err, expected) || errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.EAFNOSUPPORT) {
 		return nil
@@ -90,7 +90,7 @@ func (n *Network) overlappedRange(own netip.Prefix, used []route) error {
 	return nil
 }
 
-// divertedRange reports a routing rule that precedes ours.
+// divertedRange returns an error if another routing rule sends traffic for r to a different routing table.
 func divertedRange(r netip.Prefix) error {
 	routes, err := netlink.RouteGet(nodeAddr(r).Next().AsSlice())
 	if err == nil && len(routes) > 0 && routes[0].Table > 0 && routes[0].Table != unix.RT_TABLE_MAIN && routes[0].Table != unix.RT_TABLE_LOCAL {

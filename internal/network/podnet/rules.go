@@ -30,13 +30,13 @@ func tableID(f *nft.Family, clusterID string) nft.TableID {
 // compileTable returns the node's table of one family for the given pods:
 //
 //	prerouting, output   host ports → pods
-//	postrouting          pods → outside take the node's address; so do clients on
-//	                     loopback, and a pod that reaches itself
+//	postrouting          masquerade traffic that leaves the cluster, traffic from
+//	                     loopback clients, and hairpin traffic
 //	raw, impostors       forged and loopback addresses are dropped
-//	clamp_mss            TCP segments fit the path
+//	clamp_mss            the TCP MSS is clamped to the route MTU
 //	accept_…             packets that other firewalls must let through are marked
-//	unknown_…            a cluster address that nobody has, or that has no such port,
-//	                     is refused at once
+//	unknown_…            packets to unassigned cluster addresses or Service ports
+//	                     are rejected
 func compileTable(c Config, s Subnet, pods map[string]attachment) (*nft.Table, error) {
 	f := s.family()
 	change := nft.NewChange(tableID(f, c.ClusterID))
@@ -100,8 +100,8 @@ func clampChains(s Subnet) []nft.Chain {
 	return []nft.Chain{base("clamp_mss", nftables.ChainTypeFilter, nftables.ChainHookForward, nftables.ChainPriorityMangle, rules...)}
 }
 
-// acceptChains mark the packets that the host's other firewalls must accept: all pod traffic and, of the traffic to the
-// node itself, only replies, Services and control plane ports.
+// acceptChains mark the packets that the host's other firewalls must accept. All pod traffic is marked, except that
+// traffic to the node itself is marked only for replies, Services and control plane ports.
 func acceptChains(c Config, s Subnet) []nft.Chain {
 	f := s.family()
 	saddr, daddr, accept := f.Saddr(), f.Daddr(), nft.SetMark(nft.AcceptMark)
@@ -122,9 +122,10 @@ func acceptChains(c Config, s Subnet) []nft.Chain {
 // rejectChains reject packets to unassigned cluster addresses, which are routed to the node link.
 func rejectChains(c Config, s Subnet) (chains []nft.Chain) {
 	f, unused := s.family(), nft.ToLink(nodeLinkName(c.ClusterID))
-	// In the output hook, a local packet that was DNATed to a pod still shows its original output link.
+	// Accept DNATed packets first. In the output hook they still show the node link as their output interface, and
+	// would be rejected below.
 	rules := []nft.Rule{{nft.DestinationTranslated(), nft.Accept.Do()}}
-	if s.Service.IsValid() { // no Service has this address and port
+	if s.Service.IsValid() { // reject Service IPs and ports that no Service uses
 		rules = append(rules, nft.Rule{unused, f.Daddr().In(s.Service), f.Reject(nft.PortUnreachable)})
 	}
 	rules = append(rules, nft.Rule{unused, f.Reject(nft.HostUnreachable)})
@@ -134,7 +135,7 @@ func rejectChains(c Config, s Subnet) (chains []nft.Chain) {
 	return chains
 }
 
-// hostPortElements returns what the host ports of a pod add to the sets of a family.
+// hostPortElements returns the nftables elements for a pod's host ports in one IP family, keyed by set name.
 func hostPortElements(f *nft.Family, a attachment) (map[string][]nft.Element, error) {
 	elements := map[string][]nft.Element{}
 	addr, ok := a.addrIn(f)

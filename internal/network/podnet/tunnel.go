@@ -22,7 +22,7 @@ const (
 	tunnelPort = nft.VXLANPort
 	// tunnelOverhead4 and tunnelOverhead6 are the sizes of the outer Ethernet, IP, UDP and VXLAN headers.
 	tunnelOverhead4, tunnelOverhead6 = 50, 70
-	// smallestMTU is the minimum MTU of IPv6. A smaller value indicates some other problem.
+	// smallestMTU is the minimum link MTU that IPv6 requires, and the lower bound for the tunnel's MTU.
 	smallestMTU = 1280
 )
 
@@ -45,9 +45,8 @@ func (p Peer) ranges() []netip.Prefix {
 // hardwareAddr returns the MAC address of the peer's end of the tunnel.
 func (p Peer) hardwareAddr() net.HardwareAddr { return hardwareAddr(nodeAddr(p.Pods)) }
 
-// Tunnel carries packets to the pods of other nodes by VXLAN. Every entry is written by Sync:
-// no address is learned and no packet is flooded (docs/adr/0006-second-nodes.md). Without
-// peers there is no link.
+// Tunnel carries packets to pods on other nodes over VXLAN. Sync writes all neighbor and FDB entries statically, with
+// no learning or flooding (docs/adr/0006-second-nodes.md). The link exists only while there are peers.
 type Tunnel struct {
 	// RequireEncryption disables VXLAN: a peer that does not respond by WireGuard is unreachable. It must be set before
 	// the first Sync.
@@ -61,7 +60,7 @@ type Tunnel struct {
 	filter    PacketFilter
 
 	mu        sync.Mutex
-	tables    map[*nft.Family]*nft.Table // as last handed to the filter
+	tables    map[*nft.Family]*nft.Table // the tables last passed to filter.Apply
 	peers     []Peer                     // peers passed to the last Sync
 	applied   []Peer                     // peers applied by the last Sync; nil if it failed
 	wireguard wireguardLink
@@ -90,7 +89,7 @@ func (t *Tunnel) ownIn(f *nft.Family) (netip.Addr, bool) {
 
 func tunnelName(clusterID string) string { return nft.VXLANLink(clusterID) }
 
-// Sync makes these nodes' pods reachable and no others.
+// Sync configures the tunnel for exactly the given peers, and removes the entries of all others.
 func (t *Tunnel) Sync(peers []Peer) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -125,7 +124,7 @@ func (t *Tunnel) syncPlaintext(peers []Peer) error {
 	}
 	t.applied = nil
 	err := t.apply(peers)
-	if errors.Is(err, syscall.EAFNOSUPPORT) { // the hosts had addresses of the other family before
+	if errors.Is(err, syscall.EAFNOSUPPORT) { // the existing link uses the other underlay IP family
 		err = errors.Join(removeLink(t.name), t.apply(peers))
 	}
 	if err == nil {
@@ -134,12 +133,12 @@ func (t *Tunnel) syncPlaintext(peers []Peer) error {
 	return err
 }
 
-// forget forces a full rewrite on the next Sync if a tunnel link is among those that lost addresses or routes.
+// forget forces a full rewrite on the next Sync if the given link indexes include a tunnel link.
 func (t *Tunnel) forget(links map[int]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.peers) == 0 {
-		return // there are no tunnel links, and every pod deletion causes a notification
+		return // fast path: every pod deletion triggers this call, and there are no tunnel links
 	}
 	for _, name := range []string{t.name, t.wireguard.name} {
 		if link, err := netlink.LinkByName(name); err == nil && (links[link.Attrs().Index] || links[everyLink]) {
@@ -173,7 +172,8 @@ func (t *Tunnel) Encryption() Encryption {
 	return Encryption{Key: t.wireguard.key, Waiting: t.wireguard.waiting(t.peers), Missing: t.wireguard.missing}
 }
 
-// Problem reports why mandatory encryption leaves other nodes unreachable, with the remedy.
+// Problem returns an error, with a suggested fix, if encryption is required but some peers are unreachable over
+// WireGuard.
 func (t *Tunnel) Problem() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -204,7 +204,7 @@ func machinesIn(f *nft.Family, peers []Peer) (addrs []netip.Addr) {
 	return addrs
 }
 
-// ensureLink returns the link, which a previous run may have created.
+// ensureLink creates the VXLAN link if necessary, configures it and returns it.
 func (t *Tunnel) ensureLink(peers []Peer) (netlink.Link, error) {
 	mtu := tunnelMTU(peers)
 	link, err := netlink.LinkByName(t.name)
@@ -260,7 +260,8 @@ func (t *Tunnel) routesTo(link netlink.Link, pods netip.Prefix) []*netlink.Route
 	if node.Is4() {
 		return []*netlink.Route{r}
 	}
-	// IPv6 rejects a gateway that is covered by another route, here our route to the whole cluster CIDR.
+	// IPv6 rejects an on-link gateway that another route covers, as our cluster CIDR route does. Add a host route to
+	// the gateway instead.
 	r.Flags = 0
 	return []*netlink.Route{{LinkIndex: index, Dst: hostNet(node), Scope: netlink.SCOPE_LINK}, r}
 }

@@ -27,36 +27,37 @@ const (
 	wireguardMetric = 512
 	// keepalive keeps NAT mappings between the hosts open, and triggers the handshake before any pod traffic.
 	keepalive = 25 * time.Second
-	// sessionTimeout is more than WireGuard's own 3 minutes.
+	// sessionTimeout is the handshake age at which a session is considered dead. WireGuard expires sessions after 3
+	// minutes.
 	sessionTimeout = 4 * time.Minute
-	// settleTime is how long a peer may keep sending plaintext after the first handshake. It notices the handshake
-	// within addressPeriod.
+	// settleTime is how long plaintext is still accepted from a peer after the first handshake. The peer needs up to
+	// addressPeriod to notice the handshake.
 	settleTime = 3 * addressPeriod
 )
 
 func wireguardName(clusterID string) string { return nft.WireGuardLink(clusterID) }
 
-// wireguardLink encrypts traffic to the pods of other nodes. It carries a peer's traffic while that peer has a session;
-// before that, and for nodes without a key, the VXLAN link does (see Tunnel).
+// wireguardLink encrypts traffic to pods on other nodes. It is used only for peers with an active WireGuard session;
+// traffic to all other peers uses the VXLAN link (see Tunnel).
 type wireguardLink struct {
 	name       string
 	own        []netip.Addr
 	key        wgtypes.Key        // public key
 	missing    error              // why WireGuard is unavailable; never retried
-	configured []Peer             // as of the last sync
+	configured []Peer             // peers configured by the last sync
 	responsive []Peer             // peers with routes over this link
 	since      map[Peer]time.Time // when each responsive peer got its routes
 	now        func() time.Time
 }
 
-// settled reports whether a peer has had the time to move its traffic to this link.
+// settled reports whether a peer has had enough time to switch its traffic to WireGuard.
 func (l *wireguardLink) settled(p Peer) bool {
 	since, ok := l.since[p]
 	return ok && l.now().Sub(since) >= settleTime
 }
 
-// sync reconfigures the link if the peers have changed, and adds routes to those with a session. If the kernel lacks
-// WireGuard, it sets missing and returns nil.
+// sync reconfigures the link if the peers have changed, and adds routes to the peers that have a session. If WireGuard
+// is unavailable, it records the error in l.missing instead of returning it.
 func (l *wireguardLink) sync(peers []Peer) error {
 	if l.missing != nil {
 		return nil
@@ -98,7 +99,7 @@ func (l *wireguardLink) sync(peers []Peer) error {
 	return nil
 }
 
-// responsivePeers returns the peers with a session. Keepalives renew it every two minutes.
+// responsivePeers returns the peers with an active session. Keepalives trigger a new handshake every two minutes.
 func responsivePeers(peers []Peer, sessions []wgtypes.Peer, now time.Time) (responsive []Peer) {
 	for _, p := range peers {
 		if slices.ContainsFunc(sessions, func(s wgtypes.Peer) bool {
@@ -207,7 +208,7 @@ func halves(p netip.Prefix) []netip.Prefix {
 	return []netip.Prefix{netip.PrefixFrom(p.Masked().Addr(), p.Bits()+1), netip.PrefixFrom(upper, p.Bits()+1)}
 }
 
-// setRoutes replaces the routes over this link by those to these peers.
+// setRoutes installs routes to the given peers and removes the link's stale routes.
 func (l *wireguardLink) setRoutes(responsive []Peer) error {
 	link, err := netlink.LinkByName(l.name)
 	if err != nil {

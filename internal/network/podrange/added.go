@@ -17,12 +17,12 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
-// Published returns the cluster's ranges with the added ones that the API lists. Unusable entries are ignored.
+// Published returns r with r.Added read from the ServiceCIDR's annotation. Invalid entries are ignored.
 func Published(r podnet.Ranges, record *networkingv1.ServiceCIDR) podnet.Ranges {
 	r.Added = nil
 	for text := range strings.SplitSeq(record.Annotations[noderange.AddedAnnotation], ",") {
 		if p, err := netip.ParsePrefix(text); err == nil {
-			r, _ = r.Add(p) // unchanged after an error
+			r, _ = r.Add(p) // on error, Add returns r unchanged
 		}
 	}
 	return r
@@ -31,15 +31,15 @@ func Published(r podnet.Ranges, record *networkingv1.ServiceCIDR) podnet.Ranges 
 // retryDelay is the backoff after a failure to apply added ranges.
 const retryDelay = 5 * time.Second
 
-// Follower keeps a node's ranges up to date with the API. It never forgets a range, because pods may still use one
-// that a restored backup does not list.
+// Follower tracks the pod CIDRs that are added to the cluster. It never drops a CIDR, because pods may still use it
+// even if a restored backup does not list it.
 type Follower struct {
 	mu      sync.Mutex
 	ranges  podnet.Ranges
 	changed chan struct{}
 }
 
-// NewFollower starts with the ranges that the node has saved.
+// NewFollower returns a Follower initialized with the node's saved ranges.
 func NewFollower(saved podnet.Ranges) *Follower {
 	return &Follower{ranges: saved, changed: make(chan struct{}, 1)}
 }
@@ -51,7 +51,7 @@ func (f *Follower) Ranges() podnet.Ranges {
 	return f.ranges
 }
 
-// Watch registers with the informer.
+// Watch registers the Follower's event handler with the ServiceCIDR informer.
 func (f *Follower) Watch(factory informer.Factory) error {
 	_, err := noderange.Records(factory).AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: f.observe, UpdateFunc: func(_, now any) { f.observe(now) },
@@ -78,7 +78,7 @@ func (f *Follower) observe(obj any) {
 	}
 }
 
-// Run calls apply after ranges were added, until it succeeds. It returns when ctx is cancelled.
+// Run calls apply whenever ranges are added, and retries on failure. It returns when ctx is cancelled.
 func (f *Follower) Run(ctx context.Context, log *slog.Logger, apply func(podnet.Ranges) error) error {
 	var retry <-chan time.Time
 	for {

@@ -19,7 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/network/podnet"
 )
 
-// Node holds what determines the size of a node's pod CIDRs.
+// Node holds the settings that determine the size of a node's pod CIDRs.
 type Node struct {
 	Cluster config.Cluster
 	MaxPods int // 0 = the default

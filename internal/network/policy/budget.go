@@ -10,14 +10,14 @@ import (
 	networking "k8s.io/api/networking/v1"
 )
 
-// namespaceBudget is the multiple of the per-policy limits that all policies of a namespace may use together.
-// Namespaces share one table, so a slow update for one delays the others.
+// namespaceBudget limits a namespace's total policy cost to this multiple of the per-policy limits. All namespaces
+// share one table, so a slow update for one namespace delays the others.
 const namespaceBudget = 5
 
 var errOverBudget = fmt.Errorf("with the older policies of its namespace it needs more than %d packet filter rules, %d sets or %d selectors",
 	namespaceBudget*maxRules, namespaceBudget*maxSets, namespaceBudget*maxSelectors)
 
-// cost is a policy's usage, counted against the limits.
+// cost counts the rules, sets and selectors that a policy uses.
 type cost struct{ rules, sets, selectors int }
 
 func (c cost) plus(o cost) cost {
@@ -39,7 +39,7 @@ func (m *Model) admit(namespace string) {
 		switch old := before[name]; {
 		case used.plus(p.cost).withinBudget():
 			now[name], used = p, used.plus(p.cost)
-		case old != nil && old != p && old.object == p.object: // rejected before
+		case old != nil && old != p && old.object == p.object: // already rejected; do not report it again
 			now[name] = old
 		default:
 			now[name], m.overBudget = denyAll(p.object), append(m.overBudget, p.object)

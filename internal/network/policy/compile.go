@@ -26,7 +26,7 @@ const (
 
 var directions = []direction{egress, ingress}
 
-// Limits of one policy. Addresses and single ports are set elements, and bounded by the size of an API object alone.
+// Per-policy limits. Addresses and single ports become set elements, and are limited only by the API's object size.
 const (
 	maxRules     = 20_000 // nftables rules; each is evaluated per packet
 	maxSets      = 2_000  // the kernel finds a set by linear search
@@ -39,7 +39,7 @@ type policy struct {
 	object  *networking.NetworkPolicy
 	cost    cost
 	selects selector
-	chains  map[direction]nft.Chain // for the directions that it isolates
+	chains  map[direction]nft.Chain // one chain per direction that the policy isolates
 	sets    map[string]filledSet    // sets owned by this policy
 	podSets map[string]podSet       // shared sets that its rules look up
 }
@@ -85,7 +85,8 @@ func compile(o *networking.NetworkPolicy, f *nft.Family, dns Resolver) (*policy,
 	return c.policy, nil
 }
 
-// denyAll returns the policy without its rules. If its selector is invalid, it selects the whole namespace.
+// denyAll returns a policy that isolates the same pods as o but allows no traffic. If the pod selector is invalid, the
+// policy selects the whole namespace.
 func denyAll(o *networking.NetworkPolicy) *policy {
 	p := &policy{name: o.Namespace + "/" + o.Name, object: o, chains: map[direction]nft.Chain{}, sets: map[string]filledSet{}, podSets: map[string]podSet{}}
 	var err error
@@ -100,7 +101,7 @@ func denyAll(o *networking.NetworkPolicy) *policy {
 	return p
 }
 
-// rule is an ingress or egress rule. Without peers or without ports, it allows all of them.
+// rule is an ingress or egress rule. An empty peers list matches all peers, and an empty ports list matches all ports.
 type rule struct {
 	peers []networking.NetworkPolicyPeer
 	ports []networking.NetworkPolicyPort
@@ -133,7 +134,8 @@ func rulesOf(o *networking.NetworkPolicy, d direction) (rules []rule) {
 	return rules
 }
 
-// appliesTo follows the API's default: ingress always, egress if there are rules for it.
+// appliesTo reports whether the policy isolates direction d. If policyTypes is unset, it always isolates ingress, and
+// isolates egress if it has egress rules.
 func appliesTo(o *networking.NetworkPolicy, d direction) bool {
 	if len(o.Spec.PolicyTypes) == 0 {
 		return d == ingress || len(o.Spec.Egress) > 0
@@ -159,7 +161,7 @@ func (c *compiler) allow(d direction, r rule) (rules []nft.Rule, err error) {
 	if err != nil || len(peers) == 0 {
 		return nil, err
 	}
-	destination := everyPod // the peer's match narrows it down
+	destination := everyPod // for egress, the peer match restricts the destination
 	if d == ingress {
 		destination = c.selects
 	}

@@ -49,7 +49,7 @@ type Controller struct {
 	attached map[string]Attachment // the pods with a network on this node, by ID
 }
 
-// New registers with the informers. Nothing is enforced before Run.
+// New returns a Controller and registers its informer handlers. Policies are not enforced until Run is called.
 func New(c Config) (*Controller, error) {
 	if c.ClusterID == "" || c.Node == "" || c.Informers == nil || c.Pods == nil || len(c.DNS) == 0 || c.Filter == nil || c.Recorder == nil || c.Log == nil {
 		return nil, errors.New("networkpolicy: all fields of Config are required")
@@ -66,7 +66,7 @@ func New(c Config) (*Controller, error) {
 	)
 }
 
-// watch calls set for every added, updated or deleted object.
+// watch registers a callback for every added, updated or deleted object.
 func watch[T metav1.Object](p *Controller, informer cache.SharedIndexInformer, set func(o T, exists bool)) error {
 	update := func(o any, exists bool) {
 		object := o.(T)
@@ -105,7 +105,8 @@ func (p *Controller) setPod(o *v1.Pod, exists bool) {
 	}
 	a, attached := p.attached[id]
 	switch {
-	case attached && (pod == nil || !pod.Local): // another node can create a mirror pod with this ID
+	// Keep the attached pod even if it was deleted, or if another node has created a mirror pod with the same ID.
+	case attached && (pod == nil || !pod.Local):
 		return
 	case attached:
 		pod.Addrs = a.Addrs
@@ -155,7 +156,7 @@ func (p *Controller) setPolicy(o *networking.NetworkPolicy, exists bool) {
 }
 
 func (p *Controller) reject(o *networking.NetworkPolicy, reason error) {
-	p.config.Log.Warn("A network policy allows no connections", "namespace", o.Namespace, "name", o.Name, "err", reason)
+	p.config.Log.Warn("Rejected the rules of a network policy; it now allows no connections", "namespace", o.Namespace, "name", o.Name, "err", reason)
 	p.config.Recorder.Eventf(o, v1.EventTypeWarning, "RulesRejected", "The policy isolates its pods and allows no connections: %v", reason)
 }
 
@@ -169,7 +170,7 @@ func (p *Controller) Run(ctx context.Context) error {
 		err := p.apply()
 		p.mu.Unlock()
 		if err != nil {
-			p.config.Log.Warn("Network policies are not in force yet", "err", err) // the filter tries again
+			p.config.Log.Warn("Failed to apply network policies; retrying", "err", err) // the packet filter retries on its own
 		}
 		if first {
 			close(p.ready)
@@ -182,8 +183,8 @@ func (p *Controller) Run(ctx context.Context) error {
 	}
 }
 
-// apply submits the models' pending changes in one transaction. It calls the filter even if there are none, so that it
-// keeps failing until earlier changes are installed. The caller holds the lock.
+// apply submits the models' pending changes in one transaction. It calls Filter.Apply even without changes, so that it
+// keeps returning an error until earlier changes are installed. The caller must hold p.mu.
 func (p *Controller) apply() error {
 	changes := make([]*nft.Change, len(p.models))
 	for i, m := range p.models {

@@ -16,7 +16,7 @@ import (
 // Connection is a connection to evaluate against policies.
 type Connection struct {
 	From, To Peer
-	Port     Port // Number 0 = any port: a rule for some ports only does not match
+	Port     Port // Number 0 means all ports, which port-specific rules do not match
 }
 
 // Peer is one end of a connection.
@@ -40,7 +40,7 @@ func PeerOf(p *v1.Pod, namespace labels.Set) Peer {
 type Decision struct {
 	Direction string   `json:"direction"`           // "egress" or "ingress"
 	Policies  []string `json:"policies,omitempty"`  // policies that isolate the pod; if empty, everything is allowed
-	AllowedBy string   `json:"allowedBy,omitempty"` // the first of them that allows the connection; "" = none does
+	AllowedBy string   `json:"allowedBy,omitempty"` // the first policy that allows the connection, if any
 	Exempt    bool     `json:"exempt,omitempty"`    // no policy applies from a pod to itself, or from a node to its pods
 }
 
@@ -82,7 +82,8 @@ func decide(policies []*networking.NetworkPolicy, c Connection, d direction) Dec
 	return decision
 }
 
-// compiles reports whether the rules of a policy take effect for connections in the IP family of an address.
+// compiles reports whether the policy compiles for the given address's IP family. A policy that does not compile allows
+// nothing.
 func compiles(o *networking.NetworkPolicy, a netip.Addr) bool {
 	_, err := compile(o, nft.FamilyOf(a), Resolver{})
 	return err == nil

@@ -21,30 +21,30 @@ type Model struct {
 	namespaces map[string]labels.Set
 	pods       map[string]*Pod               // by ID
 	compiled   map[string]map[string]*policy // by namespace and name
-	policies   map[string]map[string]*policy // like compiled, but as enforced; see admit
+	policies   map[string]map[string]*policy // like compiled, with over-budget policies replaced by deny-all
 	overBudget []*networking.NetworkPolicy
 	change     *nft.Change
 
-	isolated map[string]map[direction][]*policy // by pod: the policies that apply to it here
+	isolated map[string]map[direction][]*policy // the policies that apply to each local pod, by pod ID
 	users    map[*policy]int                    // number of pods that each policy isolates
 	podSets  map[string]*members                // by name
 	unused   map[string]bool                    // podSets to delete with the next change, unless a policy references them again
 	chains   map[string]int                     // reference counts of the chains shared between pods
-	stale    map[string]bool                    // namespaces whose policies have changed since their pods were isolated
+	stale    map[string]bool                    // namespaces with policy changes that are not yet applied to their pods
 	owners   map[string]string                  // pod ID by address
 }
 
 // members tracks the contents of a podSet.
 type members struct {
 	podSet
-	users int                      // number of policies that reference it
-	byPod map[string][]nft.Element // by ID
+	users int                      // number of policies that reference the set
+	byPod map[string][]nft.Element // the elements of each pod, by pod ID
 	count map[nft.Element]int      // number of pods that contribute each element
 }
 
 const (
 	selfSet = "isolated_pods" // (address, address) pairs that match hairpin traffic of isolated pods
-	podMap  = "_pods"         // suffix after a direction: verdict map by address
+	podMap  = "_pods"         // name suffix of the per-direction verdict maps, keyed by pod IP
 )
 
 // NewModel returns a model whose first change creates the whole table.
@@ -76,7 +76,7 @@ func NewModel(table nft.TableID, f *nft.Family, dns Resolver) *Model {
 	return m
 }
 
-// Changes returns what has changed since the last call.
+// Changes returns the nftables changes accumulated since the last call.
 func (m *Model) Changes() *nft.Change {
 	for namespace := range m.stale {
 		m.admit(namespace)
@@ -101,7 +101,7 @@ func (m *Model) Changes() *nft.Change {
 	return c
 }
 
-// SetNamespace sets the labels of a namespace, which are nil once it is deleted.
+// SetNamespace updates a namespace's labels. Pass nil for a deleted namespace.
 func (m *Model) SetNamespace(name string, l map[string]string) {
 	if maps.Equal(m.namespaces[name], l) {
 		return
@@ -163,7 +163,7 @@ func (m *Model) setCompiled(namespace, name string, p *policy) {
 	m.stale[namespace] = true
 }
 
-// isolate applies to a local pod the policies that select it.
+// isolate finds the policies that select a local pod and installs their rules.
 func (m *Model) isolate(id string, p *Pod) {
 	old, now := m.isolated[id], map[direction][]*policy{}
 	if p != nil && p.Local {
@@ -203,7 +203,7 @@ func sharedChain(policies []*policy, d direction) string {
 	return "isolated-" + string(d) + "-" + nft.Hash(names)
 }
 
-// use counts one more pod to which these policies apply.
+// use increments the reference counts of the policies and their shared chain, installing each on first use.
 func (m *Model) use(policies []*policy, d direction) {
 	if len(policies) == 0 {
 		return
@@ -251,7 +251,7 @@ func (m *Model) install(p *policy) {
 	}
 }
 
-// uninstall removes a policy's rules, except for objects that its successor of the same name has taken over.
+// uninstall removes a policy's chains and sets, except for any that a newer version of the policy still uses.
 func (m *Model) uninstall(p *policy) {
 	namespace, name, _ := strings.Cut(p.name, "/")
 	successor := m.policies[namespace][name]
@@ -319,7 +319,7 @@ func (m *Model) updateMember(s *members, id string, p *Pod) {
 	}
 }
 
-// updateVerdicts sends the packets of a pod's addresses to its policies.
+// updateVerdicts updates the verdict map entries that dispatch a pod's packets to its policy chains.
 func (m *Model) updateVerdicts(id string, p *Pod, policies map[direction][]*policy) {
 	now := map[string]bool{}
 	if p != nil && len(policies) > 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// Pod holds the pod fields that policies depend on. hostNetwork pods have no Pod.
+// Pod holds the pod fields that policies depend on. Pods that use hostNetwork are not represented.
 type Pod struct {
 	ID        string // see idOf
 	Namespace string
@@ -33,15 +33,17 @@ type Port struct {
 	Number   uint16
 }
 
-// idOf returns the ID of a pod. A mirror pod has the ID of its static pod, whose UID is the one that the runtime knows.
+// idOf returns a pod's ID. For a mirror pod it uses the static pod's UID, because the runtime knows only that UID.
 func idOf(p *v1.Pod) string {
 	return podID(p.Namespace, p.Name, cmp.Or(p.Annotations[v1.MirrorPodAnnotationKey], string(p.UID)))
 }
 
-// podID includes the namespace and name because any author of a pod can put any UID into the mirror annotation.
+// podID builds a pod's ID. The UID alone is not enough, because anyone who creates a pod can forge the UID in the
+// mirror annotation.
 func podID(namespace, name, uid string) string { return namespace + "/" + name + "/" + uid }
 
-// podOf returns nil for a hostNetwork pod, and for a terminated pod, whose address may have been reassigned.
+// podOf converts an API pod to a Pod. It returns nil for a hostNetwork pod, and for a terminated pod, whose address may
+// have been reassigned.
 func podOf(p *v1.Pod, node string) *Pod {
 	if p.Spec.HostNetwork || p.Status.Phase == v1.PodSucceeded || p.Status.Phase == v1.PodFailed {
 		return nil

@@ -9,11 +9,12 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// podSet holds the addresses of the pods that any of its selectors matches, or their ports with a certain name.
+// podSet describes an nftables set of the pods that match any of the selectors. Its elements are the pods' addresses
+// or, for a named port, their (address, protocol, port) tuples.
 type podSet struct {
 	name      string
 	selectors []selector
-	port      string // "" = a set of addresses
+	port      string // port name, or "" for a set of addresses
 	protocol  uint8
 }
 

@@ -20,7 +20,7 @@ func rangesOf(b *networking.IPBlock, f *nft.Family) ([]nft.AddrRange, error) {
 	for _, text := range b.Except {
 		p, err := netip.ParsePrefix(text)
 		if err != nil || p.Addr().Is4() != cidr.Addr().Is4() {
-			return nil, fmt.Errorf("ipBlock %s: invalid exception %q", cidr, text) // ignoring it would allow more
+			return nil, fmt.Errorf("ipBlock %s: invalid exception %q", cidr, text) // fail closed
 		}
 		if p.Overlaps(cidr) {
 			excepted = append(excepted, nft.RangeOf(p))

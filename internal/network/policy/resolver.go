@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// Resolver is the cluster DNS server on this node. It is not a pod, but commonly written egress rules expect one, so
-// they select it as if it were a pod with the labels of its Service.
+// Resolver is the cluster DNS server on this node. Typical egress rules assume that DNS runs in a pod, so policies
+// treat the server as a pod with the DNS Service's labels.
 type Resolver struct {
 	Namespace string
 	Labels    map[string]string

@@ -10,8 +10,8 @@ import (
 
 // selector picks pods of one namespace, or of all namespaces with certain labels.
 type selector struct {
-	namespace  string          // if "", namespaces applies
-	namespaces labels.Selector // if nil, namespace applies
+	namespace  string          // a single namespace; used only if the namespaces field is nil
+	namespaces labels.Selector // selects namespaces by label, if not nil
 	pods       labels.Selector
 }
 

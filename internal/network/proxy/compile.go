@@ -42,14 +42,14 @@ type Action struct {
 	// clients. The two differ for externalTrafficPolicy: Local, where Pool holds only this node's endpoints.
 	InternalPool string
 	Masquerade   bool     // SNAT, so that an endpoint on another node replies through this one
-	Fallback     Fallback // for packets without an endpoint
-	Firewall     string   // name of the allowed source ranges; "" allows all
+	Fallback     Fallback // how to handle packets that have no endpoint
+	Firewall     string   // key into Rules.Firewalls; "" allows all sources
 }
 
 // Fallback specifies how packets without an endpoint are handled.
 type Fallback string
 
-// Fallbacks of an Action. Pass means that every packet has an endpoint.
+// Values of Action.Fallback. Pass means that no fallback is needed, because endpoints are available.
 const (
 	Pass   Fallback = ""
 	Refuse Fallback = "refuse"
@@ -58,7 +58,7 @@ const (
 
 // Pool is a set of endpoints to choose from.
 type Pool struct {
-	Name      string // a hash of the contents: a pool never changes under one name
+	Name      string // a hash of the contents, so any change yields a new name
 	Endpoints []netip.AddrPort
 	// Affinity identifies the Service port for session affinity: clients stick to their endpoint until AffinityTimeout
 	// after their last connection. "" disables session affinity.
@@ -72,7 +72,7 @@ type Rules struct {
 	Frontends      map[Frontend]Action
 	Firewalls      map[string][]netip.Prefix // loadBalancerSourceRanges, by a hash of the contents
 	ClusterIPs     []netip.Addr
-	LocalEndpoints []netip.Addr // endpoints on this node, which may be their own clients
+	LocalEndpoints []netip.Addr // endpoints on this node, which need hairpin NAT
 	HealthCheck    *HealthCheck
 	// Rejected is the reason why the Service has no rules, or the first reason why some of its frontends have none.
 	Rejected error
@@ -96,7 +96,7 @@ type Node struct {
 	Protected Protected
 }
 
-// nodeOf reads the Node object. UsedPorts and Protected stay empty.
+// nodeOf converts an API Node to a Node, leaving UsedPorts and Protected empty.
 func nodeOf(n *v1.Node) Node {
 	d := Node{Name: n.Name, Zone: n.Labels[v1.LabelTopologyZone]}
 	for _, a := range n.Status.Addresses {
@@ -194,7 +194,8 @@ func isProxied(s *v1.Service) bool {
 	return !other && s.Spec.Type != v1.ServiceTypeExternalName && s.Spec.ClusterIP != "" && s.Spec.ClusterIP != v1.ClusterIPNone
 }
 
-// isHeadless reports whether a slice is labeled as headless, and so is only for DNS regardless of its Service.
+// isHeadless reports whether an EndpointSlice has the headless label. Such slices are used only by DNS and are never
+// proxied.
 func isHeadless(s *discovery.EndpointSlice) bool {
 	_, is := s.Labels[v1.IsHeadlessService]
 	return is
@@ -299,7 +300,8 @@ func loadBalancerIPs(s *v1.Service) (addrs []string) {
 	return addrs
 }
 
-// nodeAddressesCondition of a Service is set by the built-in load balancer controller. Its message lists the addresses.
+// nodeAddressesCondition is the Service condition in which the built-in load balancer controller lists the node
+// addresses that it assigned.
 const nodeAddressesCondition = "proa.dev/NodeAddresses"
 
 // usesNodeAddresses reports whether the load balancer's addresses were copied from the status of Nodes.
@@ -308,9 +310,9 @@ func usesNodeAddresses(s *v1.Service) bool {
 	return c != nil && c.Message == strings.Join(loadBalancerIPs(s), ", ")
 }
 
-// cannotVerify reports whether an address of another node is outside the pod ranges, where a node can report any
-// address. Packets to such an address must not be translated, or one node could hijack the other nodes' traffic to the
-// address's real owner.
+// cannotVerify reports whether the address is neither local nor in a pod CIDR. A node can claim any such address in its
+// status, so packets to it must not be DNATed; otherwise one node could hijack traffic meant for the address's real
+// owner.
 func (n Node) cannotVerify(a netip.Addr) bool {
 	return !slices.Contains(n.Addresses, a) && !n.Protected.isPodAddress(a)
 }
@@ -365,7 +367,7 @@ func (c *compiler) frontend(place FrontendKind, addr netip.Addr, p *v1.ServicePo
 	return Frontend{place, addr, p.Protocol, uint16(number)}
 }
 
-// pool returns the pool of these endpoints. It has no name if there are none.
+// pool returns a Pool of the given endpoints, or the zero Pool if there are none.
 func (c *compiler) pool(p *v1.ServicePort, to []netip.AddrPort) Pool {
 	if len(to) == 0 {
 		return Pool{}

@@ -16,7 +16,7 @@
 //	                        on the node's own addresses: protocol . port
 //	                        external addresses by ext-…: masquerade, or stay on the node
 //	no_endpoints (filters)  services without endpoints: refused or dropped
-//	postrouting             masquerade what ext-… marked, and pods that reach themselves
+//	postrouting             masquerade packets marked by ext-…, and hairpin traffic
 //
 // Updates are incremental: an endpoint change costs a few netlink messages regardless of the number of Services. Chains
 // are immutable and named by a hash of their contents, so a packet sees either the old rules or the new ones, never a

@@ -15,7 +15,7 @@ type endpoint struct {
 	node        string
 	ready       bool
 	terminating bool     // terminating, but still serving
-	nodes       []string // topology hints: the nodes and zones that should use it
+	nodes       []string // topology hints: the nodes and zones that should use this endpoint
 	zones       []string
 }
 
@@ -103,9 +103,8 @@ func endpointsAt(e *discovery.Endpoint, port uint16) (found []endpoint) {
 	return found
 }
 
-// forCluster returns the endpoints for clients on this node: those with a hint for it or its
-// zone if all ready endpoints have hints, else all ready ones. Without a ready endpoint it
-// returns those that still serve while they terminate (KEP-1669).
+// forCluster returns the endpoints for the Cluster traffic policy. It prefers ready endpoints hinted for this node or
+// its zone, then all ready endpoints, and finally terminating endpoints that are still serving (KEP-1669).
 func (all endpoints) forCluster(n Node) []netip.AddrPort {
 	ready := all.filter(func(e endpoint) bool { return e.ready })
 	if len(ready) == 0 {
@@ -120,8 +119,8 @@ func (all endpoints) forCluster(n Node) []netip.AddrPort {
 	return ready.addrs()
 }
 
-// hintedFor returns the endpoints with a hint for us. It is false if there is none, or if
-// any endpoint has no hint: then the hints are incomplete and must be ignored (KEP-2433).
+// hintedFor returns the endpoints with a topology hint for the given node or zone. It returns false if none match, or
+// if any endpoint lacks hints, because incomplete hints must be ignored (KEP-2433).
 func (all endpoints) hintedFor(us string, hints func(endpoint) []string) (near endpoints, ok bool) {
 	for _, e := range all {
 		if len(hints(e)) == 0 {
@@ -134,7 +133,7 @@ func (all endpoints) hintedFor(us string, hints func(endpoint) []string) (near e
 	return near, len(near) > 0
 }
 
-// forNode returns the ready endpoints of one node, or else its terminating ones that still serve.
+// forNode returns a node's ready endpoints or, if there are none, its terminating endpoints that are still serving.
 func (all endpoints) forNode(name string) []netip.AddrPort {
 	local := all.filter(func(e endpoint) bool { return e.node == name })
 	if ready := local.filter(func(e endpoint) bool { return e.ready }); len(ready) > 0 {

@@ -31,7 +31,7 @@ func newHealthServers(log *slog.Logger) *healthServers {
 	return &healthServers{log: log, servers: map[uint16]*healthServer{}}
 }
 
-// sync starts and stops servers to match want, which is keyed by port.
+// sync starts and stops servers to match the desired health checks, which are keyed by port.
 func (h *healthServers) sync(want map[uint16]HealthCheck) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -6,15 +6,16 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Per-Service limits. The rule count is a product of a Service's list lengths, so a small object could need gigabytes.
+// Per-Service limits. The rule count grows with ports times addresses or endpoints, so without limits a small Service
+// could need gigabytes of memory.
 const (
-	maxPorts         = 5_000   // each has a set, and the kernel finds a set by linear search
+	maxPorts         = 5_000   // each port needs a set, and the kernel finds sets by linear search
 	maxFrontends     = 100_000 // ports × addresses
 	maxTargets       = 250_000 // ports × endpoints
 	maxStickyTargets = 5_000   // like maxTargets, but with session affinity, which needs a set per target
 )
 
-// maxNodeAddresses bounds what is read from the status of a Node, which the node writes itself.
+// maxNodeAddresses limits how many addresses are read from a Node's status, which is untrusted.
 const maxNodeAddresses = 64
 
 // checkLimits returns an error if a Service is too large to be compiled. It takes linear time.

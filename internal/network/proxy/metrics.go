@@ -9,7 +9,7 @@ import (
 	discovery "k8s.io/api/discovery/v1"
 )
 
-// The metrics have the names and buckets of kube-proxy, so that its rules and dashboards work.
+// The metrics use kube-proxy's names and buckets, so that existing Prometheus rules and dashboards work.
 var (
 	syncDuration = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: "kubeproxy_sync_proxy_rules_duration_seconds", Help: "SyncProxyRules latency in seconds",
@@ -43,7 +43,7 @@ func (p *Proxy) countProgrammed(keys []string) {
 	}
 }
 
-// lastChange returns the newest time in the annotations of the slices.
+// lastChange returns the latest last-change-trigger-time annotation of the slices.
 func lastChange(slices []*discovery.EndpointSlice) (newest time.Time) {
 	for _, s := range slices {
 		if at, err := time.Parse(time.RFC3339Nano, s.Annotations[v1.EndpointsLastChangeTriggerTime]); err == nil && at.After(newest) {

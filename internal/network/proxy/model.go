@@ -11,7 +11,7 @@ import (
 )
 
 // model computes the nftables table of one IP family for all Services. It has no side effects: updates accumulate in
-// change.
+// the change field.
 type model struct {
 	family   *nft.Family
 	pods     []netip.Prefix // pod CIDRs of all nodes
@@ -27,7 +27,7 @@ type model struct {
 	changedUDP map[Frontend]bool
 }
 
-// rankedRules are a Service's rules with its order, which breaks ties when Services claim the same frontend.
+// rankedRules pairs a Service's rules with a sort key that decides which Service wins a contested frontend.
 type rankedRules struct {
 	Rules
 	order string
@@ -40,7 +40,8 @@ type claim struct {
 	action Action
 }
 
-// claimOn returns the claim on a frontend. A cluster IP comes before every external address that equals it.
+// claimOn returns the Service's claim on a frontend. A cluster IP takes precedence over another Service's identical
+// external address.
 func (r rankedRules) claimOn(at Frontend, a Action) claim {
 	if slices.Contains(r.ClusterIPs, at.Addr) {
 		return claim{"", a}
@@ -57,15 +58,15 @@ func newModel(table nft.TableID, f *nft.Family, pods []netip.Prefix, reserved ..
 	return m
 }
 
-// changes returns what has changed since the last call.
+// changes returns the nftables changes accumulated since the last call.
 func (m *model) changes() *nft.Change {
 	c := m.change
 	m.change = nft.NewChange(c.Table)
 	return c
 }
 
-// setService replaces the rules of a service. The new ones are added before the old are
-// released, so that what both use is never removed.
+// setService replaces a Service's rules. It adds the new rules before releasing the old rules, so that objects shared
+// by both are never removed.
 func (m *model) setService(service, order string, r Rules) {
 	old := m.services[service]
 	now := rankedRules{r.of(m.family), order}
@@ -153,7 +154,7 @@ func (m *model) release(r Rules) {
 	}
 }
 
-// claim adds or removes a claim, and assigns the frontend to the first remaining one.
+// claim adds or removes a claim on a frontend, then applies the action of the highest-ranked claim.
 func (m *model) claim(at Frontend, c claim, add bool) {
 	all := slices.Clone(m.claims[at])
 	if add {

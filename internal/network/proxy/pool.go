@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/network/nft"
 )
 
-// targetsSet names the map of a pool's endpoints by number.
+// targetsSet returns the name of the nftables map from endpoint index to endpoint.
 func targetsSet(p Pool) string { return "targets-" + p.Name }
 
 // addPool adds the chain that picks an endpoint, at random or by session affinity.
@@ -48,8 +48,8 @@ func (m *model) addStickyPool(p Pool) {
 	m.change.PutChain(c)
 }
 
-// stickyEndpoint is an endpoint that remembers its clients. All pools of a service's port
-// share it.
+// stickyEndpoint is an endpoint with session affinity, which has a set of recent client addresses. It is shared by all
+// pools of a Service port.
 type stickyEndpoint struct {
 	affinity string
 	timeout  time.Duration

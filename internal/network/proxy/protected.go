@@ -67,7 +67,7 @@ func (p Protected) isPodAddress(a netip.Addr) bool {
 	return slices.ContainsFunc(p.Pods, func(pods netip.Prefix) bool { return pods.Contains(a) })
 }
 
-// check returns why a Service must not have an external frontend, or nil.
+// check returns an error if an external frontend would capture a protected address or port.
 func (p Protected) check(at Frontend) error {
 	onHost := at.Kind != OneAddress || p.Hosts[at.Addr]
 	switch {

@@ -48,7 +48,8 @@ type Config struct {
 	Node      string
 	Pods      []netip.Prefix // cluster CIDRs, at least one per IP family
 	Services  []netip.Prefix // Service CIDRs; they determine the IP families
-	// ReservedPorts are the TCP ports of the API server, the node API and etcd. No service gets them on a node's address.
+	// ReservedPorts are the TCP ports of the API server, the node API and etcd. Services cannot use them on node
+	// addresses.
 	ReservedPorts []uint16
 	// APIServers are the addresses by which this node reaches a control plane on other hosts.
 	APIServers []netip.AddrPort
@@ -56,7 +57,8 @@ type Config struct {
 	Etcd []netip.AddrPort
 	// Localhost serves the ports of load balancers on the loopback addresses.
 	Localhost *localhost.Forwarder
-	// HostAnnotation is the annotation of a Node with the address of its host, which its status does not list.
+	// HostAnnotation is the key of the Node annotation that holds the host's address, which is not in the Node's
+	// status.
 	HostAnnotation string
 	Filter         PacketFilter
 	Informers      informer.Factory
@@ -106,7 +108,7 @@ type Proxy struct {
 	started        time.Time
 }
 
-// New registers with the informers.
+// New returns a Proxy and registers its informer handlers.
 func New(config Config) (*Proxy, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -167,7 +169,7 @@ func (p *Proxy) watch(i cache.SharedIndexInformer, touch func(any)) error {
 	r, err := i.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: touch,
 		UpdateFunc: func(before, after any) {
-			touch(before) // its label may have named another service
+			touch(before) // an EndpointSlice may have moved from another Service
 			touch(after)
 		},
 		DeleteFunc: func(o any) {
@@ -234,8 +236,8 @@ func (p *Proxy) Run(ctx context.Context) error {
 	}
 }
 
-// retry requeues the Services whose rules are incomplete because of a panic or port conflict, since no event signals
-// that those are resolved.
+// retry requeues the Services whose rules are incomplete because of a panic or port conflict. It runs periodically,
+// because no event signals that such a problem is resolved.
 func (p *Proxy) retry() {
 	for key := range p.panicked {
 		p.markChanged(key)
@@ -335,7 +337,7 @@ func (p *Proxy) compile(key string) {
 	namespace, name, _ := cache.SplitMetaNamespaceKey(key)
 	s, err := p.services.Services(namespace).Get(name)
 	if err != nil {
-		s = &v1.Service{} // deleted: it has no rules
+		s = &v1.Service{} // the Service was deleted; an empty Service compiles to no rules
 	}
 	node := p.node
 	node.UsedPorts = p.usedPorts(key, s)
@@ -352,7 +354,7 @@ func (p *Proxy) compile(key string) {
 	}
 }
 
-// report records an event when the reason for a rejection is new.
+// report emits a warning event if a Service's rules were rejected, unless the same reason was already reported.
 func (p *Proxy) report(key string, s *v1.Service, rejected error) {
 	if rejected == nil {
 		delete(p.rejections, key)
@@ -386,7 +388,7 @@ func (p *Proxy) usedPorts(key string, s *v1.Service) map[ProtocolPort]bool {
 	}
 	taken, err := portsInUse()
 	if err != nil {
-		p.config.Log.Warn("Ports in use are not known", "err", err)
+		p.config.Log.Warn("Failed to list the host's listening ports", "err", err)
 	}
 	var inTheWay []string
 	for _, port := range s.Spec.Ports {
@@ -395,7 +397,7 @@ func (p *Proxy) usedPorts(key string, s *v1.Service) map[ProtocolPort]bool {
 		}
 	}
 	if len(inTheWay) > 0 && !p.portConflicts[key] {
-		p.config.Recorder.Eventf(s, v1.EventTypeWarning, "PortInUse", "node %s does not serve %s: a program of the node listens there", p.node.Name, strings.Join(inTheWay, ", "))
+		p.config.Recorder.Eventf(s, v1.EventTypeWarning, "PortInUse", "node %s does not serve %s: the port is in use by a host process", p.node.Name, strings.Join(inTheWay, ", "))
 	}
 	if p.portConflicts[key] = len(inTheWay) > 0; !p.portConflicts[key] {
 		delete(p.portConflicts, key)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// resolveTimeout bounds the delay that a broken resolver adds to a start.
+// resolveTimeout limits how long an unresponsive DNS resolver can delay startup.
 const resolveTimeout = 2 * time.Second
 
 // ResolveEndpoints returns the addresses of endpoints of the form [SCHEME://]HOST:PORT[/PATH], for Config.Etcd. It skips

@@ -23,7 +23,7 @@ const (
 )
 
 const (
-	// unhealthyAfter is the time without success after which the proxy reports that it is not healthy.
+	// unhealthyAfter is how long syncs must keep failing before the proxy reports itself unhealthy.
 	unhealthyAfter = time.Minute
 	// removalTaint marks nodes that the cluster autoscaler is about to remove.
 	removalTaint = "ToBeDeletedByClusterAutoscaler"

@@ -20,7 +20,7 @@ const (
 	hairpin         = "hairpin" // local endpoints, which may reach themselves through their Service
 	rejectChain     = "refuse"  // rejects connections to services without endpoints
 	ownAddressChain = "own_address"
-	affinityLimit   = 65535 // clients that are remembered for one endpoint
+	affinityLimit   = 65535 // maximum session affinity clients per endpoint
 )
 
 // lookup is a stage in the packet path that looks up the frontend, with one verdict map per frontend kind.
@@ -100,7 +100,8 @@ func (m *model) addBase() {
 	for name, hook := range map[string]*nftables.ChainHook{"firewall": nftables.ChainHookPrerouting, "firewall_output": nftables.ChainHookOutput} {
 		m.base(name, nftables.ChainTypeFilter, hook, *nftables.ChainPriorityNATDest-10, m.rulesOf("firewall", nft.NewConnection()))
 	}
-	// Such a packet is on its way to an endpoint, whose address another service may claim as its external IP.
+	// Skip packets that were already DNATed to an endpoint, because another Service may list the endpoint's address as
+	// an external IP.
 	translated := nft.Rule{nft.DestinationTranslated(), nft.Return.Do()}
 	for name, hook := range map[string]*nftables.ChainHook{
 		"forward": nftables.ChainHookForward, "input": nftables.ChainHookInput, "output": nftables.ChainHookOutput,
@@ -141,11 +142,11 @@ func (m *model) base(name string, kind nftables.ChainType, hook *nftables.ChainH
 	m.change.PutChain(nft.Chain{Name: name, Hook: &nft.Hook{Type: kind, Number: *hook, Priority: priority}, Rules: rules})
 }
 
-// rulesOf returns the rules of a lookup, each preceded by the matches in first.
+// rulesOf returns the rules of the named lookup stage, each prefixed with the given match statements.
 func (m *model) rulesOf(lookup string, first ...nft.Statement) []nft.Rule {
 	daddr := m.family.Daddr()
 	rule := func(s ...nft.Statement) nft.Rule { return append(append(nft.Rule{}, first...), s...) }
-	// Reserved ports are exempt on every address of this host, also on those that Protected does not know.
+	// Exempt the reserved ports on every local address, including addresses that are not listed in Protected.Hosts.
 	rules := []nft.Rule{rule(nft.Protocol.Is(unix.IPPROTO_UDP), nft.Dport.Between(nft.VXLANPort, nft.WireGuardPort), nft.ToThisNode(), nft.Return.Do())}
 	for _, port := range m.reserved {
 		rules = append(rules, rule(nft.Protocol.Is(unix.IPPROTO_TCP), nft.Dport.Between(port, port), nft.ToThisNode(), nft.Return.Do()))
@@ -176,7 +177,7 @@ func (m *model) externalChain(e External) nft.Chain {
 	return c
 }
 
-// addFirewall adds a chain that lets only some sources through, and a set of them with the same name.
+// addFirewall adds a set of allowed source ranges and a chain, with the same name, that drops all other sources.
 func (m *model) addFirewall(name string, sources []netip.Prefix) {
 	set, elements := m.family.RangeSet("", nft.RangesOf(sources))
 	set.Name = name

@@ -21,16 +21,16 @@ import (
 )
 
 const (
-	// These limits bound the descriptors that Services and local clients can take from the server.
+	// These limits keep Services and local clients from exhausting the server's file descriptors.
 	maxPorts       = 256
 	maxConnections = 4096 // TCP
 	maxSessions    = 2048 // UDP
 
-	// An unavailable port below firstUnprivileged is replaced by itself plus fallbackOffset, as 80 by 8080.
+	// If a port below firstUnprivileged is unavailable, port+fallbackOffset is used instead, such as 8080 for 80.
 	firstUnprivileged = 1024
 	fallbackOffset    = 8000
 
-	// sshPort is never taken: a listener on 127.0.0.1 would keep sshd from starting.
+	// sshPort is never bound, because a listener on 127.0.0.1 would keep sshd from starting.
 	sshPort = 22
 )
 
@@ -40,13 +40,13 @@ type Port struct {
 	Number   uint16
 }
 
-// Route asks for a port to be relayed to a Service's cluster IP.
+// Route specifies a port to relay to a Service's cluster IP.
 type Route struct {
 	Port
 	Target netip.Addr
 }
 
-// Forward is a route in effect.
+// Forward describes an active Route.
 type Forward struct {
 	Service string // namespace/name
 	Port
@@ -63,7 +63,7 @@ type Forwarder struct {
 
 	mu     sync.Mutex
 	relays map[Port]*portRelay
-	failed map[string]string // by Service, the error of its last Set
+	failed map[string]string // the error of the last Set call, by Service
 }
 
 type portRelay struct {
@@ -82,8 +82,8 @@ func New(socket SocketFunc) *Forwarder {
 	return &Forwarder{socket: socket, flows: flows, relays: map[Port]*portRelay{}, failed: map[string]string{}}
 }
 
-// Set replaces the routes of a Service, and returns an error for those that it cannot serve. A port that another
-// Service has is handed over, because the load balancer controller assigns each port to one Service at a time.
+// Set replaces a Service's routes, and returns an error if any route cannot be served. It takes over ports held by
+// other Services, because the load balancer controller assigns each port to only one Service at a time.
 func (f *Forwarder) Set(service string, routes []Route) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -115,7 +115,7 @@ func (f *Forwarder) Set(service string, routes []Route) error {
 	return failed
 }
 
-// Failures returns the reason for each Service with a port that is not served.
+// Failures returns an error message for each Service that has a port that could not be served.
 func (f *Forwarder) Failures() map[string]string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
