@@ -96,17 +96,28 @@ func (c *customV3) publish(gv string) {
 
 // merge skips the CRDs that fail, because an error would break the index of all groups.
 func (l lazySpecs) merge() *spec3.OpenAPI {
-	merged := &spec3.OpenAPI{}
+	var specs []*spec3.OpenAPI
 	for _, name := range slices.Sorted(maps.Keys(l)) {
-		next, err := l[name]()
-		if err == nil {
-			next, err = builder.MergeSpecsV3(next, merged)
-		}
+		spec, err := l[name]()
 		if err != nil {
 			slog.Warn("A CustomResourceDefinition is missing from OpenAPI v3", "name", name, "err", err)
 			continue
 		}
-		merged = next
+		specs = append(specs, spec)
 	}
-	return merged
+	return mergeInto(&spec3.OpenAPI{}, specs)
+}
+
+// mergeInto adds specs to a copy of merged. It bisects specs to find and skip those that redefine a schema.
+func mergeInto(merged *spec3.OpenAPI, specs []*spec3.OpenAPI) *spec3.OpenAPI {
+	all, err := builder.MergeSpecsV3(append(slices.Clip(specs), merged)...)
+	if err == nil {
+		return all
+	}
+	if len(specs) <= 1 {
+		slog.Warn("A CustomResourceDefinition is missing from OpenAPI v3", "err", err)
+		return merged
+	}
+	half := len(specs) / 2
+	return mergeInto(mergeInto(merged, specs[:half]), specs[half:])
 }
