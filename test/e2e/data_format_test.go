@@ -12,15 +12,15 @@ import (
 	"github.com/proa-project/proa/test/cluster"
 )
 
-// format1Home is the folder in which proa 3deaca6 wrote testdata/format1.tar.zst, a data folder with
+// format1Home is the directory in which proa 3deaca6 wrote testdata/format1.tar.zst, a data directory with
 // every kind of object, without its images. Objects in it name this path.
 const format1Home = "/tmp/proa-3deaca6"
 
-// TestDataOfFormat1 checks that nothing is lost of a data folder that the release of format 1 wrote:
-// in the folder where it was written, and in another one while the old folder still exists.
+// TestDataOfFormat1 checks that nothing is lost of a data directory that the release of format 1 wrote:
+// in the directory where it was written, and in another one while the old directory still exists.
 func TestDataOfFormat1(t *testing.T) {
-	if _, err := os.Stat(format1Home); err == nil {
-		t.Fatalf("%s exists: remove it, the test needs this path", format1Home)
+	if entries, _ := os.ReadDir(format1Home); len(entries) > 0 {
+		t.Fatalf("%s is not empty: remove it, the test needs this path", format1Home)
 	}
 	t.Cleanup(func() { os.RemoveAll(format1Home) })
 	t.Run("in its own path", func(t *testing.T) {
@@ -33,7 +33,7 @@ func TestDataOfFormat1(t *testing.T) {
 			t.Fatal(rows, err)
 		}
 		for _, row := range rows {
-			if err := os.WriteFile(row, []byte("of the old folder"), 0o600); err != nil {
+			if err := os.WriteFile(row, []byte("of the old directory"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
