@@ -56,6 +56,44 @@ func TestAFirstServerFromBeforeItHadPeersIsFenced(t *testing.T) {
 	s.repair(&operation{})
 }
 
+func TestASavedNodeIPHidesNeitherACopyNorAMove(t *testing.T) {
+	if !long {
+		t.Skip("it takes a minute: run `make torture`")
+	}
+	s := newSite(t, currentRelease(t))
+	s.create()
+	server := s.servers[2]
+	for h, message := range map[*host]string{s.agent: "is a copy", server: "another server is running"} {
+		s.must(h, "proa up --node-ip "+h.Addr.String())
+		s.copyData(h, h.Name)
+		other := s.addHost(currentRelease(t))
+		s.putBack(other, h.Name, "")
+		s.check(s.lab.Shell("rm -rf " + other.Data() + "/etcd"))
+		s.must(other, s.quoted(s.rejected(other, "proa up", message), "proa down --purge"))
+	}
+	s.move(server, nil)
+	s.must(server, "proa up")
+	s.awaitOutput(server, "proa status", "is not an address of this host")
+	s.heed(server)
+	s.started(server)
+	s.verify()
+}
+
+func TestAServerWithSettingsFromBeforeItHadPeersRejoins(t *testing.T) {
+	if !long {
+		t.Skip("it takes half a minute: run `make torture`")
+	}
+	s := newSite(t, currentRelease(t))
+	first := s.servers[0]
+	s.must(first, "proa up")
+	s.backUp(first, "alone")
+	s.create()
+	s.stop(first, 0)
+	s.must(first, "proa restore --settings alone")
+	first.state = suspect
+	s.repair(&operation{})
+}
+
 func deletedAgentReturns(s *site) {
 	saved, err := config.ReadCluster(s.file(s.agent, "cluster.json"))
 	s.check(err)
@@ -72,7 +110,9 @@ func agentIsCopiedOffline(s *site) {
 	s.putBack(other, "copy", "")
 	s.must(other, "ip rule add ipproto tcp dport 6443 prohibit")
 	up := s.start(other, "proa up")
-	up.await(100*time.Millisecond, func() bool { return isStuck(up) })
+	if !up.await(100*time.Millisecond, func() bool { return isStuck(up) }) {
+		s.Fatalf("the copy did not wait for a server:\n%s", up.output())
+	}
 	s.must(other, "ip rule del ipproto tcp dport 6443 prohibit")
 	out, _ := s.wait(up)
 	s.contains(out, "node m4 is running on the host at "+s.agent.Addr.String())

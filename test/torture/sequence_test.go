@@ -43,6 +43,9 @@ func parseSeeds(t *testing.T, text string) (seeds []uint64) {
 		if err := cmp.Or(err1, err2); err != nil {
 			t.Fatalf("PROA_SEQUENCE_SEEDS: %v", err)
 		}
+		if first > last {
+			t.Fatalf("PROA_SEQUENCE_SEEDS: the range %s is empty", part)
+		}
 		for seed := first; seed <= last; seed++ {
 			seeds = append(seeds, seed)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -158,9 +159,10 @@ func (s *site) verifyWrites() {
 const statusInterval = 10 * time.Second
 
 // verifyNodes gives each node a pod that it must reject, which is much cheaper than one that runs. It also checks that
-// the API has the pod CIDR that each node uses.
+// the API has the pod CIDR that each node uses, and that no two nodes use the same one.
 func (s *site) verifyNodes() {
 	s.Helper()
+	owners := map[netip.Prefix]string{}
 	for _, h := range s.members() {
 		name, looked := fmt.Sprint("probe-", s.ledger.count.Add(1)), time.Now()
 		s.until(h.Name+" works", func() error {
@@ -170,6 +172,13 @@ func (s *site) verifyNodes() {
 			}
 			return s.probeNode(h, name)
 		})
+		saved, err := config.ReadCluster(s.file(h, "cluster.json"))
+		s.check(err)
+		pods := saved.PodRanges()[0]
+		if other, taken := owners[pods]; taken {
+			s.Fatalf("%s and %s both use %s", other, h.Name, pods)
+		}
+		owners[pods] = h.Name
 	}
 }
 

@@ -154,7 +154,7 @@ func (s *site) follow(h *host, failed, message string) (next string) {
 		s.quoted(message, "proa up")
 		s.repair(&operation{})
 		return failed
-	case says("needs no recovery"), says("Run `proa up` again"):
+	case says("needs no recovery"), says("is not an address of this host"), says("Run `proa up` again"):
 		return s.quoted(message, "proa up")
 	case says("now has this host's pod CIDR"), says("overlaps that of node"):
 		s.complete(s.start(h, s.quoted(message, "proa down --purge")))

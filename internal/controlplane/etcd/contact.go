@@ -110,6 +110,9 @@ func (s *Store) PeerURLs() (own string, others []string) {
 // PeerPort returns the port at which other members connect, or 0 if they cannot.
 func (s *Store) PeerPort() uint16 { return uint16(s.peerPort.Load()) }
 
+// HasInboundPeers reports whether another member has a raft stream open to this member's peer URL.
+func (s *Store) HasInboundPeers() bool { return s.streams.open.Load() > 0 }
+
 // MoveIfUnreachable tells the cluster to reach this member at url, unless another member connects to it at its current
 // URL, which may be a translated address.
 func (s *Store) MoveIfUnreachable(ctx context.Context, url string) (moved bool, err error) {

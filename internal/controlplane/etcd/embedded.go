@@ -156,6 +156,9 @@ func (s *Store) launch(ctx context.Context, c Config, log *zap.Logger) (err erro
 	if s.member, err = startMember(c, log); err != nil {
 		return err
 	}
+	if c.Peers != nil && c.Peers.Listener == nil && len(s.member.Cluster().Members()) > 1 { // it would wait for a quorum forever
+		return Outdate(c.Dir, "its settings and keys are from before the other servers joined")
+	}
 	s.witness.attach(s.member)
 	attach()
 	go func() {

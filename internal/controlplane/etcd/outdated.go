@@ -30,8 +30,15 @@ var (
 
 // Outdate returns ErrOutdated with a reason. From then on the state in dir starts only with ForceNewCluster.
 func Outdate(dir, reason string) error {
-	_ = atomicfile.Write(filepath.Join(memberDir(dir), outdatedFile), []byte(reason), 0o600) // best effort: if the write fails, the condition is detected again
+	_ = markOutdated(dir, reason) // best effort: if the write fails, the condition is detected again
 	return outdatedBy(reason)
+}
+
+// MarkOutdated prevents later starts of the embedded member, as Outdate does. It returns nil once the mark is on disk.
+func (s *Store) MarkOutdated(reason string) error { return markOutdated(s.dir, reason) }
+
+func markOutdated(dir, reason string) error {
+	return atomicfile.Write(filepath.Join(memberDir(dir), outdatedFile), []byte(reason), 0o600)
 }
 
 func outdatedBy(reason string) error { return fmt.Errorf("%w: %s", ErrOutdated, reason) }

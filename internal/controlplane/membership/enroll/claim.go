@@ -121,7 +121,8 @@ func (c claim) check(ctx context.Context) error {
 		return err
 	}
 	addr, err := netip.ParseAddr(node.Annotations[podnet.MachineAnnotation])
-	if err != nil || addr == c.Config.NodeIP || join.IsLocal(addr) || isSilent(node) {
+	// A matching --node-ip proves nothing, because the saved flag is copied with the data directory.
+	if err != nil || join.IsLocal(addr) || isSilent(node) {
 		return nil
 	}
 	c.Config.Progress(fmt.Sprintf("Checking that node %s has stopped at its previous address, %s", node.Name, addr))

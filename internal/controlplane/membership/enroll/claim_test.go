@@ -33,7 +33,9 @@ func TestAnAgentActsAsItsNodeUnlessAnotherHostOrNodeConflicts(t *testing.T) {
 		heartbeats bool
 		want       string
 	}{
-		"restarted":              {node("a", here, pods), true, ""},
+		"restarted":              {node("a", "127.0.0.1", pods), true, ""},
+		"restarted behind a NAT": {node("a", here, pods), false, ""},
+		"copied with --node-ip":  {node("a", here, pods), true, "is running on the host at " + here},
 		"moved":                  {node("a", elsewhere, pods), false, ""},
 		"copied":                 {node("a", elsewhere, pods), true, "is running on the host at " + elsewhere},
 		"deleted":                {node("b", elsewhere, "10.42.8.0/24"), false, ""},

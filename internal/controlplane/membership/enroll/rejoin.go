@@ -153,6 +153,9 @@ func (a Applicant) rejoin(ctx context.Context, server string, peerPort int) (*et
 
 // joinEtcd joins the etcd cluster of the API server at a URL, whose member listens at peerPort.
 func (a Applicant) joinEtcd(ctx context.Context, server string, peerPort int) (*etcd.Store, error) {
+	if err := a.checkNodeIP(ctx); err != nil {
+		return nil, err
+	}
 	a.Config.Progress("Copying the cluster's state from " + server)
 	remote, local, err := a.addresses(ctx, server)
 	if err != nil {
@@ -163,6 +166,17 @@ func (a Applicant) joinEtcd(ctx context.Context, server string, peerPort int) (*
 		return nil, err
 	}
 	return etcdmember.Join(ctx, a.Config, a.Cluster, netip.AddrPortFrom(remote, uint16(peerPort)), local, seen.Incarnation)
+}
+
+// checkNodeIP returns a conflict if another server responds at --node-ip. A copy of that server's data directory
+// inherits the saved flag, and its join would replace the running server's etcd member.
+func (a Applicant) checkNodeIP(ctx context.Context) error {
+	ip := a.Config.NodeIP
+	if !ip.IsValid() || join.IsLocal(ip) || len(survey(ctx, a.Config.Layout, []string{netip.AddrPortFrom(ip, uint16(a.Cluster.APIPort)).String()})) == 0 {
+		return nil
+	}
+	return conflict{fmt.Errorf("another server is running at this host's --node-ip, %s\n"+
+		"If this data directory is a copy of that server's, run `proa down --purge` here, and join again. Otherwise set --node-ip to this host's address", ip)}
 }
 
 func sightServer(ctx context.Context, l layout.Layout, server string) (join.Sighting, error) {

@@ -2,9 +2,11 @@ package enroll
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"slices"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
@@ -20,8 +22,8 @@ import (
 // FencePath is the API path at which a stray server is fenced.
 const FencePath = "/proa/fence"
 
-// FenceHandler halts the embedded etcd and marks its state as outdated, if it has never had peers. It first calls
-// openToPeers, after which the data directory can rejoin like any other server's.
+// FenceHandler halts the embedded etcd and marks its state as outdated, if it has never had peers. It also calls
+// openToPeers, because only a data directory with a peer port can rejoin.
 func FenceHandler(store *etcd.Store, openToPeers func() (port int, err error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		caller, ok := request.UserFrom(r.Context())
@@ -33,16 +35,27 @@ func FenceHandler(store *etcd.Store, openToPeers func() (port int, err error)) h
 		case store.PeerPort() != 0:
 			http.Error(w, "this server has peers", http.StatusConflict)
 		default:
-			if _, err := openToPeers(); err != nil {
+			if err := fence(store, openToPeers); err != nil {
 				http.Error(w, err.Error(), http.StatusInternalServerError)
-				return
 			}
-			store.Halt("it was rolled back to a copy from before the other servers joined")
 		}
 	})
 }
 
-// fenceStrays fences the servers of this incarnation that have no peer port.
+// fence halts the store, even if it returns an error. A server with a peer port is no longer recognized as a stray, so
+// the port is saved only after the state is marked as outdated. If the port is not saved, etcdmember.Open saves one.
+func fence(store *etcd.Store, openToPeers func() (port int, err error)) error {
+	const reason = "it was rolled back to a copy from before the other servers joined"
+	defer store.Halt(reason)
+	if err := store.MarkOutdated(reason); err != nil {
+		return err
+	}
+	_, err := openToPeers()
+	return err
+}
+
+// fenceStrays fences the servers of this incarnation that have no peer port. It does not require a quorum: with two
+// servers, the rollback of one leaves the other without a quorum, but with the only copy of the later writes.
 func fenceStrays(ctx context.Context, l layout.Layout, seen []join.Sighting) {
 	own, err := etcd.Incarnation(l.Etcd())
 	if err != nil || !etcd.HasState(l.Etcd()) || config.PeekCluster(l).EtcdPort == 0 {
@@ -54,9 +67,15 @@ func fenceStrays(ctx context.Context, l layout.Layout, seen []join.Sighting) {
 		if !s.Ready || s.PeerPort != 0 || s.Incarnation != own {
 			continue
 		}
-		if api, err := adminAt(l, "https://"+s.Addr); err == nil {
-			// The next survey retries. Older releases report no peer port either, and respond with 404.
-			api.CoreV1().RESTClient().Post().AbsPath(FencePath).Do(ctx)
+		api, err := adminAt(l, "https://"+s.Addr)
+		if err == nil {
+			err = api.CoreV1().RESTClient().Post().AbsPath(FencePath).Do(ctx).Error()
+		}
+		switch {
+		case err == nil:
+			slog.Warn("Fenced a server that was running as a separate cluster", "server", s.Addr)
+		case !apierrors.IsNotFound(err): // older releases report no peer port either, and respond with 404
+			slog.Warn("Failed to fence a server that may be running as a separate cluster, will retry", "server", s.Addr, "err", err)
 		}
 	}
 }

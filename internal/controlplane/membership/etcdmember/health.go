@@ -2,12 +2,15 @@ package etcdmember
 
 import (
 	"context"
+	"net/netip"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/membership/servers"
 )
 
@@ -32,7 +35,14 @@ func AddHealth(ctx context.Context, store *etcd.Store, st *control.Status) {
 	st.Quorum = voters/2 + 1
 	if health.Wait() != nil {
 		st.NoQuorum, st.Problem = true, noQuorum
+	} else if own, _ := store.PeerURLs(); voters > 1 && !store.HasInboundPeers() && !isLocalURL(own) {
+		st.Problem = "the other servers cannot connect to this one at " + own + ", which is not an address of this host: run `proa up --reset=node-ip`, or set --node-ip to the new address"
 	}
+}
+
+func isLocalURL(peerURL string) bool {
+	addr, err := netip.ParseAddrPort(strings.TrimPrefix(peerURL, "https://"))
+	return err == nil && join.IsLocal(addr.Addr())
 }
 
 // AllAlive reports whether every member's server is running and this one has a quorum. The arguments are nil during

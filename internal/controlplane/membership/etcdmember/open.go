@@ -26,6 +26,12 @@ const (
 // is not nil, even after an error.
 func Open(ctx context.Context, cfg config.Config, saved config.Cluster) (*etcd.Store, error) {
 	store, err := Start(ctx, cfg, saved)
+	if errors.Is(err, etcd.ErrOutdated) && saved.EtcdPort == 0 {
+		if failed := allowRejoin(cfg.Layout); failed != nil {
+			return store, fmt.Errorf("%w, and preparing it to rejoin failed: %w\nFix that, and run `proa up` again", err, failed)
+		}
+		return store, fmt.Errorf("%w\n%s", err, RejoinAdvice)
+	}
 	return store, Explain(err, cfg.Layout, saved)
 }
 

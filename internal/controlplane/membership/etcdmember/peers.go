@@ -71,7 +71,24 @@ func Join(ctx context.Context, cfg config.Config, saved *config.Cluster, remote 
 // OpenToPeers lets the etcd members of other servers connect, now and after every start. It
 // returns the peer port.
 func OpenToPeers(store *etcd.Store, l layout.Layout, file *config.ClusterFile) (port int, err error) {
-	var listener net.Listener
+	listener, port, err := assignPeerPort(l, file)
+	if listener == nil {
+		return port, err
+	}
+	return port, store.ServePeers(listener)
+}
+
+// allowRejoin gives a stopped server a peer port. Without one, `proa join` treats it as a separate cluster.
+func allowRejoin(l layout.Layout) error {
+	listener, _, err := assignPeerPort(l, &config.ClusterFile{Path: l.Cluster()})
+	if listener == nil {
+		return err
+	}
+	return listener.Close()
+}
+
+// assignPeerPort saves the etcd CA and a new peer port. The listener is nil on error, or if a port is already saved.
+func assignPeerPort(l layout.Layout, file *config.ClusterFile) (listener net.Listener, port int, err error) {
 	err = file.Update(func(c *config.Cluster) (err error) {
 		if port = c.EtcdPort; port != 0 {
 			return nil
@@ -83,14 +100,11 @@ func OpenToPeers(store *etcd.Store, l layout.Layout, file *config.ClusterFile) (
 		c.EtcdPort = port
 		return err
 	})
-	if listener == nil {
-		return port, err
-	}
-	if err != nil {
+	if err != nil && listener != nil {
 		listener.Close()
-		return 0, err
+		return nil, 0, err
 	}
-	return port, store.ServePeers(listener)
+	return listener, port, err
 }
 
 // RenewPeerKeys issues the embedded member's certificate again after the keyring has changed. New connections use it.
