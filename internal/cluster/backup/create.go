@@ -31,8 +31,8 @@ func Installing(l layout.Layout) bool { return fspath.Exists(filepath.Join(l.Dat
 // SnapshotIn returns the path of the etcd snapshot that Extract has written to dir.
 func SnapshotIn(dir string) string { return filepath.Join(dir, databaseName) }
 
-// CopyTrees copies the named files and directories from one directory to another, as a backup and its restore would.
-// Missing ones are skipped.
+// CopyTrees copies the named files and directories from one directory to another, preserving the same metadata as a
+// backup. It skips names that do not exist.
 func CopyTrees(ctx context.Context, from, to string, names ...string) error {
 	root, err := os.OpenRoot(to)
 	if err != nil {

@@ -23,7 +23,8 @@ const xattrRecord = "SCHILY.xattr."
 
 type inode struct{ dev, ino uint64 }
 
-// tree writes the files below dir, with owners, times and extended attributes. dir may be a link to another disk.
+// tree archives dir recursively under name, with owners, times and extended attributes. dir may be a symlink to another
+// disk.
 func (a *archive) tree(dir, name string) error {
 	target, err := filepath.EvalSymlinks(dir)
 	if errors.Is(err, fs.ErrNotExist) { // there is no volume yet
@@ -36,7 +37,7 @@ func (a *archive) tree(dir, name string) error {
 }
 
 // entry archives a file, or a directory with its contents. Pods may replace the last element of path at any time, but
-// none of the others. A file that is removed or changes its type meanwhile is skipped.
+// must not control its parents. A file that is concurrently removed or changes its type is skipped.
 func (a *archive) entry(path, name string) error {
 	if err := a.ctx.Err(); err != nil {
 		return err
@@ -71,8 +72,8 @@ func isReplaced(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, safeopen.ErrNotRegular) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)
 }
 
-// openEntry returns the metadata of path, and the open file if it is regular or a directory. The header is nil for a
-// socket, which belongs to a running process.
+// openEntry returns the metadata of path, and opens it if it is a regular file or a directory. The header is nil for a
+// socket, because sockets are not archived.
 func openEntry(path, name string) (info fs.FileInfo, f *os.File, header *tar.Header, err error) {
 	if len(name) >= unix.PathMax {
 		return nil, nil, nil, unix.ENAMETOOLONG
@@ -86,7 +87,7 @@ func openEntry(path, name string) (info fs.FileInfo, f *os.File, header *tar.Hea
 	case info.Mode().IsRegular():
 		f, err = safeopen.Regular(filepath.Split(path))
 	}
-	if f != nil { // a rename may have replaced the file with one of another size
+	if f != nil { // stat again, because a rename may have replaced the file since Lstat
 		info, err = f.Stat()
 	}
 	if err == nil {
@@ -101,7 +102,7 @@ func openEntry(path, name string) (info fs.FileInfo, f *os.File, header *tar.Hea
 func headerOf(info fs.FileInfo, path, name string) (header *tar.Header, err error) {
 	target := ""
 	if info.Mode()&fs.ModeSymlink != 0 {
-		if target, err = os.Readlink(path); errors.Is(err, unix.EINVAL) { // it is no longer a link
+		if target, err = os.Readlink(path); errors.Is(err, unix.EINVAL) { // the symlink was replaced by another file type
 			return nil, fs.ErrNotExist
 		} else if err != nil {
 			return nil, err
@@ -111,13 +112,13 @@ func headerOf(info fs.FileInfo, path, name string) (header *tar.Header, err erro
 		return nil, err
 	}
 	header.Name, header.Format = name, tar.FormatPAX
-	header.Uname, header.Gname = "", "" // the owners are users of the containers
+	header.Uname, header.Gname = "", "" // the host's user names do not apply to containers' IDs
 	header.PAXRecords, err = xattrs(path)
 	return header, err
 }
 
-// directory archives dir and its contents. It addresses them through the descriptor, so that a pod cannot redirect the
-// walk to the host's files by replacing a parent with a link.
+// directory archives dir and its contents. It opens children through dir's file descriptor, so that a pod cannot redirect
+// the walk to the host's files by replacing a parent directory with a symlink.
 func (a *archive) directory(dir *os.File, header *tar.Header) error {
 	header.Name += "/"
 	if err := a.tar.WriteHeader(header); err != nil {

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxReserve is the space in bytes that a backup leaves free, or half of the free space if that is less. etcd may share
-// the disk, and the size of the volumes is not under this server's control.
+// maxReserve is the disk space in bytes that a backup leaves free, capped at half of the initial free space. The reserve
+// keeps large volumes from filling a disk that etcd may share.
 const maxReserve = 1 << 30
 
 // WriteFile writes a backup to the file at path, reads it back to check it, and returns its
@@ -65,7 +65,7 @@ func writeAndCheck(f *os.File, write func(io.Writer) error) (size int64, err err
 
 // checkTarget returns an error if a rename to path would replace something like /dev/null or /dev/stdout.
 func checkTarget(path string) error {
-	link, _ := os.Readlink(path) // empty unless it is one
+	link, _ := os.Readlink(path) // empty unless path is a symlink
 	switch info, err := os.Stat(path); {
 	case err == nil && info.IsDir():
 		return fmt.Errorf("backup: %s is a directory: specify a file name", path)
@@ -77,11 +77,11 @@ func checkTarget(path string) error {
 
 var unfinishedSuffix = regexp.MustCompile(`^(\.[A-Z2-7]{8})?` + regexp.QuoteMeta(unfinished) + `$`)
 
-// createUnfinished creates a temporary file for path, and removes those of earlier attempts. It never opens an existing
-// file, which may belong to another user or to a concurrent backup.
+// createUnfinished creates a temporary file next to path, and removes the temporary files of earlier attempts. It never
+// opens an existing file, which may belong to another user or to a concurrent backup.
 func createUnfinished(path string) (*os.File, error) {
 	dir, name := filepath.Split(path)
-	entries, _ := os.ReadDir(dir + ".") // creating the file reports a bad directory
+	entries, _ := os.ReadDir(dir + ".") // if dir is invalid, OpenFile below reports the error
 	for _, e := range entries {
 		if suffix, ok := strings.CutPrefix(e.Name(), name); ok && unfinishedSuffix.MatchString(suffix) {
 			_ = os.Remove(path + suffix)

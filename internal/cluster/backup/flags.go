@@ -15,10 +15,11 @@ var portableFlags = []string{
 
 func isPortable(name string) bool { return slices.Contains(portableFlags, name) }
 
-// savedFlags returns a cluster's saved flags without secrets. Unreadable ones must not prevent a backup.
+// savedFlags returns a cluster's saved flags with secrets masked. It ignores read errors, which must not prevent a
+// backup.
 func savedFlags(l layout.Layout) settings.Values {
 	saved, _ := settings.Load(settings.Path(l))
-	delete(saved, "encryption-provider-config") // its file is restored at the default path
+	delete(saved, "encryption-provider-config") // a restore puts this flag's file at the default path
 	return saved.Masked()
 }
 
@@ -30,7 +31,7 @@ func stageFlags(flags settings.Values, l, staging layout.Layout) error {
 	return flags.Only(isPortable).Save(settings.Path(staging))
 }
 
-// missingFlags returns the flags of a backup that the cluster's next start lacks.
+// missingFlags returns the backup's flags that are not among the data directory's saved flags.
 func missingFlags(flags settings.Values, l layout.Layout) settings.Values {
 	saved := savedFlags(l)
 	return flags.Only(func(name string) bool { return saved[name] == nil })

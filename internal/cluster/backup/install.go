@@ -74,8 +74,8 @@ func install(l layout.Layout) (replaced string, err error) {
 
 func replacedDir(l layout.Layout) string { return filepath.Join(l.Data, "replaced") }
 
-// exchange moves the files of the directory readyName into the data directory, and those that they
-// replace to the directory "replaced". It may be called again after an interruption.
+// exchange moves the files in the readyName directory into the data directory, and moves the previous files to the
+// directory "replaced". It may be called again after an interruption.
 func exchange(l layout.Layout) (replaced string, err error) {
 	ready, old := filepath.Join(l.Data, readyName), replacedDir(l)
 	files, err := os.ReadDir(ready)
@@ -97,7 +97,7 @@ func exchange(l layout.Layout) (replaced string, err error) {
 	if err := errors.Join(syncDisk(l.Data), os.Remove(ready)); err != nil {
 		return "", err
 	}
-	if os.Remove(old) == nil { // it was empty
+	if os.Remove(old) == nil { // succeeds only if no file was replaced
 		return "", nil
 	}
 	return old, nil

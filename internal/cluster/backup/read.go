@@ -51,7 +51,7 @@ func Extract(r io.Reader, dir string) (Info, error) {
 	return info, x.finish()
 }
 
-// Limits in bytes on what an archive can make its reader hold in memory.
+// These limits, in bytes, bound the memory used for an archive's metadata and its zstd window.
 const maxInfo, maxWindow = 4 << 20, 128 << 20
 
 type entries struct {
@@ -78,7 +78,7 @@ func (e entries) info(into *Info) error {
 	return nil
 }
 
-// read calls each for every file that follows the metadata.
+// read passes every file that follows the metadata to the callback.
 func read(r io.Reader, each func(*tar.Header, io.Reader) error) (Info, error) {
 	return readAll(r, func(Info) error { return nil }, each)
 }
@@ -100,7 +100,7 @@ func readAll(r io.Reader, begin func(Info) error, each func(*tar.Header, io.Read
 	for {
 		header, err := entries.Next()
 		if errors.Is(err, io.EOF) && complete {
-			_, err := io.Copy(io.Discard, content{entries.plain}) // the checksum may follow in a block of its own
+			_, err := io.Copy(io.Discard, content{entries.plain}) // drain the stream, so that zstd verifies the trailing checksum
 			return info, err
 		}
 		if err != nil {
@@ -127,8 +127,7 @@ func (c content) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// extractor writes files below root. Directories get their times and modes at the end, when
-// nothing is written to them any more.
+// extractor writes files below root. It sets the times and modes of directories last, after their contents are written.
 type extractor struct {
 	root *os.Root
 	dirs []*tar.Header

@@ -30,10 +30,10 @@ type RestoreConfig struct {
 	Database func(file, dir string) error
 }
 
-// Result of a restore.
+// Result describes a completed restore.
 type Result struct {
 	Info Info
-	// Replaced is the directory with the files that were there before; "" if there were none.
+	// Replaced is the directory that holds the replaced files, or "" if none were replaced.
 	Replaced string
 	// MissingFlags are the backup's flags that were not restored.
 	MissingFlags settings.Values
@@ -114,12 +114,12 @@ func fits(info Info, l layout.Layout) error {
 	var have struct{ ID string }
 	data, err := os.ReadFile(l.Cluster())
 	if err != nil || json.Unmarshal(data, &have) != nil || have.ID == "" || info.VolumesOnly && info.Cluster == "" || have.ID == info.Cluster {
-		return nil // nothing there, or corrupt; agents do not know the ID
+		return nil // no conflict: the IDs match, or one is unknown (agents have none)
 	}
 	return fmt.Errorf("%s holds another cluster: choose another directory with --data-dir, or remove that cluster with `proa down --purge`", l.Data)
 }
 
-// removeUnwanted removes from the staging directory what a restore of the settings does not replace.
+// removeUnwanted deletes the staged files that a settings-only restore must not install.
 func removeUnwanted(l layout.Layout, staging string) error {
 	files, err := os.ReadDir(staging)
 	if err != nil {

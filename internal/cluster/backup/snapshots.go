@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// Interval is the usual time between two scheduled snapshots.
+	// Interval is the default time between two scheduled snapshots.
 	Interval = 6 * time.Hour
-	// keepRecent is how many of the latest snapshots are kept, and keepDays how many older
-	// ones, the last one of each day.
+	// Retention keeps the keepRecent latest snapshots and, of the older snapshots, the last of each day for keepDays
+	// days.
 	keepRecent, keepDays = 4, 5
 
 	extension  = ".tar.zst"
@@ -59,7 +59,7 @@ func Snapshots(dir string) ([]Snapshot, error) {
 	return found, nil
 }
 
-// expired returns the snapshots that are past retention. all must be sorted newest first.
+// expired returns the snapshots that are past retention. The input must be sorted newest first.
 func expired(all []Snapshot) []Snapshot {
 	var old []Snapshot
 	days := map[string]bool{}
@@ -79,7 +79,7 @@ func expired(all []Snapshot) []Snapshot {
 // Schedule writes snapshots of the cluster regularly.
 type Schedule struct {
 	Dir      string
-	Interval time.Duration // between two snapshots
+	Interval time.Duration // time between snapshots
 	// Write writes a backup without volumes to the file at path.
 	Write func(ctx context.Context, path string) error
 	Now   func() time.Time
@@ -127,12 +127,12 @@ func (s Schedule) step(ctx context.Context) (time.Duration, error) {
 	return s.Interval, nil
 }
 
-// Take writes a snapshot now and removes those that are not kept.
+// Take writes a snapshot now and removes expired snapshots.
 func (s Schedule) Take(ctx context.Context) error {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
-	left, _ := filepath.Glob(filepath.Join(s.Dir, "*"+unfinished)) // left by a killed server; the pattern is valid
+	left, _ := filepath.Glob(filepath.Join(s.Dir, "*"+unfinished)) // partial files of a killed server; Glob fails only on a bad pattern
 	for _, path := range left {
 		_ = os.Remove(path)
 	}

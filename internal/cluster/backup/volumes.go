@@ -17,10 +17,10 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 )
 
-// nodesName is the directory with the volumes of other nodes than Info.Node.
+// nodesName is the archive directory for the volumes of all nodes except Info.Node.
 const nodesName = "nodes"
 
-// maxVolumes bounds the names that Merge keeps in memory for one node.
+// maxVolumes limits the volumes per node, because Merge keeps their names in memory.
 const maxVolumes = 100_000
 
 // fileTypes are the types of entries that a volume can have.
@@ -37,9 +37,9 @@ func WriteVolumes(ctx context.Context, w io.Writer, l layout.Layout, info Info) 
 	})
 }
 
-// Merge copies a cluster's backup to w, and adds the volumes of other nodes. fetch returns a node's result of
-// WriteVolumes, which is not trusted: nothing outside that node's directory is taken from it. Merge returns the names of
-// the volumes by node.
+// Merge copies the backup in base to w, adds the volumes of other nodes, and returns the volume names by node. fetch
+// returns the archive that WriteVolumes wrote on a node. That archive is untrusted, so entries outside its volume
+// directory are rejected.
 func Merge(ctx context.Context, w io.Writer, base io.Reader, nodes []string, fetch func(node string) (io.ReadCloser, error)) (map[string][]string, error) {
 	held := map[string][]string{}
 	return held, writeArchive(ctx, w, func(a *archive) error {
@@ -67,7 +67,7 @@ func (a *archive) addNode(node string, fetch func(string) (io.ReadCloser, error)
 	defer r.Close()
 	dir := path.Join(nodesName, node, volumesName)
 	_, err = read(r, func(header *tar.Header, content io.Reader) error {
-		if !slices.Contains(fileTypes, header.Typeflag) { // a PAX global header would keep its own path
+		if !slices.Contains(fileTypes, header.Typeflag) { // includes PAX global headers, whose path cannot be rewritten
 			return fmt.Errorf("%w: file of unknown type %q", ErrCorrupt, header.Typeflag)
 		}
 		if !move(header, volumesName, dir) {
@@ -85,7 +85,7 @@ func (a *archive) addNode(node string, fetch func(string) (io.ReadCloser, error)
 }
 
 func (a *archive) copy(header *tar.Header, content io.Reader) error {
-	header.Format = tar.FormatPAX // the name may have become longer
+	header.Format = tar.FormatPAX // a renamed entry may exceed the name limit of its original format
 	if err := a.tar.WriteHeader(header); err != nil {
 		return err
 	}
@@ -93,8 +93,8 @@ func (a *archive) copy(header *tar.Header, content io.Reader) error {
 	return err
 }
 
-// move renames an entry, and the target of a hard link, from one directory to another. It returns false if either is
-// not in the first.
+// move replaces the directory prefix of an entry's name and hard link target. It returns false if either path lacks the
+// old prefix.
 func move(header *tar.Header, from, to string) bool {
 	names := []*string{&header.Name}
 	if header.Typeflag == tar.TypeLink {
@@ -110,7 +110,7 @@ func move(header *tar.Header, from, to string) bool {
 	return true
 }
 
-// readVolumes calls each for the files of one node's volumes, renamed to the directory to.
+// readVolumes passes the files of one node's volumes to the callback, with their paths moved below the given directory.
 func readVolumes(r io.Reader, node, to string, begin func(Info) error, each func(*tar.Header, io.Reader) error) (Info, error) {
 	var dir string
 	return readAll(r, func(info Info) (err error) {
@@ -150,7 +150,8 @@ func Export(ctx context.Context, w io.Writer, r io.Reader, node string) error {
 	})
 }
 
-// extractVolumes writes one node's volumes to the storage directory in dir. No link leads out of that.
+// extractVolumes writes one node's volumes to the storage directory in dir. Links in the archive cannot redirect writes
+// outside the storage directory.
 func extractVolumes(r io.Reader, dir, node string) (Info, error) {
 	storage := filepath.Join(dir, volumesName)
 	if err := os.Mkdir(storage, 0o700); err != nil {

@@ -18,17 +18,17 @@ import (
 
 // Info is the metadata of a backup.
 type Info struct {
-	Format  int       `json:"format"`  // of the data directory, see layout.Format
-	Version string    `json:"version"` // of the proa that wrote it
+	Format  int       `json:"format"`  // format version of the data directory, see layout.Format
+	Version string    `json:"version"` // proa version that wrote the backup
 	Cluster string    `json:"cluster"` // ID of the cluster
-	Node    string    `json:"node"`    // the node with the control plane
+	Node    string    `json:"node"`    // name of the server on which the backup was taken
 	Created time.Time `json:"created"`
-	Volumes bool      `json:"volumes"` // it has the data of volumes
+	Volumes bool      `json:"volumes"` // whether the backup includes volume data
 	// Servers are the cluster's API servers as HOST:PORT, if it has several hosts.
 	Servers []string `json:"servers,omitempty"`
-	// Nodes are the other nodes whose volumes it has.
+	// Nodes lists the nodes, other than Node, whose volumes the backup includes.
 	Nodes []string `json:"nodes,omitempty"`
-	// VolumesOnly means that it has the volumes of Node and nothing else.
+	// VolumesOnly means that the backup contains only the volumes of Node.
 	VolumesOnly bool `json:"volumesOnly,omitempty"`
 	// Flags are the server's saved flags, with secrets hidden.
 	Flags settings.Values `json:"flags,omitempty"`
@@ -64,7 +64,7 @@ func Write(ctx context.Context, w io.Writer, src Source) error {
 	return writeArchive(ctx, w, func(a *archive) error { return a.write(src) })
 }
 
-// writeArchive writes what fill adds, and marks the archive as complete unless fill fails.
+// writeArchive calls fill to add the entries of a new archive, and appends the end marker if fill succeeds.
 func writeArchive(ctx context.Context, w io.Writer, fill func(*archive) error) error {
 	compressor, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(true), zstd.WithWindowSize(1<<20))
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 // FrontProxyName is the common name of the API server's front proxy certificate, as in kubeadm.
 const FrontProxyName = "front-proxy-client"
 
-// Set has the certificates of the control plane. They are issued at every start, and again when they age or the
+// Set holds the control plane's certificates. They are issued at every start, and reissued before they expire or when the
 // keyring changes.
 type Set struct {
 	dir        string
@@ -32,7 +32,7 @@ type Set struct {
 	services   []netip.Prefix
 	nodeRanges []netip.Prefix
 
-	issuing sync.Mutex // serializes the writers of current
+	issuing sync.Mutex // serializes updates of the current field
 	current atomic.Pointer[Issued]
 
 	mu      sync.Mutex
@@ -53,7 +53,8 @@ type Issued struct {
 	at     time.Time
 }
 
-// Issue opens the keys in dir and issues the control plane's certificates. The keys are created unless the cluster exists.
+// Issue loads the keys in dir and issues the control plane's certificates. For a new cluster (exists is false), it
+// creates the keys first.
 func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
 	keyring, err := pki.OpenKeyring(dir, exists)
 	if errors.Is(err, pki.ErrLost) {
@@ -73,7 +74,7 @@ func Issue(dir string, c config.Cluster, exists bool) (*Set, error) {
 	return creds, creds.issue(keyring)
 }
 
-// Use saves a keyring and issues the certificates from it. Renewal.Apply distributes them.
+// Use saves a keyring and issues new certificates from it. The API server uses them after Renewal.Apply.
 func (c *Set) Use(k pki.Keyring) error {
 	c.issuing.Lock()
 	defer c.issuing.Unlock()
@@ -132,7 +133,8 @@ func (c *Set) Keyring() pki.Keyring { return c.Current().Keyring }
 // ClusterCA returns the signing CA.
 func (c *Set) ClusterCA() *pki.Authority { return c.Keyring().Signing.CA }
 
-// NodeServingCA returns the CA of joined nodes' serving certificates. It excludes the API server's names and addresses.
+// NodeServingCA returns the CA that signs the serving certificates of joined nodes. That CA cannot sign for the API
+// server's names and addresses.
 func (c *Set) NodeServingCA() *pki.Authority { return c.Current().nodeCA }
 
 // NodeRanges returns the cluster's pod CIDRs, which contain the nodes' addresses.
@@ -141,7 +143,8 @@ func (c *Set) NodeRanges() []netip.Prefix { return c.nodeRanges }
 // Bundle returns the trusted cluster CAs in PEM.
 func (c *Set) Bundle() []byte { return c.Keyring().Trust().CAs }
 
-// Adopt returns the public part of the keyring, for this host's node. That node has no separate certificates to replace.
+// Adopt implements rotation.Source for the server's own node. It only returns the public part of the keyring, because
+// that node's certificates are part of the Set.
 func (c *Set) Adopt(context.Context) (pki.Trust, error) { return c.Keyring().Trust(), nil }
 
 // ServeHTTP serves pki.TrustPath.

@@ -12,7 +12,7 @@ import (
 const (
 	// renewalAge is the age at which certificates are renewed.
 	renewalAge = pki.CertValidity / 2
-	// renewalInterval is how often their age is checked. A clock correction may make them years older.
+	// renewalInterval is how often the certificates' age is checked. It is short because the clock may jump by years.
 	renewalInterval = time.Minute
 )
 
@@ -41,7 +41,7 @@ func (r *Renewal) Run(ctx context.Context) error {
 			return nil
 		case <-ticks.C:
 		}
-		// Wall-clock time, so that time spent suspended counts.
+		// Round(0) strips the monotonic reading, so that the age includes time spent suspended.
 		if age := time.Now().Round(0).Sub(r.Credentials.Current().at.Round(0)); err == nil && -pki.ClockSkew < age && age < renewalAge {
 			continue
 		}
@@ -67,7 +67,7 @@ func (r *Renewal) Apply(ctx context.Context) error {
 	if err := r.Credentials.WriteKubeconfig(r.Server, r.Kubeconfig); err != nil {
 		return err
 	}
-	if err := r.Renewed(ctx); err != nil { // the files belong to users and may be invalid
+	if err := r.Renewed(ctx); err != nil { // not fatal: users' kubeconfig files may be invalid
 		r.Log.Warn("A kubeconfig file still has the old certificate", "err", err)
 	}
 	return nil

@@ -17,19 +17,19 @@ type Config struct {
 	Endpoints []string    // URLs of an external cluster
 	TLS       *tls.Config // for Endpoints; nil means plain text
 
-	// MustExist makes a Dir without data an error (ErrNoState) instead of a new, empty
-	// member: set it for a cluster that has run before.
+	// MustExist makes Start return ErrNoState if Dir has no data, instead of creating an empty member. Set it for a
+	// cluster that has run before.
 	MustExist bool
 
 	// Name of the embedded member, unique in its cluster; "" means "proa".
 	Name string
 	// Peers lets the embedded member and those of other servers connect.
 	Peers *Peers
-	// Witnesses has the URLs of running members. Start asks them, and those that it remembers, whether the state in Dir
-	// is current.
+	// Witnesses lists the peer URLs of running members. Start queries these and all previously known members to detect
+	// whether the state in Dir was rolled back.
 	Witnesses []string
-	// ForceNewCluster makes the embedded member the only one, in a new incarnation with the state
-	// that it has. It is for a cluster that has lost its quorum.
+	// ForceNewCluster restarts the embedded member as a single-member cluster that keeps its data and begins a new
+	// incarnation. It is used to recover from a loss of quorum.
 	ForceNewCluster bool
 	// Incarnation is the incarnation of the cluster to Join.
 	Incarnation int64
@@ -39,8 +39,8 @@ type Config struct {
 	Logger  *slog.Logger
 
 	tick    time.Duration // raft tick of the embedded member; 0 = defaultTick
-	limit   int64         // size of the embedded member's database; 0 = defaultLimit
-	contact time.Duration // 0 = defaultContactTimeout
+	limit   int64         // database size limit in bytes; 0 = defaultLimit
+	contact time.Duration // how long a joining member waits for peers; 0 = defaultContactTimeout
 	initial types.URLsMap // peer URLs of the cluster being joined
 }
 

@@ -18,8 +18,8 @@ const probeTimeout = 2 * time.Second
 
 var errUnreachable = errors.New("the other servers cannot connect to this one")
 
-// streams counts the raft streams that other members have opened to this one. Every member keeps some open to each
-// member that it can reach.
+// streams counts inbound raft streams. Members keep streams open to every peer that they can reach, so a count of zero
+// means that no peer can reach this member.
 type streams struct {
 	open  atomic.Int64
 	conns sync.Map // the TCP connection of each stream, by URL path
@@ -69,7 +69,7 @@ type MemberState struct {
 	Reachable, Leader, Learner bool
 }
 
-// MemberStates probes the members that have started, and returns them by name. It returns nil for an external cluster.
+// MemberStates probes the members that have started, and returns them sorted by name. It returns nil for external etcd.
 func (s *Store) MemberStates(ctx context.Context) []MemberState {
 	if s.member == nil {
 		return nil
@@ -91,8 +91,8 @@ func (s *Store) MemberStates(ctx context.Context) []MemberState {
 // moveTimeout is how long this member waits for a peer to connect before it assumes that its address has changed.
 const moveTimeout = 3 * time.Second
 
-// PeerURLs returns the URL at which the cluster expects this member, and those of the others. others is empty for a single
-// member and for an external cluster.
+// PeerURLs returns the registered peer URLs of this member and of the other members. The second result is empty for a
+// single-member cluster and for external etcd.
 func (s *Store) PeerURLs() (own string, others []string) {
 	if s.member == nil {
 		return "", nil
@@ -113,8 +113,8 @@ func (s *Store) PeerPort() uint16 { return uint16(s.peerPort.Load()) }
 // HasInboundPeers reports whether another member has a raft stream open to this member's peer URL.
 func (s *Store) HasInboundPeers() bool { return s.streams.open.Load() > 0 }
 
-// MoveIfUnreachable tells the cluster to reach this member at url, unless another member connects to it at its current
-// URL, which may be a translated address.
+// MoveIfUnreachable changes this member's peer URL to url if no peer connects within moveTimeout. A URL that works is
+// kept, because it may be a NAT address.
 func (s *Store) MoveIfUnreachable(ctx context.Context, url string) (moved bool, err error) {
 	if s.isLearner() || !errors.Is(s.streams.await(ctx, moveTimeout), errUnreachable) || s.member.Leader() == 0 {
 		return false, nil

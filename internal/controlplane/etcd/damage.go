@@ -79,8 +79,7 @@ func databaseSize(path string) (int64, error) {
 	return size, nil
 }
 
-// explainStart adds ErrCorrupt to an error of a starting member, unless the operating system
-// returned it.
+// explainStart wraps a member's startup error in ErrCorrupt, unless it is a system call error.
 func explainStart(dir string, err error) error {
 	if _, system := errors.AsType[syscall.Errno](err); system {
 		return err

@@ -19,7 +19,7 @@ const (
 	// minFree is the free disk space below which writes are rejected. etcd exits the process when a write fails, so
 	// this space is reserved for its internal writes and for deletions.
 	minFree = 32 << 20
-	// While more than plenty is free, free space is checked at most once per freeInterval. No disk fills up that fast.
+	// plenty is the free space above which the disk is checked at most once per freeInterval. No disk fills up that fast.
 	plenty       = 2 << 30
 	freeInterval = 100 * time.Millisecond
 	// reserveInterval is how often the database's file is checked for new holes.
@@ -30,11 +30,11 @@ const (
 type diskGuard struct {
 	dir string
 
-	plentyAt atomic.Pointer[time.Time] // when there was last plenty of space; with a monotonic reading
+	plentyAt atomic.Pointer[time.Time] // when the free space last exceeded the plenty threshold
 
 	mu       sync.Mutex
 	checked  time.Time // when the database file was last checked
-	reserved int64     // size of that file when its space was reserved
+	reserved int64     // size of the database file at the last fallocate
 }
 
 // check returns an error for clients of the API if the disk is almost full.
@@ -77,7 +77,7 @@ func (g *diskGuard) reserve(now time.Time) {
 	if err != nil || info.Size() == g.reserved {
 		return
 	}
-	// File systems without fallocate have no reserve.
+	// Ignore errors, because some file systems do not support fallocate.
 	if unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, info.Size()) == nil {
 		g.reserved = info.Size()
 	}
@@ -97,8 +97,8 @@ func (e *rejection) Status() metav1.Status {
 	return metav1.Status{Status: metav1.StatusFailure, Code: e.code, Reason: e.reason, Message: e.message}
 }
 
-// spareSegment returns the path of the preallocated WAL segment, which etcd reuses if it exists. The WAL needs space
-// for a whole segment when it is opened, and exits the process later if there was none.
+// spareSegment returns the path of the preallocated WAL segment, which etcd reuses if it exists. Otherwise etcd allocates
+// a segment at startup, and later exits the process if the disk was too full for it.
 func spareSegment(dir string) string { return filepath.Join(dir, "member", "wal", "0.tmp") }
 
 // keepSpareSegment reserves disk space for the next start. Call it when the member has

@@ -43,15 +43,14 @@ const (
 	// disk space.
 	walSegmentBytes = 4 << 20
 
-	// catchUpEntries is how many applied entries raft keeps in memory. There is no
-	// follower that needs them, but a starting member replays all entries since its last
-	// snapshot, and raft panics when it looks for one that was already dropped. So it is
-	// snapshotCount plus a reserve for entries that are being applied.
+	// catchUpEntries is how many applied entries raft keeps in memory. Even a single member needs them: at startup it
+	// replays all entries since its last snapshot, and raft panics if one was already dropped. The value is snapshotCount
+	// plus a margin for entries that are being applied.
 	snapshotCount  = 1000
 	catchUpEntries = 1500
 
-	// batchInterval is how often the database file is written. etcd's default is 100 ms. What is not in
-	// the file yet is in the log, which a starting member replays.
+	// batchInterval is how often etcd commits to the database file; its default is 100 ms. Uncommitted writes are durable
+	// in the write-ahead log, which is replayed at startup.
 	batchInterval = time.Second
 	// progressInterval is how often etcd sends progress notifications to idle watches. Revisions are compacted after 5
 	// minutes, and a watch cannot resume from a compacted one.
@@ -80,7 +79,7 @@ func startEmbedded(ctx context.Context, c Config) (*Store, error) {
 	}
 	server := s.member
 	if err := s.shrink(c.limit / shrunkAtStart); err != nil {
-		s.log.Warn("etcd's database can't be made smaller", "err", err)
+		s.log.Warn("Failed to defragment the etcd database", "err", err)
 	}
 	client := v3client.New(server)
 	client.Watcher = newWatcher(client, server)
@@ -163,7 +162,7 @@ func (s *Store) launch(ctx context.Context, c Config, log *zap.Logger) (err erro
 	attach()
 	go func() {
 		<-s.member.StopNotify()
-		s.end(ErrRemoved) // nothing else stops a member without a panic
+		s.end(ErrRemoved) // a member stops by itself only when it is removed from the cluster
 	}()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -261,8 +260,8 @@ func startMember(c Config, log *zap.Logger) (server *etcdserver.EtcdServer, err 
 	return server, nil
 }
 
-// electionRetryInterval is the time between two attempts to become the leader. The first
-// ones fail until the member has applied the entry that makes it a member.
+// electionRetryInterval is the delay between attempts to become the leader. Attempts fail until the member has applied
+// the raft entry that adds it to the cluster.
 const electionRetryInterval = 2 * time.Millisecond
 
 // electSelf makes a single member the leader without waiting for an election timeout. It
@@ -272,7 +271,7 @@ func electSelf(ctx context.Context, server *etcdserver.EtcdServer) {
 	self := uint64(server.MemberID())
 	for server.Leader() == 0 {
 		if hasReplayed(self) {
-			// A failure shows as a missing leader, and the loop tries again.
+			// Ignore the error: the loop retries until there is a leader.
 			_ = server.Process(ctx, &raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: &self, To: &self})
 		}
 		select {
@@ -283,9 +282,9 @@ func electSelf(ctx context.Context, server *etcdserver.EtcdServer) {
 	}
 }
 
-// hasReplayed reports whether raft has applied all entries that were committed before the
-// start. An earlier election would look for membership changes among entries that may
-// have been dropped (see catchUpEntries). The library publishes this by expvar only.
+// hasReplayed reports whether raft has applied all entries that were committed before startup. An election before that
+// point would scan entries that may have been dropped (see catchUpEntries). etcd exposes raft's status only through
+// expvar.
 func hasReplayed(member uint64) bool {
 	published, ok := expvar.Get("raft.status").(expvar.Func)
 	if !ok {

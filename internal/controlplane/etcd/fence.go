@@ -7,12 +7,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// fenceKey is written by each new leader.
+// fenceKey is the etcd key that each new leader writes, so that fencedKV can detect leader changes.
 const fenceKey = "proa.dev/leader-fence"
 
-// fencedKV voids transactions that were submitted under an earlier leader. A paused or partitioned member may hand such
-// a transaction to the new leader long after its client has timed out, and it would then re-create what has been
-// deleted since.
+// fencedKV aborts transactions that were submitted under an earlier leader. A paused or partitioned member may forward
+// such a transaction to the new leader long after its client has timed out, which could re-create a deleted object.
 type fencedKV struct {
 	clientv3.KV
 	// revision returns the member's current revision, or 0 if no fence is needed.
@@ -43,7 +42,8 @@ func (t *fencedTxn) Else(ops ...clientv3.Op) clientv3.Txn {
 	return t
 }
 
-// Commit resubmits a transaction that the fence aborted, since its caller is still waiting.
+// Commit commits the transaction, and retries if a leader change aborted it. The retry is safe because the caller is
+// still waiting for the result.
 func (t *fencedTxn) Commit() (*clientv3.TxnResponse, error) {
 	for {
 		submitted := t.kv.revision()
@@ -57,7 +57,7 @@ func (t *fencedTxn) Commit() (*clientv3.TxnResponse, error) {
 	}
 }
 
-// commitFenced commits unless the fence was written after the revision submitted.
+// commitFenced commits the transaction, unless a new leader has written fenceKey since the given revision.
 func (t *fencedTxn) commitFenced(submitted int64) (done *clientv3.TxnResponse, voided bool, err error) {
 	done, err = t.kv.KV.Txn(t.ctx).
 		If(append(slices.Clip(t.conditions), clientv3.Compare(clientv3.ModRevision(fenceKey), "<", submitted+1))...).
@@ -72,7 +72,8 @@ func (t *fencedTxn) commitFenced(submitted int64) (done *clientv3.TxnResponse, v
 	return done, len(fence) > 0 && fence[0].ModRevision > submitted, nil
 }
 
-// fenceRevision is fencedKV.revision for the embedded member, which needs no fence before it has peers.
+// fenceRevision returns the embedded member's current revision. It returns 0, which disables fencedKV, if the member has
+// no peer port.
 func (s *Store) fenceRevision() int64 {
 	if s.PeerPort() == 0 {
 		return 0

@@ -19,8 +19,8 @@ import (
 // EditFunc changes or deletes entries of a map from keys to values. It cannot add keys.
 type EditFunc func(values map[string][]byte) error
 
-// Fork is like Restore, but creates the state of another cluster. That has the latest values as edit leaves them, with
-// their revisions. It has no keys with leases, and no trace of earlier or removed values.
+// Fork is like Restore, but creates the state of a separate cluster. The new state contains the latest value and revision
+// of each key, as modified by edit. It omits keys with leases, deleted keys and all history.
 func Fork(file, dir string, edit EditFunc) error {
 	if err := verifyChecksum(file); err != nil {
 		return fmt.Errorf("etcd snapshot: %w", err)
@@ -28,7 +28,8 @@ func Fork(file, dir string, edit EditFunc) error {
 	return forkDatabase(file, dir, edit)
 }
 
-// ForkStopped is like Fork, but reads the data directory of a stopped member that has no peers. It does not write there.
+// ForkStopped is like Fork, but reads the data directory of a stopped member that has no peers. It does not modify the
+// source.
 func ForkStopped(ctx context.Context, from, dir string, edit EditFunc) error {
 	scratch := dir + ".replay"
 	defer os.RemoveAll(scratch)
@@ -91,7 +92,7 @@ func forkKeys(source, target *bolt.Bucket, edit EditFunc) error {
 	if err := edit(values); err != nil {
 		return err
 	}
-	for _, revision := range slices.Sorted(maps.Keys(live)) { // other orders take quadratic time in one transaction
+	for _, revision := range slices.Sorted(maps.Keys(live)) { // unsorted inserts take quadratic time in one bbolt transaction
 		kv, kept := live[revision], false
 		if kv.Value, kept = values[string(kv.Key)]; !kept {
 			continue

@@ -6,8 +6,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// guardedKV is a KV that only writes if check allows it. puts is false for a request that stores nothing, such as a
-// transaction that only deletes. limit is the database size quota.
+// guardedKV is a KV that calls check before each Put or transaction, and rejects the request on error. The puts argument
+// is false if the request stores no value, as in a delete. limit is the database size quota.
 type guardedKV struct {
 	clientv3.KV
 	check func(ctx context.Context, puts bool) error

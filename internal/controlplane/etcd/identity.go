@@ -29,7 +29,7 @@ var ErrOtherCluster = errors.New("the state belongs to another cluster")
 // Identify returns the cluster ID in the store, and assigns one if there is none. known is the ID that the caller has
 // recorded, or empty. If existing is true, the cluster has run before and an empty store yields ErrNoState.
 //
-// It waits out an election or an overloaded leader, which would otherwise fail the server's start.
+// Identify retries during an election or while the leader is overloaded, so that these do not fail the server's start.
 func (s *Store) Identify(ctx context.Context, known string, existing bool) (id string, err error) {
 	for attempt := 1; ; attempt++ {
 		id, err = s.identify(ctx, known, existing)
@@ -59,7 +59,7 @@ func (s *Store) identify(ctx context.Context, known string, existing bool) (id s
 		return id, nil
 	}
 	if existing {
-		// A state that was written before clusters had IDs has objects and no ID.
+		// State from an older release has no ID, so look for objects before treating the store as empty.
 		objects, err := s.client.Get(ctx, "/", clientv3.WithPrefix(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
 		if err != nil {
 			return "", fmt.Errorf("etcd: look for objects: %w", err)

@@ -18,8 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// An incarnation is one line of a cluster's history. Restore and recovery begin a new one, which is identified
-// by its first revision; a cluster that has had neither is in incarnation 0. See docs/adr/0011-cluster-incarnations.md.
+// An incarnation is a generation of a cluster's etcd history. Each restore or recovery begins a new incarnation,
+// identified by its first revision. A new cluster is in incarnation 0. See docs/adr/0011-cluster-incarnations.md.
 //
 // The files below are in the member directory, so that they are replaced atomically with the state.
 const (
@@ -28,8 +28,8 @@ const (
 	joiningFile     = "joining" // exists until a new member has received the state
 )
 
-// ForcedRecovery is the content of the marker file for ForceNewCluster if other servers may have a quorum.
-// Otherwise the file holds the incarnation from before the recovery.
+// ForcedRecovery is the content of the recovery marker file after `proa recover --force`. Without --force, the file holds
+// the incarnation from before the recovery.
 const ForcedRecovery = "forced"
 
 // ErrSuperseded means that the cluster continues in a later incarnation than this member's.
@@ -64,8 +64,8 @@ func writeIncarnation(dir string, n int64) error {
 	return atomicfile.Write(filepath.Join(memberDir(dir), incarnationFile), fmt.Appendln(nil, n), 0o600)
 }
 
-// Supersede records that the server at an address has a later incarnation, and returns ErrSuperseded. From then on the
-// state in dir starts only with ForceNewCluster.
+// Supersede marks the state in dir as superseded by the given server's later incarnation, and returns ErrSuperseded.
+// Marked state starts only with ForceNewCluster.
 func Supersede(dir, server string) error {
 	if err := atomicfile.Write(filepath.Join(memberDir(dir), supersededFile), []byte(server), 0o600); err != nil {
 		return errors.Join(supersededBy(server), err)
@@ -99,10 +99,10 @@ func isJoining(dir string) bool { return fspath.Exists(filepath.Join(memberDir(d
 // minRevisionBump is the revision bump that etcd's documentation recommends for Kubernetes.
 const minRevisionBump = 1_000_000_000
 
-// firstRevision returns the first revision of an incarnation that continues from last. Clients must never see one
-// revision with different contents, and the revisions of other incarnations are unknown here. The time in microseconds
-// exceeds all of them, even if one backup is restored twice. minRevisionBump is the fallback for a clock that is
-// behind.
+// firstRevision returns the first revision of a new incarnation, given the last revision of the restored state. It must
+// exceed the revisions of all other incarnations, so that clients never see a revision reused. Those are unknown, so it
+// uses the current time in microseconds, which works even if a backup is restored twice. If the clock is behind, it adds
+// minRevisionBump instead.
 func firstRevision(last int64, now time.Time) int64 {
 	if first := now.UnixMicro(); first > last {
 		return first

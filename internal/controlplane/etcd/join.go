@@ -30,9 +30,9 @@ const (
 // ErrRemoved means that the other members have removed this one.
 var ErrRemoved = errors.New("this server was removed from the cluster")
 
-// Join adds the embedded member of c to the cluster whose member listens at the URL cluster, and returns once it has
-// received the state. own is this member's peer URL. The member is a learner: it serves requests, but does not count
-// toward the quorum until Promote.
+// Join adds the embedded member to an existing etcd cluster, and returns once it has received the state. The last two
+// arguments are the peer URLs of an existing member and of the new one. The new member is a learner: it serves requests,
+// but does not count toward the quorum until Promote.
 //
 // Join replaces a member of the same name that is down. Existing state in c.Dir moves to the subdirectory
 // member.replaced. On error, that state is restored and the new member is removed.
@@ -70,7 +70,7 @@ func setAside(dir string) (undo func() error, err error) {
 	return func() error { return errors.Join(os.RemoveAll(member), os.Rename(aside, member)) }, os.Rename(member, aside)
 }
 
-// joiner changes the membership through another server's member.
+// joiner adds and removes the local etcd member by sending requests to an existing member.
 type joiner struct {
 	config       Config
 	cluster, own string
@@ -149,8 +149,8 @@ func (j *joiner) addLearner(ctx context.Context) ([]*etcdserverpb.Member, error)
 	}
 }
 
-// makeRoom removes the members that the new one replaces, and corrects the URL of the member that it joins: a single
-// member has a placeholder, or does not notice that its address has changed.
+// makeRoom removes the members that the new member replaces. It also corrects the peer URL of a cluster's only member,
+// which may still be the placeholder memberURL or a previous address.
 func (j *joiner) makeRoom(ctx context.Context, client *clientv3.Client) error {
 	have, err := client.MemberList(ctx)
 	if err != nil {
@@ -206,7 +206,7 @@ func (j *joiner) withdraw(ctx context.Context) error {
 	return removeMember(ctx, client, j.id)
 }
 
-// Withdraw undoes the Join that returned s, also after Promote. The caller must still close the store.
+// Withdraw removes the member that Join added, even if it was promoted. The caller must still close the store.
 func (s *Store) Withdraw(ctx context.Context) error {
 	if s.joiner == nil {
 		return nil

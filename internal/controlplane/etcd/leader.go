@@ -12,7 +12,7 @@ import (
 // leaderTimeout is how long a write waits for a leader. With a quorum, an election takes less than 2 s.
 const leaderTimeout = 3 * time.Second
 
-// leadership is what a member knows of its cluster's leader.
+// leadership reports a member's view of the current etcd leader.
 type leadership interface {
 	Leader() types.ID                     // 0 if there is none
 	LeaderChangedNotify() <-chan struct{} // closed when the leader changes

@@ -10,8 +10,8 @@ import (
 // leaderCheckInterval is how often followLeader polls for leader loss, for which etcd sends no notification.
 const leaderCheckInterval = time.Second
 
-// Connected returns a context that is cancelled once the member has had no leader for leaderTimeout. When it has one again,
-// Connected returns a new context.
+// Connected returns a context that is cancelled once the member has had no leader for leaderTimeout. After a leader is
+// elected, later calls return a new context.
 func (s *Store) Connected() context.Context {
 	if ctx := s.connected.Load(); ctx != nil {
 		return *ctx

@@ -27,8 +27,8 @@ var _ zapcore.Core = (*slogCore)(nil)
 
 func (c *slogCore) Enabled(l zapcore.Level) bool { return l >= zapcore.WarnLevel }
 
-// expectedWarnings are the warnings that etcd logs at every first start of a single
-// member without users. They follow from electSelf, and mean nothing to a user.
+// expectedWarnings lists the etcd warnings that are dropped. etcd logs the first three at every first start of a single
+// member, and they need no action.
 var expectedWarnings = map[string]bool{
 	"simple token is not cryptographically signed": true,
 	"Failed to detect schema version":              true,

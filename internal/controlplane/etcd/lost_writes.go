@@ -14,7 +14,7 @@ import (
 const (
 	// slowWrite is how long a write runs before it starts watching for a leader change. No election completes sooner.
 	slowWrite = 500 * time.Millisecond
-	// resultDelay is how long a write that the member has applied may take to return.
+	// resultDelay is the grace period for an applied write to return before it is considered lost.
 	resultDelay = 100 * time.Millisecond
 )
 
@@ -22,7 +22,7 @@ const (
 // not guarantee that the write had no effect; fencedKV prevents it from taking effect later.
 var errLeaderLost = &apierrors.StatusError{ErrStatus: metav1.Status{
 	Status: metav1.StatusFailure, Code: http.StatusGatewayTimeout, Reason: metav1.StatusReasonTimeout,
-	Message: "the server that led the cluster's state was lost during this write: try again",
+	Message: "the etcd leader was lost during this write: try again",
 	Details: &metav1.StatusDetails{RetryAfterSeconds: 1},
 }}
 
@@ -51,7 +51,8 @@ func (l lostWritesKV) Txn(ctx context.Context) clientv3.Txn {
 	}}
 }
 
-// awaitLoss reports whether a new leader was elected without the write. ctx is done when the write returns.
+// awaitLoss waits for a leader change, and reports whether the pending write was lost in it. ctx must be cancelled when
+// the write returns.
 func (l lostWritesKV) awaitLoss(ctx context.Context, changed <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():

@@ -44,7 +44,8 @@ func explainFull(err error, limit int64) error {
 	return err
 }
 
-// Maintain keeps the embedded member's database below its size limit, as far as its data allow, until ctx is cancelled.
+// Maintain compacts and defragments the embedded member's database as needed to stay within its quota, until ctx is
+// cancelled.
 func (s *Store) Maintain(ctx context.Context) {
 	if s.member == nil {
 		return
@@ -73,7 +74,7 @@ func (s *Store) maintain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The API server can no longer compact, because it must first write the compaction revision.
+	// Compact here, because the API server's compactor needs a write, which etcd rejects while it is full.
 	if _, err := s.client.Compact(ctx, now.Header.Revision, clientv3.WithCompactPhysical()); err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 		return fmt.Errorf("compact: %w", err)
 	}
@@ -101,7 +102,7 @@ func (s *Store) maintain(ctx context.Context) error {
 	return nil
 }
 
-// fullMembers returns the members that have reached the limit, some of which may be down. While there are any, all members
+// fullMembers returns the members with a NOSPACE alarm, including stopped ones. Any such alarm makes the whole cluster
 // reject writes.
 func (s *Store) fullMembers() (ids []uint64) {
 	for _, a := range s.member.Alarms() {
@@ -123,8 +124,8 @@ func (s *Store) shrink(from int64) error {
 	return defragment(db, s.dir)
 }
 
-// worthShrinking reports whether a file has enough free pages to defragment. Unless it holds little data, its size must
-// be at least from.
+// worthShrinking reports whether a database file has enough free pages to defragment. The last argument is the minimum
+// file size, which does not apply to files with little live data (see smallData).
 func worthShrinking(size, used, from int64) bool {
 	return size >= from && used <= size/2 || size >= smallData && used <= min(smallData, size/4)
 }
@@ -136,7 +137,7 @@ func defragment(db backend.Backend, dir string) error {
 		return err
 	}
 	if free, need := int64(disk.Bavail)*disk.Bsize, db.SizeInUse()+minFree; free < need {
-		return fmt.Errorf("that needs %d MiB of free disk space in %s, which has %d", need>>20, dir, free>>20)
+		return fmt.Errorf("defragmentation needs %d MiB of free disk space in %s, which has %d", need>>20, dir, free>>20)
 	}
 	return db.Defrag()
 }

@@ -24,8 +24,8 @@ const (
 	noVersion = "not_decided"
 )
 
-// awaitVersion waits until the members have agreed on the cluster's version, which may take some seconds after the
-// first start of the first one. A new member cannot start until then.
+// awaitVersion waits until etcd has decided its cluster version, which may take a few seconds after the cluster is
+// created. A new member cannot start until then.
 func awaitVersion(ctx context.Context, peers *Peers, cluster string) error {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
@@ -141,7 +141,7 @@ func (s *Store) RemoveMember(ctx context.Context, name string) error {
 		return nil
 	}
 	if have.Members[i].ID == uint64(s.member.MemberID()) {
-		// Without a successor the others would accept no writes until they have elected one.
+		// Transfer leadership first, so that writes do not stall during an election.
 		if err := s.member.TryTransferLeadershipOnShutdown(); err != nil {
 			return fmt.Errorf("etcd: hand over leadership: %w", err)
 		}

@@ -16,19 +16,20 @@ import (
 )
 
 const (
-	outdatedFile = "outdated" // in the member directory; it holds the reason
+	outdatedFile = "outdated" // marker file in the member directory; contains the reason
 	rolledBack   = "it was rolled back to an older copy"
 )
 
 var (
-	// ErrOutdated means that the member must not take part in its cluster with the state that it has.
+	// ErrOutdated means that the member's state is stale, and must be replaced before the member rejoins its cluster.
 	ErrOutdated = errors.New("this server's etcd state is outdated")
 	// ErrStuck accompanies ErrOutdated if the member cannot be stopped, so that its directory stays in use until the
 	// process exits.
 	ErrStuck = errors.New("etcd has halted")
 )
 
-// Outdate returns ErrOutdated with a reason. From then on the state in dir starts only with ForceNewCluster.
+// Outdate marks the state in dir as outdated, and returns ErrOutdated with the reason. Marked state starts only with
+// ForceNewCluster.
 func Outdate(dir, reason string) error {
 	_ = markOutdated(dir, reason) // best effort: if the write fails, the condition is detected again
 	return outdatedBy(reason)
@@ -73,9 +74,9 @@ func readLogPosition(dir string) (logPosition, error) {
 	return position, nil
 }
 
-// lostLogHook replaces the panic with which raft reacts when the leader refers to an entry that this member has
-// acknowledged but does not have. That happens with a copy that is more recent than the last exchange of the witnesses.
-// Raft cannot continue, so its goroutine calls the function and blocks forever.
+// lostLogHook intercepts raft's panic about a missing log entry that this member had acknowledged. That happens after a
+// rollback too recent for the witness to detect. Raft cannot continue, so the hook calls the function and then blocks
+// raft's goroutine forever.
 type lostLogHook func()
 
 var _ zapcore.CheckWriteHook = lostLogHook(nil)
@@ -88,7 +89,7 @@ func (h lostLogHook) OnWrite(entry *zapcore.CheckedEntry, _ []zapcore.Field) {
 	select {}
 }
 
-// Halt fences the embedded member's state and stops it.
+// Halt marks the embedded member's state as outdated, and stops the member.
 func (s *Store) Halt(reason string) {
 	s.end(Outdate(s.dir, reason))
 	if member := s.witness.member.Load(); member != nil && !s.stuck.Load() {

@@ -9,16 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TCP backs off exponentially, so after a partition heals, a connection may stay silent for as long as the partition
-// lasted. A member writes raft messages to connections that it has accepted, and falls back to new connections when
-// such a write fails. The reading member does not notice: etcd's transport has a read timeout, but does not apply it.
+// These limits make peer connections fail quickly during a partition. Otherwise TCP's exponential backoff could keep them
+// silent long after the partition heals. They apply to accepted connections, on which a member writes raft messages;
+// after a failed write it uses a new connection. The reader cannot detect the stall, because etcd does not apply its read
+// timeout.
 const (
-	// peerTimeout is how long a write may wait. Members write to an idle stream three times in this time.
+	// peerTimeout is the write deadline. etcd sends three heartbeats per peerTimeout on an idle stream.
 	peerTimeout = 2 * time.Second
 	// peerRetransmits is the limit on consecutive retransmissions, which take 0.6 s on a local network.
 	peerRetransmits = 2
-	// peerIdleTimeout closes the idle connections that peers keep for single messages, so that none are left when a
-	// partition begins.
+	// peerIdleTimeout closes idle keep-alive connections, so that peers do not reuse a dead connection after a partition.
 	peerIdleTimeout = 5 * time.Second
 )
 

@@ -27,8 +27,8 @@ type Peers struct {
 	CAFile, CertFile, KeyFile string
 	ServerName                string
 	TLS                       func() *tls.Config // returns a new configuration from the same files, which a key rotation rewrites
-	// Listener accepts peer connections; it is nil while there are no peers. Once there are, it is required at startup,
-	// which waits for a quorum.
+	// Listener accepts peer connections. It is nil for a member that has never had peers. Any other member needs it at
+	// startup to reach a quorum.
 	Listener net.Listener
 }
 
@@ -73,8 +73,8 @@ func (s *Store) stopPeers() {
 	}
 }
 
-// servePeers serves until stopPeers. Only the witness responds until the caller has started the member and called attach;
-// other requests wait.
+// servePeers serves peer requests on l until stopPeers is called. Requests other than those for witnessPath block until
+// the caller has started the member and called attach.
 func (s *Store) servePeers(l net.Listener, log *zap.Logger) (attach func()) {
 	var peers http.Handler
 	var rpc *grpc.Server

@@ -66,7 +66,7 @@ func (s *Store) Done() <-chan struct{} {
 	return s.running.Done()
 }
 
-// Err returns why Done was closed, unless it was by Close: ErrOutdated or ErrRemoved.
+// Err returns ErrOutdated or ErrRemoved once Done is closed. Its result is meaningless after Close.
 func (s *Store) Err() error { return context.Cause(s.running) }
 
 // Health returns nil when the store serves a linearizable read.

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// newWatcher returns a replacement for v3client's watcher, which can deadlock and block all of the API server's
-// watches. There, client and member exchange requests and events without buffering, so they deadlock when many watches
-// are cancelled while events are pending. Here, the client never blocks.
+// newWatcher returns a replacement for v3client's watcher that queues requests instead of blocking. v3client exchanges
+// requests and events without buffering, so it deadlocks when many watches are cancelled while events are pending, which
+// blocks all of the API server's watches.
 func newWatcher(client *clientv3.Client, member *etcdserver.EtcdServer) clientv3.Watcher {
 	return namelessWatcher{clientv3.NewWatchFromWatchClient(watchClient{adapter.WatchServerToWatchClient(v3rpc.NewWatchServer(member))}, client)}
 }
@@ -43,7 +43,7 @@ type watchStream struct {
 
 	mu      sync.Mutex
 	queue   []*pb.WatchRequest
-	sending bool // sendQueue runs, or the stream has ended
+	sending bool // true while sendQueue runs, and after the stream has ended
 }
 
 // Send queues a request without blocking. The client learns from Recv that the stream has ended.

@@ -27,29 +27,28 @@ import (
 const (
 	witnessPath = "/proa/witness"
 	witnessFile = "witness.json" // in the member directory
-	// exchangeInterval is the time between two exchanges of a running member.
+	// exchangeInterval is how often a running member exchanges log indexes with its peers.
 	exchangeInterval = 10 * time.Second
 	// exchangeTimeout bounds an exchange with a member that accepts the connection.
 	exchangeTimeout = 5 * time.Second
-	// sampleTimeout bounds the read that proves this member's index durable.
+	// sampleTimeout bounds the linearizable read in durableIndex.
 	sampleTimeout = time.Second
 )
 
 // ErrDuplicate means that the member is already running elsewhere.
 var ErrDuplicate = errors.New("this data directory is a copy of a running server's")
 
-// witness detects a member that runs from an old copy of its directory, or twice. Raft assumes that neither happens:
-// such a member forgets the entries that it has acknowledged, so it may elect a leader that lacks committed writes.
+// witness detects a member whose data directory was rolled back, or that runs on two hosts. Raft assumes that neither
+// happens: such a member forgets entries that it has acknowledged, so it may elect a leader that lacks committed writes.
 //
-// Members exchange how far each one's log is known to have reached, and save that. They do so periodically, and before
-// they start raft. Of any two members, the one that starts later thus checks both before they form a quorum. Older
-// releases do not take part.
+// Members exchange and save the highest known log index of every member, periodically and before starting raft. Any two
+// members therefore check each other before they form a quorum. Older releases do not take part.
 type witness struct {
 	dir     string
 	peers   *Peers
-	process string // distinguishes this start from others of the same member
+	process string // random ID that distinguishes processes with the same member ID
 	member  atomic.Pointer[etcdserver.EtcdServer]
-	halt    func(reason string) // fences the state and stops the member
+	halt    func(reason string) // marks the state as outdated and stops the member
 
 	mu     sync.Mutex
 	start  logPosition
@@ -57,12 +56,12 @@ type witness struct {
 	closed bool
 }
 
-// testimony is what a member knows about the logs of all members.
+// testimony is the message that witnesses exchange: the sender's identity and the known log index of every member.
 type testimony struct {
 	Cluster uint64 `json:"cluster"`
 	Member  uint64 `json:"member"`
 	Process string `json:"process"`
-	// Indexes has, by member ID, an index that is durable in that member's log.
+	// Indexes maps each member ID to the highest log index known to be on that member's disk.
 	Indexes map[uint64]uint64 `json:"indexes"`
 	URLs    []string          `json:"urls"` // peer URLs of all members
 }
@@ -72,7 +71,7 @@ func newWitness(c Config, halt func(reason string)) *witness {
 	if c.Peers == nil || c.Peers.Listener == nil {
 		return w
 	}
-	if position, err := readLogPosition(c.Dir); err == nil { // otherwise the member is new, or fails to start
+	if position, err := readLogPosition(c.Dir); err == nil { // fails for a new member, or for a corrupt log, which startup reports
 		w.start = position
 	}
 	if data, err := os.ReadFile(filepath.Join(memberDir(c.Dir), witnessFile)); err == nil {
@@ -103,7 +102,7 @@ func (w *witness) run(ctx context.Context) {
 	case <-w.member.Load().ReadyNotify():
 	}
 	for ctx.Err() == nil {
-		_ = w.exchange(ctx, nil) // a duplicate member detects the conflict itself, before it starts
+		_ = w.exchange(ctx, nil) // ErrDuplicate matters only to the copy, which checks before it starts
 		select {
 		case <-ctx.Done():
 		case <-time.After(exchangeInterval):
@@ -111,8 +110,8 @@ func (w *witness) run(ctx context.Context) {
 	}
 }
 
-// exchange exchanges testimonies with all known members and with the members at the additional URLs. It returns
-// ErrDuplicate if one of them is this member in another process.
+// exchange sends this member's testimony to all known members and to the additional URLs, and processes the replies. It
+// returns ErrDuplicate if another process responds with this member's ID.
 func (w *witness) exchange(ctx context.Context, more []string) error {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
@@ -156,7 +155,8 @@ func (w *witness) send(ctx context.Context, url string, own testimony) (other te
 	return other, err
 }
 
-// ServeHTTP is the other side of exchange. If this member is outdated, it has stopped before the response is sent.
+// ServeHTTP handles a peer's exchange request. If the request shows that this member is outdated, the member is stopped
+// before the response is sent.
 func (w *witness) ServeHTTP(resp http.ResponseWriter, r *http.Request) {
 	var other testimony
 	if err := json.NewDecoder(r.Body).Decode(&other); err != nil {

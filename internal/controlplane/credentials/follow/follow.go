@@ -11,8 +11,8 @@ import (
 // interval is the delay before a requested sync, and before a failed watch is restarted.
 const interval = time.Second
 
-// Prefix calls sync once, after every change of a key with the prefix, and again after a pause if it returns true. It
-// returns when ctx is cancelled.
+// Prefix calls sync initially and whenever a key with the prefix changes. If sync returns true, Prefix calls it again
+// after a delay. Prefix returns when ctx is cancelled.
 func Prefix(ctx context.Context, etcd *clientv3.Client, prefix string, sync func(context.Context) (again bool)) {
 	for ctx.Err() == nil {
 		watch(ctx, etcd, prefix, sync)

@@ -3,8 +3,8 @@
 //
 //	Stable ─rotate─▶ Trusting ─all live servers trust the new keys─▶ Signing ─retire: nothing needs the old keys─▶ Stable
 //
-// The state is one pki.Keyring, in etcd and in each server's directory; the later of the two wins. A stage change is one
-// etcd transaction, and everything else follows from the keyring idempotently, so any process may be killed at any time.
+// The state is one pki.Keyring, stored both in etcd and in each server's directory; the copy with the higher epoch wins.
+// A stage change is one etcd transaction, and all other steps are idempotent, so any process may be killed at any time.
 //
 //	plan.go      decides whether the stage may change
 //	server.go    follows the keyring on a server, and changes the stage

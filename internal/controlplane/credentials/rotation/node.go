@@ -13,12 +13,12 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// caAnnotation has the hash of the new CA once a node and its pods no longer use the old keys.
+// caAnnotation is set on a Node, to the hash of the new CA, once the node and its pods no longer use the old keys.
 const caAnnotation = "proa.dev/ca-hash"
 
 const (
 	nodeRetry = 5 * time.Second
-	// nodeResync is how often the annotation is written again in the stage Signing. A restore may have removed it.
+	// nodeResync is how often caAnnotation is rewritten during the Signing stage, in case a restore has removed it.
 	nodeResync = time.Minute
 	// nodeTimeout bounds one attempt.
 	nodeTimeout = 2 * time.Minute

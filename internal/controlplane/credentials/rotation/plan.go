@@ -6,7 +6,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// Request is what the operator asks for.
+// Request is the rotation step that the operator requests.
 type Request string
 
 const (
@@ -16,7 +16,7 @@ const (
 	Rotate Request = "rotate"
 	// Retire ends a rotation if nothing needs the old keys.
 	Retire Request = "retire"
-	// ForceRetire ends a rotation regardless.
+	// ForceRetire ends a rotation even if clients still need the old keys.
 	ForceRetire Request = "force-retire"
 )
 
@@ -51,7 +51,7 @@ type Holdout struct {
 	Kind   string `json:"kind"`
 	Name   string `json:"name"`
 	Advice string `json:"advice"`
-	// Automatic means that it is expected to move to the new keys within seconds.
+	// Automatic means that the holdout is expected to switch to the new keys by itself within seconds.
 	Automatic bool `json:"automatic,omitempty"`
 }
 
@@ -59,8 +59,8 @@ type Holdout struct {
 func decide(o observation, r Request) (advance bool, holdouts []Holdout) {
 	switch pki.StageOf(o.epoch) {
 	case pki.Trusting:
-		// Only servers count. Nodes and clients accept the new CA through its cross-signed certificate, and a server that
-		// is down reads the keyring before it serves.
+		// Only running servers can block this stage. Nodes and clients accept the new CA through its cross-signed
+		// certificate, and a stopped server loads the keyring before it serves again.
 		holdouts = o.laggingServers()
 		return len(holdouts) == 0, holdouts
 	case pki.Signing:

@@ -19,7 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// updateSecrets makes the Secrets that depend on the keys agree with k.
+// updateSecrets updates service account token Secrets for k and, after a rotation, deletes the old join tokens.
 func updateSecrets(ctx context.Context, client kubernetes.Interface, k pki.Keyring) error {
 	secrets, err := listSecrets(ctx, client, v1.SecretTypeServiceAccountToken)
 	if err != nil {
@@ -39,7 +39,8 @@ func updateSecrets(ctx context.Context, client kubernetes.Interface, k pki.Keyri
 	return deleteJoinTokens(ctx, client, k.Switched)
 }
 
-// isTransient reports whether a retry may fix err. A Secret that admission protects must not block the rotation.
+// isTransient reports whether a retry may fix err. Admission rejections count as permanent, so that a protected Secret
+// does not block the rotation.
 func isTransient(err error) bool {
 	return err != nil && !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err)
 }
@@ -59,8 +60,8 @@ func updateTokenSecret(s *v1.Secret, k pki.Keyring) bool {
 	return true
 }
 
-// deleteJoinTokens revokes the join tokens from before the keys changed. Their commands pin the old CA, and a server's
-// token holds the old keys.
+// deleteJoinTokens revokes the join tokens that were created before the keys changed. Their join commands pin the old CA,
+// and server tokens give access to the old keys.
 func deleteJoinTokens(ctx context.Context, client kubernetes.Interface, switched time.Time) error {
 	secrets, err := listSecrets(ctx, client, v1.SecretTypeBootstrapToken)
 	if err != nil {
@@ -84,7 +85,7 @@ func listSecrets(ctx context.Context, client kubernetes.Interface, kind v1.Secre
 	return list.Items, nil
 }
 
-// keyID returns the ID of the key that a JWT names, without verifying it; "" for other tokens.
+// keyID returns the "kid" header of a JWT without verifying the token, or "" if the token is not a JWT.
 func keyID(token string) string {
 	encoded, _, _ := strings.Cut(token, ".")
 	data, err := base64.RawURLEncoding.DecodeString(encoded)

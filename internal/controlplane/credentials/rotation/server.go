@@ -22,8 +22,8 @@ type Keys interface {
 	Use(pki.Keyring) error
 }
 
-// CatchUp makes keys and etcd agree on the later of their keyrings, and returns its revision. A server calls it before
-// it serves. The local keyring is the later one after a restore.
+// CatchUp compares the local keyring with the one in etcd, replaces the older of the two, and returns the keyring's etcd
+// revision. A server calls it before serving. After a restore, the local keyring may be the newer one.
 func CatchUp(ctx context.Context, etcd *clientv3.Client, keys Keys) (revision int64, err error) {
 	for {
 		local := keys.Keyring()
@@ -59,15 +59,15 @@ type Server struct {
 	Log         *slog.Logger
 
 	mu      sync.Mutex
-	applied int64 // revision of the keyring
+	applied int64 // etcd revision of the last applied keyring
 }
 
 // Status is the state of a rotation.
 type Status struct {
 	Stage    string    `json:"stage"`
 	CAHash   string    `json:"caHash"`            // hash of the signing CA
-	Switched time.Time `json:"switched,omitzero"` // when that CA began signing
-	// Holdouts prevent the next stage. If Retired is set, they have lost access.
+	Switched time.Time `json:"switched,omitzero"` // when the signing CA came into use
+	// Holdouts lists the hosts and clients that block the next stage or, if Retired is set, that have lost access.
 	Holdouts []Holdout `json:"holdouts,omitempty"`
 	Retired  bool      `json:"retired,omitempty"` // this request retired the old keys
 }
@@ -125,7 +125,7 @@ func statusOf(k pki.Keyring, holdouts []Holdout) Status {
 	return Status{Stage: k.Stage().String(), CAHash: pki.CertHash(k.Signing.CA.Certificate()), Switched: k.Switched, Holdouts: holdouts}
 }
 
-// sync applies the current keyring on this server, and reports that to the others.
+// sync applies the current keyring on this server, and publishes the server's progress in etcd.
 func (s *Server) sync(ctx context.Context) (k pki.Keyring, revision int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -46,7 +46,7 @@ func (s store) keyring(ctx context.Context, secret []byte) (k pki.Keyring, revis
 	return k, got.Kvs[0].ModRevision, err
 }
 
-// replace stores k, and reports false if the stored keyring is no longer at the revision.
+// replace stores k if the stored keyring still has the given revision, and reports whether it did.
 func (s store) replace(ctx context.Context, k pki.Keyring, revision int64) (bool, error) {
 	plain, err := json.Marshal(k)
 	if err != nil {
@@ -82,7 +82,7 @@ func (s store) reports(ctx context.Context) (map[string]report, error) {
 	reports := map[string]report{}
 	for _, kv := range got.Kvs {
 		var r report
-		if json.Unmarshal(kv.Value, &r) == nil { // otherwise the server counts as lagging
+		if json.Unmarshal(kv.Value, &r) == nil { // a server with a corrupt report counts as lagging
 			reports[string(kv.Key[len(reportPrefix):])] = r
 		}
 	}

@@ -16,16 +16,17 @@ import (
 )
 
 const (
-	// useWindow is how long a use of the old keys counts. client-go reads a token file again every minute.
+	// useWindow is how long a client is reported after it last used the old keys. It exceeds the one-minute interval at
+	// which client-go reloads token files.
 	useWindow = 2 * time.Minute
 	// maxUses bounds the size of a report.
 	maxUses = 200
 )
 
-// Uses records who authenticates with the old keys in the stage Signing. It finds what no registry lists: certificates
-// from CertificateSigningRequests and older releases, and tokens that a client keeps in memory.
+// Uses records the clients that authenticate with the old keys during the Signing stage. This finds credentials that are
+// not tracked elsewhere: certificates from CertificateSigningRequests and older releases, and tokens cached by clients.
 type Uses struct {
-	old atomic.Pointer[oldKeys] // nil in other stages
+	old atomic.Pointer[oldKeys] // nil outside the Signing stage
 
 	mu   sync.Mutex
 	last map[string]time.Time // by client
@@ -64,7 +65,7 @@ func (u *Uses) Record(who user.Info, cert *x509.Certificate, token string) {
 	switch {
 	case isOld && (known || len(u.last) < maxUses):
 		u.last[name] = time.Now()
-	case !isOld && len(pod) > 0: // the pod has reloaded its token; other names may be shared by several clients
+	case !isOld && len(pod) > 0: // only pods are cleared early, because several clients may share a user name
 		delete(u.last, name)
 	}
 }

@@ -19,7 +19,8 @@ type Credential struct {
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires"`
 	Revoked bool      `json:"revoked,omitempty"`
-	// Server is the node that issued it. Kubeconfig is the file there in which it is renewed; "" if it was printed.
+	// Server is the node that issued the credential. Kubeconfig is the file on that node in which the certificate is
+	// renewed, or "" if the kubeconfig was printed instead.
 	Server     string `json:"server"`
 	Kubeconfig string `json:"kubeconfig,omitempty"`
 	// CA is the hash of the CA that signed the latest certificate.
@@ -33,7 +34,8 @@ func (c Credential) Active(now time.Time) bool { return !c.Revoked && now.Before
 // retention is how long the record of an expired credential is kept, in case the clock is ahead.
 const retention = 30 * 24 * time.Hour
 
-// obsolete reports whether the record can be dropped. A revoked kubeconfig file's record is kept, to prevent its renewal.
+// obsolete reports whether the record can be deleted. A revoked credential that belongs to a kubeconfig file is kept
+// forever, so that the file is not renewed automatically.
 func (c Credential) obsolete(now time.Time) bool {
 	return (!c.Revoked || c.Kubeconfig == "") && now.After(c.Expires.Add(retention))
 }
@@ -46,7 +48,8 @@ func (c Credential) supersedes(other Credential) bool {
 	return c.Renewals > other.Renewals
 }
 
-// merge updates local from shared, both by ID, and returns the credentials that shared lacks or has outdated.
+// merge copies newer records from shared (etcd) into local (the file). It returns the local records that are missing or
+// outdated in shared. Both maps are keyed by credential ID.
 func merge(local, shared map[string]Credential, now time.Time) (publish []Credential) {
 	for id, c := range local {
 		switch other, known := shared[id]; {

@@ -33,14 +33,14 @@ type Request struct {
 	Server string // name of this node
 	// Kubeconfig, if set, is the file that gets the certificate. Its existing credential is renewed unless revoked.
 	Kubeconfig string
-	// Unattended prevents a new credential from replacing the revoked one of Kubeconfig.
+	// Unattended makes the request fail if the credential of Kubeconfig is revoked, instead of issuing a new credential.
 	Unattended bool
 }
 
 // ErrRevoked is the error of an unattended request for a file whose credential is revoked.
 var ErrRevoked = errors.New("its credential is revoked; `proa up` issues a new one")
 
-// renewalSlack is how far a credential's expiry may fall short of a request before its record is rewritten.
+// renewalSlack avoids frequent writes: a renewal extends a credential only if its expiry would move by more than this.
 const renewalSlack = 30 * 24 * time.Hour
 
 func (r Request) validate() error {
@@ -108,8 +108,8 @@ func (r Request) credential(all map[string]Credential, now time.Time) (Credentia
 	}, nil
 }
 
-// Revoke revokes the credentials that have one of names as their ID or user, and returns them. It changes nothing if a
-// name matches none.
+// Revoke revokes and returns the credentials whose ID or user is among the given names. If any name matches no
+// credential, Revoke fails and changes nothing.
 func (f File) Revoke(names ...string) (revoked []Credential, err error) {
 	err = f.update(func(all map[string]Credential) error {
 		for _, name := range names {
@@ -150,7 +150,7 @@ func (f File) read() (map[string]Credential, error) {
 	return all, nil
 }
 
-// update applies change under a lock, and writes the file if that changed it.
+// update calls change while holding a lock, and writes the file if the credentials were modified.
 func (f File) update(change func(map[string]Credential) error) error {
 	unlock, err := filelock.Dir(f.Layout.PKI())
 	if err != nil {

@@ -30,9 +30,9 @@ type Registry struct {
 	Log  *slog.Logger
 }
 
-// Resolve returns the user of a verified client certificate, or nil if that is not a revocable credential. The read is
-// linearizable, so a revocation applies on all servers immediately. A server without quorum uses its own copy for reads,
-// but not for a write, which could commit when the quorum returns.
+// Resolve returns the user of a verified client certificate, or nil if the certificate is not a revocable credential. The
+// lookup is linearizable, so a revocation applies on all servers immediately. Without quorum, read-only requests fall
+// back to local etcd data. Writes do not, because they could commit when the quorum returns.
 func (r *Registry) Resolve(ctx context.Context, cert *x509.Certificate) (user.Info, error) {
 	id, ok := pki.CredentialID(cert)
 	if !ok {
@@ -57,7 +57,8 @@ func (r *Registry) Resolve(ctx context.Context, cert *x509.Certificate) (user.In
 	return &user.DefaultInfo{Name: c.User, Groups: c.Groups, Extra: map[string][]string{user.CredentialIDKey: {"ProaCredential=" + id}}}, nil
 }
 
-// onlyReads reports whether the request of ctx changes nothing. A GET on a subresource can be an exec.
+// onlyReads reports whether the API request in ctx is read-only. It excludes subresources, because a GET can start an
+// exec.
 func onlyReads(ctx context.Context) bool {
 	info, ok := request.RequestInfoFrom(ctx)
 	return ok && info.Subresource == "" && (info.Verb == "get" || info.Verb == "list" || info.Verb == "watch")
@@ -92,7 +93,7 @@ func (r *Registry) Sync(ctx context.Context) error {
 	}
 }
 
-// put stores credentials. It reports false if one has changed since its revision.
+// put stores credentials in etcd. It returns false if a record was modified after its revision was read.
 func (r *Registry) put(ctx context.Context, all []Credential, revisions map[string]int64) (done bool, err error) {
 	for _, c := range all {
 		value, err := json.Marshal(c)
@@ -108,8 +109,8 @@ func (r *Registry) put(ctx context.Context, all []Credential, revisions map[stri
 	return true, nil
 }
 
-// Prune deletes the records of credentials that expired long ago. It is not part of Run, where a server whose clock is
-// ahead would contend with the others forever.
+// Prune deletes the records of credentials that expired long ago. Run does not prune, because a server whose clock is
+// ahead would keep deleting records that the other servers keep restoring.
 func (r *Registry) Prune(ctx context.Context) error {
 	shared, _, err := r.list(ctx)
 	for id, c := range shared {
@@ -136,7 +137,7 @@ func (r *Registry) list(ctx context.Context) (all map[string]Credential, revisio
 		id := string(kv.Key[len(prefix):])
 		revisions[id] = kv.ModRevision
 		var c Credential
-		if json.Unmarshal(kv.Value, &c) == nil { // otherwise the file's copy replaces it
+		if json.Unmarshal(kv.Value, &c) == nil { // a corrupt record is skipped, so that Sync restores it from the file
 			all[id] = c
 		}
 	}

@@ -22,7 +22,7 @@ import (
 // ControlPlaneRole is the label by which kubeadm marks the nodes of servers; kubectl shows it under ROLES.
 const ControlPlaneRole = "node-role.kubernetes.io/control-plane"
 
-// WithControlPlaneRole returns labels with the role of a server's node. A value that the user has set stays.
+// WithControlPlaneRole returns a copy of labels with ControlPlaneRole added, unless that label is already set.
 func WithControlPlaneRole(labels map[string]string) map[string]string {
 	out := map[string]string{ControlPlaneRole: ""}
 	maps.Copy(out, labels)

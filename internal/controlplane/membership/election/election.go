@@ -17,7 +17,7 @@ import (
 // holder stops its component if it cannot renew for Deadline, or immediately if it sees another holder.
 type Periods struct{ Duration, Deadline, Retry time.Duration }
 
-// term is how long a component runs without a renewal. The elector requires it to be longer than the deadline.
+// term returns how long a leader keeps running without renewing its Lease. client-go requires this to exceed Deadline.
 func (p Periods) term() time.Duration { return max(p.Duration, p.Deadline+time.Second) }
 
 var (
@@ -37,8 +37,8 @@ type Config struct {
 	Client   kubernetes.Interface
 	Lease    string // name in kube-system
 	Identity string // unique in the cluster, and the same at every start
-	// Periods returns the periods, and a channel that is closed when they may have changed.
-	// If they have, a holder releases the Lease and waits for it again.
+	// Periods returns the lease timing, and a channel that is closed when the timing may have changed. After a change,
+	// the leader releases the Lease and competes for it again.
 	Periods func() (Periods, <-chan struct{})
 	// Lead runs the component until ctx is cancelled, and returns when it has stopped. An error makes Run return.
 	Lead func(ctx context.Context) error
@@ -106,9 +106,9 @@ func (c Config) term(ctx context.Context) error {
 	return nil
 }
 
-// leaseLock ends the term as soon as another server may lead, because the elector is slow to notice that its process
-// was paused. It also records whether the Lease was acquired: the elector may have seen another holder since, and calls
-// Lead in a separate goroutine.
+// leaseLock ends leadership as soon as another server could hold the Lease, because client-go's elector is slow to notice
+// that the process was paused. It also records whether the Lease was ever acquired, so that the caller knows whether to
+// wait for Lead's goroutine.
 type leaseLock struct {
 	resourcelock.Interface
 	duration time.Duration // Lease duration advertised to the other servers

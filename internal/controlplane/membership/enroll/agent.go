@@ -22,7 +22,7 @@ import (
 // Applicant is a host that joins an existing cluster.
 type Applicant struct {
 	Config config.Config
-	// Cluster is updated and saved with what the cluster assigns.
+	// Cluster is this host's cluster.json. Joining adds the assigned address ranges to it and saves it.
 	Cluster *config.Cluster
 	// Node is the object to register.
 	Node *v1.Node

@@ -27,18 +27,18 @@ const (
 	heartbeatWindow = 15 * time.Second
 	// claimInterval is the delay between a claim's API requests.
 	claimInterval = time.Second
-	// firstClaimTimeout is how long unreachable servers delay the start of an agent.
+	// firstClaimTimeout is how long a starting agent waits for a server before it continues the check in the background.
 	firstClaimTimeout = 3 * time.Second
 	// noticeInterval is the time between two reports that no server responds.
 	noticeInterval = 30 * time.Second
 )
 
-// conflict is a reason why this host must not act as its node.
+// conflict is an error that forbids this host to run as its Node, as opposed to a failed request.
 type conflict struct{ error }
 
-// ClaimNode checks that an agent may act as its node: that no other host does, and that no other node has its pod CIDR.
-// If no server responds, the agent starts all the same, and the check continues in the background. Until it has
-// passed, the requests of clients that are created later fail.
+// ClaimNode checks that no other host runs as this agent's Node, and that no other Node has its pod CIDR. If no server
+// responds, ClaimNode returns nil and retries in the background. Clients created from member afterwards fail all requests
+// until the check passes.
 func (a Applicant) ClaimNode(ctx context.Context, member *join.Member, background *errgroup.Group) (err error) {
 	c := claim{Applicant: a, window: heartbeatWindow, timeout: firstClaimTimeout}
 	if c.own, err = kubernetes.NewForConfig(member.Config()); err != nil {
@@ -83,7 +83,7 @@ func isDecided(err error) bool {
 	return err == nil || conflicts
 }
 
-// claim is one agent's attempt to act as its node.
+// claim holds the clients and timeouts of one ClaimNode call.
 type claim struct {
 	Applicant
 	own, services   kubernetes.Interface
@@ -105,7 +105,7 @@ func (c claim) retry(ctx context.Context, member *join.Member) error {
 	return ctx.Err()
 }
 
-// check returns nil, a conflict, or the error of a request.
+// check returns nil if this host may run as its Node, and a conflict if it must not. Any other error can be retried.
 func (c claim) check(ctx context.Context) error {
 	request, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -133,7 +133,7 @@ func (c claim) check(ctx context.Context) error {
 		"To move the node here, run `proa down` there and `proa up` here. To add this host as another node, run `proa down --purge` here, and join it", node.Name, addr)}
 }
 
-// isSilent reports whether the cluster has already found that the node sends no heartbeats.
+// isSilent reports whether the node's Ready condition is Unknown, which means that its heartbeats have stopped.
 func isSilent(node *v1.Node) bool {
 	return slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionUnknown })
 }
@@ -182,8 +182,8 @@ func (a Applicant) checkPodCIDRs(nodes []v1.Node) error {
 	return nil
 }
 
-// CheckOwnPodCIDR returns an error if this host's Node has another pod CIDR than the host uses. That happens if the host
-// has joined twice, and then it or the cluster goes back to an earlier state.
+// CheckOwnPodCIDR returns an error if the Node's pod CIDR differs from the one saved on this host. That happens if the
+// host has joined twice, and then its data directory or the cluster is rolled back.
 func CheckOwnPodCIDR(saved config.Cluster, node *v1.Node) error {
 	assigned, used := noderange.RangesOf([]*v1.Node{node}), saved.PodRanges()
 	if len(assigned) == 0 || len(used) == 0 || assigned[0].Addr() == used[0].Addr() { // a CIDR that has grown keeps its first address

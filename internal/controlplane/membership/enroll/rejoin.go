@@ -27,7 +27,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// surveyTimeout bounds the probes of other servers. One without quorum responds after 2 s.
+// surveyTimeout bounds the probes of other servers. A server without quorum takes 2 s to respond.
 const surveyTimeout = 5 * time.Second
 
 func survey(ctx context.Context, l layout.Layout, addrs []string) []join.Sighting {
@@ -94,7 +94,8 @@ func peerURLs(seen []join.Sighting) (urls []string) {
 	return urls
 }
 
-// copyState rejoins without a token, after the local state has failed to start with cause.
+// copyState rejoins the cluster with this server's existing keys. cause is the error with which the local etcd failed to
+// start.
 func (a Applicant) copyState(ctx context.Context, others []string, cause error) (*etcd.Store, error) {
 	seen := survey(ctx, a.Config.Layout, others)
 	seen = slices.DeleteFunc(seen, func(s join.Sighting) bool { return !s.Ready })
@@ -135,7 +136,7 @@ func (a Applicant) rejoinWithToken(ctx context.Context) (*etcd.Store, error) {
 	return a.rejoin(ctx, a.Config.Join.Server, got.Cluster.EtcdPort)
 }
 
-// rejoin is joinEtcd for a server that already has pod CIDRs. It fails if those are no longer available to it.
+// rejoin checks that no other node has taken this server's pod CIDRs, and then calls joinEtcd.
 func (a Applicant) rejoin(ctx context.Context, server string, peerPort int) (*etcd.Store, error) {
 	api, err := adminAt(a.Config.Layout, server)
 	if err != nil {
@@ -151,7 +152,7 @@ func (a Applicant) rejoin(ctx context.Context, server string, peerPort int) (*et
 	return a.joinEtcd(ctx, server, peerPort)
 }
 
-// joinEtcd joins the etcd cluster of the API server at a URL, whose member listens at peerPort.
+// joinEtcd joins the etcd cluster through an existing server, given that server's API URL and etcd peer port.
 func (a Applicant) joinEtcd(ctx context.Context, server string, peerPort int) (*etcd.Store, error) {
 	if err := a.checkNodeIP(ctx); err != nil {
 		return nil, err
@@ -191,8 +192,8 @@ func sightServer(ctx context.Context, l layout.Layout, server string) (join.Sigh
 	return seen[0], nil
 }
 
-// checkRecovery abandons an interrupted `proa recover` if the other servers have regained their quorum since, unless it
-// was forced. The recovery may have changed the local state already, so the local state is fenced.
+// checkRecovery abandons an interrupted `proa recover` without --force if the other servers have regained their quorum.
+// It then marks the local state as outdated, because the recovery may already have modified it.
 func checkRecovery(l layout.Layout, seen []join.Sighting) error {
 	marker, err := os.ReadFile(l.ForceNewCluster())
 	if err != nil || string(marker) == etcd.ForcedRecovery {
@@ -207,8 +208,8 @@ func checkRecovery(l layout.Layout, seen []join.Sighting) error {
 
 var errKeysRetired = errors.New("the cluster has retired this server's keys while it was down")
 
-// checkIncarnation fences the local state and returns etcd.ErrSuperseded if one of the servers has a later incarnation.
-// It returns errKeysRetired if the others no longer accept this server's etcd member.
+// checkIncarnation marks the local state as superseded and returns etcd.ErrSuperseded if another server has a later
+// incarnation. It returns errKeysRetired if the cluster has retired this server's keys.
 func checkIncarnation(l layout.Layout, seen []join.Sighting) error {
 	if !etcd.HasState(l.Etcd()) || fspath.Exists(l.ForceNewCluster()) {
 		return nil
@@ -228,15 +229,16 @@ func checkIncarnation(l layout.Layout, seen []join.Sighting) error {
 	return nil
 }
 
-// checkSameCluster returns an error if --ca-hash is that of another cluster. After a key rotation the hashes differ within
-// one cluster, whose servers still verify with the earlier CA. A service keeps the hash that it joined with, but no token.
+// checkSameCluster returns an error if --ca-hash belongs to another cluster. A key rotation changes the hash, so an
+// unknown hash is accepted if the server verifies against the local CA. The check is skipped without a token, because a
+// systemd unit keeps its original --ca-hash.
 func checkSameCluster(ctx context.Context, c config.Config) error {
 	if c.Join.CAHash == "" || c.Join.Token == "" {
 		return nil
 	}
 	cas, err := cert.CertsFromFile(c.Layout.CA())
 	if err != nil {
-		return nil // loading the credentials reports it
+		return nil // the error is reported later, when the credentials are loaded
 	}
 	if slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return pki.CertHash(ca) == c.Join.CAHash }) {
 		return nil

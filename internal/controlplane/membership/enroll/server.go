@@ -30,7 +30,7 @@ const rollBackTimeout = 15 * time.Second
 
 // Attempt is a server join that can still be rolled back.
 type Attempt struct {
-	// Store is the embedded etcd, which is a learner; nil with an external one. The caller closes it.
+	// Store is the embedded etcd member, still a learner. It is nil with external etcd. The caller must close it.
 	Store *etcd.Store
 
 	files []string             // files that the join creates
@@ -38,8 +38,8 @@ type Attempt struct {
 	node  string
 }
 
-// RollBack removes the etcd member, the Node and the files of the join. If the member is a voter and cannot be removed,
-// everything stays, because the cluster may need it for its quorum.
+// RollBack removes the etcd member, the Node and the files that the join created. If a voting member cannot be removed,
+// RollBack deletes nothing, because the cluster may need that member for its quorum.
 func (t *Attempt) RollBack(ctx context.Context) (err error) {
 	if t.Store != nil {
 		if err := t.Store.Withdraw(ctx); err != nil {
@@ -141,7 +141,7 @@ func writeShared(l layout.Layout, files map[string][]byte) error {
 	if err := os.MkdirAll(l.PKI(), 0o700); err != nil {
 		return err
 	}
-	if err := fspath.RemoveIfExists(filepath.Join(l.PKI(), pki.KeyringFile)); err != nil { // it would override the other files
+	if err := fspath.RemoveIfExists(filepath.Join(l.PKI(), pki.KeyringFile)); err != nil { // a stale keyring would take precedence over the new key files
 		return err
 	}
 	for name, data := range files {
@@ -197,8 +197,8 @@ func (a Applicant) checkNameIsFree(ctx context.Context, api kubernetes.Interface
 	return err
 }
 
-// registerServer creates this server's Node and returns its pod CIDRs. Nodes find each other by host address. The first
-// server does not know its own, so the joining server writes it to the first server's Node.
+// registerServer creates this server's Node and returns its pod CIDRs. It also publishes the host addresses of both
+// servers in their Nodes, because a server that has been alone does not know at which address others reach it.
 func (a Applicant) registerServer(ctx context.Context, api kubernetes.Interface, first string, remote, local netip.Addr) ([]netip.Prefix, error) {
 	node, err := a.waitForPodCIDR(ctx, api)
 	if err != nil {

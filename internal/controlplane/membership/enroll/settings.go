@@ -14,7 +14,7 @@ import (
 // newServerSettings is what an existing server sends to a joining one.
 type newServerSettings struct {
 	Cluster config.Cluster    `json:"cluster"` // cluster configuration of the server that sends the settings
-	Files   map[string][]byte `json:"files"`   // by their paths in the data directory
+	Files   map[string][]byte `json:"files"`   // file contents, keyed by path relative to the data directory
 }
 
 // ServerSettings returns the keys and settings for a new server as JSON. With embedded etcd, it calls

@@ -16,12 +16,12 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
-// superviseInterval is the time between two checks of the incarnation, and of the address.
+// superviseInterval is how often a server checks for a later incarnation and for a change of its address.
 const superviseInterval = 5 * time.Second
 
-// SuperviseIncarnation returns etcd.ErrSuperseded as soon as another server is in a later incarnation, and nil when ctx
-// is cancelled. complete reports whether all servers are in this incarnation; while it returns true, no server is
-// probed. It also fences strays.
+// SuperviseIncarnation probes the other servers, and returns etcd.ErrSuperseded if one is in a later incarnation. It
+// returns nil when ctx is cancelled. It also calls fenceStrays. Probing is skipped while the complete callback reports
+// that all servers are in this incarnation.
 func SuperviseIncarnation(ctx context.Context, l layout.Layout, complete func() bool) error {
 	if err := awaitSuperseded(ctx, l, complete); err != nil {
 		return fmt.Errorf("%w\n%s", err, etcdmember.RejoinAdvice)
@@ -66,9 +66,9 @@ func UpdateAddress(ctx context.Context, c config.Config, store *etcd.Store, log 
 		return
 	}
 	if moved, err := store.MoveIfUnreachable(ctx, current); err != nil && ctx.Err() == nil {
-		log.Warn("Failed to tell the other servers this one's new address", "url", current, "err", err)
+		log.Warn("Failed to update this server's etcd peer URL", "url", current, "err", err)
 	} else if moved {
-		log.Info("Told the other servers this one's new address", "from", registered, "to", current)
+		log.Info("Updated this server's etcd peer URL", "from", registered, "to", current)
 	}
 }
 

@@ -23,7 +23,7 @@ func Identify(ctx context.Context, store *etcd.Store, l layout.Layout, saved *co
 	return saved.Save(l.Cluster())
 }
 
-// Explain adds the next step for the user to an error from the etcd of a cluster's only server.
+// Explain adds advice for the user to an etcd startup error. The advice assumes that the cluster has no other servers.
 func Explain(err error, l layout.Layout, saved config.Cluster) error {
 	switch {
 	case errors.Is(err, etcd.ErrCorrupt):

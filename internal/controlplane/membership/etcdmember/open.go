@@ -38,7 +38,7 @@ func Open(ctx context.Context, cfg config.Config, saved config.Cluster) (*etcd.S
 // quorumNotice is how long a server waits for a quorum before it reports what the user can do.
 const quorumNotice = 15 * time.Second
 
-// Start is Open without advice in its errors. witnesses has the peer URLs of running servers.
+// Start is like Open, but adds no advice to errors. witnesses lists the peer URLs of running servers.
 func Start(ctx context.Context, cfg config.Config, saved config.Cluster, witnesses ...string) (*etcd.Store, error) {
 	c, err := etcdConfig(cfg, saved)
 	if err != nil {

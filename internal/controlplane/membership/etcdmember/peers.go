@@ -48,8 +48,8 @@ func etcdPeers(l layout.Layout, saved config.Cluster) (*etcd.Peers, error) {
 	return p, nil
 }
 
-// Join starts the embedded etcd as a learner in the given incarnation of the cluster that has a member at remote. It
-// saves cluster.json first, so that the server can rejoin after a crash.
+// Join starts the embedded etcd as a learner, by contacting the existing member at remote. It saves cluster.json first,
+// so that the server can rejoin after a crash.
 func Join(ctx context.Context, cfg config.Config, saved *config.Cluster, remote netip.AddrPort, local netip.Addr, incarnation int64) (*etcd.Store, error) {
 	c, err := etcdConfig(cfg, *saved)
 	if err != nil {

@@ -21,7 +21,7 @@ const (
 	checkPause = 5 * time.Second
 )
 
-// suspicion is a reason to check the server in use.
+// suspicion is the kind of failure that triggers a health check of the current server.
 type suspicion int
 
 const (
@@ -51,7 +51,7 @@ func (t observedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	slow := time.AfterFunc(slowResponse, func() { t.servers.report(failed) })
 	defer slow.Stop()
 	resp, err := t.next.RoundTrip(req)
-	if err != nil { // the connection is lost, and the next one goes to a server that accepts it
+	if err != nil { // no report is needed, because the next dial skips unreachable servers
 		return nil, err
 	}
 	if err := t.servers.latest.admit(resp); err != nil {
@@ -76,8 +76,8 @@ func (s *servers) report(d suspicion) {
 	}
 }
 
-// supervise checks the current server whenever it is under suspicion, until ctx is cancelled. ready returns an error if
-// the server at an address cannot serve.
+// supervise checks the current server after each reported failure, until ctx is cancelled. The ready callback returns an
+// error if the server at addr cannot serve requests.
 func (s *servers) supervise(ctx context.Context, ready func(ctx context.Context, addr string) error, log *slog.Logger) {
 	for {
 		select {
@@ -87,7 +87,7 @@ func (s *servers) supervise(ctx context.Context, ready func(ctx context.Context,
 			s.leaveIfFailing(ctx, d, ready, log)
 		}
 		select {
-		case <-s.suspicions: // stale: it concerns the server that was just checked
+		case <-s.suspicions: // drop a report about the server that was just checked
 		default:
 		}
 		select {
@@ -98,8 +98,8 @@ func (s *servers) supervise(ctx context.Context, ready func(ctx context.Context,
 	}
 }
 
-// leaveIfFailing fails over if the current server cannot serve and another can: it prefers that one and closes the
-// existing connections.
+// leaveIfFailing switches to another ready server if the current server cannot serve, and closes the existing
+// connections.
 func (s *servers) leaveIfFailing(ctx context.Context, d suspicion, ready func(context.Context, string) error, log *slog.Logger) {
 	addrs := s.list()
 	if len(addrs) < 2 {

@@ -69,7 +69,7 @@ func (l *latestIncarnation) admit(resp *http.Response) error {
 	return nil
 }
 
-// Sighting is a server of the cluster that has responded.
+// Sighting is the result of a successful probe of a server.
 type Sighting struct {
 	Addr        string // HOST:PORT
 	Ready       bool   // the server is serving, which requires quorum
@@ -86,7 +86,7 @@ func Survey(ctx context.Context, addrs []string, caFile string) []Sighting {
 	}
 	roots := x509.NewCertPool()
 	if ca, err := os.ReadFile(caFile); err != nil || !roots.AppendCertsFromPEM(ca) {
-		return nil // no server can prove that it belongs to the cluster
+		return nil // without the CA, no server can be verified
 	}
 	isServer := func(s tls.ConnectionState) error { return pki.RejectNode(s.PeerCertificates[0]) }
 	transport := &http.Transport{

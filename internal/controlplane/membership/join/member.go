@@ -53,7 +53,7 @@ type Config struct {
 	CAHash string // sha256:…, see pki.CertHash
 }
 
-// Member is this host as a node of a cluster.
+// Member holds the credentials and API server connections of a node that has joined a cluster.
 type Member struct {
 	// Wrap, if set, wraps the transports of the configurations that Config returns afterwards.
 	Wrap transport.WrapperFunc
@@ -120,7 +120,8 @@ func (m *Member) loadCA(ctx context.Context) error {
 		return fmt.Errorf("join: %s: %w", m.caPath(), err)
 	}
 	m.cas.Store(cas)
-	// After a key rotation the hashes differ within one cluster. A service keeps the hash that it joined with, but no token.
+	// A key rotation changes the hash, so accept an unknown hash if the server verifies against the saved CAs. Skip the
+	// check without a token, because a systemd unit keeps its original --ca-hash.
 	if hash := m.config.CAHash; hash == "" || m.config.Token == "" || cas.has(hash) || responded(ready(ctx, ServerConfig(m.config.Server, cas.pem))) {
 		return nil
 	}
@@ -230,12 +231,12 @@ func (m *Member) baseConfig() *rest.Config {
 	return c
 }
 
-// SetServers sets the addresses of the cluster's API servers, as HOST:PORT. Clients of Config fail over to another one
-// when theirs does not respond.
+// SetServers sets the addresses of the cluster's API servers, as HOST:PORT. Clients created from Config fail over between
+// these addresses.
 func (m *Member) SetServers(addrs []string) error { return m.servers.set(addrs) }
 
-// SuperviseServer fails the clients of Config over to another server when theirs accepts connections but cannot serve,
-// because it is partitioned, hangs or has a full disk. It returns when ctx is cancelled.
+// SuperviseServer switches clients to another server when the current server accepts connections but cannot serve,
+// because it is partitioned, hung or out of disk space. It returns when ctx is cancelled.
 func (m *Member) SuperviseServer(ctx context.Context, log *slog.Logger) {
 	m.servers.supervise(ctx, m.ready, log)
 }
@@ -308,8 +309,8 @@ func (m *Member) CA() *x509.Certificate { return m.cas.Load().certs[0] }
 // Pool returns all CAs that the node trusts.
 func (m *Member) Pool() *x509.CertPool { return m.cas.Load().pool }
 
-// Expires returns when the node's client certificate expires. It is renewed before that as long as the server is
-// reachable. The zero time means that it can't be read.
+// Expires returns when the node's client certificate expires, or the zero time if the certificate cannot be read. The
+// certificate is renewed before then if a server is reachable.
 func (m *Member) Expires() time.Time {
 	have, err := m.client.Current()
 	if err != nil || have.Leaf == nil {
@@ -350,7 +351,7 @@ func (m *Member) StartRotation(ctx context.Context, nodeAddr netip.Addr) (err er
 	return m.startRenewal()
 }
 
-// renewal renews the node's certificates as they age.
+// renewal holds the state of the background renewal of the node's certificates.
 type renewal struct {
 	serving certificate.Manager
 	stop    context.CancelFunc
@@ -380,8 +381,7 @@ func (m *Member) startRenewal() error {
 
 func (m *Member) api() (kubernetes.Interface, error) { return kubernetes.NewForConfig(m.Config()) }
 
-// ServingCert returns the certificate of the node's HTTPS server. It is an error until the
-// cluster has signed it.
+// ServingCert returns the certificate of the node's HTTPS server, or an error if the cluster has not signed it yet.
 func (m *Member) ServingCert() (*tls.Certificate, error) {
 	if c := m.renewal.Load().serving.Current(); c != nil {
 		return c, nil

@@ -37,7 +37,7 @@ func Provision(dir, node string, keys pki.Keyring) error {
 	return m.saveTrust(trust)
 }
 
-// saveTrust stores the CAs, and before them the network ID, which cannot be derived from them.
+// saveTrust stores the network ID and then the CAs. The order matters, because the ID cannot be derived from rotated CAs.
 func (m *Member) saveTrust(trust pki.Trust) error {
 	if err := atomicfile.Write(m.networkPath(), fmt.Appendln(nil, trust.Network), 0o600); err != nil {
 		return err

@@ -21,17 +21,16 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/pki"
 )
 
-// The token of a server is a bootstrap token with a third part, ID.SECRET.KEY. A Secret that the bootstrap token may
-// read holds the cluster's keys, encrypted with KEY. The API never sees that part, so the Secret is useless to others
-// who can read it.
+// A server token is a bootstrap token with a third part: ID.SECRET.KEY. The bootstrap token can read a Secret that holds
+// the cluster's keys, encrypted with KEY. KEY is never sent to the API server, so other readers cannot decrypt the
+// Secret.
 
 // settingsKey is the key of the encrypted settings in their Secret.
 const settingsKey = "settings"
 
 func settingsName(tokenID string) string { return "proa-server-settings-" + tokenID }
 
-// CutServerToken returns the bootstrap token and the key of a server's token. The key is
-// empty if the token is a node's.
+// CutServerToken splits a server token into its bootstrap token and its key. The key is empty for an agent's token.
 func CutServerToken(token string) (bootstrap, key string) {
 	parts := strings.SplitN(token, ".", 3)
 	if len(parts) < 3 {
@@ -70,8 +69,8 @@ func OfferSettings(ctx context.Context, api kubernetes.Interface, bootstrap *v1.
 	return token + "." + key, nil
 }
 
-// FetchSettings returns what OfferSettings has stored for the server's token in c, from a server whose CA has the hash
-// in c.
+// FetchSettings downloads and decrypts the settings that OfferSettings stored for c.Token. It verifies the server against
+// c.CAHash.
 func FetchSettings(ctx context.Context, c Config) ([]byte, error) {
 	server, err := parseServer(c.Server)
 	if err != nil {

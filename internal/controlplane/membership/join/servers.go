@@ -60,7 +60,7 @@ func ReachableServer(ctx context.Context, dir string) string {
 	return conn.RemoteAddr().String()
 }
 
-// openServers returns the kept servers and the given one, if that is not "".
+// openServers loads the server list saved in dir, and adds the configured address unless it is empty.
 func openServers(dir, given string) *servers {
 	s := &servers{path: filepath.Join(dir, "servers.json"), given: given, connections: connrotation.NewConnectionTracker(), suspicions: make(chan suspicion, 1)}
 	s.latest = openLatestIncarnation(filepath.Join(dir, "incarnation"))
@@ -79,7 +79,7 @@ func (s *servers) withGiven(addrs []string) []string {
 	return append([]string{s.given}, addrs...)
 }
 
-// set replaces all servers but the given one.
+// set replaces and saves the server list. The configured server always stays in the list.
 func (s *servers) set(addrs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,8 +101,8 @@ func (s *servers) set(addrs []string) error {
 	return atomicfile.Write(s.path, data, 0o600)
 }
 
-// dial connects to any server if addr is the given one. Another address is
-// that of an HTTP proxy, which knows only the given server.
+// dial connects to any reachable server if addr is the configured server's address. Any other addr is an HTTP proxy,
+// which is dialed without failover.
 func (s *servers) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	connect := s.connect
 	if addr != s.given {

@@ -30,7 +30,7 @@ import (
 // their heartbeats. It is absent before the first rotation.
 const epochHeader = "Proa-Keys"
 
-// WithEpoch adds the epoch of a server's keyring to the response headers that header returns.
+// WithEpoch wraps a function that returns response headers, adding the epoch of the server's keyring.
 func WithEpoch(header func() http.Header, epoch func() uint) func() http.Header {
 	return func() http.Header {
 		h := header()
@@ -45,7 +45,7 @@ func WithEpoch(header func() http.Header, epoch func() uint) func() http.Header 
 // certificateCacheTime is how long client-go keeps using a certificate file's previous content.
 const certificateCacheTime = time.Second
 
-// seenEpoch is the epoch in the last response that had one.
+// seenEpoch tracks the most recent value of epochHeader in API responses.
 type seenEpoch struct {
 	mu      sync.Mutex
 	value   string
@@ -94,8 +94,8 @@ func (a *authorities) has(hash string) bool {
 	return slices.ContainsFunc(a.certs, func(c *x509.Certificate) bool { return pki.CertHash(c) == hash })
 }
 
-// signed reports whether the signing CA has issued c, directly or through the intermediate that follows it. Later
-// certificates of the chain are ignored, because they lead to earlier CAs.
+// signed reports whether the current signing CA issued c's leaf certificate or its first intermediate. The rest of the
+// chain is ignored, because it links to previous CAs.
 func (a *authorities) signed(c *tls.Certificate) bool {
 	return slices.ContainsFunc(c.Certificate[:min(len(c.Certificate), 2)], func(der []byte) bool {
 		parsed, err := x509.ParseCertificate(der)
@@ -109,8 +109,8 @@ func (m *Member) Changed() <-chan struct{} {
 	return changed
 }
 
-// Adopt stores the cluster's current CAs, and replaces the node's certificates if another CA signs by now. It returns the
-// zero Trust as long as no server has reported a rotation. It needs StartRotation, and calls must not overlap.
+// Adopt stores the cluster's current CAs, and replaces the node's certificates if the signing CA has changed. It returns
+// the zero Trust until a server reports a rotation. It must be called after StartRotation, and not concurrently.
 func (m *Member) Adopt(ctx context.Context) (trust pki.Trust, err error) {
 	if epoch, _ := m.servers.epoch.get(); epoch == "" {
 		return trust, nil
@@ -163,7 +163,7 @@ func (m *Member) NetworkID() uint32 {
 	return *id
 }
 
-// rejectionTimeout bounds isRejected, because a node starts while its servers are unreachable.
+// rejectionTimeout bounds isRejected, so that a node can start while its servers are unreachable.
 const rejectionTimeout = time.Second
 
 // isRejected reports whether a server that has rotated its keys rejects the node's client certificate.
@@ -200,7 +200,7 @@ func (m *Member) renewOutdated(ctx context.Context, api kubernetes.Interface) (e
 		}
 	}
 	if err == nil && (!m.isCurrent(m.client) || !m.isCurrent(m.servingStore)) {
-		err = errors.New("the node's new certificates are not from the CA that signs now")
+		err = errors.New("the node's new certificates are not from the current signing CA")
 	}
 	return errors.Join(err, m.startRenewal())
 }

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// EncryptionDigest returns the value of Server.Encryption for an EncryptionConfiguration file, or for none if the path
-// is "".
+// EncryptionDigest returns the hash of the EncryptionConfiguration file at path, or "none" if path is empty.
 func EncryptionDigest(path string) (string, error) {
 	if path == "" {
 		return "none", nil
@@ -17,7 +16,7 @@ func EncryptionDigest(path string) (string, error) {
 	return fmt.Sprintf("sha256:%x", sha256.Sum256(data)), err
 }
 
-// CheckEncryption returns an error if a live server has another encryption configuration than this one.
+// CheckEncryption returns an error if a live server's encryption configuration differs from this server's.
 func (r *Registry) CheckEncryption() error {
 	alive, _ := r.Servers()
 	return checkEncryption(r.own, alive)

@@ -50,14 +50,13 @@ type Registry struct {
 	changed chan struct{}
 }
 
-// Open reads the entries of the live servers. Run adds this server's entry, own.
+// Open reads the entries of the live servers. This server's entry is not published until Run is called.
 func Open(ctx context.Context, client *clientv3.Client, own Server, log *slog.Logger) (*Registry, error) {
 	r := &Registry{client: client, own: own, log: log, servers: map[string]Server{}, changed: make(chan struct{})}
 	return r, r.list(ctx)
 }
 
-// Servers returns the servers that are alive, by name, and a channel that is closed at the
-// next change.
+// Servers returns the live servers sorted by name, and a channel that is closed at the next change.
 func (r *Registry) Servers() ([]Server, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
