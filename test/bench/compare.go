@@ -25,7 +25,7 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 	if len(o.only) == 0 {
 		o.only = comparedParts
 	}
-	var results [2]map[string][]float64 // of the other program and of this one, by the name of the figure
+	var results [2]map[string][]float64 // of the other binary and of this one, keyed by figure name
 	var order []Figure
 	for round := range compareRounds {
 		for i, executable := range []string{o.against, ""} {
@@ -39,6 +39,8 @@ func compare(ctx context.Context, o options, to io.Writer) error {
 			if results[i] == nil {
 				results[i] = map[string][]float64{}
 			}
+			// Components are left out, because their names recur under several totals.
+			figures = slices.DeleteFunc(figures, func(f Figure) bool { return strings.HasPrefix(f.Name, partOf(Figure{}).Name) })
 			for _, f := range figures {
 				results[i][f.Name] = append(results[i][f.Name], f.Value)
 			}
