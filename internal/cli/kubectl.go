@@ -18,6 +18,7 @@ import (
 	componentversion "k8s.io/component-base/version"
 	kubectlcmd "k8s.io/kubectl/pkg/cmd"
 
+	_ "github.com/proa-project/proa/internal/cli/language" // skips kubectl's English message catalog
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
