@@ -2,13 +2,13 @@ package app
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/proa-project/proa/internal/app/adapter"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
 	"github.com/proa-project/proa/internal/controlplane/credentials"
 	"github.com/proa-project/proa/internal/controlplane/credentials/rotation"
@@ -28,23 +28,7 @@ func (s *system) openAccess(ctx context.Context) (apiserver.Keys, error) {
 		s.log.Warn("Failed to synchronize users' credentials, will retry", "err", err)
 	}
 	s.controlPlane.users.set(registry)
-	return apiKeys(creds.Current())
-}
-
-func apiKeys(issued *credentials.Issued) (k apiserver.Keys, err error) {
-	cas := issued.Keyring.Trust().CAs
-	k = apiserver.Keys{
-		ClientCA: cas, RootCA: cas, Proxy: apiserver.Proxy{CA: issued.Keyring.FrontProxyCAs(), Name: credentials.FrontProxyName},
-		Kubelet: &tls.Config{Certificates: []tls.Certificate{issued.KubeletClient}, RootCAs: issued.Pool, MinVersion: tls.VersionTLS12},
-	}
-	for _, keys := range issued.Keyring.Trusted() {
-		k.ServiceAccountKeys = append(k.ServiceAccountKeys, keys.CA.ServiceAccountKey)
-	}
-	if k.ServingCert, k.ServingKey, err = pki.PEM(issued.Serving); err != nil {
-		return k, err
-	}
-	k.Proxy.Cert, k.Proxy.Key, err = pki.PEM(issued.FrontProxy)
-	return k, err
+	return adapter.APIKeys(creds.Current())
 }
 
 // maintainAccess follows key rotations, renews certificates and synchronizes credentials, once the API is bootstrapped.
@@ -57,7 +41,7 @@ func (s *system) maintainAccess(ctx context.Context, components *errgroup.Group)
 	api.Handle(pki.TrustPath, creds)
 	renewal := &credentials.Renewal{Credentials: creds, Server: s.cluster.URL(), Kubeconfig: s.layout.Kubeconfig(), Renewed: s.config.Renewed, Log: s.log}
 	renewal.Serve = func(ctx context.Context, issued *credentials.Issued) error {
-		keys, err := apiKeys(issued)
+		keys, err := adapter.APIKeys(issued)
 		if err := errors.Join(err, etcdmember.RenewPeerKeys(s.layout, s.cluster)); err != nil {
 			return err
 		}
@@ -65,7 +49,7 @@ func (s *system) maintainAccess(ctx context.Context, components *errgroup.Group)
 	}
 	rotator := &rotation.Server{
 		Name: s.cluster.Node, Dir: s.layout.PKI(), Etcd: registry.Etcd, Client: client, Keys: creds, Apply: renewal.Apply,
-		Servers: s.liveServers, Credentials: registry.List, Uses: &s.controlPlane.oldKeyUses, Log: s.log,
+		Servers: s.controlPlane.servers.get().Names, Credentials: registry.List, Uses: &s.controlPlane.oldKeyUses, Log: s.log,
 	}
 	components.Go(func() error {
 		if s.await(ctx, api.Bootstrapped()) != nil {
@@ -77,30 +61,6 @@ func (s *system) maintainAccess(ctx context.Context, components *errgroup.Group)
 		return renewal.Run(ctx)
 	})
 	return nil
-}
-
-func (s *system) liveServers() (names []string) {
-	alive, _ := s.controlPlane.servers.get().Servers()
-	for _, a := range alive {
-		names = append(names, a.Node)
-	}
-	return names
-}
-
-// followKeys moves the node and its pods to the new keys of each rotation.
-func (p *nodeAgent) followKeys(ctx context.Context, components *errgroup.Group) {
-	n := rotation.Node{Name: p.cluster.Node, Client: p.kube.client, Source: p.controlPlane.credentials.get(), RenewTokens: p.volumes.RenewTokens, Log: p.log}
-	if p.role == RoleAgent {
-		n.Source = p.node.member.get()
-	}
-	components.Go(func() error { n.Run(ctx); return nil })
-}
-
-func (s *system) networkID() uint32 {
-	if s.role == RoleAgent {
-		return s.node.member.get().NetworkID()
-	}
-	return s.controlPlane.credentials.get().Keyring().Network
 }
 
 func (s *system) syncCredentials(ctx context.Context) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
 	"github.com/proa-project/proa/internal/controlplane/membership/enroll"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/kube/kubeclient"
 )
 
 // startAgent starts a node whose control plane is on other hosts. The results of joining are on disk,
@@ -25,37 +26,29 @@ func (s *system) startAgent(ctx context.Context, components *errgroup.Group) (er
 	if err != nil {
 		return err
 	}
-	components.Go(func() error { s.node.member.get().SuperviseServer(ctx, s.log); return nil })
-	if err := s.applicant().JoinAsAgent(ctx, s.node.member.get()); err != nil {
+	member := s.node.member.get()
+	components.Go(func() error { member.SuperviseServer(ctx, s.log); return nil })
+	if err := s.applicant().JoinAsAgent(ctx, member); err != nil {
 		return err
 	}
-	if err := s.applicant().ClaimNode(ctx, s.node.member.get(), components); err != nil {
+	if err := s.applicant().ClaimNode(ctx, member, components); err != nil {
 		return err
 	}
-	if err := s.node.member.get().StartRotation(ctx, s.cluster.NodeAddr()); err != nil {
+	if err := member.StartRotation(ctx, s.cluster.NodeAddr()); err != nil {
 		return err
 	}
 	s.config.Progress("Starting the keeper and the image store")
-	if err := s.listenKubelet(); err != nil {
+	if err := s.open(ctx); err != nil {
 		return err
 	}
-	var g errgroup.Group
-	g.Go(s.openNetwork)
-	if s.builtInRuntime() {
-		g.Go(func() error { return s.openRuntime(ctx) })
-	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	clients, err := s.newAgentClients(ctx)
+	clients, err := kubeclient.ForAgent(ctx, s.cluster.Node, member.Config(), member.ServicesConfig())
 	if err != nil {
 		return err
 	}
-	port, keep := s.node.member.get().ServerPort(), s.node.member.get().SetServers
-	if err := discovery.Follow(ctx, clients.informers, components, port, keep, s.log); err != nil {
+	if err := discovery.Follow(ctx, clients.Informers, components, member.ServerPort(), member.SetServers, s.log); err != nil {
 		return err
 	}
-	if err := s.startNodeComponents(ctx, clients, components); err != nil {
+	if err := s.startNode(ctx, member, clients, components); err != nil {
 		return err
 	}
 	s.log.Info("Node is ready", "after", time.Since(began))

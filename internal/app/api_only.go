@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/proa-project/proa/internal/controlplane/controllers"
-	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/kube/kubeclient"
 )
 
 // startAPIOnly starts etcd, the API server and the controllers that --controllers names, and
@@ -14,20 +14,14 @@ import (
 // so it needs no root.
 func (s *system) startAPIOnly(ctx context.Context, components *errgroup.Group) error {
 	s.config.Progress("Starting etcd")
-	var g errgroup.Group
-	g.Go(func() error { return s.openEtcd(ctx) })
-	g.Go(s.issueCerts)
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	if err := etcdmember.Identify(ctx, s.controlPlane.etcd.get(), s.layout, &s.cluster); err != nil {
+	if err := s.open(ctx); err != nil {
 		return err
 	}
 	if err := s.startAPI(ctx, components); err != nil {
 		return err
 	}
 	if len(s.config.Controllers) > 0 {
-		if err := s.elect(ctx, components, controllerManagerName, s.startControllers); err != nil {
+		if err := s.elect(ctx, components, kubeclient.ControllerManager, s.startControllers); err != nil {
 			return err
 		}
 	}

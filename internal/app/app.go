@@ -10,12 +10,18 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/proa-project/proa/internal/cluster/backup"
+	"github.com/proa-project/proa/internal/cluster/container"
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/enclave"
 	"github.com/proa-project/proa/internal/cluster/host"
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/controllers"
+	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/sys/logging"
 	"github.com/proa-project/proa/internal/sys/memory"
+	"github.com/proa-project/proa/internal/sys/systemd"
 )
 
 // Run runs a server or an agent until ctx is cancelled or a component fails.
@@ -46,7 +52,7 @@ func run(ctx context.Context, c config.Config, role func(config.Config, config.C
 	}
 	s := &system{config: c, layout: c.Layout, log: slog.Default(), clusterFile: config.ClusterFile{Path: c.Layout.Cluster()}}
 	s.config.Progress = func(stage string) {
-		s.progress.setStage(stage)
+		s.progress.SetStage(stage)
 		c.Progress(stage)
 	}
 	if s.cluster, err = host.Open(c); err != nil {
@@ -54,6 +60,9 @@ func run(ctx context.Context, c config.Config, role func(config.Config, config.C
 	}
 	s.role = role(c, s.cluster)
 	if s.proxy, err = host.SetUpProxy(c, s.cluster); err != nil {
+		return err
+	}
+	if s.enclave, err = enclave.Current(c.Layout); err != nil {
 		return err
 	}
 	if err := s.openSafeMode(); err != nil {
@@ -67,9 +76,11 @@ func (s *system) run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	components, ctx := errgroup.WithContext(ctx)
-	s.serveEnclave(ctx, components)
+	if s.enclave != nil {
+		components.Go(func() error { return s.enclave.Serve(ctx, s.log) })
+	}
 	mux := s.controlRoutes()
-	components.Go(func() error { return control.Serve(ctx, s.layout.Control(), mux, s.statusWithSafeMode, stop) })
+	components.Go(func() error { return control.Serve(ctx, s.layout.Control(), mux, s.status, stop) })
 
 	err := s.start(ctx, components)
 	if err != nil {
@@ -85,6 +96,30 @@ func (s *system) run(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// open concurrently opens the parts of the role that do not need the API server.
+func (s *system) open(ctx context.Context) error {
+	if s.role.hasNode() {
+		if err := s.listenKubelet(); err != nil {
+			return err
+		}
+	}
+	var g errgroup.Group
+	if s.role.hasControlPlane() {
+		g.Go(func() error { return s.openEtcd(ctx) })
+		g.Go(s.issueCerts)
+	}
+	if s.role.runsContainers() {
+		g.Go(s.openNetwork)
+	}
+	if s.builtInRuntime() {
+		g.Go(func() error { return s.openRuntime(ctx) })
+	}
+	if err := g.Wait(); err != nil || !s.role.hasControlPlane() {
+		return err
+	}
+	return etcdmember.Identify(ctx, s.controlPlane.etcd.get(), s.layout, &s.cluster)
 }
 
 // start starts the components of the role and returns when they are ready.
@@ -107,34 +142,25 @@ func (s *system) start(ctx context.Context, components *errgroup.Group) error {
 
 // started reports readiness and starts the background tasks.
 func (s *system) started(ctx context.Context, components *errgroup.Group) {
-	s.progress.setReady()
+	s.progress.SetReady()
 	s.config.Ready()
 	components.Go(func() error {
-		if err := reclaimMemory(ctx); err != nil {
+		if err := memory.Reclaim(ctx); err != nil {
 			s.log.Warn("Failed to release unused memory", "err", err)
 		}
 		return nil
 	})
 	if s.builtInRuntime() {
-		components.Go(func() error { return s.superviseKeeper(ctx) })
+		components.Go(func() error { return s.runtime.SuperviseKeeper(ctx) })
 	}
 	if s.role.hasControlPlane() {
 		s.maintainControlPlane(ctx, components)
 	}
 }
 
-// close closes whatever startup has opened. All components must have returned.
+// close closes the runtime and etcd, if startup has opened them. All components must have returned.
 func (s *system) close() {
-	var failed []error
-	if service := s.containers.service.get(); service != nil {
-		failed = append(failed, service.Close())
-	}
-	if store := s.containers.images.get(); store != nil {
-		failed = append(failed, store.Close())
-	}
-	if client := s.containers.keeper.get(); client != nil {
-		failed = append(failed, client.Close())
-	}
+	failed := []error{s.runtime.Close()}
 	if store := s.controlPlane.etcd.get(); store != nil {
 		failed = append(failed, store.Close())
 	}
@@ -143,16 +169,29 @@ func (s *system) close() {
 	}
 }
 
-// settleTime is how long the components stay busy after the node is Ready, filling caches and producing garbage.
-const settleTime = 3 * time.Second
+// openSafeMode checks whether the previous run crashed, and starts enforcing this run's memory limit.
+func (s *system) openSafeMode() error {
+	limit, err := memory.ProcessLimit()
+	if err != nil {
+		return err
+	}
+	if s.role.runsContainers() {
+		memory.AdjustOOMScore()
+	}
+	s.safeMode = safemode.Open(safemode.Config{Dir: s.layout.Run, MemoryLimit: limit, Controller: controllers.NameOf, Log: s.log})
+	return nil
+}
 
-// reclaimMemory returns unused memory to the kernel, immediately after the start and then
-// whenever the process is idle, until ctx is cancelled.
-func reclaimMemory(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-time.After(settleTime):
-		return memory.Run(ctx, memory.DefaultPolicy())
+// stopPods stops the node's containers if proa is exiting because the host or its container is shutting down.
+// Otherwise systemd would wait 90 s for their processes. All components must have returned.
+func (s *system) stopPods(ctx context.Context) {
+	if !systemd.Stopping(ctx) && !container.Stopping() {
+		return
+	}
+	if k := s.node.kubelet.get(); k != nil {
+		k.Agent.StopPods(ctx, s.node.settings.Shutdown)
+	}
+	if err := s.runtime.Shutdown(ctx); err != nil {
+		s.log.Warn("Failed to stop the keeper gracefully", "err", err)
 	}
 }

@@ -8,9 +8,12 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/proa-project/proa/internal/cluster/backup"
 	"github.com/proa-project/proa/internal/cluster/control"
+	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/controlplane/membership/enroll"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
+	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/runtime/registry"
@@ -24,14 +27,14 @@ func (s *system) controlRoutes() *http.ServeMux {
 	control.HandleWhy(mux, s.why)
 	control.HandleListeners(mux, s.listeners)
 	control.HandlePod(mux, s.pod)
-	control.HandleRejections(mux, s.controlPlane.pending.Rejections)
+	control.HandleRejections(mux, s.controlPlane.scheduler.Rejections)
 	control.HandlePodNetwork(mux, s.checkPodNetwork)
 	control.HandleRangeCheck(mux, s.checkRange)
 	control.HandleProfiles(mux)
 	control.HandleShutdown(mux, s.shutdownNode)
 	control.HandleLocalNodes(mux, s.localNodes)
 	control.HandleResume(mux, s.safeMode.Resume)
-	control.HandleBackup(mux, s.backup)
+	control.HandleBackup(mux, s.backups().Write)
 	control.HandleAccess(mux, s.syncCredentials, s.rotateKeys)
 	control.HandleServers(mux, s.serverSettings, func(ctx context.Context) error { return etcdmember.Leave(ctx, s.controlPlane.etcd.get(), s.cluster) })
 	return mux
@@ -39,17 +42,17 @@ func (s *system) controlRoutes() *http.ServeMux {
 
 // checkPodNetwork tests the connections that pods need, without NetworkPolicies.
 func (s *system) checkPodNetwork(ctx context.Context) error {
-	if s.node.agent.get() == nil || !s.builtInRuntime() {
+	if s.node.kubelet.get() == nil || !s.builtInRuntime() {
 		return nil // the network is not up yet, or belongs to an external runtime
 	}
 	network := s.runtimeNetwork()
 	network.Policies = nil
-	return s.network.checker.Run(ctx, network, s.cluster, s.network.filter.get())
+	return s.netcheck.Run(ctx, network, s.cluster, s.network.get().Filter)
 }
 
 // serverSettings returns the keys and settings for a joining server.
 func (s *system) serverSettings(context.Context) ([]byte, error) {
-	switch ready, _ := s.progress.get(); {
+	switch ready, _ := s.progress.Get(); {
 	case s.cluster.Server != "":
 		return nil, fmt.Errorf("this host is a node of the cluster at %s: run `proa token create --server` on a server", s.cluster.Server)
 	case !ready:
@@ -58,51 +61,71 @@ func (s *system) serverSettings(context.Context) ([]byte, error) {
 	return enroll.ServerSettings(s.config, s.cluster, s.openToPeers)
 }
 
-// addRemoteCommands adds the routes to the node's HTTPS server that commands on other hosts use.
+// addRemoteCommands adds routes to the node's HTTPS server for commands that run on other hosts.
 func (s *system) addRemoteCommands(mux *http.ServeMux) {
-	control.HandleStatus(mux, s.statusWithSafeMode)
+	control.HandleStatus(mux, s.status)
 	control.HandleRangeCheck(mux, s.checkRange)
-	control.HandleVolumes(mux, s.backupVolumes)
+	control.HandleVolumes(mux, s.backups().WriteVolumes)
 	control.HandleWhy(mux, s.why)
 	control.HandleListeners(mux, s.listeners)
-	control.HandleRejections(mux, s.controlPlane.pending.Rejections)
-	if hosted := s.containers.registry.get(); hosted != nil {
+	control.HandleRejections(mux, s.controlPlane.scheduler.Rejections)
+	if hosted := s.registry.get(); hosted != nil {
 		mux.Handle(registry.NodePath+"/", http.StripPrefix(registry.NodePath, hosted.ReadOnly()))
 	}
 	if s.builtInRuntime() {
-		mux.Handle(control.ImageStorePath+"/", http.StripPrefix(control.ImageStorePath, images.NewHandler(s.containers.images.get())))
+		mux.Handle(control.ImageStorePath+"/", http.StripPrefix(control.ImageStorePath, images.NewHandler(s.runtime.Images)))
 	}
 }
 
-// why explains the state of pods. It returns nothing until there is a node agent.
+// why explains the state of pods. It returns nil until the kubelet exists.
 func (s *system) why(namespace, name string) []node.Explanation {
-	agent := s.node.agent.get()
-	if agent == nil {
-		return nil
+	if k := s.node.kubelet.get(); k != nil {
+		return k.Why(namespace, name)
 	}
-	found := agent.Why(namespace, name)
-	if store := s.containers.images.get(); store != nil {
-		for i := range found {
-			addPullProgress(&found[i], store.PullProgress)
-		}
-	}
-	return found
+	return nil
 }
 
 // listeners returns a pod's listening sockets, which only the built-in runtime reports.
 func (s *system) listeners(_ context.Context, namespace, name string) control.Listeners {
-	if service := s.containers.service.get(); service != nil {
+	if service := s.runtime.Service(); service != nil {
 		return service.Listeners(namespace, name)
 	}
 	return nil
 }
 
-// pod returns a pod of this node; nil if it has none of that name.
+// pod returns the named pod, or nil if it is not on this node.
 func (s *system) pod(ctx context.Context, namespace, name string) *v1.Pod {
-	agent := s.node.agent.get()
-	if agent == nil {
+	k := s.node.kubelet.get()
+	if k == nil {
 		return nil
 	}
-	pod, _ := agent.Pod(ctx, namespace, name)
+	pod, _ := k.Agent.Pod(ctx, namespace, name)
 	return pod
+}
+
+// shutdownNode terminates the node's pods at a user's request.
+func (s *system) shutdownNode(ctx context.Context, asked control.Shutdown) error {
+	k := s.node.kubelet.get()
+	if k == nil {
+		return errors.New("the node is still starting")
+	}
+	if s.safeMode.State().Pauses(safemode.NodeAgent) {
+		return errors.New("safe mode has paused the node agent: see `proa status`")
+	}
+	return k.Shutdown.Request(ctx, asked.Grace, asked.CriticalGrace)
+}
+
+func (s *system) backups() backup.Live {
+	return backup.Live{
+		Config: &s.config, Cluster: &s.cluster, Ready: s.checkReady,
+		Servers:  func() []string { return join.Servers(s.layout.Node()) },
+		Snapshot: func() (backup.Database, error) { return s.controlPlane.etcd.get().Snapshot() },
+	}
+}
+
+func (s *system) checkReady() error {
+	if ready, _ := s.progress.Get(); !ready {
+		return errStarting
+	}
+	return nil
 }

@@ -2,6 +2,8 @@ package app
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/kubernetes"
@@ -10,17 +12,16 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/controlplane/controllers"
+	"github.com/proa-project/proa/internal/controlplane/credentials"
 	"github.com/proa-project/proa/internal/controlplane/membership/election"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
-	"github.com/proa-project/proa/internal/controlplane/scheduler"
-	"github.com/proa-project/proa/internal/controlplane/scheduler/devices"
-	"github.com/proa-project/proa/internal/controlplane/scheduler/volumes"
 	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/kube/kubeclient"
 	"github.com/proa-project/proa/internal/network/podrange"
 )
 
 // leaseWork maps each leader election Lease to the name of its component in safe mode.
-var leaseWork = map[string]string{schedulerName: safemode.Scheduler, controllerManagerName: safemode.Controllers}
+var leaseWork = map[string]string{kubeclient.Scheduler: safemode.Scheduler, kubeclient.ControllerManager: safemode.Controllers}
 
 // elect runs a component while this server holds the named Lease. start creates the component with dedicated informers
 // and starts it in the group.
@@ -38,44 +39,21 @@ func (s *system) elect(ctx context.Context, components *errgroup.Group, lease st
 }
 
 func (s *system) startScheduler(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
-	clients, err := newKubeClients(ctx, schedulerName, s.controlPlane.api.get().LoopbackConfig(), shared)
-	if err != nil {
-		return err
-	}
-	binder, err := volumes.New(clients.client, clients.informers)
-	if err != nil {
-		return err
-	}
-	allocator, err := devices.New(ctx, clients.client, clients.informers)
-	if err != nil {
-		return err
-	}
-	sched, err := scheduler.New(scheduler.Config{
-		Client: clients.client, Informers: clients.informers, Recorder: clients.recorder(scheduler.Name, ""), Clock: clients.clock, Volumes: binder, Devices: allocator,
-	})
-	if err != nil {
-		return err
-	}
-	components.Go(func() error {
-		s.controlPlane.pending.Set(sched, informer.Pods(clients.informers).Lister())
-		defer s.controlPlane.pending.Set(nil, nil)
-		return sched.Run(ctx)
-	})
-	return nil
+	return s.controlPlane.scheduler.Start(ctx, s.controlPlane.api.get().LoopbackConfig(), shared, components)
 }
 
 func (s *system) startControllers(ctx context.Context, shared informer.Factory, components *errgroup.Group) error {
-	clients, err := newKubeClients(ctx, controllerManagerName, s.controlPlane.api.get().LoopbackConfig(), shared)
+	clients, err := kubeclient.New(ctx, kubeclient.ControllerManager, s.controlPlane.api.get().LoopbackConfig(), shared)
 	if err != nil {
 		return err
 	}
-	objects, err := metadata.NewForConfig(clients.config)
+	objects, err := metadata.NewForConfig(clients.Config)
 	if err != nil {
 		return err
 	}
 	loops, err := controllers.All(controllers.Deps{
-		Client: clients.client, Metadata: objects, Informers: clients.informers, Clock: clients.clock, CA: s.controlPlane.credentials.get(),
-		Recorder: func(component string) record.EventRecorder { return clients.recorder(component, "") },
+		Client: clients.Client, Metadata: objects, Informers: clients.Informers, Clock: clients.Clock, CA: s.controlPlane.credentials.get(),
+		Recorder: func(component string) record.EventRecorder { return clients.Recorder(component, "") },
 		Signer:   nodeSigner{s.controlPlane.credentials.get(), s.addedRanges},
 		Nodes:    podrange.Node{Cluster: s.cluster}.Allocation(),
 		DNS:      s.cluster.DNSAddrs(),
@@ -94,7 +72,15 @@ func (s *system) startControllers(ctx context.Context, shared informer.Factory, 
 		})
 	}
 	for _, loop := range loops {
-		s.runPausable(ctx, components, controllers.NameOf(loop.Name), loop.Run)
+		s.safeMode.Go(ctx, components, controllers.NameOf(loop.Name), loop.Run)
 	}
 	return nil
 }
+
+// nodeSigner signs the certificates of nodes, whose addresses may be in added ranges.
+type nodeSigner struct {
+	*credentials.Set
+	added func() []netip.Prefix
+}
+
+func (n nodeSigner) NodeRanges() []netip.Prefix { return slices.Concat(n.Set.NodeRanges(), n.added()) }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/netip"
 	"strconv"
 
 	"golang.org/x/sync/errgroup"
@@ -19,7 +18,7 @@ import (
 )
 
 func (s *system) openEtcd(ctx context.Context) error {
-	if s.controlPlane.etcd.get() != nil { // see openSharedState
+	if s.controlPlane.etcd.get() != nil { // already opened by openSharedState or by joining
 		return nil
 	}
 	return s.controlPlane.etcd.fill(etcdmember.Open(ctx, s.config, s.cluster))
@@ -54,7 +53,7 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 		Etcd:               s.controlPlane.etcd.get().Client(),
 		Listener:           listener,
 		AdvertiseAddress:   s.cluster.AdvertisedAddr(),
-		ServerAddresses:    s.serverAddresses,
+		ServerAddresses:    s.controlPlane.servers.get().Addresses,
 		ServiceCIDRs:       s.cluster.Ranges.Services(),
 		PodCIDRs:           s.cluster.Ranges.Clusters(),
 		AddedPodCIDRs:      s.addedRanges,
@@ -117,25 +116,9 @@ func (s *system) openServers(ctx context.Context, components *errgroup.Group, en
 	if err != nil {
 		return err
 	}
-	s.controlPlane.elections.set(&election.Group{Identity: s.cluster.Node, Log: s.log, Servers: func() (int, <-chan struct{}) {
-		alive, changed := s.controlPlane.servers.get().Servers()
-		return len(alive), changed
-	}})
-	components.Go(func() error {
-		s.controlPlane.servers.get().Run(ctx)
-		return nil
-	})
+	s.controlPlane.elections.set(&election.Group{Identity: s.cluster.Node, Log: s.log, Servers: s.controlPlane.servers.get().Count})
+	components.Go(func() error { s.controlPlane.servers.get().Run(ctx); return nil })
 	return nil
-}
-
-// serverAddresses returns the addresses at which pods reach the API, and a channel that is
-// closed when they change.
-func (s *system) serverAddresses() (addrs []netip.Addr, changed <-chan struct{}) {
-	alive, changed := s.controlPlane.servers.get().Servers()
-	for _, a := range alive {
-		addrs = append(addrs, a.Address)
-	}
-	return addrs, changed
 }
 
 // maintainControlPlane starts etcd maintenance and scheduled snapshots.
@@ -144,6 +127,6 @@ func (s *system) maintainControlPlane(ctx context.Context, components *errgroup.
 	components.Go(func() error { return etcdmember.Supervise(ctx, store) })
 	components.Go(func() error { store.Maintain(ctx); return nil })
 	if s.cluster.Etcd == nil && s.config.SnapshotInterval > 0 {
-		components.Go(func() error { return s.snapshots().Run(ctx) })
+		components.Go(func() error { return s.backups().Schedule(s.log).Run(ctx) })
 	}
 }

@@ -1,5 +1,6 @@
 // Package app is the composition root: it creates the components of a Role, connects them, and starts
-// and stops them in order. It has no logic of its own, and only main imports it.
+// and stops them in order. It has no logic of its own, and only main imports it. Subsystems assemble their
+// own parts: see node/kubelet, network/nodenet, runtime/builtin and controlplane/scheduler/leader.
 //
 // A server starts like this:
 //

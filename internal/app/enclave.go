@@ -1,20 +1,19 @@
 package app
 
 import (
-	"context"
-
-	"golang.org/x/sync/errgroup"
-
-	"github.com/proa-project/proa/internal/cluster/enclave"
 	"github.com/proa-project/proa/internal/cluster/host"
+	"github.com/proa-project/proa/internal/cluster/rootless"
 )
 
-// serveEnclave maintains the enclave that this process runs in, if any.
-func (s *system) serveEnclave(ctx context.Context, components *errgroup.Group) {
-	if e, err := enclave.Open(s.layout); err == nil && e.Inside() {
-		s.enclave = e
-		components.Go(func() error { return e.Serve(ctx, s.log) })
+// hostSocket returns the function that creates sockets in the host's network namespace, or nil if this process runs there.
+func (s *system) hostSocket() func(domain, typ int) (fd int, err error) {
+	switch {
+	case rootless.Inside():
+		return rootless.HostSocket
+	case s.enclave != nil:
+		return s.enclave.HostSocket
 	}
+	return nil
 }
 
 // isPrimary reports whether this node provides the kubelet's well-known port and directories.

@@ -22,7 +22,7 @@ func (s *system) joinAndStartServer(ctx context.Context, components *errgroup.Gr
 	s.controlPlane.etcd.set(attempt.Store)
 	if err = s.startServer(ctx, components, began); err != nil {
 		components.Go(func() error {
-			<-ctx.Done() // or else the node would register again
+			<-ctx.Done() // a node that is still running would register again after the rollback
 			if err := attempt.RollBack(context.WithoutCancel(ctx)); err != nil {
 				s.log.Error("Failed to roll the join back", "err", err)
 			}
@@ -32,8 +32,8 @@ func (s *system) joinAndStartServer(ctx context.Context, components *errgroup.Gr
 	return err
 }
 
-// openSharedState opens the embedded etcd of a server that may have peers, and stops the server when a later
-// incarnation appears.
+// openSharedState opens the embedded etcd of a server that may have peers, and stops the server when a newer
+// incarnation of the cluster (from a restore or recovery) appears.
 func (s *system) openSharedState(ctx context.Context, components *errgroup.Group) error {
 	if s.cluster.Etcd != nil {
 		return nil
@@ -43,7 +43,7 @@ func (s *system) openSharedState(ctx context.Context, components *errgroup.Group
 			return err
 		}
 	}
-	if store := s.controlPlane.etcd.get(); store != nil { // it may be removed or halted during startup, too
+	if store := s.controlPlane.etcd.get(); store != nil { // the etcd member can be removed or halted during startup, too
 		components.Go(func() error { return etcdmember.Supervise(ctx, store) })
 	}
 	allAlive := func() bool { return etcdmember.AllAlive(s.controlPlane.etcd.get(), s.controlPlane.servers.get()) }
@@ -74,7 +74,7 @@ func (s *system) agentProblem(ctx context.Context) error {
 	if err := s.node.member.get().Reachable(ctx); err != nil {
 		return err
 	}
-	if node, err := (*s.node.nodes.get()).Get(s.cluster.Node); err == nil {
+	if node, err := s.node.nodes.Get(s.cluster.Node); err == nil {
 		return enroll.CheckOwnPodCIDR(s.cluster, node)
 	}
 	return nil

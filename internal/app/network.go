@@ -4,33 +4,21 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"strconv"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/proa-project/proa/internal/app/adapter"
-	"github.com/proa-project/proa/internal/config"
 	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
-	"github.com/proa-project/proa/internal/kube/informer"
-	"github.com/proa-project/proa/internal/network/cni"
-	"github.com/proa-project/proa/internal/network/packetfilter"
+	"github.com/proa-project/proa/internal/kube/kubeclient"
+	"github.com/proa-project/proa/internal/network/nodenet"
 	"github.com/proa-project/proa/internal/network/podnet"
 	"github.com/proa-project/proa/internal/network/podrange"
-	"github.com/proa-project/proa/internal/network/proxy"
-	"github.com/proa-project/proa/internal/node/register"
+	"github.com/proa-project/proa/internal/network/proxy/localhost"
 )
 
 // openNetwork sets up the node's side of the network, with its packet filter.
-func (s *system) openNetwork() (err error) {
-	if err := s.cluster.Ranges.Check(s.layout.ID); err != nil {
-		return err
-	}
-	filter, err := packetfilter.New(packetfilter.Config{ClusterID: s.layout.ID, Log: s.log})
-	if err != nil {
-		return err
-	}
-	s.network.filter.set(filter)
+func (s *system) openNetwork() error {
 	var ports []uint16
 	if s.role.hasNode() {
 		ports = append(ports, uint16(s.kubeletPort()))
@@ -38,23 +26,24 @@ func (s *system) openNetwork() (err error) {
 	if s.cluster.Server == "" {
 		ports = append(ports, uint16(s.cluster.APIPort))
 	}
-	err = s.network.pods.fill(podnet.New(podnet.Config{
-		ClusterID:     s.layout.ID,
-		Subnets:       s.cluster.Subnets(),
-		StateDir:      s.layout.Network(),
-		Filter:        s.network.filter.get(),
-		NodePorts:     ports,
-		ReservedPorts: s.reservedPorts(),
-		MTU:           s.cluster.Network.PodMTU,
-		ForeignPods:   !s.builtInIPAM(),
+	return s.network.fill(nodenet.Open(nodenet.Config{
+		Layout: s.layout, Cluster: &s.cluster, ClusterFile: &s.clusterFile, CNI: s.config.CNI, BuiltInIPAM: s.builtInIPAM(), Agent: s.role == RoleAgent,
+		NodePorts: ports, ReservedPorts: s.reservedPorts(), HostAddrs: s.hostAddrs, SafeMode: s.safeMode, Log: s.log,
 	}))
-	if err != nil {
-		return err
+}
+
+func (s *system) startServices(ctx context.Context, clients *kubeclient.Set, components *errgroup.Group) error {
+	if s.role.hasControlPlane() && s.config.LocalhostPorts {
+		s.localhost.set(localhost.New(s.hostSocket()))
 	}
-	err = s.network.plugins.fill(cni.New(cni.Config{
-		ConfDir: s.config.CNI.ConfDir, PluginDirs: s.config.CNI.PluginDirs, StateDir: s.layout.CNI(), PodCIDRs: s.cluster.PodRanges(), Log: s.log,
-	}))
-	return err
+	c := nodenet.ServicesConfig{
+		Domain: s.node.settings.ClusterDomain, ResolvConf: s.node.settings.ResolvConf,
+		Localhost: s.localhost.get(), ServeStatus: s.node.primary, Policies: s.builtInRuntime(),
+	}
+	if s.role == RoleAgent {
+		c.ServerPort = s.node.member.get().ServerPort()
+	}
+	return s.network.get().StartServices(ctx, components, clients, c)
 }
 
 // reservedPorts returns this host's TCP ports that no Service or pod may take over. The etcd port is reserved in
@@ -70,63 +59,6 @@ func (s *system) reservedPorts() (ports []uint16) {
 		}
 	}
 	return ports
-}
-
-// remoteAPIServers returns the address by which an agent reaches the control plane, if it can be resolved now.
-func (s *system) remoteAPIServers(ctx context.Context) []netip.AddrPort {
-	if s.role != RoleAgent {
-		return nil
-	}
-	port, err := strconv.ParseUint(s.node.member.get().ServerPort(), 10, 16)
-	server := s.hostAddrs(ctx).Server
-	if err != nil || !server.IsValid() {
-		return nil
-	}
-	return []netip.AddrPort{netip.AddrPortFrom(server, uint16(port))}
-}
-
-// externalEtcd returns the addresses of an external etcd, as far as they can be resolved now.
-func (s *system) externalEtcd(ctx context.Context) []netip.AddrPort {
-	if s.cluster.Etcd == nil {
-		return nil
-	}
-	return proxy.ResolveEndpoints(ctx, s.cluster.Etcd.Endpoints)
-}
-
-// networkProblem returns an error that describes why pod networking is broken on this host and how to fix it, or nil.
-func (s *system) networkProblem() error {
-	if s.network.pods.get() == nil {
-		return nil
-	}
-	err := cmp.Or(s.network.filter.get().Problem(), s.network.pods.get().Problem())
-	if tunnel := s.network.tunnel.get(); err == nil && tunnel != nil {
-		err = tunnel.Problem()
-	}
-	return err
-}
-
-// startPeers keeps the pods of all other nodes reachable.
-func (p *nodeAgent) startPeers(ctx context.Context, components *errgroup.Group) error {
-	nodes := informer.Nodes(p.kube.informers)
-	lister := nodes.Lister()
-	p.node.nodes.set(&lister)
-	tunnel := podnet.NewTunnel(p.layout.ID, p.networkID(), p.cluster.PodRanges(), p.network.filter.get())
-	tunnel.RequireEncryption = p.cluster.Network.RequireEncryption
-	p.network.tunnel.set(tunnel)
-	peers, err := podnet.NewPeers(podnet.PeersConfig{
-		Node: p.cluster.Node, PodCIDRs: p.cluster.PodRanges(), Cluster: p.cluster.Ranges, Nodes: nodes,
-		Tunnel: tunnel,
-		Grow:   p.growPodRanges,
-		Remote: p.role == RoleAgent, Addrs: p.hostAddrs,
-		Announce: p.registrar.Annotate,
-		Log:      p.log,
-	})
-	if err != nil {
-		return err
-	}
-	p.network.peers.set(peers)
-	components.Go(func() error { return peers.Run(ctx) })
-	return p.followRanges(ctx, p.kube, components)
 }
 
 // hostAddrs returns the current addresses of this host and of the control plane. A control plane host uses the address
@@ -147,29 +79,10 @@ func (s *system) hostAddrs(ctx context.Context) (m podnet.MachineAddrs) {
 	return m
 }
 
-// growPodRanges applies enlarged pod CIDRs. Without the built-in IPAM it does nothing: CNI plugins keep the old CIDR,
-// which some of them have programmed into the kernel.
-func (p *nodeAgent) growPodRanges(ranges []netip.Prefix) error {
-	if !p.podRange().BuiltInIPAM {
-		return nil
-	}
-	err := p.clusterFile.Update(func(c *config.Cluster) error {
-		c.SetPodRanges(ranges)
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	if err := p.network.pods.get().Grow(ranges); err != nil {
-		return err
-	}
-	p.registrar.SetPods(p.podsWithin(ranges))
-	return nil
-}
-
 // runtimeNetwork returns the network to which the built-in runtime attaches pods.
 func (s *system) runtimeNetwork() adapter.PodNetwork {
-	return adapter.PodNetwork{BuiltIn: s.network.pods.get(), Plugins: s.network.plugins.get(), ByPlugins: s.config.CNI.ConfDir != "", Policies: s.network.policies.get()}
+	n := s.network.get()
+	return adapter.PodNetwork{BuiltIn: n.Pods, Plugins: n.Plugins, ByPlugins: s.config.CNI.ConfDir != "", Policies: n.Policies}
 }
 
 func (s *system) podRange() podrange.Node {
@@ -181,7 +94,12 @@ func (s *system) podRange() podrange.Node {
 // builtInIPAM reports whether the built-in network assigns the pods' addresses.
 func (s *system) builtInIPAM() bool { return s.builtInRuntime() && s.config.CNI.ConfDir == "" }
 
-// podsWithin returns the pod capacity that the node reports for its pod CIDRs.
-func (s *system) podsWithin(ranges []netip.Prefix) register.Pods {
-	return register.Pods{Max: s.podRange().Capacity(ranges), CIDRs: toStrings(ranges)}
+// addedRanges returns the pod CIDRs that were added to the cluster after its creation.
+func (s *system) addedRanges() []netip.Prefix {
+	if n := s.network.get(); n != nil {
+		return n.AddedRanges()
+	}
+	return s.cluster.Ranges.Added
 }
+
+func (s *system) checkRange(r netip.Prefix) error { return podnet.CheckRoutes(s.layout.ID, r) }

@@ -2,12 +2,8 @@ package app
 
 import (
 	"context"
-	"fmt"
 	"time"
 )
-
-// pluginTimeout bounds the status check of the CNI plugins.
-const pluginTimeout = 5 * time.Second
 
 // await waits until done is closed, or until there is a problem that the user must fix, such as a
 // full disk or missing CNI plugins. The cluster keeps running then, because the fix may need its API.
@@ -35,20 +31,15 @@ func (s *system) problem(ctx context.Context) error {
 			return err
 		}
 	}
-	if r := s.node.registrar.get(); r != nil {
-		if err := r.Rejected(); err != nil {
+	if k := s.node.kubelet.get(); k != nil {
+		if err := k.Registrar.Rejected(); err != nil {
 			return err
 		}
 	}
-	if !s.role.runsContainers() || s.config.CNI.ConfDir == "" {
+	if !s.role.runsContainers() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, pluginTimeout)
-	defer cancel()
-	if err := s.network.plugins.get().Status(ctx); err != nil {
-		return fmt.Errorf("pods have no network: %w", err)
-	}
-	return nil
+	return s.network.get().PluginProblem(ctx)
 }
 
 // waitingFor returns the progress message that is shown until the node is Ready. The message names the remote server

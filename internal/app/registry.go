@@ -12,6 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/cluster/rootless"
 	"github.com/proa-project/proa/internal/cluster/userconfig"
 	"github.com/proa-project/proa/internal/controlplane/apiserver"
+	"github.com/proa-project/proa/internal/kube/kubeclient"
+	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/runtime/images"
 	"github.com/proa-project/proa/internal/runtime/registry"
 )
@@ -33,13 +35,13 @@ func (s *system) startRegistry(ctx context.Context, components *errgroup.Group) 
 		if !s.builtInRuntime() {
 			return errors.New("--registry needs a node with the built-in container runtime")
 		}
-		if err := s.containers.registry.fill(registry.Open(s.registryConfig(cluster))); err != nil {
+		if err := s.registry.fill(registry.Open(s.registryConfig(cluster))); err != nil {
 			return err
 		}
-		run = s.containers.registry.get().Run
-		components.Go(func() error { return s.containers.registry.get().Collect(ctx) })
+		run = s.registry.get().Run
+		components.Go(func() error { return s.registry.get().Collect(ctx) })
 	}
-	api.HandleImageRegistry(registry.Gateway{Local: s.containers.registry.get(), Client: cluster.API, Transport: transport})
+	api.HandleImageRegistry(registry.Gateway{Local: s.registry.get(), Client: cluster.API, Transport: transport})
 	components.Go(func() error {
 		select {
 		case <-api.Bootstrapped():
@@ -55,28 +57,25 @@ func (s *system) registryConfig(cluster *connect.Cluster) registry.Config {
 	caller, _ := userconfig.CallingUser()
 	c := registry.Config{
 		Layout: s.layout, Node: s.cluster.Node, Port: s.config.Registry.FirstPort(s.cluster.APIPort), AnyPort: s.config.Registry.Port == 0,
-		Owner: caller.Owner.UID, Client: cluster.API, Log: s.log,
+		Socket: s.hostSocket(), Owner: caller.Owner.UID, Client: cluster.API, Log: s.log,
 		Store: func(node string) images.Manager { return images.Through(cluster.Proxy(node, control.ImageStorePath)) },
 	}
-	if s.enclave != nil {
-		c.Socket = s.enclave.HostSocket
-	}
 	if rootless.Inside() {
-		c.Socket, c.Owner, c.Rootless = rootless.HostSocket, rootless.HostUID(), true
+		c.Owner, c.Rootless = rootless.HostUID(), true
 	}
 	return c
 }
 
 // connectImageStore connects the built-in image store to the node agent and the cluster's registry.
-func (p *nodeAgent) connectImageStore() error {
-	if !p.builtInRuntime() {
+func (s *system) connectImageStore(agent *node.Agent, clients *kubeclient.Set) error {
+	if !s.builtInRuntime() {
 		return nil
 	}
-	finder, err := registry.NewFinder(p.kube.config, apiserver.ImageRegistryPath, p.layout.Images())
+	finder, err := registry.NewFinder(clients.Config, apiserver.ImageRegistryPath, s.layout.Images())
 	if err != nil {
 		return err
 	}
-	untag := func(names []string) (bool, error) { return p.containers.registry.get().Untag(names) }
-	p.containers.images.get().SetHooks(images.Hooks{Added: p.agent.ImageAdded, Untag: untag, ClusterRegistry: finder.Transport})
+	untag := func(names []string) (bool, error) { return s.registry.get().Untag(names) }
+	s.runtime.Images.SetHooks(images.Hooks{Added: agent.ImageAdded, Untag: untag, ClusterRegistry: finder.Transport})
 	return nil
 }

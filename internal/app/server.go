@@ -10,14 +10,15 @@ import (
 	"github.com/proa-project/proa/internal/cluster/binaries"
 	"github.com/proa-project/proa/internal/cluster/safemode"
 	"github.com/proa-project/proa/internal/controlplane/addons"
+	"github.com/proa-project/proa/internal/controlplane/credentials"
 	"github.com/proa-project/proa/internal/controlplane/membership/discovery"
-	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/kube/kubeclient"
 )
 
 // startServer starts the control plane and a node, and returns when the node is Ready.
 func (s *system) startServer(ctx context.Context, components *errgroup.Group, began time.Time) error {
-	if s.role == RoleJoinedServer && s.cluster.Server != "" { // joining clears Server
+	if s.role == RoleJoinedServer && s.cluster.Server != "" { // cluster.Server is set only until the join completes
 		return s.joinAndStartServer(ctx, components, began)
 	}
 	if err := s.openSharedState(ctx, components); err != nil {
@@ -26,7 +27,8 @@ func (s *system) startServer(ctx context.Context, components *errgroup.Group, be
 	if !s.cluster.Pods.IsValid() && !s.cluster.RanBefore(s.layout) {
 		s.cluster.SetPodRanges(s.podRange().Initial()) // saved by etcdmember.Identify
 	}
-	if err := s.prepare(ctx); err != nil {
+	s.config.Progress("Starting etcd, the keeper and the image store")
+	if err := s.open(ctx); err != nil {
 		return err
 	}
 	s.log.Info("Prepared", "after", time.Since(began))
@@ -51,36 +53,16 @@ func (s *system) startServer(ctx context.Context, components *errgroup.Group, be
 	return nil
 }
 
-// prepare concurrently opens everything that does not need the API server.
-func (s *system) prepare(ctx context.Context) error {
-	s.config.Progress("Starting etcd, the keeper and the image store")
-	if err := s.listenKubelet(); err != nil {
-		return err
-	}
-
-	var g errgroup.Group
-	g.Go(func() error { return s.openEtcd(ctx) })
-	g.Go(s.issueCerts)
-	g.Go(s.openNetwork)
-	if s.builtInRuntime() {
-		g.Go(func() error { return s.openRuntime(ctx) })
-	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	return etcdmember.Identify(ctx, s.controlPlane.etcd.get(), s.layout, &s.cluster)
-}
-
 // startComponents starts the scheduler, the controllers and the node, and returns when the
 // node is Ready.
 func (s *system) startComponents(ctx context.Context, components *errgroup.Group) error {
-	if err := s.elect(ctx, components, schedulerName, s.startScheduler); err != nil {
+	if err := s.elect(ctx, components, kubeclient.Scheduler, s.startScheduler); err != nil {
 		return err
 	}
-	if err := s.elect(ctx, components, controllerManagerName, s.startControllers); err != nil {
+	if err := s.elect(ctx, components, kubeclient.ControllerManager, s.startControllers); err != nil {
 		return err
 	}
-	clients, err := newKubeClients(ctx, kubeletName, s.controlPlane.api.get().LoopbackConfig(), s.controlPlane.api.get().Informers())
+	clients, err := kubeclient.New(ctx, kubeclient.Kubelet, s.controlPlane.api.get().LoopbackConfig(), s.controlPlane.api.get().Informers())
 	if err != nil {
 		return err
 	}
@@ -88,12 +70,12 @@ func (s *system) startComponents(ctx context.Context, components *errgroup.Group
 	if err != nil {
 		return err
 	}
-	s.runPausable(ctx, components, safemode.Addons, runAddons)
+	s.safeMode.Go(ctx, components, safemode.Addons, runAddons)
 	keep := func(addrs []string) error { return join.KeepServers(s.layout.Node(), addrs) }
-	if err := discovery.Follow(ctx, clients.informers, components, strconv.Itoa(s.cluster.APIPort), keep, s.log); err != nil {
+	if err := discovery.Follow(ctx, clients.Informers, components, strconv.Itoa(s.cluster.APIPort), keep, s.log); err != nil {
 		return err
 	}
-	return s.startNodeComponents(ctx, clients, components)
+	return s.startNode(ctx, credentials.ServerNode{Set: s.controlPlane.credentials.get()}, clients, components)
 }
 
 // addons returns the component that applies the built-in addons and the manifests in the addons directory.

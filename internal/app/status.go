@@ -15,37 +15,37 @@ func (s *system) status() control.Status {
 	if st.Ready {
 		err := s.problem(context.Background())
 		if err == nil && s.role.hasNode() {
-			err = s.podRange().Limit(*s.node.nodes.get())
+			err = s.podRange().Limit(s.node.nodes)
 		}
 		if err == nil && s.role == RoleAgent {
 			err = s.agentProblem(context.Background())
 		}
-		if err == nil {
-			err = s.networkProblem()
+		if err == nil && s.role.runsContainers() {
+			err = s.network.get().Problem()
 		}
 		if err == nil && s.builtInRuntime() {
 			err = cri.SELinuxProblem()
 		}
-		if eviction := s.node.eviction.get(); err == nil && eviction != nil {
-			err = eviction.Problem(context.Background())
+		if err == nil && s.role.hasNode() {
+			err = s.node.kubelet.get().Eviction.Problem(context.Background())
 		}
 		if err != nil {
 			st.Problem = err.Error()
 		}
 	}
 	s.addServerHealth(&st)
-	return st
+	return s.safeMode.State().AddTo(st, s.layout)
 }
 
 // statusWithoutProblem also runs during startup, so it reports only the components that exist so far.
 func (s *system) statusWithoutProblem() control.Status {
-	ready, stage := s.progress.get()
+	ready, stage := s.progress.Get()
 	st := control.Status{
 		Running:   true,
 		Ready:     ready,
 		Stage:     stage,
 		PID:       os.Getpid(),
-		KeeperPID: int(s.containers.keeperPID.Load()),
+		KeeperPID: s.runtime.KeeperPID(),
 		Node:      s.cluster.Node,
 		DataDir:   s.layout.Data,
 		CRISocket: s.layout.CRI(),
@@ -53,7 +53,7 @@ func (s *system) statusWithoutProblem() control.Status {
 		Expiry:    s.expiry(),
 	}
 	s.addLocalhostStatus(&st)
-	st.Registry, st.RegistryProblem = s.containers.registry.get().State()
+	st.Registry, st.RegistryProblem = s.registry.get().State()
 	if s.node.member.get() != nil {
 		st.APIServer = s.cluster.URL()
 	}
@@ -64,7 +64,7 @@ func (s *system) statusWithoutProblem() control.Status {
 		}
 		st.APIServer, st.Kubeconfig = s.cluster.URL(), s.layout.Kubeconfig()
 	}
-	if proxy, err := s.proxy.Configured(); err == nil { // pulls report the error
+	if proxy, err := s.proxy.Configured(); err == nil { // image pulls report an invalid proxy configuration
 		st.Proxy = proxy.String()
 	}
 	if s.config.CRISocket != "" {
@@ -82,4 +82,13 @@ func (s *system) expiry() control.Expiry {
 		return control.Expiry{Authority: s.controlPlane.credentials.get().ClusterCA().Certificate().NotAfter, Certificate: s.controlPlane.credentials.get().Expires()}
 	}
 	return control.Expiry{}
+}
+
+func (s *system) addLocalhostStatus(st *control.Status) {
+	if forwarder := s.localhost.get(); forwarder != nil {
+		st.NotOnLocalhost = forwarder.Failures()
+		for _, f := range forwarder.Forwards() {
+			st.Localhost = append(st.Localhost, control.Forward{Service: f.Service, Protocol: string(f.Protocol), Port: f.Number, LocalPort: f.Local})
+		}
+	}
 }

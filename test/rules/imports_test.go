@@ -113,6 +113,9 @@ var procedures = map[string]struct{ why, imports string }{
 	"controlplane/standalone":            {"it runs each of them as a process", "controlplane/apiserver controlplane/etcd"},
 	"network/podrange":                   {"a node's range must suit both its allocator and its user", "controlplane/controllers network/podnet"},
 
+	"network/nodenet": {"it assembles a node's network components, which safe mode can pause, and publishes the node's DNS server",
+		"cluster/safemode controlplane/controllers network/cni network/dns network/packetfilter network/podnet network/podrange network/policy network/proxy"},
+
 	"diagnose/explain":    {"it renders what components report", "cluster/control"},
 	"diagnose/why":        {"it queries the nodes", "cluster/connect cluster/control diagnose/cause diagnose/explain runtime"},
 	"diagnose/cause":      {"it combines what nodes report, and evaluates policies as they do", "cluster/control controlplane/controllers diagnose/explain network/policy"},

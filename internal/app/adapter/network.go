@@ -138,3 +138,6 @@ func addrsOf(n *runtimeapi.PodSandboxNetworkStatus) (addrs []netip.Addr) {
 	}
 	return addrs
 }
+
+// Recover lets the CNI plugins clean up after the previous run.
+func (n PodNetwork) Recover(ctx context.Context) { n.Plugins.Recover(ctx) }

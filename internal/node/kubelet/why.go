@@ -1,4 +1,4 @@
-package app
+package kubelet
 
 import (
 	"slices"
@@ -6,12 +6,22 @@ import (
 	"github.com/proa-project/proa/internal/node"
 	"github.com/proa-project/proa/internal/node/history"
 	"github.com/proa-project/proa/internal/node/podlife"
-	"github.com/proa-project/proa/internal/runtime/images"
 )
 
+// Why explains the state of pods, including the progress of their image pulls if the runtime reports it.
+func (k *Kubelet) Why(namespace, name string) []node.Explanation {
+	found := k.Agent.Why(namespace, name)
+	if progressOf := k.cfg.Runtime.PullProgress; progressOf != nil {
+		for i := range found {
+			addPullProgress(&found[i], progressOf)
+		}
+	}
+	return found
+}
+
 // addPullProgress adds the progress of a pod's running pulls to its explanation. The CRI does not report progress, so the
-// node agent cannot.
-func addPullProgress(e *node.Explanation, progressOf func(image string) (images.Progress, bool)) {
+// node agent does not know it.
+func addPullProgress(e *node.Explanation, progressOf func(image string) (string, bool)) {
 	e.InFlight, e.Spans = slices.Clone(e.InFlight), slices.Clone(e.Spans)
 	for i := range e.Spans {
 		span := &e.Spans[i]
@@ -22,7 +32,7 @@ func addPullProgress(e *node.Explanation, progressOf func(image string) (images.
 		if !ok {
 			continue
 		}
-		span.Note += ": " + progress.String()
+		span.Note += ": " + progress
 		for j := range e.InFlight {
 			if a := &e.InFlight[j]; a.Kind == podlife.PullImage && a.Container == span.Lane && a.Since.Equal(span.From) {
 				a.Why = span.Note + "; " + a.Why

@@ -1,4 +1,4 @@
-package adapter
+package kubelet
 
 import (
 	"context"
@@ -11,13 +11,13 @@ import (
 	"github.com/proa-project/proa/internal/node/probe"
 )
 
-// Probes adapts the probe runner to the interface of the node agent.
-type Probes struct {
+// prober adapts the probe runner to the interface of the node agent.
+type prober struct {
 	*probe.Runner
 	Metrics *metrics.Metrics
 }
 
-func (p Probes) Run(ctx context.Context, sink func(podlife.ProbeResult)) error {
+func (p prober) Run(ctx context.Context, sink func(podlife.ProbeResult)) error {
 	return p.Runner.Run(ctx, func(r probe.Result) {
 		sink(podlife.ProbeResult{
 			UID: r.UID, Container: r.Container, ContainerID: r.ContainerID, Kind: podlife.ProbeKind(r.Kind),
@@ -27,7 +27,7 @@ func (p Probes) Run(ctx context.Context, sink func(podlife.ProbeResult)) error {
 	})
 }
 
-func (p Probes) Sync(pod *v1.Pod, containers []loop.ProbedContainer) {
+func (p prober) Sync(pod *v1.Pod, containers []loop.ProbedContainer) {
 	if len(containers) == 0 {
 		p.Metrics.PodGone(string(pod.UID), pod.Namespace, pod.Name)
 	}

@@ -1,4 +1,4 @@
-package adapter
+package leader
 
 import (
 	"context"
@@ -10,16 +10,15 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 )
 
-// PendingPods explains why pods are unschedulable. It reports nothing unless this server is the
-// scheduler's leader.
-type PendingPods struct {
+// Scheduler holds the scheduler of the current leadership term, if any. The zero value is ready to use.
+type Scheduler struct {
 	mu        sync.Mutex
 	scheduler *scheduler.Scheduler
 	pods      corelisters.PodLister
 }
 
-// Set installs the scheduler for the current leadership term; nil removes it.
-func (p *PendingPods) Set(s *scheduler.Scheduler, pods corelisters.PodLister) {
+// set installs the scheduler for the current leadership term; nil removes it.
+func (p *Scheduler) set(s *scheduler.Scheduler, pods corelisters.PodLister) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.scheduler, p.pods = s, pods
@@ -28,8 +27,8 @@ func (p *PendingPods) Set(s *scheduler.Scheduler, pods corelisters.PodLister) {
 // rejectionTimeout limits how long the scheduler may take to explain a pending pod.
 const rejectionTimeout = 2 * time.Second
 
-// Rejections returns why each node can't take a pod that is not scheduled.
-func (p *PendingPods) Rejections(ctx context.Context, namespace, name string) []scheduler.Rejection {
+// Rejections returns why each node rejects an unscheduled pod. It returns nil unless this server is the leader.
+func (p *Scheduler) Rejections(ctx context.Context, namespace, name string) []scheduler.Rejection {
 	p.mu.Lock()
 	current, pods := p.scheduler, p.pods
 	p.mu.Unlock()

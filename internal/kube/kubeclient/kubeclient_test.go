@@ -1,4 +1,4 @@
-package app
+package kubeclient
 
 import (
 	"context"
@@ -27,11 +27,11 @@ func TestComponentsLogNoWarningsOfTheAPI(t *testing.T) {
 	rest.SetDefaultWarningHandlerWithContext(failOnWarning{t})
 	defer rest.SetDefaultWarningHandler(rest.WarningLogger{})
 
-	clients, err := newKubeClients(t.Context(), controllerManagerName, &rest.Config{Host: api.URL}, nil)
+	clients, err := New(t.Context(), ControllerManager, &rest.Config{Host: api.URL}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := clients.client.CoreV1().Endpoints("").List(t.Context(), metav1.ListOptions{}); err != nil {
+	if _, err := clients.Client.CoreV1().Endpoints("").List(t.Context(), metav1.ListOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }

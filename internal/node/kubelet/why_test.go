@@ -1,4 +1,4 @@
-package app
+package kubelet
 
 import (
 	"strings"
@@ -22,8 +22,8 @@ func TestOnlyARunningPullShowsProgress(t *testing.T) {
 		},
 	}
 	e := stored
-	addPullProgress(&e, func(image string) (images.Progress, bool) {
-		return images.Progress{Stage: images.Downloading, Downloaded: 25e6, Total: 100e6}, image == "app"
+	addPullProgress(&e, func(image string) (string, bool) {
+		return images.Progress{Stage: images.Downloading, Downloaded: 25e6, Total: 100e6}.String(), image == "app"
 	})
 	const want = "app: downloading 25 MB of 100 MB (25%)"
 	if e.Spans[0].Note != "app" || e.Spans[1].Note != want || !strings.HasPrefix(e.InFlight[0].Why, want) {

@@ -1,4 +1,4 @@
-package adapter
+package builtin
 
 import (
 	"context"
@@ -10,12 +10,12 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 
-// Images adapts the image store to the interface of the container runtime.
-type Images struct{ Store *images.Store }
+// imageAdapter adapts the image store to the interface of the container runtime.
+type imageAdapter struct{ Store *images.Store }
 
-var _ cri.Images = Images{}
+var _ cri.Images = imageAdapter{}
 
-func (c Images) Resolve(ctx context.Context, ref string) (cri.Image, error) {
+func (c imageAdapter) Resolve(ctx context.Context, ref string) (cri.Image, error) {
 	img, err := c.Store.Get(ctx, ref)
 	if err != nil {
 		return cri.Image{}, err
@@ -27,7 +27,7 @@ func (c Images) Resolve(ctx context.Context, ref string) (cri.Image, error) {
 	return cri.Image{ID: img.ID, Ref: img.Ref(), Size: img.Size, Config: config}, nil
 }
 
-func (c Images) Prepare(ctx context.Context, key, imageID string, opts cri.SnapshotOptions) ([]mount.Mount, error) {
+func (c imageAdapter) Prepare(ctx context.Context, key, imageID string, opts cri.SnapshotOptions) ([]mount.Mount, error) {
 	return c.Store.Prepare(ctx, key, imageID, rootFSOptions(opts))
 }
 
@@ -43,21 +43,21 @@ func imageMappings(in []*runtimeapi.IDMapping) []images.IDMapping {
 	return out
 }
 
-func (c Images) View(ctx context.Context, key, imageID string, opts cri.SnapshotOptions) ([]mount.Mount, error) {
+func (c imageAdapter) View(ctx context.Context, key, imageID string, opts cri.SnapshotOptions) ([]mount.Mount, error) {
 	return c.Store.View(ctx, key, imageID, rootFSOptions(opts))
 }
 
-func (c Images) MakeVolume(key, name string) (string, error) {
+func (c imageAdapter) MakeVolume(key, name string) (string, error) {
 	return c.Store.MakeVolume(key, name)
 }
 
-func (c Images) Remove(ctx context.Context, key string) error {
+func (c imageAdapter) Remove(ctx context.Context, key string) error {
 	return c.Store.Release(ctx, key)
 }
 
-func (c Images) Usage(ctx context.Context, key string) (cri.Usage, error) {
+func (c imageAdapter) Usage(ctx context.Context, key string) (cri.Usage, error) {
 	u, err := c.Store.RootFSUsage(ctx, key)
 	return cri.Usage{Bytes: u.Bytes, Inodes: u.Inodes}, err
 }
 
-func (c Images) Keys(ctx context.Context) ([]string, error) { return c.Store.RootFSKeys(ctx) }
+func (c imageAdapter) Keys(ctx context.Context) ([]string, error) { return c.Store.RootFSKeys(ctx) }

@@ -1,4 +1,5 @@
-package app
+// Package kubeclient creates the API clients and event recorders of a component.
+package kubeclient
 
 import (
 	"context"
@@ -22,27 +23,27 @@ import (
 	"github.com/proa-project/proa/internal/kube/informer"
 )
 
-// kubeClients has the clients of a component, and the informers that all components share.
-// Objects from the informers must not be changed.
-type kubeClients struct {
-	config    *rest.Config
-	client    kubernetes.Interface
-	services  kubernetes.Interface // for the node's network services; on a joined node they act as another user
-	informers informer.Factory
-	events    record.EventBroadcaster
-	clock     clock.WithTicker
-}
-
 // The names of the upstream components. proa's components write under the same names, which appear in managedFields and
 // in the audit log.
 const (
-	kubeletName           = "kubelet"
-	schedulerName         = "kube-scheduler"
-	controllerManagerName = "kube-controller-manager"
+	Kubelet           = "kubelet"
+	Scheduler         = "kube-scheduler"
+	ControllerManager = "kube-controller-manager"
 )
 
-// newKubeClients returns clients that identify as the given component. Its events are sent until ctx is cancelled.
-func newKubeClients(ctx context.Context, component string, config *rest.Config, shared informer.Factory) (*kubeClients, error) {
+// Set holds the clients of a component, and the informers that all components share.
+// Objects from the informers must not be modified.
+type Set struct {
+	Config    *rest.Config
+	Client    kubernetes.Interface
+	Services  kubernetes.Interface // for the node's network services, which authenticate as a separate user on an agent
+	Informers informer.Factory
+	Clock     clock.WithTicker
+	events    record.EventBroadcaster
+}
+
+// New returns clients that identify as the given component. Its events are sent until ctx is cancelled.
+func New(ctx context.Context, component string, config *rest.Config, shared informer.Factory) (*Set, error) {
 	config = rest.CopyConfig(config)
 	config.UserAgent = component + "/" + version.Kubernetes
 	config.WarningHandler = rest.NoWarnings{} // warnings such as "v1 Endpoints is deprecated" are meant for users
@@ -50,29 +51,29 @@ func newKubeClients(ctx context.Context, component string, config *rest.Config, 
 	if err != nil {
 		return nil, err
 	}
-	return &kubeClients{
-		config:    config,
-		client:    client,
-		services:  client,
-		informers: shared,
+	return &Set{
+		Config:    config,
+		Client:    client,
+		Services:  client,
+		Informers: shared,
 		events:    eventsink.New(ctx, client.CoreV1()),
-		clock:     clock.RealClock{},
+		Clock:     clock.RealClock{},
 	}, nil
 }
 
-// recorder returns a recorder for the events of a component.
-func (clients *kubeClients) recorder(component, host string) record.EventRecorder {
+// Recorder returns a recorder for the events of a component.
+func (clients *Set) Recorder(component, host string) record.EventRecorder {
 	return clients.events.NewRecorder(scheme.Scheme, v1.EventSource{Component: component, Host: host})
 }
 
-// newAgentClients returns clients whose pod cache has only the pods of this node: the API server does not
-// let a node list others.
-func (s *system) newAgentClients(ctx context.Context) (*kubeClients, error) {
-	own, err := kubernetes.NewForConfig(s.node.member.get().Config())
+// ForAgent returns clients whose pod cache has only the pods of this node: the API server does not
+// let a node list other pods.
+func ForAgent(ctx context.Context, node string, nodeConfig, servicesConfig *rest.Config) (*Set, error) {
+	own, err := kubernetes.NewForConfig(nodeConfig)
 	if err != nil {
 		return nil, err
 	}
-	services, err := kubernetes.NewForConfig(s.node.member.get().ServicesConfig())
+	services, err := kubernetes.NewForConfig(servicesConfig)
 	if err != nil {
 		return nil, err
 	}
@@ -80,14 +81,14 @@ func (s *system) newAgentClients(ctx context.Context) (*kubeClients, error) {
 	shared.InformerFor(&v1.Pod{}, func(_ kubernetes.Interface, resync time.Duration) cache.SharedIndexInformer {
 		return coreinformers.NewFilteredPodInformer(own, metav1.NamespaceAll, resync, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc},
 			func(o *metav1.ListOptions) {
-				o.FieldSelector = fields.OneTermEqualSelector("spec.nodeName", s.cluster.Node).String()
+				o.FieldSelector = fields.OneTermEqualSelector("spec.nodeName", node).String()
 			})
 	})
-	clients, err := newKubeClients(ctx, kubeletName, s.node.member.get().Config(), informer.Of(shared))
+	clients, err := New(ctx, Kubelet, nodeConfig, informer.Of(shared))
 	if err != nil {
 		return nil, err
 	}
-	clients.services = services
+	clients.Services = services
 	return clients, nil
 }
 

@@ -1,0 +1,134 @@
+// Package nodenet assembles a node's network: the packet filter, the pod network, the service proxy, DNS, NetworkPolicies
+// and the routes to other nodes. It keeps them consistent when the cluster's address ranges change.
+//
+// The startup order is Open, Start, StartServices, StartPolicies, StartPeers. A runtime without a node needs only Open.
+package nodenet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/cluster/safemode"
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
+	"github.com/proa-project/proa/internal/network/cni"
+	"github.com/proa-project/proa/internal/network/dns"
+	"github.com/proa-project/proa/internal/network/packetfilter"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/network/podrange"
+	"github.com/proa-project/proa/internal/network/policy"
+	"github.com/proa-project/proa/internal/network/proxy"
+)
+
+// Config describes a node's network.
+type Config struct {
+	Layout layout.Layout
+	// Cluster is cluster.json as of startup. Later changes to the address ranges are saved through ClusterFile.
+	Cluster       *config.Cluster
+	ClusterFile   *config.ClusterFile
+	CNI           config.CNI
+	BuiltInIPAM   bool     // the built-in network, not a CNI plugin, assigns pod addresses
+	Agent         bool     // the control plane is on other hosts
+	NodePorts     []uint16 // see podnet.Config
+	ReservedPorts []uint16 // host TCP ports that no Service or pod may take over
+	// HostAddrs returns the current addresses of this host and of the control plane.
+	HostAddrs func(context.Context) podnet.MachineAddrs
+	SafeMode  *safemode.Guard
+	Log       *slog.Logger
+}
+
+// Network holds a node's network components. Only AddedRanges may be called concurrently with the startup methods.
+type Network struct {
+	Filter   *packetfilter.Filter
+	Pods     *podnet.Network
+	Plugins  *cni.Network
+	Policies *policy.Controller // nil unless StartServices was asked to create it
+
+	cfg    Config
+	proxy  *proxy.Proxy
+	dns    *dns.Server
+	tunnel *podnet.Tunnel
+	ranges atomic.Pointer[podrange.Follower]
+}
+
+// Open sets up the packet filter and the pod network. It does not need the API server.
+func Open(c Config) (n *Network, err error) {
+	if err := c.Cluster.Ranges.Check(c.Layout.ID); err != nil {
+		return nil, err
+	}
+	n = &Network{cfg: c}
+	if n.Filter, err = packetfilter.New(packetfilter.Config{ClusterID: c.Layout.ID, Log: c.Log}); err != nil {
+		return nil, err
+	}
+	n.Pods, err = podnet.New(podnet.Config{
+		ClusterID: c.Layout.ID, Subnets: c.Cluster.Subnets(), StateDir: c.Layout.Network(), Filter: n.Filter,
+		NodePorts: c.NodePorts, ReservedPorts: c.ReservedPorts, MTU: c.Cluster.Network.PodMTU, ForeignPods: !c.BuiltInIPAM,
+	})
+	if err != nil {
+		return nil, err
+	}
+	n.Plugins, err = cni.New(cni.Config{
+		ConfDir: c.CNI.ConfDir, PluginDirs: c.CNI.PluginDirs, StateDir: c.Layout.CNI(), PodCIDRs: c.Cluster.PodRanges(), Log: c.Log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return n, nil
+}
+
+// Start maintains the packet filter and the pod network until ctx is cancelled.
+func (n *Network) Start(ctx context.Context, components *errgroup.Group) {
+	components.Go(func() error { return n.Filter.Run(ctx) })
+	components.Go(func() error { return n.Pods.Run(ctx, n.cfg.Log) })
+}
+
+// Annotations returns the Node annotations that publish the node's DNS addresses, pod CIDR size and host address.
+// StartServices must have run.
+func (n *Network) Annotations(podRange podrange.Node) map[string]string {
+	var addrs []string
+	for _, a := range n.dns.Addrs() {
+		addrs = append(addrs, a.String())
+	}
+	annotations := map[string]string{clusterdns.Annotation: strings.Join(addrs, ",")}
+	if n.cfg.BuiltInIPAM {
+		maps.Copy(annotations, podRange.Annotation())
+	}
+	if own := n.cfg.HostAddrs(context.Background()).Own; own.IsValid() {
+		annotations[podnet.MachineAnnotation] = own.String()
+	}
+	return annotations
+}
+
+// Problem returns an error that describes why pod networking is broken on this host and how to fix it, or nil.
+func (n *Network) Problem() error {
+	err := cmp.Or(n.Filter.Problem(), n.Pods.Problem())
+	if err == nil && n.tunnel != nil {
+		err = n.tunnel.Problem()
+	}
+	return err
+}
+
+// pluginTimeout bounds the status check of the CNI plugins.
+const pluginTimeout = 5 * time.Second
+
+// PluginProblem returns an error if CNI plugins are configured but not ready.
+func (n *Network) PluginProblem(ctx context.Context) error {
+	if n.cfg.CNI.ConfDir == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pluginTimeout)
+	defer cancel()
+	if err := n.Plugins.Status(ctx); err != nil {
+		return fmt.Errorf("pods have no network: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package nodenet
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/network/podrange"
+)
+
+// PeersConfig configures the connection to other nodes.
+type PeersConfig struct {
+	Informers informer.Factory
+	NetworkID uint32
+	// Announce updates the annotations of this host's Node.
+	Announce func(annotation, value string)
+	// Grown is called after the node's pod CIDRs were enlarged.
+	Grown func([]netip.Prefix)
+}
+
+// StartPeers keeps the pods of all other nodes reachable.
+func (n *Network) StartPeers(ctx context.Context, components *errgroup.Group, c PeersConfig) error {
+	tunnel := podnet.NewTunnel(n.cfg.Layout.ID, c.NetworkID, n.cfg.Cluster.PodRanges(), n.Filter)
+	tunnel.RequireEncryption = n.cfg.Cluster.Network.RequireEncryption
+	n.tunnel = tunnel
+	peers, err := podnet.NewPeers(podnet.PeersConfig{
+		Node: n.cfg.Cluster.Node, PodCIDRs: n.cfg.Cluster.PodRanges(), Cluster: n.cfg.Cluster.Ranges, Nodes: informer.Nodes(c.Informers),
+		Tunnel: tunnel,
+		Grow:   func(ranges []netip.Prefix) error { return n.growPodRanges(ranges, c.Grown) },
+		Remote: n.cfg.Agent, Addrs: n.cfg.HostAddrs,
+		Announce: c.Announce,
+		Log:      n.cfg.Log,
+	})
+	if err != nil {
+		return err
+	}
+	components.Go(func() error { return peers.Run(ctx) })
+	return n.followRanges(ctx, components, c.Informers, peers)
+}
+
+// growPodRanges applies enlarged pod CIDRs. Without the built-in IPAM it does nothing: CNI plugins keep the old CIDR,
+// which some of them have programmed into the kernel.
+func (n *Network) growPodRanges(ranges []netip.Prefix, grown func([]netip.Prefix)) error {
+	if !n.cfg.BuiltInIPAM {
+		return nil
+	}
+	err := n.cfg.ClusterFile.Update(func(c *config.Cluster) error {
+		c.SetPodRanges(ranges)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := n.Pods.Grow(ranges); err != nil {
+		return err
+	}
+	grown(ranges)
+	return nil
+}
+
+// followRanges watches for pod CIDRs that are added to the cluster, and passes them to the network components.
+func (n *Network) followRanges(ctx context.Context, components *errgroup.Group, shared informer.Factory, peers *podnet.Peers) error {
+	follower := podrange.NewFollower(n.cfg.Cluster.Ranges)
+	n.ranges.Store(follower)
+	components.Go(func() error {
+		return follower.Run(ctx, n.cfg.Log, func(r podnet.Ranges) error {
+			err := n.Pods.AddRanges(r.Added)
+			peers.SetRanges(r)
+			n.proxy.SetPods(r.Pods())
+			n.dns.SetClusterRanges(r.All())
+			return errors.Join(err, n.cfg.ClusterFile.Update(func(c *config.Cluster) error {
+				c.Ranges.Added = r.Added
+				return nil
+			}))
+		})
+	})
+	return follower.Watch(shared)
+}
+
+// AddedRanges returns the added pod ranges that this node knows so far.
+func (n *Network) AddedRanges() []netip.Prefix {
+	if follower := n.ranges.Load(); follower != nil {
+		return follower.Ranges().Added
+	}
+	return n.cfg.Cluster.Ranges.Added
+}

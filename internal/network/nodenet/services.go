@@ -1,0 +1,108 @@
+package nodenet
+
+import (
+	"context"
+	"net/netip"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/cluster/safemode"
+	"github.com/proa-project/proa/internal/controlplane/controllers/clusterdns"
+	"github.com/proa-project/proa/internal/kube/informer"
+	"github.com/proa-project/proa/internal/kube/kubeclient"
+	"github.com/proa-project/proa/internal/network/dns"
+	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/network/policy"
+	"github.com/proa-project/proa/internal/network/proxy"
+	"github.com/proa-project/proa/internal/network/proxy/localhost"
+)
+
+// ServicesConfig configures the service proxy, DNS and NetworkPolicies.
+type ServicesConfig struct {
+	Domain, ResolvConf string
+	ServerPort         string               // port of the remote API server; only for an agent
+	Localhost          *localhost.Forwarder // nil disables localhost ports
+	ServeStatus        bool                 // whether to serve kube-proxy's status endpoints
+	// Policies is false for an external runtime, whose CNI plugins own the pod network and its policies.
+	Policies bool
+}
+
+// StartServices starts the service proxy and the DNS server on this node, and creates the NetworkPolicy controller.
+func (n *Network) StartServices(ctx context.Context, components *errgroup.Group, clients *kubeclient.Set, c ServicesConfig) (err error) {
+	n.proxy, err = proxy.New(proxy.Config{
+		ClusterID: n.cfg.Layout.ID, Node: n.cfg.Cluster.Node, Pods: n.cfg.Cluster.Ranges.Pods(), Services: n.cfg.Cluster.Ranges.Services(),
+		ReservedPorts: n.cfg.ReservedPorts, APIServers: n.remoteAPIServers(ctx, c.ServerPort), Etcd: n.externalEtcd(ctx), HostAnnotation: podnet.MachineAnnotation,
+		Localhost: c.Localhost, Filter: n.Filter, Informers: clients.Informers, Recorder: clients.Recorder("kube-proxy", n.cfg.Cluster.Node), Log: n.cfg.Log,
+	})
+	if err != nil {
+		return err
+	}
+	n.cfg.SafeMode.Go(ctx, components, safemode.Proxy, n.proxy.Run)
+	if c.ServeStatus {
+		components.Go(func() error { return n.proxy.ServeStatus(ctx) })
+	}
+	n.dns, err = dns.New(dns.Config{
+		Addrs: n.cfg.Cluster.NodeAddrs(), ServiceIPs: n.cfg.Cluster.DNSAddrs(), Domain: c.Domain, ClusterRanges: n.cfg.Cluster.Ranges.All(),
+		ForeignPods: !n.cfg.BuiltInIPAM, ResolvConf: c.ResolvConf, Informers: clients.Informers, Log: n.cfg.Log,
+	})
+	if err != nil {
+		return err
+	}
+	n.cfg.SafeMode.Go(ctx, components, safemode.DNS, n.dns.Run)
+	if !c.Policies {
+		return nil
+	}
+	return n.makePolicies(ctx, clients, components)
+}
+
+// remoteAPIServers returns the address by which an agent reaches the control plane, if it can be resolved now.
+func (n *Network) remoteAPIServers(ctx context.Context, serverPort string) []netip.AddrPort {
+	if !n.cfg.Agent {
+		return nil
+	}
+	port, err := strconv.ParseUint(serverPort, 10, 16)
+	server := n.cfg.HostAddrs(ctx).Server
+	if err != nil || !server.IsValid() {
+		return nil
+	}
+	return []netip.AddrPort{netip.AddrPortFrom(server, uint16(port))}
+}
+
+// externalEtcd returns those addresses of an external etcd that can be resolved now.
+func (n *Network) externalEtcd(ctx context.Context) []netip.AddrPort {
+	if n.cfg.Cluster.Etcd == nil {
+		return nil
+	}
+	return proxy.ResolveEndpoints(ctx, n.cfg.Cluster.Etcd.Endpoints)
+}
+
+func (n *Network) makePolicies(ctx context.Context, clients *kubeclient.Set, components *errgroup.Group) (err error) {
+	pods := informer.Pods(clients.Informers).Informer()
+	if n.cfg.Agent { // an agent's shared informer has only this node's pods
+		pods = policy.NewPodInformer(clients.Services)
+	}
+	informers := n.cfg.SafeMode.Informers(ctx, safemode.NetworkPolicy, clients.Informers)
+	n.Policies, err = policy.New(policy.Config{
+		ClusterID: n.cfg.Layout.ID, Node: n.cfg.Cluster.Node, Informers: informers, Pods: pods, Filter: n.Filter, Log: n.cfg.Log,
+		DNS: n.resolvers(), Recorder: clients.Recorder("network-policy", n.cfg.Cluster.Node),
+	})
+	if err == nil && n.cfg.Agent {
+		components.Go(func() error { pods.RunWithContext(ctx); return nil })
+	}
+	return err
+}
+
+// resolvers returns this node's DNS addresses, with the namespace and labels by which policies select cluster DNS.
+func (n *Network) resolvers() (all []policy.Resolver) {
+	for _, a := range n.cfg.Cluster.NodeAddrs() {
+		all = append(all, policy.Resolver{Namespace: clusterdns.Namespace, Labels: clusterdns.Labels(), Addr: a})
+	}
+	return all
+}
+
+// StartPolicies starts enforcing NetworkPolicies, including for the pods that a previous run attached.
+func (n *Network) StartPolicies(ctx context.Context, components *errgroup.Group, attached []policy.Attachment) {
+	n.Policies.Restore(attached)
+	n.cfg.SafeMode.Go(ctx, components, safemode.NetworkPolicy, n.Policies.Run)
+}

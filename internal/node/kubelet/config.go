@@ -1,0 +1,88 @@
+package kubelet
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/apiserver/pkg/server/flagz"
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/kube/kubeclient"
+	"github.com/proa-project/proa/internal/node"
+	nodecri "github.com/proa-project/proa/internal/node/cri"
+	"github.com/proa-project/proa/internal/node/execute"
+	"github.com/proa-project/proa/internal/node/hostdirs"
+	"github.com/proa-project/proa/internal/node/settings"
+	"github.com/proa-project/proa/internal/node/static"
+)
+
+// Config holds a node's settings and its dependencies on other components.
+type Config struct {
+	Layout       layout.Layout
+	Cluster      config.Cluster
+	Settings     *settings.Settings
+	Kube         *kubeclient.Set
+	Runtime      Runtime
+	Certificates Certificates
+	Log          *slog.Logger
+
+	// HostDirs are the kubelet's well-known directories. The node provides them only if Primary is set.
+	HostDirs            hostdirs.Dirs
+	Primary             bool
+	SeccompDir          string
+	CredentialProviders execute.CredentialProviders
+
+	// Labels, Annotations and PodCapacity are the initial values for the Node object.
+	Labels, Annotations map[string]string
+	PodCapacity         int
+
+	StaticPodRules static.Rules
+	// DefaultStaticPods enables the default manifest directory when the settings have no staticPodPath.
+	DefaultStaticPods bool
+
+	// Listener is the TCP listener of the node's HTTPS server. AddRoutes, Collectors and Flags extend that server.
+	Listener   net.Listener
+	AddRoutes  func(*http.ServeMux)
+	Collectors []prometheus.Collector
+	Flags      flagz.Reader
+
+	// ReadCgroup returns the resource usage of a cgroup.
+	ReadCgroup func(path string) (*runtimeapi.ContainerStats, error)
+	// GoPausable starts loops that wait while safe mode pauses the node agent.
+	GoPausable func(loops ...func(context.Context) error)
+}
+
+// Certificates provides the node's current certificates, which change when they are renewed.
+type Certificates interface {
+	ServingCert() (*tls.Certificate, error)
+	// Pool returns the trusted cluster CAs.
+	Pool() *x509.CertPool
+	// Expires returns when the node's client certificate expires, or the zero time if the node has none.
+	Expires() time.Time
+}
+
+// Runtime is a container runtime. Streams and PullProgress are nil for an external runtime.
+type Runtime struct {
+	Containers   node.Runtime
+	Images       node.Images
+	Streams      http.Handler
+	PullProgress func(image string) (progress string, pulling bool)
+}
+
+// DialRuntime connects to an external CRI runtime. The connection is closed when ctx is cancelled.
+func DialRuntime(ctx context.Context, socket string) (Runtime, error) {
+	remote, err := nodecri.Dial(socket)
+	if err != nil {
+		return Runtime{}, err
+	}
+	context.AfterFunc(ctx, func() { remote.Close() })
+	return Runtime{Containers: remote, Images: remote}, nil
+}

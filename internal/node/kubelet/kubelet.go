@@ -1,0 +1,104 @@
+// Package kubelet assembles the packages below internal/node into the equivalent of upstream's kubelet. It only connects
+// them. Config lists everything that they need from other components.
+package kubelet
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/proa-project/proa/internal/kube/kubeclient"
+	"github.com/proa-project/proa/internal/kube/processmetrics"
+	"github.com/proa-project/proa/internal/node"
+	"github.com/proa-project/proa/internal/node/admission"
+	"github.com/proa-project/proa/internal/node/cgroup"
+	"github.com/proa-project/proa/internal/node/csi"
+	"github.com/proa-project/proa/internal/node/deviceplugin"
+	"github.com/proa-project/proa/internal/node/dra"
+	"github.com/proa-project/proa/internal/node/evict"
+	"github.com/proa-project/proa/internal/node/hostdirs"
+	"github.com/proa-project/proa/internal/node/httpapi"
+	"github.com/proa-project/proa/internal/node/localpath"
+	"github.com/proa-project/proa/internal/node/metrics"
+	"github.com/proa-project/proa/internal/node/podresources"
+	"github.com/proa-project/proa/internal/node/podsapi"
+	"github.com/proa-project/proa/internal/node/reclaim"
+	"github.com/proa-project/proa/internal/node/register"
+	"github.com/proa-project/proa/internal/node/shutdown"
+	"github.com/proa-project/proa/internal/node/stats"
+	"github.com/proa-project/proa/internal/node/volume"
+	"github.com/proa-project/proa/internal/sys/sysctl"
+)
+
+// Kubelet holds the node agent and the managers and servers that run alongside it. It keeps no state about pods.
+type Kubelet struct {
+	Agent     *node.Agent
+	Registrar *register.Registrar
+	Shutdown  *shutdown.Manager
+	Volumes   *volume.Manager
+	API       *httpapi.Server
+	Eviction  *evict.Manager // set by StartMaintenance
+
+	cfg       Config
+	recorder  record.EventRecorder
+	metrics   *metrics.Metrics
+	paths     hostdirs.Paths
+	csi       *csi.Manager
+	storage   *localpath.Provisioner
+	stats     *stats.Provider
+	devices   *deviceplugin.Manager
+	claims    *dra.Manager
+	admitter  *admission.Admitter
+	cgroups   *cgroup.Tree
+	resources *podresources.Server
+	podsAPI   *podsapi.Server
+}
+
+// New creates and connects the node's parts without starting them.
+func New(c Config) (*Kubelet, error) {
+	k := &Kubelet{
+		cfg: c, recorder: c.Kube.Recorder(kubeclient.Kubelet, c.Cluster.Node),
+		metrics: metrics.New(slices.Concat(processmetrics.Collectors(), c.Collectors, metrics.Certificates(c.Certificates.ServingCert, c.Certificates.Expires))...),
+	}
+	if err := sysctl.RaiseInotifyLimits(sysctl.Inotify); err != nil {
+		return nil, err
+	}
+	k.paths = c.HostDirs.SetUp(c.Primary, c.Log)
+	// A step may use the parts that earlier steps created. It refers to later parts only in callbacks.
+	for _, create := range []func() error{
+		k.makeDevices, k.makeRegistrar, k.makeShutdown, k.makeVolumes, k.makeAgent, k.makeStorage, k.makeStats, k.makeHTTPServer, k.makeLocalAPIs,
+	} {
+		if err := create(); err != nil {
+			return nil, err
+		}
+	}
+	return k, nil
+}
+
+// Start registers the node, serves its APIs and runs its pods, until ctx is cancelled.
+func (k *Kubelet) Start(ctx context.Context, components *errgroup.Group) {
+	components.Go(func() error { return k.API.Serve(ctx, k.cfg.Listener) })
+	components.Go(func() error { return k.Registrar.Run(ctx) }) // never paused: a node without heartbeats loses its pods
+	k.cfg.GoPausable(k.Agent.Run, k.storage.Run, k.registerPlugins, k.claims.Run, k.devices.Run, k.resources.Run, k.podsAPI.Run)
+}
+
+// StartMaintenance starts the watch for host shutdown, image garbage collection, log rotation and eviction.
+func (k *Kubelet) StartMaintenance(ctx context.Context, components *errgroup.Group) error {
+	components.Go(func() error { return k.Shutdown.Watch(ctx) })
+	loops, err := reclaim.New(reclaim.Config{
+		Settings: k.cfg.Settings, ImagesDir: k.cfg.Layout.Images(), Cgroups: k.cgroups,
+		Agent: k.Agent, Runtime: k.cfg.Runtime.Containers, Images: k.cfg.Runtime.Images, Registrar: k.Registrar, Stats: k.stats, Metrics: k.metrics,
+		Pressure: k.admitter.SetPressure, Recorder: k.recorder, Log: k.cfg.Log,
+		Warn: func(reason, message string) { k.nodeEvent(v1.EventTypeWarning, reason, message) },
+	})
+	if err != nil {
+		return err
+	}
+	k.Eviction = loops.Eviction
+	components.Go(func() error { return loops.Logs.Run(ctx) }) // never paused: running pods keep logging
+	k.cfg.GoPausable(loops.Images.Run, loops.Eviction.Run)
+	return nil
+}

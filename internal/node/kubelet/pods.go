@@ -1,0 +1,139 @@
+package kubelet
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	provisioner "github.com/proa-project/proa/internal/kube/localpath"
+	"github.com/proa-project/proa/internal/node"
+	"github.com/proa-project/proa/internal/node/admission"
+	"github.com/proa-project/proa/internal/node/cgroup"
+	"github.com/proa-project/proa/internal/node/csi"
+	"github.com/proa-project/proa/internal/node/expansion"
+	"github.com/proa-project/proa/internal/node/localpath"
+	"github.com/proa-project/proa/internal/node/probe"
+	"github.com/proa-project/proa/internal/node/shutdown"
+	"github.com/proa-project/proa/internal/node/static"
+	"github.com/proa-project/proa/internal/node/volume"
+)
+
+// makeStorage creates the provisioner of the built-in storage class.
+func (k *Kubelet) makeStorage() (err error) {
+	k.storage, err = localpath.New(localpath.Config{
+		Node: k.cfg.Cluster.Node, Root: k.cfg.Layout.Storage(), Client: k.cfg.Kube.Client, Informers: k.cfg.Kube.Informers,
+		Recorder: k.cfg.Kube.Recorder(provisioner.Provisioner, k.cfg.Cluster.Node), InUse: k.Volumes.InUse, Log: k.cfg.Log,
+	})
+	return err
+}
+
+func (k *Kubelet) makeVolumes() (err error) {
+	k.csi, err = csi.New(csi.Config{
+		Node: k.cfg.Cluster.Node, Plugins: k.cfg.Layout.Plugins(), Pods: k.cfg.Layout.Pods(), Kubelet: k.paths.Kubelet,
+		Client: k.cfg.Kube.Client, Events: k.recorder, Log: k.cfg.Log,
+	})
+	if err != nil {
+		return err
+	}
+	k.Volumes, err = volume.New(volume.Config{
+		Root: k.cfg.Layout.Pods(), Storage: k.cfg.Layout.Storage(), Client: k.cfg.Kube.Client, Allocatable: k.Registrar.Allocatable,
+		RecursiveReadOnly: func(string) bool { return true }, CSI: k.csi, Node: k.Registrar.Node, Log: k.cfg.Log,
+		Claims: &expansion.Claims{Node: k.cfg.Cluster.Node, Client: k.cfg.Kube.Client, Events: k.recorder},
+	})
+	return err
+}
+
+func (k *Kubelet) makeAgent() error {
+	probes, err := probe.New(probe.Config{Executor: k.cfg.Runtime.Containers, Options: probe.Options{Eager: true}, Attempted: k.metrics.ProbeAttempted, Log: k.cfg.Log})
+	if err != nil {
+		return err
+	}
+	if k.cgroups, err = cgroup.Open("/sys/fs/cgroup", k.cfg.Layout.Cgroup()+"/kubepods"); err != nil {
+		return err
+	}
+	k.cgroups.LimitPIDs(k.cfg.Settings.PodPIDs)
+	if k.cfg.Settings.Limits.NoCPUQuota {
+		k.cgroups.IgnoreCPULimits()
+	}
+	k.admitter = &admission.Admitter{ShuttingDown: k.Shutdown.Active, Sysctls: k.cfg.Settings.Sysctls, Devices: k.devices}
+	addrs := toStrings(k.cfg.Cluster.NodeAddrs())
+	k.Agent, err = node.New(node.Config{
+		NodeName:       k.cfg.Cluster.Node,
+		Client:         k.cfg.Kube.Client,
+		Informers:      k.cfg.Kube.Informers,
+		Runtime:        k.cfg.Runtime.Containers,
+		Images:         k.cfg.Runtime.Images,
+		Volumes:        k.Volumes,
+		Probes:         prober{Runner: probes, Metrics: k.metrics},
+		Cgroups:        k.cgroups,
+		StaticPods:     static.NewSource(k.staticPodConfig()),
+		MirrorPods:     &static.MirrorPods{Client: k.cfg.Kube.Client, Node: k.Registrar.Node},
+		Node:           k.Registrar.Node,
+		LocalNode:      k.Registrar.LocalNode,
+		HostIPs:        func() []string { return addrs },
+		DataDir:        k.cfg.Layout.Data,
+		SeccompDir:     k.cfg.SeccompDir,
+		ResolvConf:     k.cfg.Settings.ResolvConf,
+		ClusterDomain:  k.cfg.Settings.ClusterDomain,
+		ClusterDNS:     k.clusterDNS(),
+		Policy:         k.cfg.Settings.Policy,
+		Limits:         k.cfg.Settings.Limits,
+		IDsPerPod:      k.cfg.Settings.IDsPerPod,
+		ExtraAdmission: k.admitter.Admit,
+		DevicePlugins:  k.devices,
+		Claims:         k.claims,
+		Metrics:        k.metrics,
+		Clock:          k.cfg.Kube.Clock,
+		Log:            k.cfg.Log,
+
+		CredentialProviders: k.cfg.CredentialProviders,
+		ImagePolicy:         k.cfg.Settings.ImagePolicy,
+	})
+	return err
+}
+
+// clusterDNS returns the DNS servers for pods: those in the settings, or the cluster's.
+func (k *Kubelet) clusterDNS() []string {
+	if len(k.cfg.Settings.ClusterDNS) > 0 {
+		return k.cfg.Settings.ClusterDNS
+	}
+	return toStrings(k.cfg.Cluster.DNSAddrs()[:1]) // one DNS address suffices: it serves the records of both IP families
+}
+
+// staticPodConfig returns the configuration of the static pod sources.
+func (k *Kubelet) staticPodConfig() static.Config {
+	c := k.cfg.Settings.Static
+	c.NodeName, c.Rules, c.Log = k.cfg.Cluster.Node, k.cfg.StaticPodRules, k.cfg.Log
+	c.Cache = filepath.Join(k.cfg.Layout.Node(), "manifests.json")
+	c.Event = func(reason, message string) { k.nodeEvent(v1.EventTypeWarning, reason, message) }
+	if !k.cfg.DefaultStaticPods && k.cfg.Settings.Configuration.StaticPodPath == "" {
+		c.Path = ""
+	}
+	return c
+}
+
+// statusFlushTimeout limits the wait for the API server to receive a pod's last status.
+const statusFlushTimeout = 5 * time.Second
+
+func (k *Kubelet) makeShutdown() (err error) {
+	k.Shutdown, err = shutdown.New(shutdown.Config{
+		Steps: k.cfg.Settings.Shutdown,
+		Pods:  func() []*v1.Pod { return k.Agent.Pods() },
+		Evict: func(pod *v1.Pod, grace time.Duration) {
+			k.Agent.Evict(pod.UID, shutdown.Reason, shutdown.Message, grace)
+		},
+		SetProblem: func(err error) { k.Registrar.SetProblem("shutdown", err) },
+		AwaitStatus: func(ctx context.Context, uid types.UID) {
+			ctx, cancel := context.WithTimeout(ctx, statusFlushTimeout)
+			defer cancel()
+			if err := k.Agent.FlushStatus(ctx, uid); err != nil {
+				k.cfg.Log.Warn("Timed out sending a pod's final status", "podUID", uid, "err", err)
+			}
+		},
+		Clock: k.cfg.Kube.Clock, Log: k.cfg.Log,
+	})
+	return err
+}

@@ -1,0 +1,48 @@
+package kubelet
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/node/events"
+	"github.com/proa-project/proa/internal/node/register"
+)
+
+func (k *Kubelet) makeRegistrar() (err error) {
+	c := k.cfg.Settings.Register
+	c.Name = k.cfg.Cluster.Node
+	for _, a := range k.cfg.Cluster.NodeAddrs() {
+		c.Addresses = append(c.Addresses, v1.NodeAddress{Type: v1.NodeInternalIP, Address: a.String()})
+	}
+	c.Port = int32(k.cfg.Listener.Addr().(*net.TCPAddr).Port)
+	c.Version = version.Kubernetes + "+proa"
+	c.Pods = register.Pods{Max: k.cfg.PodCapacity, CIDRs: toStrings(k.cfg.Cluster.PodRanges())}
+	c.Labels, c.Annotations = k.cfg.Labels, k.cfg.Annotations
+	c.DataDir = k.cfg.Layout.Data
+	c.Client, c.Runtime, c.Images = k.cfg.Kube.Client, k.cfg.Runtime.Containers, k.cfg.Runtime.Images
+	c.Events = func(_ *v1.Node, reason, message string) { k.nodeEvent(v1.EventTypeNormal, reason, message) }
+	c.Log = k.cfg.Log
+	k.Registrar, err = register.New(c)
+	return err
+}
+
+// nodeEvent records an event about the node.
+func (k *Kubelet) nodeEvent(kind, reason, message string) {
+	k.recorder.Event(events.NodeReference(k.cfg.Cluster.Node, k.Registrar.Node()), kind, reason, message)
+}
+
+func toStrings[T fmt.Stringer](values []T) (out []string) {
+	for _, v := range values {
+		out = append(out, v.String())
+	}
+	return out
+}
+
+// SetPodRanges reports the node's new pod CIDRs and pod capacity.
+func (k *Kubelet) SetPodRanges(ranges []netip.Prefix, capacity int) {
+	k.Registrar.SetPods(register.Pods{Max: capacity, CIDRs: toStrings(ranges)})
+}

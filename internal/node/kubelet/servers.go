@@ -1,0 +1,79 @@
+package kubelet
+
+import (
+	"net/http"
+	"path/filepath"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/proa-project/proa/internal/node/httpapi"
+	"github.com/proa-project/proa/internal/node/metrics"
+	"github.com/proa-project/proa/internal/node/podresources"
+	"github.com/proa-project/proa/internal/node/podsapi"
+	"github.com/proa-project/proa/internal/node/stats"
+)
+
+func (k *Kubelet) makeStats() (err error) {
+	k.stats, err = stats.New(stats.Config{
+		NodeName: k.cfg.Cluster.Node, Runtime: k.cfg.Runtime.Containers, Images: k.cfg.Runtime.Images, Pods: k.Agent.Pods,
+		VolumePath: k.Volumes.Path, VolumePlugin: k.Volumes.Plugin, AgentMetrics: k.metrics.Agent,
+		DataDir: k.cfg.Layout.Data, ImagesDir: k.cfg.Layout.Images(), PodsDir: k.cfg.Layout.Pods(), LogsDir: k.cfg.Layout.PodLogs(), Log: k.cfg.Log,
+		ReadCgroup: k.cfg.ReadCgroup,
+		Cgroups:    stats.Cgroups{Pods: k.cfg.Layout.Cgroup() + "/kubepods", Runtime: k.cfg.Layout.Cgroup() + "/keeper", Misc: k.cfg.Settings.Configuration.SystemCgroups},
+	})
+	return err
+}
+
+func (k *Kubelet) makeHTTPServer() (err error) {
+	logs := ""
+	if k.cfg.Settings.LogFiles {
+		logs = k.cfg.Layout.Logs()
+	}
+	k.API, err = httpapi.New(httpapi.Config{
+		NodeName:     k.cfg.Cluster.Node,
+		ServingCert:  k.cfg.Certificates.ServingCert,
+		ClientCA:     k.cfg.Certificates.Pool,
+		Authenticate: httpapi.TokenReviews(k.cfg.Kube.Client),
+		Authorize:    httpapi.SubjectAccessReviews(k.cfg.Kube.Client),
+		Pods:         k.Agent,
+		Runtime:      k.cfg.Runtime.Containers,
+		Streams:      k.cfg.Runtime.Streams,
+		Stats:        k.stats.Summary,
+		Metrics:      k.metricsPages(),
+		Configz:      k.cfg.Settings.Configuration,
+		Flags:        k.cfg.Flags,
+		AddRoutes:    k.cfg.AddRoutes,
+		PodLogs:      k.cfg.Layout.PodLogs(),
+		NodeLogs:     logs,
+		LogQueries:   k.cfg.Settings.LogQueries,
+		Log:          k.cfg.Log,
+	})
+	return err
+}
+
+// metricsPages returns the handlers for the paths below /metrics.
+func (k *Kubelet) metricsPages() map[string]http.Handler {
+	return map[string]http.Handler{
+		"": k.stats.Agent(), "/resource": k.stats.Resource(), "/cadvisor": k.stats.CAdvisor(),
+		"/probes": promhttp.HandlerFor(k.metrics.Probes, promhttp.HandlerOpts{}), "/slis": metrics.Health(),
+	}
+}
+
+// makeLocalAPIs creates the servers of the pod resources API and the pods API, which listen on Unix sockets.
+func (k *Kubelet) makeLocalAPIs() (err error) {
+	k.resources, err = podresources.New(podresources.Config{
+		Socket: filepath.Join(k.paths.PodResources, "kubelet.sock"),
+		Pods:   k.Agent.Pods, Devices: k.devices, Claims: k.claims, Log: k.cfg.Log,
+	})
+	if err != nil {
+		return err
+	}
+	if err := k.metrics.Agent.Register(k.resources.Collector()); err != nil {
+		return err
+	}
+	k.podsAPI, err = podsapi.New(podsapi.Config{
+		Socket: filepath.Join(k.paths.PodsAPI, "pods-api.sock"),
+		Pods:   k.Agent, Metrics: k.metrics, Log: k.cfg.Log,
+	})
+	return err
+}

@@ -1,0 +1,172 @@
+// Package builtin assembles the built-in container runtime from the keeper, the image store and the CRI service, and
+// manages their lifetimes.
+package builtin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/layout"
+	"github.com/proa-project/proa/internal/config/version"
+	"github.com/proa-project/proa/internal/runtime/cri"
+	"github.com/proa-project/proa/internal/runtime/images"
+	"github.com/proa-project/proa/internal/runtime/keeper"
+	"github.com/proa-project/proa/internal/runtime/keeper/supervisor"
+)
+
+// Config configures the runtime.
+type Config struct {
+	Layout       layout.Layout
+	Images       images.Config
+	RuntimesFile string // path of the file that defines the runtime handlers
+	// Binaries returns the directory of the keeper and pause binaries.
+	Binaries func(layout.Layout) (string, error)
+	Progress func(stage string)
+	Log      *slog.Logger
+}
+
+// Runtime holds the parts of the container runtime. The zero value is an unopened runtime, on which Shutdown and Close do
+// nothing. Only KeeperPID and Service may be called concurrently with Open and Serve.
+type Runtime struct {
+	Images *images.Store // set by Open
+
+	cfg       Config
+	keeper    *keeper.Client
+	keeperPID atomic.Int64
+	service   atomic.Pointer[cri.Service]
+}
+
+// Open concurrently starts the keeper and opens the image store. The caller must call Close even if Open fails.
+func (r *Runtime) Open(ctx context.Context, c Config) error {
+	r.cfg = c
+	var g errgroup.Group
+	g.Go(func() error { return r.openKeeper(ctx) })
+	g.Go(func() error { return r.openImages(ctx) })
+	return g.Wait()
+}
+
+func (r *Runtime) openKeeper(ctx context.Context) error {
+	dir, err := r.cfg.Binaries(r.cfg.Layout)
+	if err != nil {
+		return err
+	}
+	if r.keeper, err = supervisor.Open(ctx, r.cfg.Layout, dir); err != nil {
+		return err
+	}
+	v, err := r.keeper.Version(ctx)
+	if err != nil {
+		return fmt.Errorf("keeper: %w", err)
+	}
+	r.keeperPID.Store(int64(v.PID))
+	return nil
+}
+
+func (r *Runtime) openImages(ctx context.Context) (err error) {
+	r.Images, err = images.Open(ctx, r.cfg.Images)
+	if err != nil {
+		return err
+	}
+	if err := r.Images.Follow(ctx); err != nil && ctx.Err() == nil {
+		r.cfg.Log.Warn("Failed to get the server's imported images", "err", err)
+	}
+	err = r.Images.ImportDir(ctx, r.cfg.Layout.ImageArchives(), func(name string) { r.cfg.Progress("Importing images from " + name) })
+	if err != nil && ctx.Err() == nil {
+		r.cfg.Log.Warn("Failed to import images from an archive", "err", err)
+	}
+	return ctx.Err()
+}
+
+// Network is the network to which the runtime attaches pods.
+type Network interface {
+	cri.Network
+	// Recover cleans up after the previous run. Serve calls it in the background once the CRI service exists.
+	Recover(context.Context)
+}
+
+// Serve creates the CRI service, serves it and the image store on their sockets, and returns the CRI image service.
+// It calls listening, which may be nil, when clients can connect.
+func (r *Runtime) Serve(ctx context.Context, components *errgroup.Group, network Network, listening func()) (*images.CRIServer, error) {
+	handlers, err := config.RuntimeHandlers(r.cfg.RuntimesFile)
+	if err != nil {
+		return nil, err
+	}
+	libcontainer, err := config.LibcontainerOnly(r.cfg.RuntimesFile)
+	if err != nil {
+		return nil, err
+	}
+	service, err := cri.New(ctx, cri.Config{
+		Keeper: r.keeper, Images: imageAdapter{Store: r.Images}, Network: network,
+		StateDir: filepath.Join(r.cfg.Layout.Run, "cri"), ContainersDir: filepath.Join(r.cfg.Layout.Run, "containers"),
+		LayersDir: r.Images.ContainersDir(), Handlers: handlers, Libcontainer: libcontainer,
+		CgroupParent: r.cfg.Layout.Cgroup() + "/cri", Version: version.Proa, Log: r.cfg.Log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	r.service.Store(service)
+	components.Go(func() error { network.Recover(ctx); return nil })
+	store := images.NewCRIServer(r.Images)
+	components.Go(func() error { return service.Serve(ctx, r.cfg.Layout.CRI(), store, listening) })
+	components.Go(func() error { return images.Serve(ctx, r.Images, r.cfg.Layout.ImagesSocket()) })
+	return store, nil
+}
+
+// SuperviseKeeper restarts the keeper whenever it exits, until ctx is cancelled.
+func (r *Runtime) SuperviseKeeper(ctx context.Context) error {
+	dir, err := r.cfg.Binaries(r.cfg.Layout)
+	if err != nil {
+		return err
+	}
+	supervisor.Run(ctx, r.cfg.Layout, dir, func(pid int) { r.keeperPID.Store(int64(pid)) }, r.cfg.Log)
+	return nil
+}
+
+// keeperShutdownTimeout bounds the wait for the keeper to stop the remaining containers.
+const keeperShutdownTimeout = 10 * time.Second
+
+// Shutdown stops the keeper and all containers.
+func (r *Runtime) Shutdown(ctx context.Context) error {
+	if r.keeper == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, keeperShutdownTimeout)
+	defer cancel()
+	return r.keeper.Shutdown(ctx, true)
+}
+
+// Close closes the parts that were opened. The keeper and the containers keep running.
+func (r *Runtime) Close() error {
+	var failed []error
+	if service := r.Service(); service != nil {
+		failed = append(failed, service.Close())
+	}
+	if r.Images != nil {
+		failed = append(failed, r.Images.Close())
+	}
+	if r.keeper != nil {
+		failed = append(failed, r.keeper.Close())
+	}
+	return errors.Join(failed...)
+}
+
+// Service returns the CRI service, or nil before Serve has created it.
+func (r *Runtime) Service() *cri.Service { return r.service.Load() }
+
+// KeeperPID returns the PID of the current keeper, or 0 before it has started.
+func (r *Runtime) KeeperPID() int { return int(r.keeperPID.Load()) }
+
+// PullProgress describes the running pull of an image, if there is one.
+func (r *Runtime) PullProgress(image string) (text string, pulling bool) {
+	if progress, ok := r.Images.PullProgress(image); ok {
+		return progress.String(), true
+	}
+	return "", false
+}
