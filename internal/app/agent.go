@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/kubeclient"
 )
 
-// startAgent starts a node whose control plane is on other hosts. The results of joining are on disk,
+// startAgent starts a node whose control plane is on other hosts. The credentials from joining are stored on disk,
 // so the node starts and its pods keep running while the servers are unreachable.
 func (s *system) startAgent(ctx context.Context, components *errgroup.Group) (err error) {
 	began := time.Now()

@@ -23,8 +23,8 @@ import (
 // leaseWork maps each leader election Lease to the name of its component in safe mode.
 var leaseWork = map[string]string{kubeclient.Scheduler: safemode.Scheduler, kubeclient.ControllerManager: safemode.Controllers}
 
-// elect runs a component while this server holds the named Lease. start creates the component with dedicated informers
-// and starts it in the group.
+// elect runs a component while this server holds the named Lease. The start function creates the component with
+// dedicated informers and starts it in the group.
 func (s *system) elect(ctx context.Context, components *errgroup.Group, lease string, start election.StartFunc) error {
 	client, err := kubernetes.NewForConfig(s.controlPlane.api.get().LoopbackConfig())
 	if err != nil {

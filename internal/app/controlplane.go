@@ -34,7 +34,7 @@ func (s *system) startAPI(ctx context.Context, components *errgroup.Group) error
 	if listener == nil {
 		var err error
 		if listener, err = net.Listen("tcp", ":"+strconv.Itoa(s.cluster.APIPort)); err != nil {
-			return fmt.Errorf("API server: %w; stop what listens there, or name another port with --api-port", err)
+			return fmt.Errorf("API server: %w; stop the process that uses the port, or name another port with --api-port", err)
 		}
 	}
 	creds := s.controlPlane.credentials.get()

@@ -47,7 +47,7 @@ func (s *system) problem(ctx context.Context) error {
 func (s *system) waitingFor() string {
 	what := "Waiting for the node to become Ready"
 	if s.role == RoleAgent {
-		what += ", by the server at " + s.cluster.Server
+		what += ", using the server at " + s.cluster.Server
 	}
 	if s.config.CRISocket != "" {
 		what += ", on the container runtime at " + s.config.CRISocket

@@ -40,7 +40,7 @@ func (s *system) startServer(ctx context.Context, components *errgroup.Group, be
 		return err
 	}
 	s.log.Info("Node is ready", "after", time.Since(began))
-	if err := s.await(ctx, s.controlPlane.api.get().Bootstrapped()); err != nil { // usually done already
+	if err := s.await(ctx, s.controlPlane.api.get().Bootstrapped()); err != nil { // bootstrapping has usually finished by now
 		return err
 	}
 	if err := s.takePart(ctx, components); err != nil {

@@ -74,11 +74,11 @@ type controlPlaneSlots struct {
 
 // nodeSlots are used by roles with a node.
 type nodeSlots struct {
-	// Inputs, which are set before any of the components starts.
+	// These fields are set before any of the components starts.
 	settings            *settings.Settings
 	credentialProviders execute.CredentialProviders
 	primary             bool         // see host.ClaimPrimary
-	listener            net.Listener // of the node's HTTPS server
+	listener            net.Listener // listener of the node's HTTPS server
 
 	member  slot[join.Member] // only for RoleAgent
 	kubelet slot[kubelet.Kubelet]

@@ -20,7 +20,7 @@ type PodNetwork struct {
 	BuiltIn   *podnet.Network
 	Plugins   *cni.Network
 	ByPlugins bool
-	Policies  *policy.Controller // nil where the runtime runs alone
+	Policies  *policy.Controller // nil if the runtime runs without a node
 }
 
 var _ cri.Network = PodNetwork{}
@@ -116,7 +116,7 @@ func AttachedPods(ctx context.Context, runtime *cri.Service) (all []policy.Attac
 		if err != nil {
 			return nil, err
 		}
-		if addrs := addrsOf(r.Status.GetNetwork()); len(addrs) > 0 { // none in the node's network
+		if addrs := addrsOf(r.Status.GetNetwork()); len(addrs) > 0 { // hostNetwork pods have no addresses
 			m := sandbox.Metadata
 			all = append(all, policy.Attachment{
 				Sandbox: sandbox.Id, ID: m.Uid, Namespace: m.Namespace, Name: m.Name, Labels: sandbox.Labels, Addrs: addrs,

@@ -42,7 +42,7 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	}
 	detach := cni.PrepareDetach(l.CNI())
 	if err := stopKeeper(ctx, l); err != nil {
-		slog.Warn("The keeper did not end in order; its processes are ended one by one", "err", err)
+		slog.Warn("The keeper did not stop gracefully; killing its processes", "err", err)
 	}
 	if err := detach(ctx); err != nil {
 		slog.Warn("The CNI plugins did not release the network of all pods", "err", err)
@@ -59,18 +59,18 @@ func Run(ctx context.Context, l layout.Layout, purge bool) error {
 	if err != nil {
 		return err // never delete files below a remaining mount
 	}
-	if err := tree.Remove(l.Run); err != nil { // it does not enter a mount that is left
+	if err := tree.Remove(l.Run); err != nil { // tree.Remove does not descend into remaining mounts
 		return err
 	}
-	_ = os.Remove(filepath.Dir(l.Run)) // succeeds for the last cluster of the host
+	_ = os.Remove(filepath.Dir(l.Run)) // succeeds only if no other cluster has a run directory
 	if purge {
 		return errors.Join(removeData(ctx, l), host.Forget(l))
 	}
 	return nil
 }
 
-// stopKeeper sends SIGTERM to all containers, waits for up to cleanupGracePeriod, and has
-// the keeper kill the others and exit.
+// stopKeeper sends SIGTERM to all containers, waits for up to cleanupGracePeriod, and tells the keeper to kill the
+// remaining containers and exit.
 func stopKeeper(ctx context.Context, l layout.Layout) error {
 	client, err := keeper.Dial(ctx, l.KeeperSocket())
 	if err != nil {

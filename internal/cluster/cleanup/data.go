@@ -20,17 +20,17 @@ import (
 	"github.com/proa-project/proa/internal/sys/tree"
 )
 
-// unmountData removes what the node and its pods have mounted in the data directory: everything inside the directories
+// unmountData unmounts the mounts of the node and its pods in the data directory: everything inside the directories
 // of pods, CSI drivers and volumes. Any other mount is the user's, as are all mounts in a directory that proa never used.
 func unmountData(l layout.Layout) error {
 	foreign, err := l.ForeignFiles()
 	if err != nil || !l.Used() {
 		return err
 	}
-	// First, because it also unmounts the copies in /var/lib/kubelet.
+	// The host directories are removed first, because that also unmounts the propagated mounts in /var/lib/kubelet.
 	errs := []error{host.Dirs(l).Remove(), unmountBelow(l.Pods(), 1), unmountBelow(l.Plugins(), 1)}
 	if !slices.Contains(foreign, filepath.Base(l.Storage())) {
-		entries, _ := os.ReadDir(l.Storage()) // it is missing until there is a volume
+		entries, _ := os.ReadDir(l.Storage()) // the directory does not exist until the first volume is created
 		for _, e := range entries {
 			if strings.HasPrefix(e.Name(), "pvc-") {
 				errs = append(errs, unmountBelow(filepath.Join(l.Storage(), e.Name()), 1))
@@ -40,7 +40,8 @@ func unmountData(l layout.Layout) error {
 	return errors.Join(errs...)
 }
 
-// CheckPurge returns an error if the data directory is evidently something else.
+// CheckPurge returns an error if the data directory has unknown files and no marker file, and so does not belong to a
+// cluster.
 func CheckPurge(l layout.Layout) error {
 	unknown, err := l.UnknownFiles()
 	if _, markerErr := os.Stat(l.Marker()); markerErr == nil || len(unknown) == 0 {
@@ -83,7 +84,7 @@ func removeData(ctx context.Context, l layout.Layout) error {
 	return errors.Join(tree.Purge(l.Marker()), RemoveEmpty(l.Data))
 }
 
-// ownPaths returns the entries of the data directory that are proa's, without the marker.
+// ownPaths returns the entries of the data directory that proa created, except the marker file.
 func ownPaths(l layout.Layout) (paths []string, err error) {
 	if !l.Used() {
 		if l.HasImageStore() {
@@ -104,9 +105,9 @@ func ownPaths(l layout.Layout) (paths []string, err error) {
 	return paths, err
 }
 
-// withoutMounts decides what happens to the mounts at and below paths. A disk mounted at a directory that only proa
-// writes to is emptied. On a disk mounted for volumes, only the volumes are deleted. Other disks are left unchanged. A
-// deeper mount is an error: it may be a directory of the host or a remote volume.
+// withoutMounts returns the paths to delete, given the mounts at and below them. A disk mounted at a directory that
+// only proa writes to is emptied. On a disk mounted for volumes, only the volumes are deleted. Other disks are left
+// unchanged. A deeper mount is an error: it may be a directory of the host or a remote volume.
 func withoutMounts(l layout.Layout, paths []string, mounted []*mountinfo.Info) (remove []string, err error) {
 	for _, path := range paths {
 		isMount := slices.ContainsFunc(mounted, func(m *mountinfo.Info) bool { return m.Mountpoint == path })
@@ -133,15 +134,15 @@ func withoutMounts(l layout.Layout, paths []string, mounted []*mountinfo.Info) (
 	return remove, nil
 }
 
-// RemoveEmpty removes a data directory if it is empty and no mount point of the user. It first unmounts the file system
-// of an ephemeral cluster.
+// RemoveEmpty removes a data directory if it is empty and the user has not mounted a file system on it. It first
+// unmounts the file system of an ephemeral cluster.
 func RemoveEmpty(dir string) error {
 	ephemeral, err := isEphemeral(dir)
 	if err != nil {
 		return err
 	}
 	if ephemeral {
-		if err := unix.Unmount(dir, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH); err != nil { // the lock keeps it busy
+		if err := unix.Unmount(dir, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH); err != nil { // lazy, because the open cluster lock keeps the mount busy
 			return fmt.Errorf("unmount %s: %w", dir, err)
 		}
 	}

@@ -29,7 +29,7 @@ func unmountBelow(dir string, depth int) error {
 		if errors.Is(err, unix.EBUSY) {
 			err = unix.Unmount(m.Mountpoint, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH)
 		}
-		if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) { // unmounted together with its parent
+		if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) { // these errors mean that the mount is already gone
 			failed = append(failed, fmt.Errorf("unmount %s: %w", m.Mountpoint, err))
 		}
 	}

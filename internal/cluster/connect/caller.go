@@ -18,7 +18,7 @@ import (
 )
 
 // AsCaller connects to a cluster on this host with its context in the caller's kubeconfig files, for a user who may not
-// open the control socket. It prefers the current context, and never uses that of another cluster.
+// open the control socket. It prefers the current context, and never uses another cluster's context.
 func AsCaller(files []string, l layout.Layout) (*Cluster, error) {
 	if datadir.NeedsRoot(l) && !fspath.Exists(l.Control()) { // every user can see the socket of a running server
 		return nil, control.ErrNotRunning
@@ -35,7 +35,7 @@ func AsCaller(files []string, l layout.Layout) (*Cluster, error) {
 	return FromConfig(config)
 }
 
-// HostStatus returns the status of the node that runs on this host in l, through the API server.
+// HostStatus returns the status of this host's node with the data directory l, through the API server.
 func (a *Cluster) HostStatus(ctx context.Context, l layout.Layout) (control.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*Timeout)
 	defer cancel()
@@ -51,7 +51,7 @@ func (a *Cluster) HostStatus(ctx context.Context, l layout.Layout) (control.Stat
 		status, err := a.Node(name).Status(ctx)
 		if err == nil && status.DataDir == l.Data {
 			found <- status
-			cancel() // other nodes may be stopped
+			cancel() // do not wait for the other nodes, which may be stopped
 		}
 		return status, err
 	})

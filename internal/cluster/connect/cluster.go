@@ -30,11 +30,11 @@ type Cluster struct {
 	server    *url.URL
 
 	LocalStatus control.Status  // zero unless this host's node is used
-	LocalNode   *control.Client // of that node
+	LocalNode   *control.Client // client of this host's node; nil unless that node is used
 }
 
-// Local connects through the process that runs on this host. If that is a server and it is
-// down, another server of the cluster is used.
+// Local connects through the process that runs on this host. If this host is a server whose process is not running,
+// another server of the cluster is used.
 func Local(ctx context.Context, l layout.Layout) (*Cluster, error) {
 	local := control.Dial(l.Control())
 	status, err := local.Status(ctx)
@@ -103,7 +103,7 @@ func (a *Cluster) Node(name string) *control.Client {
 	return control.Through(a.Proxy(name, ""))
 }
 
-// Proxy returns a transport that sends requests to a node's HTTPS server, below a path.
+// Proxy returns a transport that sends requests to a node's HTTPS server, with the given path prefix.
 func (a *Cluster) Proxy(node, below string) http.RoundTripper {
 	base := *a.server
 	base.Path = path.Join("/", base.Path, "api/v1/nodes", node, "proxy", below)

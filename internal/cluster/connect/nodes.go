@@ -26,7 +26,8 @@ func (a *Cluster) NodeNames(ctx context.Context) (names []string, err error) {
 // parallelNodes is how many nodes a command works on at a time.
 const parallelNodes = 32
 
-// OnNodes calls do concurrently for all nodes, even if some fail. It returns a result and an error per node, in order.
+// OnNodes calls the function concurrently for all nodes, even if some fail. It returns a result and an error per node,
+// in order.
 func OnNodes[T any](nodes []string, do func(node string) (T, error)) ([]T, []error) {
 	results, errs := make([]T, len(nodes)), make([]error, len(nodes))
 	var g errgroup.Group

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// ErrOldServer means that the running server is of a release without revocable credentials and key rotation.
+// ErrOldServer means that the running server is an older release that lacks revocable credentials and key rotation.
 var ErrOldServer = errors.New("the running server is an older release: restart it first")
 
 var errNoQuorum = errors.New("etcd does not respond; `proa status` shows whether the cluster has a quorum")

@@ -27,7 +27,7 @@ func HandleBackup(mux *http.ServeMux, backup func(ctx context.Context, w io.Writ
 	})
 }
 
-// Backup writes a backup of the running cluster to w, with the data of volumes if wanted.
+// Backup writes a backup of the running cluster to w, including volume data if volumes is true.
 func (c *Client) Backup(ctx context.Context, w io.Writer, volumes bool) error {
 	resp, err := c.do(ctx, http.MethodGet, "/backup?volumes="+strconv.FormatBool(volumes))
 	if err != nil {

@@ -29,7 +29,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
-// Status of a server, as `proa status -o json` prints it.
+// Status is the state of a server, as `proa status -o json` prints it.
 type Status struct {
 	Running    bool   `json:"running"`
 	Ready      bool   `json:"ready"`           // the node is Ready
@@ -38,27 +38,27 @@ type Status struct {
 	KeeperPID  int    `json:"keeperPid,omitempty"`
 	Node       string `json:"node,omitempty"`
 	APIServer  string `json:"apiServer,omitempty"`  // URL
-	Kubeconfig string `json:"kubeconfig,omitempty"` // the administrator's; none on a node without the control plane
+	Kubeconfig string `json:"kubeconfig,omitempty"` // path of the admin kubeconfig; empty on an agent
 	// Servers lists the names of the cluster's servers; only a server reports it. The API needs at least Quorum of
 	// them.
 	Servers []string `json:"servers,omitempty"`
 	Quorum  int      `json:"quorum,omitempty"`
-	// Members has the health of each server, if there are several with embedded etcd.
+	// Members has the health of each server, if the cluster has several servers and uses the embedded etcd.
 	Members   []Member `json:"members,omitempty"`
 	NoQuorum  bool     `json:"noQuorum,omitempty"` // this server rejects writes
 	DataDir   string   `json:"dataDir"`
 	CRISocket string   `json:"criSocket,omitempty"`
-	Proxy     string   `json:"proxy,omitempty"` // a description, without credentials
+	Proxy     string   `json:"proxy,omitempty"` // the HTTP proxy setting, without credentials
 	Version   string   `json:"version"`
 	Expiry    Expiry   `json:"expiry,omitzero"`
-	Problem   string   `json:"problem,omitempty"` // keeps a running cluster from doing its work, such as a full disk
+	Problem   string   `json:"problem,omitempty"` // why the running cluster does not work, such as a full disk
 
 	Registry        string `json:"registry,omitempty"`        // HOST:PORT of the image registry that this server hosts
-	RegistryProblem string `json:"registryProblem,omitempty"` // keeps it from starting
+	RegistryProblem string `json:"registryProblem,omitempty"` // why the registry failed to start
 
 	Localhost []Forward `json:"localhost,omitempty"` // the ports of LoadBalancer Services
-	SafeMode  *SafeMode `json:"safeMode,omitempty"`  // Problem describes it too
-	// NotOnLocalhost has the reason for each Service (namespace/name) with a port that is not in Localhost.
+	SafeMode  *SafeMode `json:"safeMode,omitempty"`  // set in safe mode, which Problem also reports
+	// NotOnLocalhost maps a Service (namespace/name) to the reason why one of its ports is not served on localhost.
 	NotOnLocalhost map[string]string `json:"notOnLocalhost,omitempty"`
 }
 
@@ -82,7 +82,7 @@ var ErrNotRunning = errors.New("proa is not running")
 // ErrNotRoot is returned when the caller may not open the socket.
 var ErrNotRoot = errors.New("only root may use the control socket: run it again with sudo")
 
-// ImageStorePath is where the node's HTTPS server has the API of the image store.
+// ImageStorePath is the URL path of the image store API on the node's HTTPS server.
 const ImageStorePath = "/imagestore"
 
 // HandleStatus adds GET /status to mux.
@@ -121,7 +121,7 @@ func Serve(ctx context.Context, socket string, mux *http.ServeMux, status func()
 // Client is a client of one server's control API.
 type Client struct {
 	http   *http.Client
-	remote bool // errors say nothing about whether the server runs
+	remote bool // if set, connection errors are not converted to ErrNotRunning
 }
 
 // Dial returns a client that opens a new connection for each request.
@@ -193,7 +193,7 @@ func (c *Client) send(ctx context.Context, method, path string, body io.Reader) 
 	case dialing && !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	}
-	return nil, ErrNotRunning // no listener, or it exited during the request
+	return nil, ErrNotRunning // nothing listens on the socket, or the server exited during the request
 }
 
 // post sends a POST request and returns the response body. The body of a non-200 response becomes the error.

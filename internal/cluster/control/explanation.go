@@ -36,7 +36,7 @@ type Wait struct {
 	For     string    `json:"for"`
 	Since   time.Time `json:"since,omitzero"`
 	Until   time.Time `json:"until,omitzero"`
-	Hint    string    `json:"hint,omitempty"` // remedy
+	Hint    string    `json:"hint,omitempty"` // suggested fix
 }
 
 // Probe is the current result of a probe of a running container.
@@ -44,7 +44,7 @@ type Probe struct {
 	Container string    `json:"container"`
 	Kind      string    `json:"kind"`              // Startup, Liveness, Readiness
 	Verdict   string    `json:"verdict,omitempty"` // Success or Failure; "" before the first result
-	Output    string    `json:"output,omitempty"`  // of the last reported attempt
+	Output    string    `json:"output,omitempty"`  // output of the last reported attempt
 	Run       int       `json:"run,omitempty"`     // attempts in a row with this outcome
 	Threshold int       `json:"threshold,omitempty"`
 	At        time.Time `json:"at,omitzero"`
@@ -61,7 +61,7 @@ type Entry struct {
 
 // Span is a period that the pod or one of its containers spent in a state.
 type Span struct {
-	Lane   string    `json:"lane,omitempty"` // container; "" is the pod
+	Lane   string    `json:"lane,omitempty"` // container name, or "" for the pod itself
 	Kind   string    `json:"kind"`           // phase, pull, start, run, ready, backOff, …
 	ID     string    `json:"id"`
 	From   time.Time `json:"from"`
@@ -75,7 +75,7 @@ func HandleWhy[E any](mux *http.ServeMux, explain func(namespace, name string) [
 	handlePodQuery(mux, "/why", func(_ context.Context, namespace, name string) []E { return explain(namespace, name) })
 }
 
-// Why returns what the node knows about the pods of a name, including those that were
+// Why returns the node's explanations for all pods with the given name, including pods that were
 // deleted within the last hour.
 func (c *Client) Why(ctx context.Context, namespace, name string) ([]Explanation, error) {
 	return queryPod[[]Explanation](ctx, c, "/why", namespace, name)

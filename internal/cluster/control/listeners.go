@@ -6,7 +6,8 @@ import (
 	"net/netip"
 )
 
-// Listeners holds the addresses on which a pod listens, by protocol ("TCP" or "UDP"). A protocol without a key is unknown.
+// Listeners holds the addresses on which a pod listens, by protocol ("TCP" or "UDP"). A missing key means that the
+// protocol's listeners are unknown.
 type Listeners map[string][]netip.AddrPort
 
 // HandleListeners adds GET /listeners to mux.

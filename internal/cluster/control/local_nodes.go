@@ -18,18 +18,18 @@ type LocalNodes interface {
 	Remove(ctx context.Context, r NodeRemoval) (deleted []NodeVolume, err error)
 }
 
-// NodeSpec has the settings in which local nodes differ, in the syntax of the flags.
+// NodeSpec holds the per-node settings of a local node, in command-line flag syntax.
 type NodeSpec struct {
-	Name    string   `json:"name"` // "" = the next free one
+	Name    string   `json:"name"` // "" selects the next free worker-N name
 	Labels  []string `json:"labels,omitempty"`
 	Taints  []string `json:"taints,omitempty"`
-	MaxPods int      `json:"maxPods,omitempty"` // 0 = as on the server
+	MaxPods int      `json:"maxPods,omitempty"` // 0 uses the server's value
 }
 
 // NodeState is the state of a local node's process.
 type NodeState string
 
-// The states of a local node. A failed one is started again after a backoff.
+// The states of a local node. A failed node is restarted after a backoff.
 const (
 	NodeStarting NodeState = "starting"
 	NodeRunning  NodeState = "running"
@@ -40,18 +40,18 @@ const (
 // LocalNode is a node on this host, as `proa node list -o json` prints it.
 type LocalNode struct {
 	Name    string    `json:"name"`
-	Server  bool      `json:"server"` // it is the server's own node
+	Server  bool      `json:"server"` // whether this is the server's own node
 	State   NodeState `json:"state"`
-	Address string    `json:"address,omitempty"` // at which the host reaches it
+	Address string    `json:"address,omitempty"` // the node's IP address, as seen from the host
 	PID     int       `json:"pid,omitempty"`
 	DataDir string    `json:"dataDir"`
-	Problem string    `json:"problem,omitempty"` // why it has failed
+	Problem string    `json:"problem,omitempty"` // why the node failed to start
 }
 
 // NodeRemoval asks for a local node to be removed.
 type NodeRemoval struct {
 	Name          string `json:"name"`
-	DeleteVolumes bool   `json:"deleteVolumes"` // otherwise a node with volumes stays
+	DeleteVolumes bool   `json:"deleteVolumes"` // if false, removing a node that has volumes fails
 }
 
 // NodeVolume is a local-path volume of a local node.

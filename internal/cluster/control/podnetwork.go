@@ -32,7 +32,7 @@ func (c *Client) CheckPodNetwork(ctx context.Context) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusNotFound {
-		return nil // a server of an older version
+		return nil // older servers do not have this route
 	}
 	var result networkProblem
 	if err := json.NewDecoder(resp.Body).Decode(&result); err != nil {

@@ -16,8 +16,8 @@ func HandleRejections[R any](mux *http.ServeMux, rejections func(ctx context.Con
 	handlePodQuery(mux, "/refusals", rejections)
 }
 
-// Rejections asks the scheduler why the pod fits on no node. The result is empty if it fits on
-// one, or if the scheduler runs elsewhere.
+// Rejections asks the scheduler why the pod fits on no node. The result is empty if the pod fits on some node, or if
+// the scheduler runs elsewhere.
 func (c *Client) Rejections(ctx context.Context, namespace, name string) ([]Rejection, error) {
 	return queryPod[[]Rejection](ctx, c, "/refusals", namespace, name)
 }

@@ -5,12 +5,12 @@ import (
 	"net/http"
 )
 
-// Member is a server of the cluster, as another one sees it.
+// Member is a server of the cluster, as seen by the server that reports the status.
 type Member struct {
 	Name      string `json:"name"`
 	Reachable bool   `json:"reachable"`
-	Leader    bool   `json:"leader,omitempty"`  // of etcd
-	Joining   bool   `json:"joining,omitempty"` // it has no vote yet
+	Leader    bool   `json:"leader,omitempty"`  // whether the server is the etcd leader
+	Joining   bool   `json:"joining,omitempty"` // the server is not yet a voting etcd member
 }
 
 // Spare returns how many more servers may fail before the quorum is lost. It is negative if the quorum is already lost.
@@ -24,7 +24,7 @@ func (s Status) Spare() int {
 	return voting - s.Quorum
 }
 
-// HandleServers adds POST /servers/settings, which returns what a new server needs, and POST
+// HandleServers adds POST /servers/settings, which returns the keys and settings for a joining server, and POST
 // /servers/leave, which takes this server out of the cluster's etcd.
 func HandleServers(mux *http.ServeMux, settings func(context.Context) ([]byte, error), leave func(context.Context) error) {
 	mux.HandleFunc("POST /servers/settings", func(w http.ResponseWriter, r *http.Request) {

@@ -10,7 +10,7 @@ import (
 
 // Shutdown holds the grace periods for terminating the node's pods. If zero, the node's settings apply.
 type Shutdown struct {
-	// Grace is the total; CriticalGrace is its last part, for pods of critical priority.
+	// Grace is the total grace period. CriticalGrace is the final part of Grace, reserved for critical pods.
 	Grace, CriticalGrace time.Duration
 }
 

@@ -45,7 +45,7 @@ func IsDefault(data string) bool {
 	if own == "" {
 		return false
 	}
-	l, err := layout.For(own) // a home may be behind a symbolic link
+	l, err := layout.For(own) // the home directory's path may contain a symbolic link
 	return err == nil && data == l.Data
 }
 
@@ -61,7 +61,7 @@ func Flag(dataDir string) string {
 	}
 }
 
-// NeedsRoot reports whether the cluster is one of the host's root, as opposed to a rootless one. The result is
+// NeedsRoot reports whether the cluster is run by the host's root user rather than rootless. The result is
 // meaningful only for unprivileged users.
 func NeedsRoot(l layout.Layout) bool {
 	if filepath.Dir(l.Run) == layout.RunDir || l.Data == layout.DefaultData {

@@ -17,7 +17,7 @@ const (
 	// NameEnv is the environment variable that selects a cluster by name.
 	NameEnv = "PROA_CLUSTER"
 
-	// namedSuffix turns a default data directory into the parent of the named ones.
+	// namedSuffix is appended to the default data directory to form the parent directory of named clusters.
 	namedSuffix = ".d"
 	// maxName keeps the paths of a rootless cluster's sockets within the kernel's limit of 107 bytes.
 	maxName = 32
@@ -33,7 +33,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// Parents returns the directories that contain named clusters, the one for new clusters first.
+// Parents returns the directories that contain named clusters. New clusters are created in the first directory.
 func Parents() []string {
 	if own := User(); own != "" {
 		return []string{own + namedSuffix, layout.DefaultData + namedSuffix}
@@ -66,7 +66,7 @@ func Names() (names []string) {
 }
 
 func namesIn(parent string) (names []string) {
-	entries, _ := os.ReadDir(parent) // it is missing until there is a named cluster
+	entries, _ := os.ReadDir(parent) // the directory does not exist until the first named cluster is created
 	for _, e := range entries {
 		if CheckName(e.Name()) == nil && e.Name() != DefaultName && !e.Type().IsRegular() {
 			names = append(names, e.Name())
@@ -77,7 +77,7 @@ func namesIn(parent string) (names []string) {
 
 // NameOf returns the name of the cluster in a data directory, which need not exist; "" if it has none.
 func NameOf(data string) string {
-	if l, _ := layout.For(layout.DefaultData); IsDefault(data) || data != "" && data == l.Data { // it may be a link to another disk
+	if l, _ := layout.For(layout.DefaultData); IsDefault(data) || data != "" && data == l.Data { // the default directory may be a symbolic link
 		return DefaultName
 	}
 	for _, parent := range Parents() {
@@ -88,7 +88,7 @@ func NameOf(data string) string {
 	return ""
 }
 
-// nameIn returns the entry of parent that resolves to data. It may be a symbolic link to another disk.
+// nameIn returns the entry of parent that resolves to the data directory. The entry may be a symbolic link to another disk.
 func nameIn(parent, data string) string {
 	for _, name := range append([]string{filepath.Base(data)}, namesIn(parent)...) {
 		if l, err := layout.For(filepath.Join(parent, name)); err == nil && l.Data == data && name != DefaultName && CheckName(name) == nil {

@@ -19,10 +19,10 @@ import (
 
 // Config describes an enclave.
 type Config struct {
-	Layout    layout.Layout  // its directories must exist
-	Hostname  string         // "" = the host's
+	Layout    layout.Layout  // the layout's directories must exist
+	Hostname  string         // "" keeps the host's name
 	Group     string         // enclaves of one group reach each other without NAT; "" = none
-	Avoid     []netip.Prefix // ranges that are used inside, or that the host will use later
+	Avoid     []netip.Prefix // ranges that the link's subnet must not overlap, although the host does not route them yet
 	HostPorts []uint16       // TCP ports of the host that its firewalls must open to the enclave
 }
 
@@ -32,7 +32,7 @@ type Enclave struct {
 	record
 }
 
-// record is what other processes need to maintain and remove the enclave.
+// record is the saved state that other processes need to maintain and remove the enclave.
 type record struct {
 	Subnet    netip.Prefix `json:"subnet"`
 	Group     string       `json:"group"`
@@ -72,7 +72,7 @@ func Ensure(c Config) (*Enclave, error) {
 	}
 	defer unlock()
 	e := &Enclave{layout: c.Layout}
-	if e.load() != nil { // missing, or cut short by a power failure
+	if e.load() != nil { // the record is missing, or was truncated by a power failure
 		e.record = record{}
 	}
 	e.Group, e.HostPorts = cmp.Or(c.Group, c.Layout.ID), c.HostPorts
@@ -89,7 +89,7 @@ func Ensure(c Config) (*Enclave, error) {
 	if err := filter.Sync(); err != nil {
 		slog.Warn("A firewall may block a network namespace", "dataDir", c.Layout.Data, "err", err)
 	}
-	if err := e.connect(); err != nil { // only now that the rules protect both sides
+	if err := e.connect(); err != nil { // the link comes up only after the firewall rules are installed
 		return nil, fmt.Errorf("configure link %s: %w", e.link(), err)
 	}
 	return e, e.save()
@@ -107,10 +107,10 @@ func Open(l layout.Layout) (*Enclave, error) {
 	return e, nil
 }
 
-// Remove deletes whatever exists of an enclave. Processes that still run in it lose their network.
+// Remove deletes an enclave, even a partially created one. Processes that still run in it lose their network.
 func Remove(l layout.Layout) error {
 	e := &Enclave{layout: l}
-	if err := e.load(); errors.Is(err, fs.ErrNotExist) { // it is written before the host's network is changed
+	if err := e.load(); errors.Is(err, fs.ErrNotExist) { // without a record, the host's network was never changed
 		return e.removeNamespaces()
 	}
 	detach := func() error { return errors.Join(e.removeLink(), packetfilter.Remove(l.ID)) }

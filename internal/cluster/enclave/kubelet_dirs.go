@@ -19,8 +19,8 @@ func (e *Enclave) coverKubeletDirs() error {
 	if err != nil || !fspath.Exists(hostdirs.PodLogs) || !fspath.Exists(hostdirs.ContainerLogs) {
 		return nil
 	}
-	for _, entry := range entries { // the mount table would still list them
-		_ = unix.Unmount(filepath.Join(hostdirs.Kubelet, entry.Name()), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // not all are mounts
+	for _, entry := range entries { // unmount first, since hidden mounts would stay in the mount table
+		_ = unix.Unmount(filepath.Join(hostdirs.Kubelet, entry.Name()), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // fails for entries that are not mount points
 	}
 	if err := unix.Mount("tmpfs", hostdirs.Kubelet, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755"); err != nil {
 		return fmt.Errorf("mount %s: %w", hostdirs.Kubelet, err)
@@ -36,7 +36,8 @@ func (e *Enclave) coverKubeletDirs() error {
 	return nil
 }
 
-// OwnsKubeletDirs reports whether the calling process has private kubelet directories, in which its node may mount its own.
+// OwnsKubeletDirs reports whether the calling process has private kubelet directories, so that its node can mount over
+// them without affecting the host.
 func (e *Enclave) OwnsKubeletDirs() bool {
 	return e.Inside() && sameFile(hostdirs.PodLogs, e.layout.PodLogs())
 }

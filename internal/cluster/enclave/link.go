@@ -27,10 +27,11 @@ const (
 // name prefix.
 func (e *Enclave) link() string { return nft.PodLinkPrefix(e.layout.ID) + e.layout.ID }
 
-// linkGroup returns the device group of the host's end, by which rules recognize the enclave's group.
+// linkGroup returns the device group of the host's end of the veth. Firewall rules use it to match enclaves of the same
+// group.
 func (e *Enclave) linkGroup() uint32 { return crc32.ChecksumIEEE([]byte(e.Group))>>2 | 1<<30 }
 
-// createLink chooses the subnet and creates the veth, which stays down. It keeps a link that has its address.
+// createLink chooses the subnet and creates the veth, which stays down. An existing veth with the right address is kept.
 func (e *Enclave) createLink(avoid []netip.Prefix) error {
 	if link, err := netlink.LinkByName(e.link()); err == nil && e.Subnet.IsValid() {
 		addrs, _ := netlink.AddrList(link, netlink.FAMILY_V4) // after an error, the link is replaced
@@ -132,7 +133,8 @@ func (e *Enclave) address(a netip.Addr) *netlink.Addr {
 	return &netlink.Addr{IPNet: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(subnetBits, 32)}}
 }
 
-// hardwareAddr returns a locally administered address for a link end. Without one, udev would assign another later.
+// hardwareAddr returns a locally administered MAC address for one end of the veth. Unless the address is set
+// explicitly, udev changes it later.
 func hardwareAddr(a netip.Addr) net.HardwareAddr { return append([]byte{0x02, 0x65}, a.AsSlice()...) }
 
 // routingRule keeps a VPN's routing table from capturing the subnet.
@@ -142,7 +144,7 @@ func (e *Enclave) routingRule() *netlink.Rule {
 	return rule
 }
 
-// ignoreRuleError ignores the expected error, and those of a kernel without policy routing.
+// ignoreRuleError ignores the expected error, and the errors from a kernel without policy routing.
 func ignoreRuleError(err, expected error) error {
 	if errors.Is(err, expected) || errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EAFNOSUPPORT) {
 		return nil

@@ -42,7 +42,7 @@ func (e *Enclave) Inside() bool { return sameFile("/proc/self/ns/net", e.pin(net
 // Do calls f on a thread in the enclave, with / as its working directory. Processes that f starts or execs run in the
 // enclave; goroutines do not. The thread exits when f returns, which triggers the Pdeathsig of its children.
 func (e *Enclave) Do(f func() error) error {
-	if e.Inside() { // a mount namespace cannot be mounted inside itself
+	if e.Inside() { // the mount namespace's bind mount is not visible from inside
 		return osthread.Do(f)
 	}
 	return e.enter(f, netNS, utsNS, mountNS)
@@ -87,7 +87,7 @@ func (e *Enclave) createNamespaces(hostname string) error {
 		{hostNS, netNS, func() error { return nil }},
 		{netNS, netNS, func() error { return unix.Unshare(unix.CLONE_NEWNET) }},
 		{utsNS, utsNS, func() error { return unshareUTS(hostname) }},
-		{mountNS, mountNS, e.unshareMounts}, // last, so that it has the mounts of the others
+		{mountNS, mountNS, e.unshareMounts}, // last, so that it inherits the bind mounts of the other namespaces
 	} {
 		if isNamespace(e.pin(ns.name)) {
 			continue
@@ -99,7 +99,7 @@ func (e *Enclave) createNamespaces(hostname string) error {
 	return nil
 }
 
-// mountPrivateDir mounts a tmpfs that propagates nothing, which mounting a mount namespace requires.
+// mountPrivateDir mounts a tmpfs with private propagation, which the kernel requires for bind-mounting a mount namespace.
 func mountPrivateDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -120,7 +120,7 @@ func mountPrivateDir(dir string) error {
 // createNamespace calls create on a new thread, and mounts that thread's namespace of the given kind at path.
 //
 // The kernel only mounts a mount namespace whose ID is higher than the caller's, and Linux 6.18 allocates those IDs
-// from a range per CPU. After that error, each CPU is tried.
+// from a range per CPU. If the mount fails with EINVAL, createNamespace therefore retries on each CPU.
 func createNamespace(path, kind string, create func() error) error {
 	if err := os.WriteFile(path, nil, 0o400); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (e *Enclave) unshareMounts() error {
 	if err := e.coverKubeletDirs(); err != nil {
 		return err
 	}
-	return unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, "") // volumes may ask for propagation
+	return unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, "") // volumes with mountPropagation need shared mounts
 }
 
 // removeNamespaces releases the namespaces. Removing the mount point also unmounts it in all other mount namespaces.

@@ -16,7 +16,7 @@ import (
 
 const (
 	resolvConf = "/etc/resolv.conf"
-	// resolvConfPeriod is how soon a new resolver on the host's loopback is noticed.
+	// resolvConfPeriod is the interval at which resolv.conf is checked for new loopback resolvers.
 	resolvConfPeriod = 30 * time.Second
 	// queryTimeout is how long a stub resolver waits for a response (resolv.conf(5)).
 	queryTimeout = 5 * time.Second

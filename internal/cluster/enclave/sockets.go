@@ -17,11 +17,11 @@ import (
 // maxFlows limits the connections or DNS clients of one relay.
 const maxFlows = 8192
 
-// dialTimeout is that of http.DefaultTransport.
+// dialTimeout matches the dial timeout of http.DefaultTransport.
 const dialTimeout = 30 * time.Second
 
-// HostDialer returns a dialer that resolves and connects as the host does, including to its loopback addresses. Pods
-// must not control its connections.
+// HostDialer returns a dialer that resolves and connects as the host does, including to its loopback addresses. It must
+// not be used for connections that pods control.
 func (e *Enclave) HostDialer() *net.Dialer {
 	d := &net.Dialer{Timeout: dialTimeout, Control: e.socketIn(hostNS)}
 	d.Resolver = &net.Resolver{PreferGo: true, Dial: d.DialContext}
@@ -46,8 +46,8 @@ func (e *Enclave) relayTo(namespace, addr string) relay.Relay {
 	}
 }
 
-// socketIn returns a Control function for package net that replaces the new socket with one of another network
-// namespace. Locking the calling thread would not do, because a dialer opens sockets on other goroutines.
+// socketIn returns a Control function for package net that replaces the new socket with a socket from another network
+// namespace. Locking the calling thread is not enough, because a dialer opens sockets on other goroutines.
 func (e *Enclave) socketIn(namespace string) func(network, addr string, c syscall.RawConn) error {
 	return func(network, _ string, c syscall.RawConn) (err error) {
 		controlErr := c.Control(func(fd uintptr) {
@@ -71,7 +71,7 @@ func replaceSocket(fd int, network string) error {
 		return os.NewSyscallError("socket", err)
 	}
 	defer unix.Close(other)
-	if reuse, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR); reuse != 0 { // set for listeners
+	if reuse, _ := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR); reuse != 0 { // package net sets this option on listeners
 		if err := unix.SetsockoptInt(other, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
 			return os.NewSyscallError("setsockopt", err)
 		}

@@ -27,7 +27,7 @@ var blocks = []netip.Prefix{
 	netip.MustParsePrefix("192.168.224.0/20"),
 }
 
-// chooseSubnet returns a subnet that overlaps none in used. The search starts at a position that id determines.
+// chooseSubnet returns a subnet that overlaps none of the used ranges. The search starts at an offset derived from id.
 func chooseSubnet(id string, used []netip.Prefix) (netip.Prefix, error) {
 	start := crc32.ChecksumIEEE([]byte(id))
 	for _, block := range blocks {

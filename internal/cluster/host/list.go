@@ -21,13 +21,13 @@ func Open(c config.Config) (config.Cluster, error) { return openCluster(clusters
 func Forget(l layout.Layout) error { return forgetCluster(clustersDir, l) }
 
 // clustersDir has a symbolic link to the data directory of every cluster on the host, named by the
-// cluster's ID. A new cluster does not choose the addresses of one that is stopped.
+// cluster's ID. The list keeps a new cluster from choosing the address ranges of a stopped cluster.
 const clustersDir = "/var/lib/proa-clusters"
 
 // openCluster loads or creates the cluster of a data directory and adds it to the host's list. It locks the list, so
 // that two new clusters don't choose the same addresses.
 func openCluster(list string, c config.Config) (config.Cluster, error) {
-	if c.APIOnly || c.IsLocalNode() { // it has no address ranges of its own
+	if c.APIOnly || c.IsLocalNode() { // these roles claim no address ranges on the host
 		return config.LoadCluster(c, nil)
 	}
 	unlock, err := lockList(list)
@@ -65,7 +65,7 @@ func listedRanges(list string) (all []podnet.Ranges) {
 			_ = os.Remove(link)
 			continue
 		}
-		all = append(all, c.Ranges) // none if the file can't be read
+		all = append(all, c.Ranges) // empty if cluster.json is unreadable
 	}
 	return all
 }
@@ -75,7 +75,7 @@ func forgetCluster(list string, l layout.Layout) error {
 	if err := os.Remove(filepath.Join(list, l.ID)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	_ = os.Remove(list) // fails while there are others
+	_ = os.Remove(list) // fails while other clusters are listed
 	return nil
 }
 

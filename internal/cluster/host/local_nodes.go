@@ -28,7 +28,7 @@ func LocalNode(l layout.Layout, name string) (layout.Layout, error) {
 func LocalNodes(l layout.Layout) (nodes []layout.Layout) {
 	parent := filepath.Join(l.Data, nodesDir)
 	var names []string
-	entries, _ := os.ReadDir(parent) // most clusters have none
+	entries, _ := os.ReadDir(parent) // the directory exists only if there are local nodes
 	for _, e := range entries {
 		if e.IsDir() && (layout.Layout{Data: filepath.Join(parent, e.Name())}).Used() {
 			names = append(names, e.Name())

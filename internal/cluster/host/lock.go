@@ -23,8 +23,8 @@ const lockTimeout = 30 * time.Second
 // the lock when the process exits.
 //
 // The lock is on a directory in the data directory, so it does not depend on /run and needs no free disk space; package
-// rootless locks the data directory itself. The file in the run directory is locked too, because older releases know
-// only that one. A directory that does not exist is skipped.
+// rootless locks the data directory itself. The file in the run directory is locked too, because older releases lock
+// only that file. A directory that does not exist is skipped.
 func Lock(ctx context.Context, l layout.Layout) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
@@ -71,7 +71,7 @@ func Owner(l layout.Layout) int {
 	if err != nil {
 		return 0
 	}
-	processes, _ := os.ReadDir("/proc") // none are visible then
+	processes, _ := os.ReadDir("/proc") // on error, no process is found
 	for _, p := range processes {
 		pid, err := strconv.Atoi(p.Name())
 		if err == nil && pid != os.Getpid() && holdsLock(filepath.Join("/proc", p.Name()), data, l) {
@@ -88,7 +88,7 @@ func holdsLock(process string, data fs.FileInfo, l layout.Layout) bool {
 		return false
 	}
 	paths := []string{l.Node(), l.Lock(), l.Lock() + " (deleted)"}
-	descriptors, _ := os.ReadDir(filepath.Join(process, "fd")) // it may have exited
+	descriptors, _ := os.ReadDir(filepath.Join(process, "fd")) // the process may have exited
 	return slices.ContainsFunc(descriptors, func(fd fs.DirEntry) bool {
 		if target, err := os.Readlink(filepath.Join(process, "fd", fd.Name())); err != nil || !slices.Contains(paths, target) {
 			return false

@@ -15,7 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// ClaimPrimary reports whether this is the host's primary cluster, and makes it so if there is none.
+// ClaimPrimary reports whether this is the host's primary cluster, which owns the kubelet's well-known port and
+// directories. If the host has no primary cluster, this cluster becomes primary.
 func ClaimPrimary(l layout.Layout, log *slog.Logger) bool {
 	other, err := claimPrimary(l, layout.DefaultData)
 	if err != nil {
@@ -59,7 +60,7 @@ func claimPrimary(l layout.Layout, usual string) (other string, err error) {
 	return "", errors.Join(writePrimary(remembered, l.Data), writePrimary(filepath.Join(l.Run, primaryCluster), l.Data))
 }
 
-// readPrimary returns the data directory in the file, or "" if there is no cluster in it any more.
+// readPrimary returns the data directory recorded in the file, or "" if that directory no longer holds a cluster.
 func readPrimary(file string) (string, error) {
 	data, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,7 +11,7 @@ import (
 var privateRanges = []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7"}
 
 // SetUpProxy returns the source of the proxy setting for image pulls, and exports the current setting for all other
-// requests of this process. It must run before the first of them, when Go reads the variables.
+// requests of this process. It must run before the first HTTP request, because Go reads the proxy variables only once.
 //
 // A proxy cannot reach Services and pods, so they bypass it. Requests other than pulls also bypass it for private
 // addresses and the known servers, because etcd and the API clients would otherwise send traffic between nodes through it.

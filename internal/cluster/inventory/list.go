@@ -24,14 +24,14 @@ import (
 
 // Cluster is a cluster on this host, as `proa list -o json` prints it. Fields that the caller may not read are empty.
 type Cluster struct {
-	Name      string `json:"name"` // "" if only --data-dir selects it
+	Name      string `json:"name"` // "" for an unnamed cluster, which is selected with --data-dir
 	DataDir   string `json:"dataDir"`
 	Running   bool   `json:"running"`
 	Ephemeral bool   `json:"ephemeral"`
 	Rootless  bool   `json:"rootless"`
 	APIServer string `json:"apiServer,omitempty"` // URL
-	Context   string `json:"context,omitempty"`   // in the caller's kubeconfig
-	Current   bool   `json:"current"`             // Context is the current one
+	Context   string `json:"context,omitempty"`   // the cluster's context in the caller's kubeconfig
+	Current   bool   `json:"current"`             // whether Context is the current context
 }
 
 // String describes the cluster in a sentence.
@@ -59,7 +59,7 @@ func List(kubeconfigs []string) []Cluster {
 
 // candidates returns the directories that may hold a cluster.
 func candidates(contexts []kubeconfig.Entry) []string {
-	running, _ := layout.DataDirs(layout.RunDir) // a cluster that is just stopping is in the other lists
+	running, _ := layout.DataDirs(layout.RunDir) // a stopping cluster that is missed here is found through the sources below
 	dirs := slices.Concat([]string{layout.DefaultData, datadir.Default()}, host.Listed(), running, remembered(), inMemory())
 	for _, parent := range datadir.Parents() {
 		for _, name := range datadir.Names() {
@@ -97,7 +97,7 @@ func describe(dirs []string, contexts []kubeconfig.Entry) []Cluster {
 	return clusters
 }
 
-// exists reports whether there is a cluster in the directory. A name exists as soon as its directory does.
+// exists reports whether there is a cluster in the directory. A named cluster exists as soon as its directory does.
 func exists(l layout.Layout) bool {
 	if _, err := os.Stat(l.Cluster()); errors.Is(err, fs.ErrPermission) || l.HoldsCluster() {
 		return fspath.Exists(l.Data) || fspath.Exists(l.Run)
@@ -119,14 +119,14 @@ func inspect(l layout.Layout, contexts []kubeconfig.Entry) Cluster {
 	c := Cluster{DataDir: l.Data, Running: Running(l), Ephemeral: slices.Contains(inMemory(), l.Data), Rootless: os.Geteuid() != 0 && !datadir.NeedsRoot(l)}
 	if name := datadir.NameOf(l.Data); name != "" {
 		dir, _ := datadir.Named(name)
-		if named, err := layout.For(dir); err == nil && named.Data == l.Data { // otherwise a rootless cluster has the name
+		if named, err := layout.For(dir); err == nil && named.Data == l.Data { // a rootless cluster may shadow a system-wide one of the same name
 			c.Name = name
 		}
 	}
 	if saved := config.PeekCluster(l); saved.Server != "" || saved.APIPort != 0 {
 		c.APIServer = saved.URL()
 	}
-	own, _ := kubeconfig.Read(l.Kubeconfig(), l.Data) // only its owner can, and an agent has none
+	own, _ := kubeconfig.Read(l.Kubeconfig(), l.Data) // fails for other users, and on an agent, which has no kubeconfig
 	for _, e := range contexts {
 		if e.DataDir == l.Data || e.DataDir == "" && e.Server == own.Server && len(e.CA) > 0 && bytes.Equal(e.CA, own.CA) {
 			c.Context, c.Current, c.APIServer = e.Context, e.Current, cmp.Or(c.APIServer, e.Server)
@@ -136,8 +136,8 @@ func inspect(l layout.Layout, contexts []kubeconfig.Entry) Cluster {
 	return c
 }
 
-// Running reports whether the cluster's server is running. For a caller who may not connect to it, the existence of its
-// socket counts.
+// Running reports whether the cluster's server is running. If the caller lacks permission to connect, Running only
+// checks that the control socket exists.
 func Running(l layout.Layout) bool {
 	conn, err := net.Dial("unix", l.Control())
 	if err == nil {
@@ -149,7 +149,7 @@ func Running(l layout.Layout) bool {
 
 // inMemory returns the data directories of ephemeral clusters. Every user can see their mounts.
 func inMemory() (dirs []string) {
-	found, _ := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { // without /proc nothing else works
+	found, _ := mountinfo.GetMounts(func(m *mountinfo.Info) (skip, stop bool) { // fails only without /proc, which proa needs anyway
 		return m.Source != layout.EphemeralSource || m.FSType != "tmpfs" || m.Root != "/", false
 	})
 	for _, m := range found {

@@ -50,7 +50,7 @@ func claim(name string) (io.Closer, error) { return net.Listen("unix", "@proa-"+
 // turnTimeout bounds AwaitTurn, because any user can bind the socket.
 const turnTimeout = time.Minute
 
-// AwaitTurn waits until no other command is starting the cluster, so that both agree on its port.
+// AwaitTurn waits until no other command is starting the cluster, so that concurrent commands use the same API port.
 func AwaitTurn(ctx context.Context, l layout.Layout) (release func()) {
 	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
 	defer cancel()

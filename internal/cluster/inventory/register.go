@@ -25,7 +25,7 @@ func Register(l layout.Layout) error {
 		if err := os.MkdirAll(parent, 0o755); err != nil || datadir.User() != "" {
 			return err
 		}
-		return os.Chmod(parent, 0o755) // regardless of the umask: users select root's clusters by name
+		return os.Chmod(parent, 0o755) // override the umask, so that unprivileged users can select root's clusters by name
 	}
 	if err := os.MkdirAll(unnamedLinks(), 0o700); err != nil {
 		return err
@@ -50,7 +50,7 @@ func Unregister(l layout.Layout) {
 
 // remembered returns the directories that Register has linked to.
 func remembered() (dirs []string) {
-	entries, _ := os.ReadDir(unnamedLinks()) // it is usually missing
+	entries, _ := os.ReadDir(unnamedLinks()) // the directory usually does not exist
 	for _, e := range entries {
 		if dir, err := os.Readlink(filepath.Join(unnamedLinks(), e.Name())); err == nil && fspath.Exists(dir) {
 			dirs = append(dirs, dir)

@@ -17,9 +17,9 @@ const (
 	Change Intent = iota
 	// Read is for commands that only read. Unless the default cluster is running, they follow the current context.
 	Read
-	// StoreImages is like Read. These commands succeed even without a cluster, so they are rejected if the default one
-	// is stopped while others are running: the image would end up where no pod finds it. For the same reason,
-	// they always follow the context of an ephemeral cluster.
+	// StoreImages is for commands that store images, and selects like Read. These commands succeed even without a
+	// cluster, so they are rejected if the default one is stopped while others are running: the image would end up
+	// where no pod finds it. For the same reason, they always follow the context of an ephemeral cluster.
 	StoreImages
 	// Destroy is like Change, for commands that discard data. They are rejected if the default cluster exists while Read
 	// selects another: they would destroy a cluster other than the one that `proa status` shows.

@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/order"
 )
 
-// mark is the content of the extension.
+// mark is the content of proa's kubeconfig extension.
 type mark struct {
 	DataDir string `json:"data-dir"`
 }
@@ -33,7 +33,7 @@ type Entry struct {
 
 // Entries returns the contexts of the files, merged as kubectl does, with the current one first. It skips files that cannot be read.
 func Entries(paths []string) (entries []Entry) {
-	config, _ := (&clientcmd.ClientConfigLoadingRules{Precedence: paths}).Load() // the result has the readable files
+	config, _ := (&clientcmd.ClientConfigLoadingRules{Precedence: paths}).Load() // on error, the result still includes the readable files
 	if config == nil {
 		return nil
 	}
@@ -44,7 +44,7 @@ func Entries(paths []string) (entries []Entry) {
 		}
 		var m mark
 		if e, ok := cluster.Extensions[extension].(*runtime.Unknown); ok {
-			_ = json.Unmarshal(e.Raw, &m) // it is not ours then
+			_ = json.Unmarshal(e.Raw, &m) // an extension that does not parse was not written by proa
 		}
 		access := Access{DataDir: m.DataDir, Server: cluster.Server, CA: cluster.CertificateAuthorityData}
 		entries = append(entries, Entry{access, name, name == config.CurrentContext})

@@ -80,8 +80,8 @@ func (d *document) encode() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// clusterOf returns the name of the cluster entry for access, or "". It matches by data directory, or by CA, since
-// older releases wrote no extension.
+// clusterOf returns the name of the cluster entry that matches the given Access, or "". It matches by data directory,
+// or by CA, since older releases wrote no extension.
 func (d *document) clusterOf(access Access) string {
 	for _, item := range items(field(d.root, "clusters")) {
 		cluster := field(item, "cluster")
@@ -153,7 +153,7 @@ func (d *document) setUser(name string, access Access) {
 	d.set(user, "client-key-data", d.text(encoded(access.Key)))
 }
 
-// entry returns the item of a name in one of the file's lists, or nil.
+// entry returns the item with the given name in one of the file's lists, or nil.
 func (d *document) entry(list, name string) *yaml.Node {
 	for _, item := range items(field(d.root, list)) {
 		if value(field(item, "name")) == name {
@@ -188,11 +188,11 @@ func (d *document) drop(list string, is func(item *yaml.Node) bool) {
 	}
 }
 
-// list returns the list below a key, and makes one if there is none.
+// list returns the list under a key, and creates it if there is none.
 func (d *document) list(of *yaml.Node, key string) *yaml.Node {
 	if n := field(of, key); n != nil && n.Kind == yaml.SequenceNode {
 		if len(n.Content) == 0 {
-			n.Style = d.root.Style // [] in a file that is no JSON
+			n.Style = d.root.Style // an empty [] becomes a block list, unless the file is JSON
 		}
 		return n
 	}

@@ -44,8 +44,7 @@ func Add(ctx context.Context, path string, access Access, names []string, owner 
 	return name, err
 }
 
-// Renew replaces the certificate in the file at path, if the cluster is in it. The current
-// context stays.
+// Renew replaces the certificate in the file at path, if the cluster is in it. It does not change the current context.
 func Renew(ctx context.Context, path string, access Access) error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil

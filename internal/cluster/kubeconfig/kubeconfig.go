@@ -15,7 +15,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Access is what a client needs to reach one cluster as its administrator.
+// Access holds the address and credentials that a client needs to reach one cluster as its administrator.
 type Access struct {
 	DataDir string // identifies the cluster on this host
 	Server  string // URL
@@ -68,7 +68,7 @@ func merge(text []byte, access Access, names []string) (merged []byte, context s
 	return merged, context, err
 }
 
-// renew returns the file's text with the certificate of access, if the cluster is in it.
+// renew returns the file's text with the cluster's certificates replaced. The text is unchanged if it lacks the cluster.
 func renew(text []byte, access Access) ([]byte, error) {
 	d, err := parse(text)
 	if err != nil {
@@ -89,7 +89,7 @@ func renew(text []byte, access Access) ([]byte, error) {
 }
 
 // remove returns the file's text without the cluster of a data directory, its user and
-// its contexts. Context is the name of one that was there; "" if there was none.
+// its contexts. It also returns the name of a removed context, or "" if there was none.
 func remove(text []byte, dataDir string) (rest []byte, context string, err error) {
 	d, err := parse(text)
 	if err != nil {

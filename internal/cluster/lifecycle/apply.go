@@ -85,7 +85,7 @@ func Revert(ctx context.Context, progress io.Writer, l layout.Layout, name strin
 // changesFor returns the settings for which the server must restart.
 func (s *managedServer) changesFor(c config.Config, wanted settings.Command) settings.Values {
 	flags := wanted.Flags
-	if wanted.Name == "agent" { // it resets nothing
+	if wanted.Name == "agent" { // for an agent, omitted flags keep their current values
 		flags = s.command.Flags.With(flags)
 	}
 	return settings.Changes(s.command.Flags, recordedSettings(c.Layout), flags)
@@ -125,7 +125,7 @@ func startOrRevert(ctx context.Context, progress io.Writer, c config.Config, arg
 	if err == nil || host.Owner(c.Layout) != 0 {
 		return status, err
 	}
-	if _, readErr := config.ReadCluster(c.Layout.Cluster()); readErr != nil { // then it has recorded nothing
+	if _, readErr := config.ReadCluster(c.Layout.Cluster()); readErr != nil { // without cluster.json there are no flags to revert
 		return status, err
 	}
 	file := config.ClusterFile{Path: c.Layout.Cluster()}

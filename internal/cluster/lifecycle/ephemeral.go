@@ -69,7 +69,7 @@ func makeEmpty(dir string) error {
 // deleteEphemeral removes the data directory and, for an API-only cluster, the run directory. It is idempotent.
 func deleteEphemeral(c config.Config) error {
 	err := cleanup.RemoveEmpty(c.Layout.Data)
-	if c.APIOnly { // its directory may be an ordinary one
+	if c.APIOnly { // an API-only cluster's data directory may not be a tmpfs
 		return errors.Join(tree.Purge(c.Layout.Data), os.RemoveAll(c.Layout.Run))
 	}
 	return err
@@ -105,8 +105,8 @@ func ServeEphemeral(ctx context.Context, progress io.Writer, c config.Config, ru
 	})
 }
 
-// closeOutput signals EOF to the reader of standard output. The descriptor stays in use, so that no
-// other file gets it.
+// closeOutput signals EOF to the reader of standard output. It redirects the descriptor to /dev/null, so that no other
+// file reuses the number.
 func closeOutput() error {
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
@@ -158,7 +158,7 @@ func listenAddress(c config.Config) string {
 func AbortEphemeral(ctx context.Context, c config.Config) error {
 	ctx = context.WithoutCancel(ctx)
 	err := stopServer(ctx, c.Layout)
-	if err == nil && template.IsCopy(c.Layout) { // its namespaces exist before its server does
+	if err == nil && template.IsCopy(c.Layout) { // a copy's namespaces may exist even if its server never started
 		err = cleanup.Run(ctx, c.Layout, true)
 	}
 	return errors.Join(err, deleteEphemeral(c))

@@ -20,13 +20,13 @@ import (
 func Foreground(ctx context.Context, c *config.Config, run RunFunc) error {
 	report := startup.Reporter(c.Layout)
 	if config.APIPortOf(*c) == 0 {
-		report("started") // a boot does not wait for a remote control plane
+		report("started") // notify systemd now, so that booting does not wait for a remote control plane
 	}
 	c.Progress = func(stage string) { report("stage: " + stage) }
 	c.Renewed = func(ctx context.Context) error { return userconfig.Renew(ctx, *c) }
 	c.Ready = func() {
 		if err := userconfig.Share(ctx, *c); err != nil {
-			slog.Error("The cluster is in no kubeconfig file of --kubeconfig", "err", err)
+			slog.Error("Failed to add the cluster to the --kubeconfig file", "err", err)
 		}
 		report("ready")
 	}

@@ -26,9 +26,9 @@ func CheckPurge(ctx context.Context, l layout.Layout) error {
 		err = checkAbandon(fellowServers(ctx, l))
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nNothing was changed. To purge this server all the same, as when you remove the whole cluster, add --force", err)
+		return fmt.Errorf("%w\nNothing was changed. To purge this server anyway, for example to remove the whole cluster, add --force", err)
 	}
-	return ctx.Err() // the checks may have been cut short
+	return ctx.Err() // cancellation may have interrupted the checks
 }
 
 // checkLeave returns an error if the remaining etcd members would have no quorum after this server leaves.
@@ -53,7 +53,8 @@ func checkLeave(status control.Status) error {
 		strings.Join(down, ", "), down[0])
 }
 
-// checkAbandon returns an error if the running servers have no quorum, which a stopped server's state may restore.
+// checkAbandon returns an error if the running servers have no quorum, because they may need this stopped server to
+// regain it.
 func checkAbandon(running []join.Sighting) error {
 	if len(running) == 0 || slices.ContainsFunc(running, isReady) {
 		return nil

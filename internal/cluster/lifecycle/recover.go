@@ -51,14 +51,14 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 			return nil, fmt.Errorf("%w\nNothing was changed. `proa recover --force` continues with this server's state alone, and discards what only the others have", err)
 		}
 	}
-	if err := ctx.Err(); err != nil { // the survey was cut short
+	if err := ctx.Err(); err != nil { // an interrupted survey may have missed running servers
 		return nil, err
 	}
 	if args, err = argumentsOf(ctx, status.PID, l); err != nil {
 		return nil, err
 	}
 	fmt.Fprintln(progress, "This server becomes the only one. Changes that only the others had are lost, and they must join again (`proa token create --server`).")
-	before, _ := etcd.Incarnation(l.Etcd()) // the start reports an unreadable one
+	before, _ := etcd.Incarnation(l.Etcd()) // the next start reports a read error
 	marker := fmt.Append(nil, before)
 	if force {
 		marker = []byte(etcd.ForcedRecovery)
@@ -66,7 +66,7 @@ func PrepareRecovery(ctx context.Context, progress io.Writer, l layout.Layout, f
 	if err := atomicfile.Write(l.ForceNewCluster(), marker, 0o600); err != nil {
 		return nil, errors.Join(err, process.ErrNotRoot)
 	}
-	if err := stopServer(ctx, l); err != nil { // a later restart must not recover unexpectedly
+	if err := stopServer(ctx, l); err != nil { // remove the marker, so that a later restart does not trigger a recovery
 		return nil, errors.Join(err, fspath.RemoveIfExists(l.ForceNewCluster()))
 	}
 	return args, nil
@@ -87,7 +87,7 @@ func checkRecovery(superseded error, local, others []join.Sighting) error {
 func isReady(s join.Sighting) bool { return s.Ready }
 
 // argumentsOf returns the arguments of the background server with the given PID, so that a restart keeps its flags. For
-// any other process it returns the saved ones: a foreground server's flags may have paths relative to its working
+// any other process it returns the saved arguments: a foreground server's flags may have paths relative to its working
 // directory.
 func argumentsOf(ctx context.Context, pid int, l layout.Layout) ([]string, error) {
 	if dir, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)); dir == "/" {

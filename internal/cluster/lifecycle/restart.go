@@ -27,13 +27,13 @@ import (
 const exitTimeout = time.Minute
 
 // Restart replaces the running server or agent with this binary, and waits until its node is Ready. The flags and the
-// environment stay, and pods keep running. Cancelling ctx ends only the wait.
+// environment are preserved, and pods keep running. Cancelling ctx ends only the wait.
 func Restart(ctx context.Context, progress io.Writer, l layout.Layout) (control.Status, error) {
 	old, err := findServer(l)
 	if err != nil {
 		return control.Status{}, err
 	}
-	if _, err := config.ReadCluster(l.Cluster()); err != nil { // such as a format that this binary is too old for
+	if _, err := config.ReadCluster(l.Cluster()); err != nil { // for example, the data format is newer than this binary
 		return control.Status{}, fmt.Errorf("the server would not start again, so it keeps running: %w", err)
 	}
 	adoptSettings(ctx, l)
@@ -73,7 +73,7 @@ func NotRunning(l layout.Layout) error {
 type serverProcess struct {
 	pid       int
 	args, env []string // args excludes the binary
-	isCopy    bool     // of a template, so it enters its network namespace by itself
+	isCopy    bool     // the cluster is a copy of a template, so its server enters the network namespace itself
 }
 
 // findServer finds the server of a persistent cluster by its lock, which also works if it does not respond.
@@ -98,7 +98,7 @@ func isEphemeralFlag(arg string) bool {
 	return name == "--"+ParentFlag || name == "--ephemeral" && value != "false"
 }
 
-// ParentFlag names the server's flag with the process whose exit deletes an ephemeral cluster.
+// ParentFlag is the server flag that holds the PID of the process whose exit deletes an ephemeral cluster.
 const ParentFlag = "ephemeral-parent"
 
 // restartDetached restarts a server that `proa up` or `proa join` has started without systemd.
@@ -119,12 +119,12 @@ func (p serverProcess) restartDetached(ctx context.Context, progress io.Writer, 
 		if ctx.Err() != nil {
 			return errors.New("interrupted; the server continues to start: see `proa status`")
 		}
-		_ = cmd.Wait() // it exits after it has reported an error
+		_ = cmd.Wait() // the server exits after it has reported an error
 	}
 	return fmt.Errorf("%w\nThe server's log: %s\nPods keep running. Fix the cause, then run: %s", err, l.ServerLog(), p.startCommand())
 }
 
-// checkDetached returns an error if a new process that this one starts could not take the server's place.
+// checkDetached returns an error if the server cannot be replaced by a child of this process.
 func (p serverProcess) checkDetached() error {
 	if !slices.ContainsFunc(p.env, func(v string) bool { return strings.HasPrefix(v, startup.FDEnv+"=") }) {
 		return fmt.Errorf("process %d runs in the foreground of a terminal, container or service manager: restart it there", p.pid)
@@ -163,7 +163,7 @@ func (p serverProcess) startCommand() string {
 		words[1] = "join"
 	}
 	for _, arg := range p.args[1:] {
-		if strings.HasPrefix(arg, "--"+settings.SecretsFlag) { // they are saved
+		if strings.HasPrefix(arg, "--"+settings.SecretsFlag) { // the secrets are already in the saved settings
 			continue
 		}
 		if strings.ContainsAny(arg, " \t\n'\"\\$`<>|&;()*?[]{}#~!") {

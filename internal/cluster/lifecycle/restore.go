@@ -33,8 +33,8 @@ type Restored struct {
 	Node     string
 	Volumes  bool
 	Shared   bool   // the cluster had other servers
-	Keys     int    // in etcd; 0 if only settings were restored
-	Replaced string // directory with the files that were there before; "" = there were none
+	Keys     int    // number of etcd keys; 0 if only settings were restored
+	Replaced string // directory with the replaced files; "" if there were none
 
 	MissingFlags settings.Values // the backup's flags that were not restored
 }
@@ -46,13 +46,13 @@ func FindBackup(l layout.Layout, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, s := range all { // the latest is the first
+	for _, s := range all { // sorted newest first
 		if name == "latest" || name == s.Name() {
 			return s.Path, nil
 		}
 	}
 	if name == "latest" {
-		return "", fmt.Errorf("%s has no snapshots; name a file of `proa backup`", l.Data)
+		return "", fmt.Errorf("%s has no snapshots; specify a file created by `proa backup`", l.Data)
 	}
 	if !fspath.Exists(name) {
 		return "", fmt.Errorf("there is no file %s, and no snapshot of that name; `proa restore` lists the snapshots", name)
@@ -64,7 +64,7 @@ func FindBackup(l layout.Layout, name string) (string, error) {
 func Restore(ctx context.Context, c RestoreConfig) (Restored, error) {
 	unknown, err := c.Layout.UnknownFiles()
 	if err == nil && len(unknown) > 0 {
-		err = fmt.Errorf("%s holds no cluster, but %v: choose an empty directory with --data-dir", c.Layout.Data, unknown)
+		err = fmt.Errorf("%s holds no cluster, but contains %v: choose an empty directory with --data-dir", c.Layout.Data, unknown)
 	}
 	if err != nil {
 		return Restored{}, err

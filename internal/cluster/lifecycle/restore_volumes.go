@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// RestoreVolumes replaces this node's volumes with those in a backup, and changes nothing else. node is needed only if
-// the host has not joined yet.
+// RestoreVolumes replaces this node's volumes with those in a backup, and changes nothing else. The node name is needed
+// only if the host has not joined yet.
 func RestoreVolumes(ctx context.Context, c RestoreConfig, node string) (Restored, error) {
 	own := config.PeekCluster(c.Layout).Node
 	unknown, err := c.Layout.UnknownFiles()
@@ -21,7 +21,7 @@ func RestoreVolumes(ctx context.Context, c RestoreConfig, node string) (Restored
 	case err != nil:
 		return Restored{}, err
 	case len(unknown) > 0:
-		return Restored{}, fmt.Errorf("%s holds no cluster, but %v: choose an empty directory with --data-dir", c.Layout.Data, unknown)
+		return Restored{}, fmt.Errorf("%s holds no cluster, but contains %v: choose an empty directory with --data-dir", c.Layout.Data, unknown)
 	case own == "" && node == "":
 		return Restored{}, errors.New("this host has not joined the cluster yet: specify with --node whose volumes to restore")
 	case own != "" && node != "" && node != own:

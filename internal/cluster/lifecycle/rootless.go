@@ -106,11 +106,11 @@ func rootlessCommand(l layout.Layout, c rootless.Config, flags []string) ([]stri
 	}
 	binary := process.Executable()
 	again := slices.Concat([]string{binary}, os.Args[1:], flags)
-	if !slices.Contains(again, l.Data) { // the directory is a relative one, or the default
+	if !slices.Contains(again, l.Data) { // --data-dir was relative or omitted
 		again = slices.Insert(again, 1, "--data-dir", l.Data)
 	}
 	if path, err := exec.LookPath("proa"); err == nil && path == binary {
-		again[0] = "proa" // as suggested commands should name it
+		again[0] = "proa" // messages that suggest commands then use the short name
 	}
 	return rootless.InScope(append([]string{binary, RootlessRunCommand, string(encoded)}, again...), service.For(l).Name), nil
 }

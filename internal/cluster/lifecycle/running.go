@@ -19,7 +19,7 @@ import (
 func reportDifference(w io.Writer, l layout.Layout, running control.Status, wanted settings.Values) {
 	args := process.Arguments(running.PID)
 	if command, ok := settings.ParseCommand(l, args[min(1, len(args)):]); ok {
-		args = command.Arguments(l) // with the secrets
+		args = command.Arguments(l) // includes the secret flags, which the command line hides
 	}
 	if unused := unusedFlags(args, settings.Changes(nil, recordedSettings(l), wanted)); len(unused) > 0 {
 		fmt.Fprintf(w, "Warning: the server is already running without %s, and this command cannot change its flags. Restart it with them where it was started\n", unused)
@@ -28,8 +28,8 @@ func reportDifference(w io.Writer, l layout.Layout, running control.Status, want
 	}
 }
 
-// unusedFlags returns the wanted flags that are missing from running, the arguments of the running server. It returns
-// none if running is unknown.
+// unusedFlags returns the wanted flags that are missing from the running server's arguments. It returns no flags if
+// those arguments are unknown (nil).
 func unusedFlags(running []string, wanted settings.Values) settings.Values {
 	known := "=" + strings.Join(running, "=") + "=" // a flag's value may be an argument of its own
 	return wanted.Only(func(name string) bool {

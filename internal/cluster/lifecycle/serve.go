@@ -10,7 +10,7 @@ import (
 
 // Serve runs the server of a persistent cluster in the foreground.
 func Serve(ctx context.Context, progress io.Writer, c config.Config, run RunFunc) error {
-	err := enterCopy(ctx, progress, c) // before Foreground takes the variables that the next process needs
+	err := enterCopy(ctx, progress, c) // first, because Foreground unsets variables that the re-executed process needs
 	return Foreground(ctx, &c, func(ctx context.Context, c config.Config) error {
 		if err != nil {
 			return err

@@ -20,8 +20,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/process"
 )
 
-// Settings returns the settings that a cluster has at its next start. If the saved ones cannot be read, it returns the
-// others with the error.
+// Settings returns the settings that a cluster has at its next start. If the settings file cannot be read, it returns
+// the settings from other sources along with the error.
 func Settings(ctx context.Context, l layout.Layout) (settings.Values, error) {
 	recorded := recordedSettings(l)
 	running, managed := findManaged(ctx, l)
@@ -34,9 +34,9 @@ func Settings(ctx context.Context, l layout.Layout) (settings.Values, error) {
 		return nil, process.ErrNotRoot
 	case err != nil:
 		err = fmt.Errorf("%w\nTo start with the defaults, run `proa up --reset%s`", err, datadir.Flag(l.Data))
-	case running != nil && (saved == nil || hasStarted(ctx, l)): // `proa up` was killed before it saved them, or was older
+	case running != nil && (saved == nil || hasStarted(ctx, l)): // `proa up` was killed before saving the flags, or was an older release
 		saved = saved.With(running.command.Flags)
-	case saved == nil: // older releases kept them only in the unit
+	case saved == nil: // older releases stored the flags only in the systemd unit
 		command, _ := settings.ParseCommand(l, service.For(l).Arguments())
 		saved = command.Flags
 	}
@@ -54,7 +54,8 @@ func recordedSettings(l layout.Layout) settings.Values {
 
 const addonTimeout = 30 * time.Second
 
-// awaitAddonRemoval waits until the server has removed the built-in addons. If it stopped earlier, they would stay.
+// awaitAddonRemoval waits until the server has removed the built-in addons. If the server were stopped before that, the
+// addons would remain installed.
 func awaitAddonRemoval(ctx context.Context, warnings io.Writer, l layout.Layout) {
 	for deadline := time.Now().Add(addonTimeout); len(addons.Installed(l.Addons())) > 0; time.Sleep(20 * time.Millisecond) {
 		if ctx.Err() != nil || time.Now().After(deadline) {
@@ -67,8 +68,8 @@ func awaitAddonRemoval(ctx context.Context, warnings io.Writer, l layout.Layout)
 // saveSettings saves the flags of a server that has started. A failure is only a warning, because the cluster runs.
 func saveSettings(warnings io.Writer, l layout.Layout, started settings.Command) {
 	flags := started.Flags.Only(settings.IsSaved)
-	if started.Name == "agent" { // it lacks the control plane's flags, which a server that rejoins must not lose
-		before, _ := settings.Load(settings.Path(l)) // Settings has reported an error
+	if started.Name == "agent" { // keep the saved control plane flags, which a rejoining server still needs
+		before, _ := settings.Load(settings.Path(l)) // Settings has already reported any error
 		flags = before.With(flags)
 	}
 	if err := flags.Save(settings.Path(l)); err != nil {
@@ -97,8 +98,8 @@ type managedServer struct {
 	inUnit  bool
 }
 
-// findManaged returns the running server, or nil. managed is false if proa cannot choose its flags: it is ephemeral, runs
-// in the foreground, or has a unit that the user wrote.
+// findManaged returns the running server, or nil. managed is false if proa cannot change the server's flags because the
+// server is ephemeral, runs in the foreground, or has a unit that the user wrote.
 func findManaged(ctx context.Context, l layout.Layout) (running *managedServer, managed bool) {
 	unit := service.For(l)
 	p, err := findServer(l)

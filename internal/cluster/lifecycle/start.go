@@ -52,16 +52,16 @@ func checkRequest(ctx context.Context, c config.Config) error {
 	case errors.Is(err, control.ErrNotRunning):
 	case err != nil:
 		return err
-	case status.APIServer == "": // it is starting
+	case status.APIServer == "": // the server is still starting
 	case c.Join.Server != "" && status.Kubeconfig != "":
 		return fmt.Errorf("a server already runs in %s. To join it to its cluster again: %s, then the same command again (pods keep running). "+
 			"For another cluster, name another directory with --data-dir, or run `proa down --purge` first", c.Layout.Data, stopCommand(c.Layout))
 	case c.Join.Server != "" && status.APIServer != c.Join.Server:
-		return fmt.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods go on). "+
+		return fmt.Errorf("a node of the cluster at %s already uses %s. If %s is another address of that cluster: %s, then the same command again (pods keep running). "+
 			"For another cluster, choose another directory with --data-dir, or run `proa down --purge` first",
 			status.APIServer, c.Layout.Data, c.Join.Server, stopCommand(c.Layout))
 	case c.APIPort != 0 && !strings.HasSuffix(status.APIServer, fmt.Sprintf(":%d", c.APIPort)):
-		return fmt.Errorf("the cluster in %s runs already, with its API server at %s; run `proa down` first to change --api-port", c.Layout.Data, status.APIServer)
+		return fmt.Errorf("the cluster in %s is already running, with its API server at %s; run `proa down` first to change --api-port", c.Layout.Data, status.APIServer)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func checkHost(w io.Writer, c config.Config) error {
 	}
 	unknown, err := c.Layout.UnknownFiles()
 	if err == nil && len(unknown) > 0 {
-		err = fmt.Errorf("%s holds no cluster, but %s; choose an empty or new directory", c.Layout.Data, strings.Join(unknown, ", "))
+		err = fmt.Errorf("%s holds no cluster, but contains %s; choose an empty or new directory", c.Layout.Data, strings.Join(unknown, ", "))
 	}
 	return err
 }
@@ -145,12 +145,12 @@ func startDetached(ctx context.Context, progress io.Writer, c config.Config, arg
 	stop := context.AfterFunc(ctx, func() { r.Close() })
 	defer stop()
 	if err := startup.Follow(progress, r); err != nil {
-		if c.Parent != 0 { // it deletes the cluster, with the log
+		if c.Parent != 0 { // an ephemeral server deletes its cluster on exit, so there is no log to point to
 			_ = cmd.Process.Signal(syscall.SIGTERM)
 			_ = cmd.Wait()
 			return err
 		}
-		_ = cmd.Process.Signal(syscall.SIGTERM) // so that it can roll a join back
+		_ = cmd.Process.Signal(syscall.SIGTERM) // SIGTERM first, so that the server can roll back an incomplete join
 		defer time.AfterFunc(abortTimeout, func() { _ = cmd.Process.Kill() }).Stop()
 		_ = cmd.Wait()
 		if ctx.Err() != nil {

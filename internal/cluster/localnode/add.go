@@ -25,8 +25,8 @@ func (s *Supervisor) Add(ctx context.Context, n control.NodeSpec) (string, error
 	return added[0], s.awaitNew(ctx, added[0])
 }
 
-// Ensure adds nodes until the host has at least total, including the server's and stopped ones. It then waits for all
-// that are not stopped.
+// Ensure adds nodes until the host has at least the given total, counting the server's node and stopped nodes. It then
+// waits until every node that is not stopped is Ready.
 func (s *Supervisor) Ensure(ctx context.Context, total int) error {
 	var existing, added []string
 	err := s.locked(func(all specs) (err error) {

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// AgentCommand is the hidden command that runs a local node, with the input of ReadConfig.
+	// AgentCommand is the hidden command that runs a local node. It reads its configuration with ReadConfig.
 	AgentCommand = "local-node"
-	// Label is on the Node of every local node.
+	// Label is set on the Node object of every local node.
 	Label = "proa.dev/local-node"
 )
 
-// agentConfig is what the server passes to a node's process.
+// agentConfig is the configuration that the server passes to a node's process.
 type agentConfig struct {
 	Layout, Owner layout.Layout
 	Server        string

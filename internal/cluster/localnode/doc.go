@@ -1,8 +1,8 @@
 // Package localnode runs additional nodes on a server's host.
 //
-// A local node is an ordinary agent in an enclave, with the data directory D/nodes/NAME and the server's settings. It is
-// a child process of the server and never outlives it, so whatever starts, restarts or upgrades the server does the same
-// for its local nodes. Their pods outlive both, as on any node.
+// A local node is an ordinary agent in an enclave (dedicated namespaces), with the data directory D/nodes/NAME and the
+// server's settings. It is a child process of the server and never outlives it, so whatever starts, restarts or
+// upgrades the server does the same for its local nodes. Their pods outlive both, as on any node.
 //
 //	           Add               Stop
 //	(nothing) ─────▶ running ◀──────────▶ stopped ──────▶ (nothing)

@@ -13,10 +13,11 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 
-// shareTimeout is how long a slow or frozen node delays an import. It gets the images later.
+// shareTimeout limits how long a slow or frozen node delays an image import. Such a node gets the images later.
 const shareTimeout = 30 * time.Second
 
-// ShareImages returns when the running local nodes of a server have its imported images. The others get them as they start.
+// ShareImages returns when the running local nodes of a server have its imported images. Stopped nodes get the images
+// when they start.
 func ShareImages(ctx context.Context, server layout.Layout) error {
 	var nodes errgroup.Group
 	for _, node := range host.LocalNodes(server) {

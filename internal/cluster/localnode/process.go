@@ -47,7 +47,7 @@ func (c Config) runAgent(ctx context.Context, n control.NodeSpec, ready func(pid
 	}
 	agent := c.agentConfig(n, l, "https://"+netip.AddrPortFrom(e.Gateway(), port).String())
 	started := func(pid int) {
-		if err := shareImagesWith(ctx, l); err != nil { // those that were imported during its start
+		if err := shareImagesWith(ctx, l); err != nil { // images may have been imported while the node was starting
 			c.Log.Warn("A local node lacks imported images", "err", err)
 		}
 		ready(pid)
@@ -72,12 +72,12 @@ func (a agentConfig) run(ctx context.Context, ready func(pid int)) error {
 		return err
 	}
 	defer progress.Close()
-	cmd := exec.CommandContext(ctx, process.Executable(), AgentCommand, "--data-dir", a.Layout.Data) // the flag is for ps(1)
+	cmd := exec.CommandContext(ctx, process.Executable(), AgentCommand, "--data-dir", a.Layout.Data) // the flag only identifies the node in ps(1)
 	cmd.Args[0] = "proa"
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), log, log
 	cmd.ExtraFiles, cmd.Env = []*os.File{report}, append(os.Environ(), startup.FDEnv+"=3")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
-	cmd.WaitDelay, cmd.Cancel = exitTimeout, func() error { // a user may have frozen it to test a failure
+	cmd.WaitDelay, cmd.Cancel = exitTimeout, func() error { // SIGCONT, because a user may have stopped the process to simulate a failure
 		return errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Process.Signal(syscall.SIGCONT))
 	}
 	err = cmd.Start()

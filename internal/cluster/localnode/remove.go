@@ -24,7 +24,7 @@ import (
 // is interrupted leaves a stopped node, and can be repeated.
 func (s *Supervisor) Remove(_ context.Context, r control.NodeRemoval) (deleted []control.NodeVolume, err error) {
 	err = s.locked(func(all specs) (err error) {
-		deleted, err = s.remove(s.lifetime, all, r) // not the request's context: Ctrl-C must not leave half a node
+		deleted, err = s.remove(s.lifetime, all, r) // not the request's context: Ctrl-C must not leave a partially removed node
 		return err
 	})
 	return deleted, err
@@ -45,7 +45,7 @@ func (s *Supervisor) remove(ctx context.Context, all specs, r control.NodeRemova
 	if err := s.setStopped(all, r.Name, true); err != nil {
 		return nil, err
 	}
-	volumes, err := s.config.volumesToDelete(ctx, l, r) // it may have provisioned one meanwhile
+	volumes, err := s.config.volumesToDelete(ctx, l, r) // the node may have provisioned a volume before it stopped
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +79,8 @@ func (c Config) volumesToDelete(ctx context.Context, l layout.Layout, r control.
 	return volumes, nil
 }
 
-// deleteNode deletes a Node and its pods, whose containers must be gone. The garbage collector would take a minute, in
-// which a new node of that name would run them again.
+// deleteNode deletes a Node and its pods, whose containers must be gone. The garbage collector would take a minute to
+// delete the pods, and a new node with the same name would run them in the meantime.
 func (c Config) deleteNode(ctx context.Context, name string) error {
 	api := c.API.CoreV1()
 	if err := ignoreGone(api.Nodes().Delete(ctx, name, metav1.DeleteOptions{})); err != nil {

@@ -50,7 +50,7 @@ func (r *runner) loop(ctx context.Context, run runFunc, log *slog.Logger) {
 		}
 		log.Warn("Restarting a local node", "err", err)
 		failed := a.pid == 0
-		if failed { // this stays the result until the next attempt
+		if failed { // result reports this error until the next attempt
 			a.err = err
 			close(a.done)
 		} else {

@@ -30,7 +30,7 @@ type spec struct {
 
 type specs []spec
 
-// specsPath ends in .yaml, so that backups include the file.
+// specsPath returns the file with the nodes' desired state. Its name ends in .yaml, so that backups include the file.
 func specsPath(l layout.Layout) string { return filepath.Join(l.Data, "local-nodes.yaml") }
 
 // Exist reports whether a cluster has local nodes.

@@ -21,7 +21,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// readyTimeout bounds the wait for a node. It is generous because of emulated hosts.
+// readyTimeout bounds the wait for a node. It is generous because emulated hosts are slow.
 const readyTimeout = 5 * time.Minute
 
 // Config describes the server whose local nodes a Supervisor runs.
@@ -29,7 +29,7 @@ type Config struct {
 	Layout  layout.Layout
 	Cluster config.Cluster
 	Node    config.Node
-	Proxy   httpproxy.Settings // the variables that the server was started with
+	Proxy   httpproxy.Settings // the proxy variables that the server was started with
 	API     kubernetes.Interface
 	Keyring func() pki.Keyring
 	Log     *slog.Logger

@@ -17,8 +17,8 @@ const cgroupRoot = "/sys/fs/cgroup"
 
 // hierarchy is a line of proc_pid_cgroup(5).
 type hierarchy struct {
-	name string // as its directory below /sys/fs/cgroup is called; "" if cgroup v2 is alone
-	path string // of the process's cgroup
+	name string // directory name below /sys/fs/cgroup; "" on a host with only cgroup v2
+	path string // path of the process's cgroup
 }
 
 // directory returns the directory of the process's cgroup.
@@ -116,7 +116,7 @@ func checkOwnCgroups() error {
 		return checkCgroup(all[0].directory())
 	}
 	for _, h := range all {
-		if h.name == "unified" { // without controllers
+		if h.name == "unified" { // on a hybrid host, the v2 hierarchy has no controllers
 			continue
 		}
 		if err := checkWritable(h.directory()); err != nil {

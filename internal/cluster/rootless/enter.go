@@ -22,7 +22,7 @@ type Lifetime string
 
 // The values of a Lifetime.
 const (
-	Lasting   Lifetime = "lasting"   // they outlive the command
+	Lasting   Lifetime = "lasting"   // the namespaces outlive the command
 	Temporary Lifetime = "temporary" // destroyed when the command that created them exits
 	Ending    Lifetime = "ending"    // destroyed if the command succeeds
 )
@@ -37,9 +37,9 @@ func Run(ctx context.Context, c Config, command []string) error {
 	defer unlock()
 	r, made, err := c.open(ctx)
 	if err != nil {
-		return errors.New(err.Error()) // the exit status of a program that open ran is not the command's
+		return errors.New(err.Error()) // not wrapped, so that a helper's exit status is not mistaken for the command's
 	}
-	if c.Lifetime != Temporary || !made { // others must not join namespaces that are about to end
+	if c.Lifetime != Temporary || !made { // temporary namespaces stay locked, so that no other command joins them
 		unlock()
 	}
 	binary, err := exec.LookPath("nsenter")

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ready is what Hold reports when the namespaces can be entered.
+// ready is the message that Hold sends when the namespaces can be entered.
 const ready = "ready"
 
 // Separate unshares the remaining namespaces of a process that is already in the user namespace, then execs command. It
@@ -39,7 +39,7 @@ func Hold(c Config) error {
 	if _, err := report.WriteString(ready); err != nil {
 		return err
 	}
-	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} { // a reader of them would wait forever
+	for _, stream := range []*os.File{os.Stdin, os.Stdout, os.Stderr} { // otherwise the parent would wait forever for EOF
 		stream.Close()
 	}
 	// The kernel closes the report pipe on exec. Closing it earlier would be racy: during the exec, this multithreaded

@@ -19,13 +19,13 @@ import (
 	"github.com/proa-project/proa/internal/sys/unixsocket"
 )
 
-// Processes in the namespaces cannot return to the host's network namespace, but a socket stays in the one in which it
-// was created. So a broker outside creates sockets for them: a request is two bytes, the domain and the type, and the
-// response is one byte, an errno or 0, with the descriptor.
+// Processes in the namespaces cannot return to the host's network namespace, but a socket stays in the namespace in
+// which it was created. So a broker outside creates sockets for them: a request is two bytes, the domain and the type,
+// and the response is one byte, an errno or 0, with the descriptor.
 const (
 	brokerSocket  = "host-sockets.sock" // in the run directory
 	brokerTimeout = 10 * time.Second
-	// The broker inherits its listener, and a pidfd of the holder.
+	// The broker inherits its listener, and a pidfd of the process that holds the namespaces.
 	brokerListenerFD, brokerHolderFD = 3, 4
 )
 
@@ -89,7 +89,7 @@ func (c Config) startBroker(holder int) (process, error) {
 	return processOf(cmd.Process.Pid)
 }
 
-// ServeHostSockets responds to HostSocket until the namespaces are gone or ctx is canceled.
+// ServeHostSockets serves HostSocket requests until the namespaces are gone or ctx is canceled.
 func ServeHostSockets(ctx context.Context) error {
 	listener, err := net.FileListener(os.NewFile(brokerListenerFD, brokerSocket))
 	if err != nil {
@@ -122,7 +122,7 @@ func serveSockets(listener net.Listener) error {
 }
 
 // sendSocket creates only TCP, UDP and sock_diag sockets; sock_diag sockets report the owners of connections with the
-// host's user IDs. The client notices a failure to respond.
+// host's user IDs. Write errors are ignored, because the client detects a missing response.
 func sendSocket(conn *net.UnixConn) {
 	_ = conn.SetDeadline(time.Now().Add(brokerTimeout))
 	request := make([]byte, 2)

@@ -19,7 +19,7 @@ const original = "/run/machine"
 // prepareMounts mounts private directories wherever proa writes outside its data directory or would conflict with the
 // host's services.
 func prepareMounts(c Config) error {
-	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil { // volumes may ask for propagation
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil { // volumes with mountPropagation need shared mounts
 		return fmt.Errorf("share mounts: %w", err)
 	}
 	resolver, err := openResolver()
@@ -59,7 +59,7 @@ func prepareMounts(c Config) error {
 			return err
 		}
 	}
-	if _, err := os.Stat("/etc/kubernetes"); err == nil { // static pods there are root's
+	if _, err := os.Stat("/etc/kubernetes"); err == nil { // hide the static pod manifests of the host's root
 		if err := mount("tmpfs", "/etc/kubernetes", "tmpfs", "mode=755"); err != nil {
 			return err
 		}
@@ -67,8 +67,9 @@ func prepareMounts(c Config) error {
 	return errors.Join(resolver.expose(), mountCgroups())
 }
 
-// makePrivate replaces a directory with a writable tmpfs that has symlinks to the original entries, except those in
-// own. The entry that contains keep is bind-mounted instead, because that path must not contain a symlink.
+// makePrivate replaces a directory with a writable tmpfs that has symlinks to the original entries, except the entries
+// listed in "own". The entry that contains the path "keep" is bind-mounted instead, because that path must not contain
+// a symlink.
 func makePrivate(path string, own []string, keep string) error {
 	behind := filepath.Join(original, path)
 	if err := os.MkdirAll(behind, 0o755); err != nil {
@@ -77,7 +78,7 @@ func makePrivate(path string, own []string, keep string) error {
 	if err := unix.Mount(path, behind, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", behind, err)
 	}
-	// If it shared a peer group with the original, mounts over the original would propagate to it.
+	// If the bind mount shared a peer group with the original, mounts over the original would propagate to it.
 	if err := unix.Mount("", behind, "", unix.MS_PRIVATE|unix.MS_REC, ""); err != nil {
 		return fmt.Errorf("make %s a private mount: %w", behind, err)
 	}

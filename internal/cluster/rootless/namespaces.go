@@ -32,7 +32,7 @@ type Config struct {
 	Broker []string `json:"-"`
 }
 
-// Exist reports whether the cluster's namespaces are there.
+// Exist reports whether the cluster's namespaces exist.
 func (c Config) Exist() bool {
 	r, err := c.load()
 	return err == nil && r.Holder.alive()
@@ -68,7 +68,7 @@ func (c Config) open(ctx context.Context) (r record, made bool, err error) {
 		made = true
 		r, err = c.create(ctx)
 	}
-	if err == nil && c.Lifetime == Lasting && !r.Broker.alive() { // only a server needs it
+	if err == nil && c.Lifetime == Lasting && !r.Broker.alive() { // only a server needs the socket broker
 		if r.Broker, err = c.startBroker(r.Holder.PID); err == nil {
 			err = c.save(r)
 		}
@@ -139,7 +139,7 @@ func (c Config) startHolder(userNamespace int) (int, error) {
 	err = cmd.Start()
 	w.Close()
 	if err != nil {
-		return 0, fmt.Errorf("make namespaces: %w", err)
+		return 0, fmt.Errorf("create namespaces: %w", err)
 	}
 	text, err := io.ReadAll(report)
 	if err == nil && strings.HasSuffix(string(text), ready) {
@@ -148,5 +148,5 @@ func (c Config) startHolder(userNamespace int) (int, error) {
 	}
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
-	return 0, errors.Join(fmt.Errorf("make namespaces: %s", strings.TrimSpace(string(text))), err)
+	return 0, errors.Join(fmt.Errorf("create namespaces: %s", strings.TrimSpace(string(text))), err)
 }

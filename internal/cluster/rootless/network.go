@@ -34,10 +34,10 @@ func mountNetworkNamespace() error {
 	return nil
 }
 
-// startNetwork connects holder's network namespace to the host's network, and forwards the API server port and the
-// NodePorts into it.
+// startNetwork connects the holder process's network namespace to the host's network, and forwards the API server port
+// and the NodePorts into it.
 func startNetwork(ctx context.Context, holder, apiPort int) (process, error) {
-	// A directory that the AppArmor profile of Debian's package allows.
+	// Use /tmp, because Debian's AppArmor profile for pasta allows it.
 	dir, err := os.MkdirTemp("/tmp", "proa-")
 	if err != nil {
 		return process{}, err

@@ -15,11 +15,11 @@ import (
 	"github.com/proa-project/proa/internal/sys/procstat"
 )
 
-// record is the file in which later commands find the namespaces.
+// record is the saved state with which later commands find the namespaces.
 type record struct {
-	Holder  process `json:"holder"`            // keeps the namespaces
-	Network process `json:"network,omitzero"`  // forwards packets; none where no server has run
-	Broker  process `json:"broker,omitzero"`   // creates sockets on the host; likewise
+	Holder  process `json:"holder"`            // keeps the namespaces alive
+	Network process `json:"network,omitzero"`  // pasta or slirp4netns; zero if no server has run
+	Broker  process `json:"broker,omitzero"`   // creates sockets on the host; zero if no server has run
 	APIPort int     `json:"apiPort,omitempty"` // forwarded from the host
 }
 

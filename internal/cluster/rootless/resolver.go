@@ -19,8 +19,8 @@ const resolverPath = "/etc/resolv.conf"
 // resolver keeps the host's DNS configuration visible when /run is replaced. It holds the file's directory, because
 // network managers replace the file itself whenever the host changes networks.
 type resolver struct {
-	target string // where resolverPath leads on the host
-	file   string // differs from target if that names systemd-resolved's stub, which the namespace cannot reach
+	target string // resolverPath on the host, with symbolic links resolved
+	file   string // the file to use; differs from target if target is systemd-resolved's stub, which the namespace cannot reach
 	dir    int    // descriptor of the directory of file; -1 if it is not held
 	copied []byte // the text of a file directly in /run, whose directory cannot be held
 }
@@ -41,7 +41,7 @@ func openResolver() (r resolver, err error) {
 		r.dir, err = openDir(dir)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return r, nil // the host resolves no names either
+		return r, nil // the host has no DNS configuration either
 	}
 	return r, err
 }

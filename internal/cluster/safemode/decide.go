@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The components that can be paused. A single controller has its name in --controllers.
+// The components that can be paused. An individual controller is identified by its name in --controllers.
 const (
 	Scheduler     = "scheduler"
 	NodeAgent     = "node-agent"
@@ -14,7 +14,7 @@ const (
 	NetworkPolicy = "network-policy"
 	DNS           = "dns"
 	Addons        = "addons"
-	Controllers   = "controllers" // all of them
+	Controllers   = "controllers" // all controllers
 	Everything    = "all"
 )
 
@@ -28,7 +28,7 @@ const (
 	OOMKill     Reason = "OOM kill"
 )
 
-// Suspect is what the server was working on when it died. Empty fields are unknown.
+// Suspect is the component and object that the server was working on when it died. Empty fields are unknown.
 type Suspect struct {
 	Component string `json:"component,omitempty"`
 	Object    string `json:"object,omitempty"` // usually namespace/name
@@ -41,7 +41,7 @@ type Crash struct {
 	At     time.Time `json:"at"`
 }
 
-// State is what one run of the server passes to the next.
+// State is the crash history that one run of the server passes to the next.
 type State struct {
 	Boot    string    `json:"boot"` // the kernel's boot ID
 	Started time.Time `json:"started"`
@@ -50,14 +50,14 @@ type State struct {
 }
 
 const (
-	// earlyDeath is the uptime below which a crash continues a series.
+	// earlyDeath is the uptime below which a crash counts toward the current series of crashes.
 	earlyDeath = 5 * time.Minute
 	// crashMemory is how long a crash counts toward a series. It is long enough to cover manual restarts.
 	crashMemory = time.Hour
 	// The number of crashes in a series after which safe mode pauses the suspected component, or all components if
 	// there is no suspect.
 	crashesWithSuspect, crashesWithout = 2, 3
-	// maxCrashes bounds the series of a server that crashes even with everything paused.
+	// maxCrashes limits the crash history of a server that crashes even with everything paused.
 	maxCrashes = 10
 )
 
@@ -117,7 +117,7 @@ func (s State) Pauses(component string) bool {
 		return true
 	case Controllers:
 		return isController(component)
-	case "node-lifecycle-controller": // nothing would remove the taints of a node that has recovered
+	case "node-lifecycle-controller": // a recovered node would keep its taints, so eviction must pause too
 		return component == "taint-eviction-controller"
 	}
 	return false

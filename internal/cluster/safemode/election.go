@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// electionHeadStart is the time in which another server takes over a Lease, with a wide margin.
+// electionHeadStart is a generous upper bound on the time that another server needs to acquire a Lease.
 const electionHeadStart = 15 * time.Second
 
 // AwaitCandidacy blocks until this server may compete for the Lease of the given component (Scheduler or Controllers),

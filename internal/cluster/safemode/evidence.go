@@ -20,7 +20,7 @@ const (
 	memoryFile = "memory.json"
 )
 
-// maxTraceback covers the first goroutine of a crash output, which may list all of them.
+// maxTraceback limits how much crash output is read. Only the first goroutine's stack is needed.
 const maxTraceback = 256 << 10
 
 // memoryRecord is on disk while the server's memory usage is high. It is written in advance, since SIGKILL cannot be
@@ -28,7 +28,7 @@ const maxTraceback = 256 << 10
 type memoryRecord struct {
 	Suspect
 	Exceeded bool   `json:"exceeded,omitempty"` // the watchdog has stopped the server
-	OOMKills uint64 `json:"oomKills"`           // of the host so far
+	OOMKills uint64 `json:"oomKills"`           // the host's OOM kill count when the record was written
 }
 
 // Crashed reports whether the last server of a run directory has left evidence of a crash that no start has read yet.
@@ -65,7 +65,7 @@ func readEvidence(dir, name string) ([]byte, time.Time) {
 	if err != nil {
 		return nil, time.Time{}
 	}
-	data, _ := io.ReadAll(io.LimitReader(f, maxTraceback)) // a part is evidence too
+	data, _ := io.ReadAll(io.LimitReader(f, maxTraceback)) // a partial read is still useful
 	return data, info.ModTime()
 }
 
@@ -76,13 +76,13 @@ func recordCrashOutput(dir string) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close() // the runtime keeps a duplicate
-	// Later settings take precedence. A //go:debug directive cannot set this one.
+	defer f.Close() // the runtime keeps a duplicate of the descriptor
+	// The user's GODEBUG comes last, so it takes precedence. A //go:debug directive cannot set tracebacklabels.
 	settings := strings.TrimSuffix("tracebacklabels=1,"+os.Getenv("GODEBUG"), ",")
 	return errors.Join(os.Setenv("GODEBUG", settings), debug.SetCrashOutput(f, debug.CrashOptions{}))
 }
 
-// write replaces a file atomically. It does not sync, because the file need not survive the kernel.
+// write replaces a file atomically. It does not sync, because the file need not survive a reboot.
 func write(dir, name string, value any) error {
 	data, err := json.Marshal(value)
 	if err != nil {
@@ -112,6 +112,6 @@ func oomKills() uint64 {
 }
 
 func bootID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // if it is unknown, all boots are the same
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // on error, reboots are not detected
 	return strings.TrimSpace(string(id))
 }

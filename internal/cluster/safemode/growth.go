@@ -7,7 +7,7 @@ import (
 	"github.com/proa-project/proa/internal/kube/contain"
 )
 
-// maxSuspects is the number of suspects above which growth drops the minor ones.
+// maxSuspects is the number of suspects above which observe discards the suspects with a small share of the growth.
 const maxSuspects = 1000
 
 // growth attributes the growth of the process's memory to the calls that were running meanwhile.

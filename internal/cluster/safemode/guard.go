@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Config of a Guard. All fields are required.
+// Config configures a Guard. All fields are required.
 type Config struct {
 	Dir         string // the run directory
 	MemoryLimit uint64 // resident bytes beyond which the process exits
@@ -62,7 +62,8 @@ func (g *Guard) load() (state State) {
 	return state
 }
 
-// Close stops the watchdog and withdraws its record. The crash output stays in place for a panic that is unwinding.
+// Close stops the watchdog and deletes its memory record. Crash output remains enabled, because Close may run during a
+// panic.
 func (g *Guard) Close() {
 	g.stop()
 	if err := remove(g.config.Dir, memoryFile); err != nil {

@@ -45,7 +45,7 @@ var packages = []struct{ path, component string }{
 }
 
 // readTraceback returns the suspect in Go's crash output. crashed is false if there is no output, or if another process
-// has requested it with a signal.
+// has triggered the stack dump with a signal.
 func readTraceback(output string, nameOf names) (suspect Suspect, crashed bool) {
 	if output == "" || strings.HasPrefix(output, "SIGQUIT") || strings.HasPrefix(output, "SIGABRT") {
 		return Suspect{}, false

@@ -45,7 +45,7 @@ func (w *watchdog) watch(ctx context.Context) {
 	}
 }
 
-// sample writes the memory record of a large process, and removes that of a small one.
+// sample writes the memory record while memory usage is high, and removes the record when usage drops.
 func (w *watchdog) sample(resident uint64, calls []contain.Call) (record memoryRecord) {
 	var err error
 	limit := w.config.MemoryLimit

@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/memory"
 )
 
-// forwardedVariables are the variables that a server started from a terminal would see, and needs. The other
+// forwardedVariables are the environment variables that are copied from the calling shell to the service. The other
 // proxy variables are saved in proxy.yaml.
 var forwardedVariables = []string{"ALL_PROXY", "all_proxy", "SSL_CERT_FILE", "SSL_CERT_DIR", "PROA_DEBUG", "PROA_IMAGE_CACHE", memory.LimitEnv}
 
@@ -35,7 +35,7 @@ func (s Unit) writeEnvironment(token string) error {
 	return atomicfile.Write(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
 }
 
-// quoteVariable writes a value as systemd's EnvironmentFile= reads it.
+// quoteVariable quotes a value for systemd's EnvironmentFile=.
 func quoteVariable(value string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", "$", `\$`).Replace(value) + `"`
 }

@@ -26,7 +26,7 @@ type Unit struct {
 	layout  layout.Layout
 	manager systemd.Manager
 	Name    string // such as proa.service
-	dir     string // of the unit's file
+	dir     string // directory of the unit file
 }
 
 // For returns a cluster's unit: a system unit for root, or a user unit for a rootless cluster.
@@ -70,7 +70,7 @@ func (s Unit) systemctl(ctx context.Context, args ...string) (string, error) {
 
 // Log returns the command or file that shows the server's log.
 func (s Unit) Log() string {
-	if s.manager == systemd.User { // a user may read no journal, or has none
+	if s.manager == systemd.User { // the user may have no journal, or no permission to read it
 		return s.layout.ServerLog()
 	}
 	return "journalctl -u " + s.shortName()

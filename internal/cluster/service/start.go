@@ -31,7 +31,7 @@ func Start(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	}
 	err := s.follow(ctx, progress, "start")
 	ctx = context.WithoutCancel(ctx)
-	if c.Join.Token != "" { // it is needed once
+	if c.Join.Token != "" { // remove the join token, which only the first start needs
 		err = errors.Join(err, s.writeEnvironment(""))
 	}
 	if err == nil {
@@ -46,7 +46,7 @@ func Start(ctx context.Context, progress io.Writer, c config.Config, args []stri
 	return errors.Join(fmt.Errorf("%w\nThe server's log: %s", err, s.Log()), stopErr)
 }
 
-// revert restores the unit's arguments, so that those of a failed start do not apply at the next boot.
+// revert restores the unit's arguments, so that the arguments of a failed start do not apply at the next boot.
 func (s Unit) revert(ctx context.Context, args []string) error {
 	if args == nil {
 		return nil
@@ -64,7 +64,7 @@ func (s Unit) follow(ctx context.Context, progress io.Writer, verb string) error
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	socket := s.layout.Progress()
-	_ = os.Remove(socket) // of a command that was killed
+	_ = os.Remove(socket) // a killed command may have left a stale socket
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		return fmt.Errorf("listen for the server's startup progress: %w", err)
@@ -102,7 +102,7 @@ func (s Unit) follow(ctx context.Context, progress io.Writer, verb string) error
 	case conn := <-connected:
 		return followSocket(ctx, progress, conn)
 	case <-time.After(time.Second):
-		return failure // nil if the unit had just been started already
+		return failure // nil if the unit was already running
 	}
 }
 

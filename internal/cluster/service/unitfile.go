@@ -60,14 +60,14 @@ WantedBy=%s
 
 // unitKind holds the differences between system units and user units.
 type unitKind struct {
-	dir, edit  string // as users know them
+	dir, edit  string // the unit directory and the edit command, as shown in the file's header
 	conditions string // lines of the section [Unit]
 	limits     string // lines of the section [Service]
 	wantedBy   string
 }
 
-// memoryLimits protect the host from a server that outruns its own watchdog. They apply neither to the keeper nor to
-// containers, which leave the unit's cgroup and set their own scores.
+// memoryLimits protect the host from a server whose memory grows faster than its watchdog can react. They apply neither
+// to the keeper nor to containers, which leave the unit's cgroup and set their own OOM scores.
 const memoryLimits = "MemoryMax=90%\nOOMScoreAdjust=" + memory.OOMScoreAdjust + "\n"
 
 func systemUnit(data string) unitKind {
@@ -111,7 +111,7 @@ func (s Unit) install(binary string, args []string) error {
 		return err
 	}
 	if len(old) == 0 && s.manager == systemd.System {
-		old, _ = os.ReadFile(filepath.Join(packageUnits, s.Name)) // unless a package brought it
+		old, _ = os.ReadFile(filepath.Join(packageUnits, s.Name)) // an identical packaged unit needs no override
 	}
 	if string(old) == text {
 		return nil
@@ -130,7 +130,7 @@ func (s Unit) WrittenByUser() bool {
 
 // Arguments returns the server's arguments in the unit file that proa wrote, or nil.
 func (s Unit) Arguments() []string {
-	text, _ := os.ReadFile(s.path()) // a package's unit is elsewhere, and has no flags
+	text, _ := os.ReadFile(s.path()) // the file is missing for a packaged unit, which has no flags
 	if !strings.HasPrefix(string(text), unitMark) {
 		return nil
 	}

@@ -19,7 +19,7 @@ const NoticeDelay = 500 * time.Millisecond
 // the server is ready, or the error that it reports.
 func Follow(progress io.Writer, r io.Reader) error {
 	lines := make(chan string)
-	go func() { // ends with the pipe
+	go func() { // exits when the pipe is closed
 		defer close(lines)
 		for s := bufio.NewScanner(r); s.Scan(); {
 			lines <- s.Text()
@@ -50,7 +50,7 @@ func Follow(progress io.Writer, r io.Reader) error {
 	}
 }
 
-// stageLimit bounds each stage of a start that this command only watches.
+// stageLimit bounds how long AwaitReady waits for each startup stage.
 const stageLimit = 10 * time.Minute
 
 // ErrExited means that the server exited during startup without reporting a reason.

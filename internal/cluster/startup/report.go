@@ -56,7 +56,7 @@ func progressTo(l layout.Layout) io.WriteCloser {
 	var fd uintptr
 	if _, err := fmt.Sscan(os.Getenv(FDEnv), &fd); err == nil {
 		_ = os.Unsetenv(FDEnv)
-		syscall.CloseOnExec(int(fd)) // a child would hide this process's exit from the reader
+		syscall.CloseOnExec(int(fd)) // a child that inherited the pipe would keep the reader from seeing EOF
 		return os.NewFile(fd, "progress")
 	}
 	if conn, err := net.Dial("unix", l.Progress()); err == nil {

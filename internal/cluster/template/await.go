@@ -33,11 +33,12 @@ const (
 type awaited map[types.UID]awaitedPod
 
 type awaitedPod struct {
-	Endpoints int  `json:"endpoints"` // the number of ready endpoints that it had
-	Moved     bool `json:"moved"`     // it ran on another node, and may not fit on this one
+	Endpoints int  `json:"endpoints"` // the number of ready endpoints that the pod had in the template
+	Moved     bool `json:"moved"`     // the pod ran on another node, and may not fit on this one
 }
 
-// awaitedFile exists until AwaitPods has returned for the first time.
+// awaitedFile returns the file that lists the awaited pods. The file exists until AwaitPods has returned for the first
+// time.
 func awaitedFile(l layout.Layout) string { return filepath.Join(l.Node(), "template-pods.json") }
 
 func (a awaited) save(l layout.Layout) error {
@@ -73,7 +74,8 @@ func hasCondition(pod *v1.Pod, kind v1.PodConditionType, status v1.ConditionStat
 	return slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == kind && c.Status == status })
 }
 
-// lacksImage is true for an image that was imported into a template that is now a backup.
+// lacksImage reports whether the pod cannot get an image. This happens to imported images when the template is a
+// backup, which contains no images.
 func lacksImage(pod *v1.Pod) bool {
 	return slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), func(s v1.ContainerStatus) bool {
 		return s.State.Waiting != nil && slices.Contains([]string{"ImagePullBackOff", "ErrImageNeverPull"}, s.State.Waiting.Reason)
@@ -100,7 +102,8 @@ func (a awaited) pending(pods []v1.Pod, endpointSlices []discoveryv1.EndpointSli
 }
 
 // AwaitPods waits until the pods that were Ready in the template are Ready in a new copy, and are endpoints of their
-// Services, so that webhooks work. It warns of those that are not. For any other cluster it returns immediately.
+// Services, so that webhooks work. It prints a warning for pods that do not become Ready. For any other cluster it
+// returns immediately.
 func AwaitPods(ctx context.Context, progress io.Writer, l layout.Layout) error {
 	var a awaited
 	if !fspath.Exists(awaitedFile(l)) {

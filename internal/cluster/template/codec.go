@@ -18,7 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/registry"
 )
 
-// objects are the API objects that the rules apply to, by their keys in etcd.
+// objects are the API objects that are rewritten for the copy, indexed by etcd key.
 type objects map[string]runtime.Object
 
 // each yields the objects of one type, in the order of their keys.
@@ -32,7 +32,7 @@ func each[T runtime.Object](all objects) iter.Seq[T] {
 	}
 }
 
-// decoded maps key prefixes to the resources that the rules apply to. All others are copied unread.
+// decoded maps key prefixes to the resources that are rewritten for the copy. Other resources are copied without decoding.
 var decoded = map[string]string{
 	"pods": "pods", "minions": "nodes", "secrets": "secrets", "configmaps": "configmaps", "persistentvolumes": "persistentvolumes",
 	"services/endpoints": "endpoints", "endpointslices": "endpointslices.discovery.k8s.io", "leases": "leases.coordination.k8s.io",
@@ -87,8 +87,8 @@ func (c codec) decode(ctx context.Context, values map[string][]byte) (objects, e
 	return all, nil
 }
 
-// encode writes the objects back to values. It deletes those that the rules have removed, and all that is outside the
-// API: the template's ID, keyring, credentials and servers.
+// encode writes the objects back to values. It deletes the keys of removed objects, and all keys outside the API's
+// prefix: the template's ID, keyring, credentials and servers.
 func (c codec) encode(ctx context.Context, all objects, values map[string][]byte) error {
 	maps.DeleteFunc(values, func(key string, _ []byte) bool {
 		return !strings.HasPrefix(key, registry.Prefix+"/") || c.transformer(key) != nil

@@ -26,7 +26,7 @@ import (
 )
 
 // Create makes the data directory a copy of c.Template, unless that is unset or the directory already is such a copy.
-// If it is killed, the directory starts either as the complete copy or not at all, and Create can be called again.
+// If the process is killed, an incomplete copy cannot be started, and Create can be called again.
 func Create(ctx context.Context, progress io.Writer, c config.Config) error {
 	if c.Template.From == "" {
 		return nil
@@ -70,7 +70,7 @@ func checkTarget(l, from layout.Layout) (exists bool, err error) {
 	}
 	unknown, err := l.UnknownFiles()
 	if err == nil && len(unknown) > 0 {
-		err = fmt.Errorf("%s holds no cluster, but %s; choose an empty or new directory", l.Data, strings.Join(unknown, ", "))
+		err = fmt.Errorf("%s holds no cluster, but contains %s; choose an empty or new directory", l.Data, strings.Join(unknown, ", "))
 	}
 	return false, err
 }
@@ -90,7 +90,7 @@ func resume(ctx context.Context, l layout.Layout) error {
 
 func copyLocked(ctx context.Context, progress io.Writer, c config.Config, src *source) error {
 	l, staging := c.Layout, backup.Staging(c.Layout)
-	if err := os.MkdirAll(staging.Data, 0o700); err != nil { // first, so that the directory never looks like a new one
+	if err := os.MkdirAll(staging.Data, 0o700); err != nil { // first, so that an interrupted copy is never mistaken for a new cluster
 		return err
 	}
 	if err := l.Make(); err != nil {
@@ -123,7 +123,8 @@ func copyLocked(ctx context.Context, progress io.Writer, c config.Config, src *s
 	return backup.Install(l)
 }
 
-// imagesMarker exists if the image store was copied from a template, rather than filled by the user.
+// imagesMarker returns the path of a file that exists if the image store was copied from a template, rather than filled
+// by the user.
 func imagesMarker(l layout.Layout) string { return filepath.Join(l.Node(), "template-images") }
 
 // imageRecords has the node's records of which pods may use a private image.
@@ -148,7 +149,7 @@ func discard(l layout.Layout) error {
 	return os.MkdirAll(staging, 0o700)
 }
 
-// copyImages bypasses the staging directory, because the host's layer cache knows its users by their paths.
+// copyImages bypasses the staging directory, because the host's layer cache identifies image stores by their paths.
 func copyImages(ctx context.Context, src *source, l layout.Layout) error {
 	if src.file != nil {
 		return nil
@@ -165,7 +166,7 @@ func copyImages(ctx context.Context, src *source, l layout.Layout) error {
 	if err := registry.Inherit(src.Layout, l); err != nil {
 		return err
 	}
-	if err := src.copyFiles(ctx, l.Data, imageRecords); err != nil { // last: an image without a record is public
+	if err := src.copyFiles(ctx, l.Data, imageRecords); err != nil { // after the images, because any pod may use an image that has no record
 		return err
 	}
 	if !fspath.Exists(src.Cluster()) {

@@ -13,7 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
-// inheritedFlags determine whether the template's pods run. Most other flags name ports or files that are the template's.
+// inheritedFlags are the flags that a copy inherits, because they affect whether its pods can run. Most other flags
+// name the template's own ports or files.
 var inheritedFlags = []string{"controllers", "eviction-hard", "max-pods"}
 
 // Flags returns the template's saved flags that a copy starts with, until it has saved its own. It returns an error if

@@ -67,7 +67,7 @@ func hasEnded(pod *v1.Pod) bool {
 	return pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
 }
 
-// resetPod makes a pod start again, unless it has ended. One of another node is unbound rather than replaced, because
+// resetPod makes a pod start again, unless it has ended. A pod from another node is unbound rather than replaced, because
 // creating a pod may need a webhook that is not running yet.
 func resetPod(pod *v1.Pod, node string) {
 	if hasEnded(pod) {
@@ -88,7 +88,8 @@ func resetPod(pod *v1.Pod, node string) {
 	}
 }
 
-// resetReadiness removes what an object reports about running pods, so that no client sees it before the controllers do.
+// resetReadiness clears an object's ready counts and pod endpoints, so that clients do not see stale readiness before
+// the controllers update it.
 func resetReadiness(object runtime.Object) {
 	switch o := object.(type) {
 	case *appsv1.Deployment:
@@ -113,13 +114,13 @@ func resetReadiness(object runtime.Object) {
 
 func isPod(ref *v1.ObjectReference) bool { return ref != nil && ref.Kind == "Pod" }
 
-// keys are those of the copy.
+// keys holds the copy's CA certificate and its token signer.
 type keys struct {
 	ca   []byte // PEM
 	sign func(*v1.ServiceAccount, *v1.Secret) (string, error)
 }
 
-// rekey replaces the CA and the tokens that pods read when they start, which is before a controller could.
+// rekey replaces the CA and the tokens that pods read when they start. The controllers would update them too late.
 func rekey(all objects, k keys) error {
 	for m := range each[*v1.ConfigMap](all) {
 		if m.Name == "kube-root-ca.crt" {

@@ -35,7 +35,7 @@ func Inside(l layout.Layout, f func() error) error {
 }
 
 // Enter moves the server of a copy into its enclave, by executing its command line again with more arguments. It
-// returns nil if the process is where it must run.
+// returns nil if the cluster is not a copy or the process is already in the enclave.
 func Enter(ctx context.Context, l layout.Layout, more ...string) error {
 	if err := resume(ctx, l); err != nil || !IsCopy(l) {
 		return err
@@ -46,7 +46,7 @@ func Enter(ctx context.Context, l layout.Layout, more ...string) error {
 	if err := l.Make(); err != nil {
 		return err
 	}
-	dir, _ := os.Getwd() // it may have been deleted
+	dir, _ := os.Getwd() // the working directory may have been deleted
 	binary := process.Executable()
 	return Inside(l, func() error {
 		if err := errors.Join(unix.Chdir(cmp.Or(dir, "/")), ctx.Err()); err != nil {
@@ -56,8 +56,8 @@ func Enter(ctx context.Context, l layout.Layout, more ...string) error {
 	})
 }
 
-// Serve calls run, after Enter. Meanwhile it relays a copy's API port from the host's loopback address, so that one
-// kubeconfig works on the host and in the enclave.
+// Serve runs the server and must be called after Enter. While the server runs, Serve relays a copy's API port from the
+// host's loopback address, so that one kubeconfig works on the host and in the enclave.
 func Serve(ctx context.Context, c config.Config, run func(context.Context, config.Config) error) error {
 	if !IsCopy(c.Layout) {
 		return run(ctx, c)
@@ -71,13 +71,13 @@ func Serve(ctx context.Context, c config.Config, run func(context.Context, confi
 	}
 	listener, err := e.ListenOnHost(ctx, "127.0.0.1:"+strconv.Itoa(c.APIPort))
 	if err != nil {
-		return fmt.Errorf("API server: %w; stop what listens there, or name another port with --api-port", err)
+		return fmt.Errorf("API server: %w; stop the process that uses the port, or name another port with --api-port", err)
 	}
 	c.APIPort = listener.Addr().(*net.TCPAddr).Port
 	if c.Listener, err = net.Listen("tcp", ":"+strconv.Itoa(c.APIPort)); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	c.CRISocket = "own" // whatever the template's kubelet.yaml specifies
+	c.CRISocket = "own" // use the built-in runtime, regardless of the template's kubelet.yaml
 	var relay sync.WaitGroup
 	defer relay.Wait()
 	relaying, stop := context.WithCancel(context.WithoutCancel(ctx))

@@ -42,9 +42,9 @@ func locate(from string) (layout.Layout, error) {
 
 // source is an open template.
 type source struct {
-	layout.Layout          // of a backup, Data is the file
+	layout.Layout          // for a backup, Data is the path of the backup file
 	file          *os.File // set for a backup
-	lock          *os.File // set for a stopped cluster, which cannot start while it is open
+	lock          *os.File // set for a stopped cluster, which cannot start while this lock is held
 }
 
 func openSource(ctx context.Context, l layout.Layout) (*source, error) {
@@ -77,7 +77,7 @@ func openSource(ctx context.Context, l layout.Layout) (*source, error) {
 }
 
 func (s *source) close() {
-	s.file.Close() // either may be nil
+	s.file.Close() // Close is safe on a nil *os.File
 	s.lock.Close()
 }
 

@@ -66,7 +66,7 @@ func stage(ctx context.Context, c config.Config, src *source) (warnings []string
 	return warnings, err
 }
 
-// stageIdentity replaces cluster.json. It keeps only what the objects depend on.
+// stageIdentity replaces cluster.json. It keeps only the fields that the API objects depend on.
 func stageIdentity(c config.Config, staging layout.Layout, template string) (config.Cluster, error) {
 	old, err := config.ReadCluster(staging.Cluster())
 	if err := cmp.Or(err, checkCopyable(old)); err != nil {
@@ -105,7 +105,7 @@ func stageSettings(c config.Config, staging layout.Layout) error {
 			err = errors.Join(err, os.Remove(filepath.Join(staging.Data, e.Name())))
 		}
 	}
-	if !fspath.Exists(staging.CredentialProviderBinDir()) && c.Node.CredentialProviderDir == "" { // the node would not start
+	if !fspath.Exists(staging.CredentialProviderBinDir()) && c.Node.CredentialProviderDir == "" { // the node cannot start with a provider configuration but no binaries
 		err = errors.Join(err, fspath.RemoveIfExists(staging.CredentialProviders()))
 	}
 	return err
@@ -125,7 +125,7 @@ func stageVolumes(all objects, node string, staging layout.Layout, share bool) (
 	for _, volume := range own {
 		if dir := filepath.Join(staging.Storage(), volume.Name); !fspath.Exists(dir) {
 			empty = append(empty, describe(volume))
-			err = errors.Join(err, os.MkdirAll(dir, 0o700), os.Chmod(dir, 0o777)) // as the provisioner does
+			err = errors.Join(err, os.MkdirAll(dir, 0o700), os.Chmod(dir, 0o777)) // the mode that the local-path provisioner uses
 		}
 	}
 	if len(empty) > 0 {

@@ -30,7 +30,7 @@ func DroppedBySudo(variable string) string {
 	if p, err := procstat.Read(parent); err != nil || p.Name != "sudo" {
 		return ""
 	}
-	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", parent)) // only root can
+	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", parent)) // only root can read this file
 	for entry := range strings.SplitSeq(string(environment), "\x00") {
 		if value, ok := strings.CutPrefix(entry, variable+"="); ok {
 			return value

@@ -37,7 +37,7 @@ func Configure(ctx context.Context, out, progress io.Writer, c config.Config) er
 		name, err := addContext(ctx, c, path, false, user.Owner)
 		if err == nil {
 			fmt.Fprintf(out, "kubectl now uses it: context %q in %s\n", name, path)
-			if user.name != "" { // root's own shell may be what this runs in
+			if user.name != "" { // under sudo, the command may be running in a root shell
 				fmt.Fprintf(out, "export KUBECONFIG=%s # for root's kubectl\n", own)
 			}
 			return nil
@@ -105,7 +105,7 @@ func contextNames(l layout.Layout, named bool) []string {
 	return append(names, "proa-"+l.ID)
 }
 
-// Files returns the kubeconfig files that have a context of the cluster.
+// Files returns the kubeconfig files that contain a context for the cluster.
 func Files(l layout.Layout) (paths []string, err error) {
 	err = atomicfile.ReadJSON(l.KubeconfigFiles(), &paths)
 	return paths, err

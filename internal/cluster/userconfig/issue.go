@@ -22,7 +22,7 @@ func AdminRequest() users.Request {
 	return users.Request{User: "admin", Groups: []string{pki.AdminGroup}, TTL: pki.CertValidity}
 }
 
-// Issue returns access to the local server with a revocable credential. The access is also valid with ErrPending.
+// Issue returns the local server's address and a revocable credential. The result is valid even if the error is ErrPending.
 func Issue(ctx context.Context, l layout.Layout, r users.Request) (kubeconfig.Access, error) {
 	access, err := kubeconfig.Read(l.Kubeconfig(), l.Data)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
-// ServerURLs returns the URL of the named server or, without a name, those of all servers, which are
-// HOST:PORT. local is the URL for this host.
+// ServerURLs returns the URL of the named server or, without a name, the URLs of all servers, which are given as
+// HOST:PORT. The "local" parameter is the URL for this host.
 func ServerURLs(local, named string, all []string) (urls []string, err error) {
 	if named != "" {
 		u, err := completeURL(local, named)
@@ -25,7 +25,7 @@ func ServerURLs(local, named string, all []string) (urls []string, err error) {
 	for _, s := range all {
 		urls = append(urls, "https://"+s)
 	}
-	if len(urls) == 0 { // it has always been alone
+	if len(urls) == 0 { // the cluster has never had another server
 		u, err := ExternalURL(local)
 		return []string{u}, err
 	}

@@ -18,7 +18,7 @@ import (
 // UseCluster points $KUBECONFIG at the cluster's own file. It returns an error if there
 // is none: without a kubeconfig, kubectl would try localhost:8080.
 func UseCluster(l layout.Layout) error {
-	_, err := os.ReadFile(l.Kubeconfig()) // in a data directory that is a mount point, others may see the file but not read it
+	_, err := os.ReadFile(l.Kubeconfig()) // in a data directory that is a mount point, other users may see the file but not read it
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && datadir.IsDefault(l.Data) && fspath.Exists(clientcmd.RecommendedHomeFile):
 		return nil

@@ -20,7 +20,7 @@ type Account struct {
 	Owner kubeconfig.Owner
 }
 
-// CallingUser returns the user behind sudo, or else the one at the terminal. If there is
+// CallingUser returns the user who invoked sudo, or else the user at the terminal. If there is
 // neither, as for a script or service of root, ok is false and p is the user of this process.
 func CallingUser() (p Account, ok bool) {
 	id := cmp.Or(os.Getenv("SUDO_UID"), os.Getenv("PKEXEC_UID"))

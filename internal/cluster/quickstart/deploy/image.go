@@ -9,7 +9,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images"
 )
 
-// ImportImage imports the image of the first pod, which is built in, if it is missing.
+// ImportImage imports the built-in quickstart image, unless the store already has it.
 func ImportImage(ctx context.Context, store *images.Store) error {
 	if _, err := store.Get(ctx, quickstart.Ref); !errors.Is(err, images.ErrNotFound) {
 		return err

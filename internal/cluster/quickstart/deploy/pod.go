@@ -40,8 +40,8 @@ func Apply(ctx context.Context, client kubernetes.Interface) error {
 }
 
 const (
-	// stallLimit is how long the pod may show no progress before the wait is given up. Slow
-	// hosts take longer as long as they make progress.
+	// stallLimit is how long the pod may show no progress before the wait is given up. The total wait is unbounded
+	// while the pod makes progress.
 	stallLimit = 2 * time.Minute
 	// restartLimit is the number of container restarts after which the wait is given up.
 	restartLimit = 3
