@@ -40,7 +40,7 @@ func TestKubectlReadsNoCatalogForEnglish(t *testing.T) {
 		}
 		return total
 	}
-	if english, german := allocated("en_US.UTF-8"), allocated("de_DE.UTF-8"); german-english < 1<<20 {
+	if english, german := allocated("en_US.UTF-8"), allocated("de_DE.UTF-8"); english >= german/2 {
 		t.Errorf("kubectl's initialization allocates %d bytes in English, and %d with the German catalog", english, german)
 	}
 }
