@@ -22,7 +22,7 @@ func (a *Agent) StopContainers(ctx context.Context, pod *v1.Pod, grace time.Dura
 		return err
 	}
 	deadline := a.cfg.Clock.Now().Add(grace)
-	executor := execute.New(execute.Config{Runtime: a.cfg.Runtime, Node: a.nodeFacts, HTTP: hookClient(), Clock: a.cfg.Clock})
+	executor := execute.New(execute.Config{Runtime: a.cfg.Runtime, Node: a.nodeFacts, HTTP: hookClient(), Clock: a.cfg.Clock, Log: a.cfg.Log})
 	for _, sidecars := range []bool{false, true} {
 		var wg sync.WaitGroup
 		for _, c := range seen.Instances {

@@ -41,8 +41,8 @@ func requiresAppArmor(pod *v1.Pod) bool {
 		}
 	}
 	for key, value := range pod.Annotations {
-		if strings.HasPrefix(key, v1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix) {
-			return value != v1.DeprecatedAppArmorBetaProfileNameUnconfined
+		if strings.HasPrefix(key, v1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix) && value != v1.DeprecatedAppArmorBetaProfileNameUnconfined {
+			return true
 		}
 	}
 	return false

@@ -45,3 +45,14 @@ func TestRefuse(t *testing.T) {
 		}
 	}
 }
+
+func TestOneConfinedAnnotationRejectsThePod(t *testing.T) {
+	const prefix = v1.DeprecatedAppArmorBetaContainerAnnotationKeyPrefix
+	pod := &v1.Pod{}
+	pod.Annotations = map[string]string{prefix + "a": "unconfined", prefix + "b": "runtime/default", prefix + "c": "unconfined"}
+	for range 100 { // map order is random
+		if Refuse(false, pod) == "" {
+			t.Fatal("the pod was admitted")
+		}
+	}
+}

@@ -79,7 +79,7 @@ type Config struct {
 	LogLinks string
 	// PodsDir has one data directory for each pod, named by its UID.
 	PodsDir string
-	// Event records events that occur during an action, such as the start of a pull.
+	// Event records events that occur during an action, such as the start of a pull. If nil, they are dropped.
 	Event func(*v1.Pod, podlife.Event)
 	// Delete deletes the pod's API object after its last status was sent.
 	Delete func(context.Context, *v1.Pod) error
@@ -101,7 +101,12 @@ type Request struct {
 type Executor struct{ Config }
 
 // New returns an Executor.
-func New(c Config) *Executor { return &Executor{c} }
+func New(c Config) *Executor {
+	if c.Event == nil {
+		c.Event = func(*v1.Pod, podlife.Event) {}
+	}
+	return &Executor{c}
+}
 
 // Do executes one action and returns when it has finished or ctx has canceled it.
 func (e *Executor) Do(ctx context.Context, r Request) podlife.Outcome {

@@ -172,7 +172,7 @@ func (s *Server) logQueries(files http.Handler, w http.ResponseWriter, r *http.R
 
 // copyJournal copies the service's log from the systemd journal to w.
 func (q *logQuery) copyJournal(r *http.Request, w io.Writer, service string) error {
-	const layout = "2006-01-02 15:04:05"
+	const layout = "2006-01-02 15:04:05 UTC" // without a zone journalctl assumes local time; --utc affects only its output
 	args := []string{"--utc", "--no-pager", "--output=short-precise", "--unit=" + service, "--boot=" + strconv.Itoa(q.boot)}
 	if !q.since.IsZero() {
 		args = append(args, "--since="+q.since.UTC().Format(layout))

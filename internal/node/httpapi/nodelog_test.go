@@ -55,3 +55,15 @@ func TestNodeLogQuery(t *testing.T) {
 		t.Error("a file outside the log directory was served")
 	}
 }
+
+func TestJournalTimesHaveAZone(t *testing.T) {
+	bin := t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "journalctl"), []byte("#!/bin/sh\necho \"$@\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin)
+	_, args := newRig(t, crifake.Program{}).get("/logs/?query=ssh&sinceTime=2026-01-02T10:30:00Z&untilTime=2026-01-02T10:30:00-02:00")
+	if want := "--since=2026-01-02 10:30:00 UTC --until=2026-01-02 12:30:00 UTC"; !strings.Contains(args, want) {
+		t.Errorf("journalctl %s, want %s", args, want)
+	}
+}

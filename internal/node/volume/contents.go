@@ -3,14 +3,13 @@ package volume
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
-	"github.com/proa-project/proa/internal/kube/pods"
 )
 
 // apiContents generates a volume's files from API objects.
@@ -41,12 +40,11 @@ var _ volumeType = contentVolume{}
 func (contentVolume) hostPath(v *podVolume) (string, error) { return v.dir, nil }
 
 // setUp writes the current contents to the directory. If they cannot be built because an object was deleted or the API
-// server is unreachable, a running pod keeps its existing files.
+// server is unreachable, a running pod keeps its existing files, and the error is added to in.stale.
 func (c contentVolume) setUp(_ context.Context, m *Manager, v *podVolume, in *inputs) error {
 	payload, err := c.payload(v.pod, in, m.allocatable())
 	if err != nil && written(v.dir) {
-		m.cfg.Log.Warn("Failed to update a volume; it keeps its old contents", pods.LogAttr(v.pod), "volume", v.name, "err", err)
-		m.queue.AddRateLimited(v.pod.UID)
+		in.stale = errors.Join(in.stale, fmt.Errorf("volume %q keeps its old contents: %w", v.name, err))
 		return nil
 	}
 	if err != nil {

@@ -42,6 +42,7 @@ func (m *Manager) expandVolumes(ctx context.Context) {
 
 // expand starts expanding the pod's volumes in the background. The caller holds the state's lock.
 func (m *Manager) expand(ctx context.Context, state *podState) {
+	pod := state.pod // the tasks run without the lock
 	for _, v := range state.volumes {
 		kind, is := v.kind.(expandable)
 		if !is || m.cfg.Now().Unix() < v.rejected.Load()+int64(expandAgain.Seconds()) {
@@ -55,7 +56,7 @@ func (m *Manager) expand(ctx context.Context, state *podState) {
 			defer v.expanding.Store(false)
 			if err := enlarge(ctx); err != nil && ctx.Err() == nil {
 				v.rejected.Store(m.cfg.Now().Unix())
-				m.cfg.Log.Warn("Failed to expand a volume, will retry", pods.LogAttr(state.pod), "volume", v.name, "err", err)
+				m.cfg.Log.Warn("Failed to expand a volume, will retry", pods.LogAttr(pod), "volume", v.name, "err", err)
 			}
 		})
 	}

@@ -16,6 +16,8 @@ type inputs struct {
 	objects      map[Ref]readObjects
 	tokens       map[projection]issuedToken
 	certificates map[projection]issuedCertificate
+	// stale joins the errors of the volumes that could not be updated from these inputs and keep their old contents.
+	stale error
 }
 
 type readObjects struct {

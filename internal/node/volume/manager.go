@@ -33,6 +33,8 @@ const (
 	retryToken = 10 * time.Second
 	// retryBusy is the requeue delay for refreshing a pod whose volumes are being set up or torn down.
 	retryBusy = time.Second
+	// maxBackoff caps the delay after failed refreshes, at about the kubelet's limit for volume operations.
+	maxBackoff = 2 * time.Minute
 	// refreshWorkers is the number of pods refreshed concurrently. Several are needed because a certificate signer may
 	// take seconds per pod.
 	refreshWorkers = 4
@@ -118,7 +120,7 @@ func New(cfg Config) (*Manager, error) {
 	}
 	m := &Manager{
 		cfg:   cfg,
-		queue: workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[types.UID](time.Second, 5*time.Minute)),
+		queue: workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[types.UID](time.Second, maxBackoff)),
 		pods:  map[types.UID]*podState{},
 		users: map[Ref]map[types.UID]bool{},
 	}
@@ -156,12 +158,17 @@ func (m *Manager) refreshNext(ctx context.Context) bool {
 	}
 	defer m.queue.Done(uid)
 	if err := m.refresh(ctx, uid); err != nil {
-		m.cfg.Log.Warn("Failed to refresh volumes, will retry", "podUID", uid, "err", err)
-		m.queue.AddRateLimited(uid)
+		m.retryRefresh(uid, err)
 		return true
 	}
 	m.queue.Forget(uid)
 	return true
+}
+
+// retryRefresh logs a failed refresh and requeues the pod with exponential backoff.
+func (m *Manager) retryRefresh(uid types.UID, err error) {
+	m.cfg.Log.Warn("Failed to refresh volumes, will retry", "podUID", uid, "err", err)
+	m.queue.AddRateLimited(uid)
 }
 
 // Setup prepares all volumes that the pod's containers mount. It is idempotent, and cheap when they are ready. Its
@@ -179,7 +186,11 @@ func (m *Manager) Setup(ctx context.Context, pod *v1.Pod) error {
 	state.pod = pod
 	m.watchObjects(state, Needs(pod))
 	in := m.readInputs(ctx, state, first)
-	if err := m.setUpAll(ctx, state, in, usedVolumes(pod)); err != nil {
+	err := m.setUpAll(ctx, state, in, usedVolumes(pod))
+	if in.stale != nil {
+		m.retryRefresh(pod.UID, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, in.stale))
+	}
+	if err != nil {
 		return err
 	}
 	state.ready = true
@@ -279,7 +290,7 @@ func (m *Manager) refresh(ctx context.Context, uid types.UID) error {
 	err := m.setUpAll(ctx, state, in, usedVolumes(state.pod))
 	m.republish(ctx, state)
 	m.scheduleRotation(state)
-	if err != nil {
+	if err := errors.Join(err, in.stale); err != nil {
 		return fmt.Errorf("pod %s/%s: %w", state.pod.Namespace, state.pod.Name, err)
 	}
 	return nil

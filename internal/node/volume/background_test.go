@@ -1,0 +1,66 @@
+package volume
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes/fake"
+)
+
+func TestFailingRefreshesBackOff(t *testing.T) {
+	m, err := New(Config{Root: t.TempDir(), Client: fake.NewClientset(configMap("cm", 1, map[string]string{"key": "old"}))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer m.objects.close()
+	defer m.queue.ShutDown()
+	pod := podWith(configMapVolume("config", "cm"))
+	if err := m.Setup(t.Context(), pod); err != nil {
+		t.Fatal(err)
+	}
+	// Selecting a missing key fails like removing a selected one, without waiting for the watch.
+	for i, step := range []struct {
+		key      string
+		failures int
+	}{{"missing", 1}, {"missing", 2}, {"missing", 3}, {"key", 0}} {
+		pod.Spec.Volumes[0].ConfigMap.Items = []v1.KeyToPath{{Key: step.key, Path: "file"}}
+		m.queue.Add(pod.UID)
+		m.refreshNext(t.Context())
+		if got := m.queue.NumRequeues(pod.UID); got != step.failures {
+			t.Errorf("refresh %d: the backoff counts %d failures, want %d", i, got, step.failures)
+		}
+	}
+}
+
+// failingExpansion is a volume whose expansion fails once release is closed.
+type failingExpansion struct {
+	volumeType
+	release chan struct{}
+}
+
+func (f failingExpansion) expander(*Manager, *podVolume) func(context.Context) error {
+	return func(context.Context) error {
+		<-f.release
+		return errors.New("no space")
+	}
+}
+
+func TestExpansionDoesNotReadPodStateInTheBackground(t *testing.T) {
+	var log strings.Builder
+	m := &Manager{cfg: Config{Now: time.Now, Log: slog.New(slog.NewTextHandler(&log, nil))}}
+	kind := failingExpansion{release: make(chan struct{})}
+	state := &podState{pod: podWith(), volumes: map[string]*podVolume{"v": {kind: kind}}}
+	state.pod.Name = "original"
+	m.expand(t.Context(), state)
+	state.pod = podWith()
+	close(kind.release)
+	m.tasks.Wait()
+	if !strings.Contains(log.String(), "original") {
+		t.Errorf("log = %q, want the pod that the expansion began with", log.String())
+	}
+}
