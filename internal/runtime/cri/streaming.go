@@ -180,7 +180,7 @@ func (st streams) Attach(ctx context.Context, id string, in io.Reader, out, errO
 	if tty != c.record.Config.Tty {
 		return newError(codes.InvalidArgument, "attach: the container has tty=%t, but the request has tty=%t", c.record.Config.Tty, tty)
 	}
-	session, err := st.s.cfg.Keeper.Attach(ctx, id)
+	session, err := st.s.cfg.Keeper.Attach(ctx, c.id)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	cimages "github.com/containerd/containerd/v2/core/images"
@@ -26,8 +27,8 @@ type PullOptions struct {
 	Progress func(Progress)
 }
 
-// Pull downloads an image by tag or digest and unpacks it. Concurrent pulls of the same
-// image share one download. After an interruption the next Pull of the image resumes the
+// Pull downloads an image by tag or digest and unpacks it. Concurrent pulls with the same image and
+// options share one download. After an interruption the next Pull of the image resumes the
 // download; any other failure leaves nothing on the disk.
 func (s *Store) Pull(ctx context.Context, ref string, opts PullOptions) (Image, error) {
 	named, err := parse(ref)
@@ -62,8 +63,9 @@ type pull struct {
 	pinned       bool
 }
 
+// key identifies the pulls that can share a result. It must cover every option that affects the result.
 func (p *pull) key() string {
-	return strings.Join([]string{p.named.String(), p.platformName, p.auth.fingerprint()}, "|")
+	return strings.Join([]string{p.named.String(), p.platformName, p.auth.fingerprint(), strconv.FormatBool(p.pinned)}, "|")
 }
 
 func (p *pull) run(ctx context.Context, report func(Progress)) (Image, error) {

@@ -312,6 +312,26 @@ func TestConcurrentPullsShare(t *testing.T) {
 	}
 }
 
+func TestPinnedPullDuringAnUnpinnedPullPins(t *testing.T) {
+	s := open(t)
+	ref := registrytest.Start(t, registrytest.Options{}).Push(t, "x:1", build(t, tricky(false)))
+	var wg sync.WaitGroup
+	pin := sync.OnceFunc(func() {
+		wg.Go(func() {
+			if _, err := s.Pull(t.Context(), ref, images.PullOptions{Pinned: true}); err != nil {
+				t.Error(err)
+			}
+		})
+	})
+	if _, err := s.Pull(t.Context(), ref, images.PullOptions{Progress: func(images.Progress) { pin() }}); err != nil {
+		t.Error(err)
+	}
+	wg.Wait()
+	if img, err := s.Get(t.Context(), ref); err != nil || !img.Pinned {
+		t.Errorf("pinned = %t, %v", img.Pinned, err)
+	}
+}
+
 func TestTagMoves(t *testing.T) {
 	reg := registrytest.Start(t, registrytest.Options{})
 	s := open(t)

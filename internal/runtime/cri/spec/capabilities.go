@@ -15,25 +15,22 @@ var defaultCapabilities = []string{
 }
 
 // setCapabilities sets the capabilities of the process. The inheritable set stays empty (CVE-2022-24769): otherwise a
-// binary with inheritable file capabilities would gain privileges that its user does not have.
+// binary with inheritable file capabilities would gain privileges that its user does not have. As with containerd,
+// the CRI's ambient capabilities are ignored.
 func setCapabilities(in *Input, s *specs.Spec) error {
-	granted, ambient, err := capabilities(in)
+	granted, err := capabilities(in)
 	if err != nil {
 		return err
 	}
 	s.Process.Capabilities = &specs.LinuxCapabilities{
 		Bounding: granted, Effective: slices.Clone(granted), Permitted: slices.Clone(granted),
 	}
-	if len(ambient) > 0 { // ambient capabilities must be permitted and inheritable
-		s.Process.Capabilities.Ambient = ambient
-		s.Process.Capabilities.Inheritable = slices.Clone(ambient)
-	}
 	return nil
 }
 
-func capabilities(in *Input) (granted, ambient []string, err error) {
+func capabilities(in *Input) ([]string, error) {
 	if in.privileged() {
-		return slices.Clone(in.Host.Capabilities), nil, nil
+		return slices.Clone(in.Host.Capabilities), nil
 	}
 	c := in.security().GetCapabilities()
 	// Capabilities that the host does not have are left out of the defaults and of ALL.
@@ -44,39 +41,26 @@ func capabilities(in *Input) (granted, ambient []string, err error) {
 	if all(c.GetDropCapabilities()) {
 		set = nil
 	}
-	add := func(to []string, names []string) ([]string, error) {
-		for _, n := range names {
-			// As with containerd, a name that is unknown or has the prefix CAP_ adds nothing.
-			name := "CAP_" + strings.ToUpper(n)
-			if !slices.Contains(cap.Known(), name) {
-				continue
-			}
-			if !slices.Contains(in.Host.Capabilities, name) {
-				return nil, invalid("capability %s can't be added: the node itself does not have it", name)
-			}
-			if !slices.Contains(to, name) {
-				to = append(to, name)
-			}
+	for _, n := range c.GetAddCapabilities() {
+		// As with containerd, a name that is unknown or has the prefix CAP_ adds nothing.
+		name := "CAP_" + strings.ToUpper(n)
+		if !slices.Contains(cap.Known(), name) {
+			continue
 		}
-		return to, nil
-	}
-	if set, err = add(set, c.GetAddCapabilities()); err != nil {
-		return nil, nil, err
-	}
-	if ambient, err = add(nil, c.GetAddAmbientCapabilities()); err != nil {
-		return nil, nil, err
-	}
-	if set, err = add(set, ambient); err != nil {
-		return nil, nil, err
+		if !slices.Contains(in.Host.Capabilities, name) {
+			return nil, invalid("capability %s can't be added: the node itself does not have it", name)
+		}
+		if !slices.Contains(set, name) {
+			set = append(set, name)
+		}
 	}
 	for _, n := range c.GetDropCapabilities() {
 		// Unlike containerd, accept the CAP_ prefix here. Ignoring the name would keep a capability that the pod meant
 		// to drop.
 		name := "CAP_" + strings.TrimPrefix(strings.ToUpper(n), "CAP_")
-		drop := func(have string) bool { return have == name }
-		set, ambient = slices.DeleteFunc(set, drop), slices.DeleteFunc(ambient, drop)
+		set = slices.DeleteFunc(set, func(have string) bool { return have == name })
 	}
-	return set, ambient, nil
+	return set, nil
 }
 
 func all(names []string) bool {

@@ -28,3 +28,15 @@ func TestImageOverridesTheRuntimesVariables(t *testing.T) {
 		t.Errorf("environment = %v", got)
 	}
 }
+
+func TestAmbientCapabilitiesAreIgnored(t *testing.T) {
+	in := plain()
+	in.Config.Linux.SecurityContext.Capabilities = &runtimeapi.Capability{AddAmbientCapabilities: []string{"NET_BIND_SERVICE", "NET_ADMIN"}}
+	s, err := Build(in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c := s.Process.Capabilities; len(c.Ambient) > 0 || len(c.Inheritable) > 0 || slices.Contains(c.Bounding, "CAP_NET_ADMIN") {
+		t.Errorf("capabilities = %+v, want the defaults", c)
+	}
+}

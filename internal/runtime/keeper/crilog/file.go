@@ -20,7 +20,8 @@ type File struct {
 	partial bool
 }
 
-// Open opens or creates the file. With an empty path all output is discarded.
+// Open opens or creates the file. With an empty path all output is discarded. The File is usable even on error: it
+// discards output until Reopen succeeds.
 func Open(path string) (*File, error) {
 	f := &File{path: path}
 	return f, f.Reopen()

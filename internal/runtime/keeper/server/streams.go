@@ -113,12 +113,8 @@ func adoptStreams(dir string, st keeper.ContainerStatus, stored map[string]*os.F
 	s.outTee.SkipBeginning()
 	s.errTee.SkipBeginning()
 	var err error
-	if s.file, err = crilog.Open(st.LogPath); err != nil {
-		// Keep the container running, and discard its log output.
-		s.file, _ = crilog.Open("")
-	}
-	var errs []error
-	errs = append(errs, err)
+	s.file, err = crilog.Open(st.LogPath) // on error the container keeps running, and ReopenLog can restore its log
+	errs := []error{err}
 	if st.TTY {
 		s.terminal = stored[storedTerminal(st.ID)]
 		if s.terminal == nil {
