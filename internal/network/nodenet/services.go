@@ -95,8 +95,8 @@ func (n *Network) makePolicies(ctx context.Context, clients *kubeclient.Set, com
 
 // resolvers returns this node's DNS addresses, with the namespace and labels by which policies select cluster DNS.
 func (n *Network) resolvers() (all []policy.Resolver) {
-	for _, a := range n.cfg.Cluster.NodeAddrs() {
-		all = append(all, policy.Resolver{Namespace: clusterdns.Namespace, Labels: clusterdns.Labels(), Addr: a})
+	for _, a := range n.dns.Addrs() {
+		all = append(all, policy.Resolver{Namespace: clusterdns.Namespace, Labels: clusterdns.Labels(), Addr: a.Addr().Unmap(), Port: a.Port()})
 	}
 	return all
 }

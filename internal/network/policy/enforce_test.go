@@ -8,9 +8,13 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+	networking "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/proa-project/proa/internal/network/netnstest"
+	"github.com/proa-project/proa/internal/network/nft"
 	"github.com/proa-project/proa/internal/network/packetfilter"
 )
 
@@ -79,6 +83,36 @@ func TestTheKernelEnforcesThePolicies(t *testing.T) {
 				t.Errorf("the node to its pod: %v", err)
 			}
 		})
+	}
+}
+
+// If a host process holds port 53, a policy that allows cluster DNS must open the server's port, and not that process's.
+func TestPoliciesFollowTheDNSServerToAnotherPort(t *testing.T) {
+	w := netnstest.NewNode(t, 1)
+	w.Serve(w.Path, "host", ":53")
+	w.Serve(w.Path, "dns", ":5353")
+	dns := testDNS
+	dns.Port = 5353
+	_, pods := testCluster(t)
+	m := fillModel(t, NewModel(testTable, nft.IPv4, dns), &networking.NetworkPolicy{
+		ObjectMeta: metav1.ObjectMeta{Name: "dns", Namespace: pods[0].Namespace},
+		Spec: networking.NetworkPolicySpec{
+			PolicyTypes: []networking.PolicyType{networking.PolicyTypeEgress},
+			Egress: []networking.NetworkPolicyEgressRule{{
+				To:    []networking.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{}, PodSelector: &metav1.LabelSelector{MatchLabels: dns.Labels}}},
+				Ports: []networking.NetworkPolicyPort{{Port: new(intstr.FromInt32(53))}},
+			}},
+		},
+	})
+	filter, err := packetfilter.New(packetfilter.Config{ClusterID: "test", Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Within(w.Path, func() error { return filter.Apply(m.Changes()) })
+	for port, allowed := range map[uint16]bool{dns.Port: true, 53: false} {
+		if _, _, err := netnstest.Ask(w.Pods[0], netip.AddrPortFrom(dns.Addr, port).String()); allowed != (err == nil) {
+			t.Errorf("port %d: %v, want allowed = %t", port, err, allowed)
+		}
 	}
 }
 

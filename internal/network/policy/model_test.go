@@ -68,7 +68,12 @@ func testPolicies(t testing.TB) (policies []*networking.NetworkPolicy) {
 // testModel knows the test cluster and these policies.
 func testModel(t testing.TB, policies ...*networking.NetworkPolicy) *Model {
 	t.Helper()
-	m := NewModel(testTable, nft.IPv4, testDNS)
+	return fillModel(t, NewModel(testTable, nft.IPv4, testDNS), policies...)
+}
+
+// fillModel adds the test cluster and the policies to m.
+func fillModel(t testing.TB, m *Model, policies ...*networking.NetworkPolicy) *Model {
+	t.Helper()
 	namespaces, pods := testCluster(t)
 	for _, n := range namespaces {
 		m.SetNamespace(n.Name, n.Labels)

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"net/netip"
 
 	"golang.org/x/sys/unix"
@@ -16,6 +17,9 @@ type Resolver struct {
 	Namespace string
 	Labels    map[string]string
 	Addr      netip.Addr
+	// Port is the port that the server listens on, which queries have after the Service's DNAT. Zero means 53. Policies
+	// always select the server by port 53.
+	Port uint16
 }
 
 const dnsPort = 53
@@ -33,11 +37,11 @@ func (c *compiler) resolverRules(r Resolver) (rules []nft.Rule) {
 	if !r.Addr.IsValid() || !c.family.Has(r.Addr) {
 		return nil
 	}
-	to := r.Peer()
+	to, port := r.Peer(), cmp.Or(r.Port, dnsPort)
 	for _, p := range dnsPorts {
 		if allows(c.object, egress, to, Connection{To: to, Port: p.Port}) {
 			address := c.family.Daddr().In(netip.PrefixFrom(r.Addr, r.Addr.BitLen()))
-			rules = append(rules, nft.Rule{address, nft.Protocol.Is(p.Protocol), nft.Dport.Between(dnsPort, dnsPort), nft.Accept.Do()})
+			rules = append(rules, nft.Rule{address, nft.Protocol.Is(p.Protocol), nft.Dport.Between(port, port), nft.Accept.Do()})
 		}
 	}
 	return rules
