@@ -272,9 +272,11 @@ func TestTokenIsRotated(t *testing.T) {
 	r.client.PrependReactor("create", "serviceaccounts", func(clienttesting.Action) (bool, runtime.Object, error) {
 		return true, nil, errors.New("away")
 	})
-	clock = clock.Add(30 * time.Minute)
-	if err := r.m.refresh(context.Background(), pod.UID); err != nil {
-		t.Fatal(err)
+	for _, expired := range []bool{false, true} { // after 59 and 69 minutes
+		clock = clock.Add(10 * time.Minute)
+		if err := r.m.refresh(context.Background(), pod.UID); (err != nil) != expired {
+			t.Fatalf("expired = %t, but refresh returned %v", expired, err)
+		}
 	}
 	r.reads(r.path(pod, "t", "token"), "token-2 for []")
 }
