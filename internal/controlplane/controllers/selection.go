@@ -15,7 +15,7 @@ var controllerNames = map[string]string{
 	"accounttoken":                        "serviceaccount-token-controller",
 	"attachdetach":                        "persistentvolume-attach-detach-controller",
 	"attributesclassprotection":           "volumeattributesclass-protection-controller",
-	"bootstraptoken":                      "bootstrap-signer-controller",
+	"bootstraptoken":                      "token-cleaner-controller",
 	"certificate":                         "certificatesigningrequest-signing-controller",
 	"clusterdns":                          "cluster-dns-controller",
 	"ClusterRoleAggregator":               "clusterrole-aggregation-controller",
@@ -52,6 +52,9 @@ var controllerNames = map[string]string{
 	"ttl_jobs_to_delete":                  "ttl-after-finished-controller",
 }
 
+// aliases maps other accepted names to those in controllerNames.
+var aliases = map[string]string{"bootstrap-signer-controller": "token-cleaner-controller"}
+
 // NameOf returns the --controllers name for a reconcile loop, or "" if the loop is unknown.
 func NameOf(loop string) string {
 	if strings.HasPrefix(loop, "garbage_collector_") { // the collector's event handlers report under a different name
@@ -63,9 +66,9 @@ func NameOf(loop string) string {
 // Select returns the loops that --controllers enables. As in kube-controller-manager, "*" enables all controllers, NAME
 // enables one, and -NAME disables one.
 func Select(selection []string, loops []*reconcile.Loop) ([]*reconcile.Loop, error) {
-	known := slices.Sorted(maps.Values(controllerNames))
+	known := slices.Compact(slices.Sorted(maps.Values(controllerNames)))
 	for _, s := range selection {
-		if s != "*" && !slices.Contains(known, strings.TrimPrefix(s, "-")) {
+		if name := strings.TrimPrefix(s, "-"); s != "*" && aliases[name] == "" && !slices.Contains(known, name) {
 			return nil, fmt.Errorf("--controllers: unknown controller %q; valid names are %s", s, strings.Join(known, ", "))
 		}
 	}
@@ -79,6 +82,11 @@ func Selected(selection []string, name string) bool {
 		return true
 	case slices.Contains(selection, "-"+name):
 		return false
+	}
+	for alias, target := range aliases {
+		if target == name {
+			return Selected(selection, alias)
+		}
 	}
 	return slices.Contains(selection, "*")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -68,7 +69,8 @@ type collector struct {
 	// such an owner disappears; this cache ensures that they are orphaned too.
 	released *lru.Cache
 	loop     *reconcile.Loop
-	next     time.Time // earliest next discovery; used only by discover, which never runs concurrently
+	changed  atomic.Pointer[time.Time] // last change of a CRD or APIService
+	next     time.Time                 // earliest next discovery; used only by discover, which never runs concurrently
 
 	mu       sync.Mutex
 	kinds    map[schema.GroupKind]kind
@@ -181,7 +183,7 @@ func (c *collector) discover() error {
 			delete(c.monitors, gvk)
 		}
 	}
-	c.loop.AddAfter(discoverKey, rediscover)
+	c.loop.AddAfter(discoverKey, time.Until(c.discoveryAfter(began)))
 	return errors.Join(failed...)
 }
 
@@ -210,9 +212,21 @@ func (c *collector) observed(k kind, o metav1.Object) {
 }
 
 func (c *collector) kindsChanged() {
-	for _, d := range afterNewKind {
-		c.loop.AddAfter(discoverKey, d)
+	c.changed.Store(new(time.Now()))
+	c.loop.AddAfter(discoverKey, afterNewKind[0])
+}
+
+// discoveryAfter returns when the next discovery is due. Each run schedules the next one, because the queue keeps only
+// the earliest delay of a key.
+func (c *collector) discoveryAfter(last time.Time) time.Time {
+	if changed := c.changed.Load(); changed != nil {
+		for _, d := range afterNewKind {
+			if due := changed.Add(d); due.After(last) {
+				return due
+			}
+		}
 	}
+	return last.Add(rediscover)
 }
 
 func (c *collector) deleted(uid types.UID) {

@@ -52,7 +52,7 @@ func Pods(client kubernetes.Interface, factory informer.Factory, recorder record
 	c := &podController{
 		client: client, recorder: recorder, pods: pods.Lister(), claims: informer.ResourceClaims(factory).Lister(), index: claims.GetIndexer(),
 		templates: informer.ResourceClaimTemplates(factory).Lister(),
-		created:   reconcile.NewRecentWrites(claims.LastSyncResourceVersion, terminating),
+		created:   reconcile.NewRecentWrites(claims.GetIndexer().LastStoreSyncResourceVersion, terminating),
 	}
 	loop := reconcile.New("resourceclaim", 2, reconcile.ForEach(
 		func(namespace, name string) (*v1.Pod, error) { return c.pods.Pods(namespace).Get(name) }, c.reconcile))
