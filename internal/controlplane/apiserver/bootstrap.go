@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/proa-project/proa/internal/controlplane/apiserver/authn"
@@ -33,7 +33,6 @@ func (s *Server) bootstrap(ctx context.Context) error {
 		})
 	}
 	g.Go(func() error { return s.ensureServiceCIDR(gctx) })
-	g.Go(func() error { return s.repairNodePorts(gctx) })
 	g.Go(func() error { return s.syncKubernetesService(gctx) })
 	g.Go(func() error { return ensure(gctx, d, "storageclasses.storage.k8s.io", localpath.StorageClass(), nil) })
 	for _, class := range scheduling.SystemPriorityClasses() {
@@ -71,8 +70,7 @@ func (s *Server) publishAuthenticationConfig(ctx context.Context) error {
 		})
 }
 
-// bootstrapRoles creates the default roles and bindings. It also reverts changes to them, unless the auto-update
-// annotation was removed.
+// bootstrapRoles creates the default roles and bindings, and restores what is missing from existing ones.
 func (s *Server) bootstrapRoles(ctx context.Context) error {
 	d := storeClient{s}
 	roles, bindings := authz.DefaultClusterRoles(), authz.DefaultClusterRoleBindings()
@@ -81,32 +79,45 @@ func (s *Server) bootstrapRoles(ctx context.Context) error {
 	for _, want := range roles {
 		g.Go(func() error {
 			return ensure(writing, d, "clusterroles.rbac.authorization.k8s.io", &want, func(have *rbacv1.ClusterRole) bool {
-				if !isAutoUpdated(have) || want.AggregationRule != nil || equality.Semantic.DeepEqual(have.Rules, want.Rules) {
-					return false
-				}
-				have.Rules = want.Rules
-				return true
+				return authz.ReconcileClusterRole(have, &want)
 			})
 		})
 	}
 	for _, want := range bindings {
-		g.Go(func() error {
-			return ensure(writing, d, "clusterrolebindings.rbac.authorization.k8s.io", &want, func(have *rbacv1.ClusterRoleBinding) bool {
-				if !isAutoUpdated(have) || !missingSubject(have.Subjects, want.Subjects) {
-					return false
-				}
-				have.Subjects = want.Subjects
-				return true
-			})
-		})
+		g.Go(func() error { return ensureBinding(writing, d, &want) })
 	}
 	for _, want := range authz.DefaultRoles() {
-		g.Go(func() error { return ensure(writing, d, "roles.rbac.authorization.k8s.io", &want, nil) })
+		g.Go(func() error {
+			return ensure(writing, d, "roles.rbac.authorization.k8s.io", &want, func(have *rbacv1.Role) bool { return authz.ReconcileRole(have, &want) })
+		})
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
 	return s.awaitRoles(ctx, roles, bindings)
+}
+
+// ensureBinding reconciles a default binding. One that refers to another role is recreated, because roleRef is immutable.
+func ensureBinding(ctx context.Context, d storeClient, want *rbacv1.ClusterRoleBinding) error {
+	const resource = "clusterrolebindings.rbac.authorization.k8s.io"
+	var wrong *rbacv1.ClusterRoleBinding
+	err := ensure(ctx, d, resource, want, func(have *rbacv1.ClusterRoleBinding) bool {
+		if have.RoleRef != want.RoleRef && authz.IsAutoUpdated(have) {
+			wrong = have
+			return false
+		}
+		return authz.ReconcileBinding(have, want)
+	})
+	if err != nil || wrong == nil {
+		return err
+	}
+	if err := d.deleteUnchanged(ctx, resource, wrong); err != nil {
+		return err
+	}
+	if _, err := d.create(ctx, resource, want.DeepCopy(), &metav1.CreateOptions{}); !apierrors.IsAlreadyExists(err) {
+		return err
+	}
+	return nil
 }
 
 // awaitRoles blocks until the roles and bindings appear in the authorizer's informer caches.
@@ -124,23 +135,4 @@ func (s *Server) awaitRoles(ctx context.Context, roles []rbacv1.ClusterRole, bin
 		}
 		return true
 	})
-}
-
-// isAutoUpdated reports whether a default role or binding has the annotation that lets the server restore its default
-// content.
-func isAutoUpdated(obj metav1.Object) bool {
-	return obj.GetAnnotations()[rbacv1.AutoUpdateAnnotationKey] == "true"
-}
-
-func missingSubject(have, want []rbacv1.Subject) bool {
-	for _, w := range want {
-		found := false
-		for _, h := range have {
-			found = found || h == w
-		}
-		if !found {
-			return true
-		}
-	}
-	return false
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/emicklei/go-restful/v3"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/proa-project/proa/internal/controlplane/apiserver/alloc"
 )
 
 // NewInformer returns an informer like the shared ones, which the test runs itself.
@@ -23,4 +25,9 @@ func (s *Server) Containers() (own *restful.Container, router restful.RouteSelec
 	own = s.generic.Handler.GoRestfulContainer
 	all, err = s.router.All(own)
 	return own, &s.router, all, err
+}
+
+// NewRepairer returns a repairer like the server's, which the test runs itself.
+func (s *Server) NewRepairer() *alloc.Repairer {
+	return &alloc.Repairer{Services: s.repairer.Services, Store: s.repairer.Store}
 }

@@ -131,6 +131,7 @@ func (s *Server) bootstrapAndMaintain(ctx context.Context) error {
 	wg.Go(func() { s.maintainLocalAPIServices(ctx) })
 	wg.Go(func() { s.maintainServiceCIDRs(ctx) })
 	wg.Go(func() { s.maintainPolicyStatus(ctx) })
+	wg.Go(func() { s.maintainAllocations(ctx) })
 	s.maintainKubernetesService(ctx)
 	return nil
 }

@@ -52,7 +52,7 @@ type Server struct {
 	tokens    authenticator.Token // authenticates service account tokens and external JWTs
 	trusted   atomic.Pointer[trusted]
 	kubelet   *subresource.Kubelet
-	nodePorts *alloc.Ports
+	repairer  *alloc.Repairer
 	lookup    token.Stores // set when the stores have been created
 	handler   deferredHandler
 	ownWrites atomic.Pointer[ownWrites] // nil until the handler is set

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -28,8 +29,9 @@ func (s *Server) serviceAllocation() serviceAllocation {
 		Ports:     ports,
 		Families:  families(s.config.ServiceCIDRs),
 		Log:       s.log,
+		Reserved:  s.isReservedForKubernetes,
 	}
-	s.nodePorts = ports
+	s.repairer = &alloc.Repairer{Services: a, Store: addressObjects{storeClient{s}}}
 	return serviceAllocation{a, s.stores["services"]}
 }
 
@@ -67,17 +69,35 @@ func (s *Server) serviceRanges(ctx context.Context) ([]netip.Prefix, error) {
 	return ranges, nil
 }
 
-// repairNodePorts reconciles the node port allocations with the Services. It does nothing with multiple servers,
-// because another server may be creating a Service.
-func (s *Server) repairNodePorts(ctx context.Context) error {
-	if all, _ := s.serverAddresses(); len(all) > 1 {
-		return nil
+// isReservedForKubernetes reports whether svc is the Service "kubernetes" and ip was allocated for it, before a crash
+// or by another server. Startup needs that Service, so it cannot wait for a repair.
+func (s *Server) isReservedForKubernetes(ctx context.Context, ip netip.Addr, svc *corev1.Service) bool {
+	if svc.Namespace != metav1.NamespaceDefault || svc.Name != kubernetesName {
+		return false
 	}
-	services, err := objects.List[*corev1.Service](ctx, s.stores["services"], "")
-	if err != nil {
-		return err
+	have, err := objects.GetLatest[*networkingv1.IPAddress](ctx, s.stores[addressesResource], "", ip.String())
+	return err == nil && *have.Spec.ParentRef == networkingv1.ParentReference{Resource: "services", Namespace: svc.Namespace, Name: svc.Name}
+}
+
+const (
+	// firstRepairDelay keeps the first repair from competing with startup.
+	firstRepairDelay = 10 * time.Second
+	// repairInterval must exceed the request timeout plus the time for a rollback.
+	repairInterval = 2 * time.Minute
+)
+
+// maintainAllocations periodically repairs cluster IP and node port allocations until ctx is canceled.
+func (s *Server) maintainAllocations(ctx context.Context) {
+	for delay := firstRepairDelay; ; delay = repairInterval {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(delay):
+		}
+		if err := s.repairer.Repair(ctx); err != nil && ctx.Err() == nil {
+			s.log.Warn("Cluster IP and node port allocations could not be repaired", "err", err)
+		}
 	}
-	return s.nodePorts.Repair(ctx, alloc.Owners(services))
 }
 
 // addressObjects records allocated cluster addresses as IPAddress objects.
@@ -92,4 +112,16 @@ func (a addressObjects) Create(ctx context.Context, obj *networkingv1.IPAddress,
 
 func (a addressObjects) Delete(ctx context.Context, name string) error {
 	return a.d.delete(ctx, addressesResource, "", name)
+}
+
+func (a addressObjects) DeleteUnchanged(ctx context.Context, obj *networkingv1.IPAddress) error {
+	return a.d.deleteUnchanged(ctx, addressesResource, obj)
+}
+
+func (a addressObjects) ListAddresses(ctx context.Context) ([]*networkingv1.IPAddress, error) {
+	return objects.ListLatest[*networkingv1.IPAddress](ctx, a.d.s.stores[addressesResource], "")
+}
+
+func (a addressObjects) ListServices(ctx context.Context) ([]*corev1.Service, error) {
+	return objects.ListLatest[*corev1.Service](ctx, a.d.s.stores["services"], "")
 }

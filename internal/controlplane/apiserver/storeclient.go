@@ -40,6 +40,16 @@ func (d storeClient) delete(ctx context.Context, resource, namespace, name strin
 	return err
 }
 
+// deleteUnchanged deletes obj. It does nothing if obj was modified or deleted after it was read.
+func (d storeClient) deleteUnchanged(ctx context.Context, resource string, obj metav1.Object) error {
+	o := metav1.NewRVDeletionPrecondition(obj.GetResourceVersion())
+	_, _, err := d.s.stores[resource].Delete(requestContext(ctx, obj.GetNamespace()), obj.GetName(), rest.ValidateAllObjectFunc, o)
+	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
+		return nil
+	}
+	return err
+}
+
 // ensure creates obj unless an object of its name exists. An existing object is passed to the change callback, which
 // edits it and reports whether anything changed. With a nil callback, the object is left alone.
 func ensure[T runtime.Object](ctx context.Context, d storeClient, resource string, obj T, change func(have T) bool) error {

@@ -35,6 +35,7 @@ type allocator func(port int) (int, error)
 // Allocate calls the choose function to pick ports, reserves them in a single write, and returns them. If choose fails,
 // nothing is reserved. After a write conflict, choose is called again.
 func (p *Ports) Allocate(ctx context.Context, owner string, dry bool, choose func(allocator) error) (taken []int, err error) {
+	owner = uniqueOwner(owner)
 	err = p.update(ctx, dry, func(used map[int]string) (bool, error) {
 		taken = nil
 		err := choose(func(port int) (int, error) {
@@ -59,6 +60,9 @@ func (p *Ports) Allocate(ctx context.Context, owner string, dry bool, choose fun
 	return taken, nil
 }
 
+// uniqueOwner adds a random suffix, so that Repairer can distinguish two allocations of a port for the same Service.
+func uniqueOwner(owner string) string { return fmt.Sprintf("%s %x", owner, rand.Uint32()) }
+
 // randomFree returns a random unused port, 0 if there is none.
 func (p *Ports) randomFree(used map[int]string) int {
 	n := p.Last - p.First + 1
@@ -81,27 +85,6 @@ func (p *Ports) Release(ctx context.Context, ports ...int) error {
 		for _, port := range ports {
 			if _, ok := used[port]; ok {
 				delete(used, port)
-				changed = true
-			}
-		}
-		return changed, nil
-	})
-}
-
-// Repair reconciles the allocation record with the Services. A crash between two writes can leave a port allocated to a
-// Service that does not use it.
-func (p *Ports) Repair(ctx context.Context, owners map[int]string) error {
-	return p.update(ctx, false, func(used map[int]string) (bool, error) {
-		changed := false
-		for port := range used {
-			if owners[port] == "" {
-				delete(used, port)
-				changed = true
-			}
-		}
-		for port, owner := range owners {
-			if used[port] == "" {
-				used[port] = owner
 				changed = true
 			}
 		}

@@ -30,6 +30,8 @@ type Services struct {
 	Ports     *Ports
 	Families  []corev1.IPFamily // the cluster's IP families, primary first
 	Log       *slog.Logger
+	// Reserved reports whether ip is already allocated for a Service that may take it over.
+	Reserved func(ctx context.Context, ip netip.Addr, s *corev1.Service) bool
 }
 
 // releaseTimeout bounds the release of addresses and ports. The release does not use the request's context, which may
@@ -171,6 +173,9 @@ func (t *transaction) allocateAddress(ctx context.Context, s *corev1.Service, te
 		return nil // validation reports the malformed address later, with the right field path
 	}
 	if err := t.a.Addresses.Allocate(ctx, ip, s, dry); err != nil {
+		if errors.Is(err, errAddressTaken) && t.a.Reserved(ctx, ip, s) {
+			return nil // not recorded, because a rollback must not release it
+		}
 		return invalid(s, field.ErrorList{field.Invalid(field.NewPath("spec", "clusterIPs"), s.Spec.ClusterIPs, fmt.Sprintf("failed to allocate IP %v: %v", text, err))})
 	}
 	t.recordAllocated(ip.String(), dry)
@@ -277,7 +282,7 @@ func portsOf(s *corev1.Service) (ports []int) {
 	return ports
 }
 
-// Owners returns the node ports of all services with their owners, for Ports.Repair.
+// Owners returns the node ports of all services with their owners.
 func Owners(services []*corev1.Service) map[int]string {
 	owners := map[int]string{}
 	for _, s := range services {

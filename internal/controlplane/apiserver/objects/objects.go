@@ -42,6 +42,15 @@ func List[T runtime.Object](ctx context.Context, from rest.Lister, namespace str
 // ListMatching returns the objects that match the selectors in o from the cache.
 func ListMatching[T runtime.Object](ctx context.Context, from rest.Lister, namespace string, o *metainternalversion.ListOptions) (out []T, err error) {
 	o.ResourceVersion = "0"
+	return listWith[T](ctx, from, namespace, o)
+}
+
+// ListLatest is like List, but does a consistent read.
+func ListLatest[T runtime.Object](ctx context.Context, from rest.Lister, namespace string) ([]T, error) {
+	return listWith[T](ctx, from, namespace, &metainternalversion.ListOptions{})
+}
+
+func listWith[T runtime.Object](ctx context.Context, from rest.Lister, namespace string, o *metainternalversion.ListOptions) (out []T, err error) {
 	list, err := from.List(inside(ctx, from, namespace), o)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,110 @@
+package alloc
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+)
+
+// RepairStore is the storage that Repairer needs. Lists must be consistent reads.
+type RepairStore interface {
+	ListServices(ctx context.Context) ([]*corev1.Service, error)
+	ListAddresses(ctx context.Context) ([]*networkingv1.IPAddress, error)
+	// DeleteUnchanged deletes obj unless it has changed since it was listed.
+	DeleteUnchanged(ctx context.Context, obj *networkingv1.IPAddress) error
+}
+
+// Repairer reconciles allocations with Services. They are separate writes, so a crash can leave one without the other.
+// Every server may run a Repairer.
+type Repairer struct {
+	Services *Services
+	Store    RepairStore
+
+	// The allocations that no Service used in the previous pass.
+	unusedAddresses sets.Set[types.UID]
+	unusedPorts     map[int]string
+}
+
+// Repair restores missing allocations, and releases those that were also unused in the previous call. The pause between
+// calls must be longer than any request, so that the allocations of in-flight writes are never released.
+func (r *Repairer) Repair(ctx context.Context) error {
+	return errors.Join(r.repairAddresses(ctx), r.repairPorts(ctx))
+}
+
+func (r *Repairer) repairAddresses(ctx context.Context) error {
+	addresses, err := r.Store.ListAddresses(ctx)
+	if err != nil {
+		return err
+	}
+	services, err := r.Store.ListServices(ctx)
+	if err != nil {
+		return err
+	}
+	unmatched := byAddress(services)
+	unused := sets.New[types.UID]()
+	var errs []error
+	for _, a := range addresses {
+		if unmatched[a.Name] != nil || a.Labels[networkingv1.LabelManagedBy] != managedBy {
+			delete(unmatched, a.Name)
+			continue
+		}
+		unused.Insert(a.UID)
+		if r.unusedAddresses.Has(a.UID) {
+			r.Services.Log.Info("Releasing a leaked cluster IP", "ip", a.Name)
+			errs = append(errs, r.Store.DeleteUnchanged(ctx, a))
+		}
+	}
+	r.unusedAddresses = unused
+	for ip, s := range unmatched {
+		if err := r.Services.Addresses.create(ctx, netip.MustParseAddr(ip), s, false); !errors.Is(err, errAddressTaken) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func byAddress(services []*corev1.Service) map[string]*corev1.Service {
+	out := map[string]*corev1.Service{}
+	for _, s := range services {
+		for _, ip := range addressesOf(s) {
+			out[ip] = s
+		}
+	}
+	return out
+}
+
+func (r *Repairer) repairPorts(ctx context.Context) error {
+	var unused map[int]string
+	err := r.Services.Ports.update(ctx, false, func(used map[int]string) (changed bool, err error) {
+		services, err := r.Store.ListServices(ctx) // after reading the record, so that a concurrent release causes a conflict
+		if err != nil {
+			return false, err
+		}
+		owners := Owners(services)
+		unused = map[int]string{}
+		for port, owner := range used {
+			switch {
+			case owners[port] != "":
+			case r.unusedPorts[port] == owner:
+				r.Services.Log.Info("Releasing a leaked node port", "port", port)
+				delete(used, port)
+				changed = true
+			default:
+				unused[port] = owner
+			}
+		}
+		for port, owner := range owners {
+			if used[port] == "" {
+				used[port], changed = uniqueOwner(owner), true
+			}
+		}
+		return changed, nil
+	})
+	r.unusedPorts = unused
+	return err
+}

@@ -1,0 +1,79 @@
+package authz
+
+import (
+	"slices"
+	"strings"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/component-helpers/auth/rbac/validation"
+)
+
+// IsAutoUpdated reports whether the server may update a default role or binding.
+func IsAutoUpdated(obj metav1.Object) bool {
+	return obj.GetAnnotations()[rbacv1.AutoUpdateAnnotationKey] != "false"
+}
+
+// ReconcileClusterRole adds to have what it lacks of the default role want, and reports whether have changed. The rules
+// of proa's own roles are replaced instead: earlier versions granted nodes permissions that an upgrade must revoke.
+func ReconcileClusterRole(have, want *rbacv1.ClusterRole) bool {
+	return autoUpdate(have, want, func() {
+		if want.AggregationRule == nil || have.AggregationRule == nil {
+			have.AggregationRule = want.AggregationRule.DeepCopy()
+		}
+		switch {
+		case want.AggregationRule != nil: // the aggregation controller maintains the rules
+			have.AggregationRule.ClusterRoleSelectors = appendMissing(have.AggregationRule.ClusterRoleSelectors, want.AggregationRule.ClusterRoleSelectors)
+		case strings.HasPrefix(want.Name, "proa:"):
+			have.Rules = want.Rules
+		default:
+			have.Rules = appendUncovered(have.Rules, want.Rules)
+		}
+	})
+}
+
+// ReconcileRole adds to have the rules that it lacks of the default role want, and reports whether have changed.
+func ReconcileRole(have, want *rbacv1.Role) bool {
+	return autoUpdate(have, want, func() { have.Rules = appendUncovered(have.Rules, want.Rules) })
+}
+
+// ReconcileBinding adds to have the subjects that it lacks of the default binding want, and reports whether have changed.
+func ReconcileBinding(have, want *rbacv1.ClusterRoleBinding) bool {
+	return autoUpdate(have, want, func() { have.Subjects = appendMissing(have.Subjects, want.Subjects) })
+}
+
+type copyable[T any] interface {
+	metav1.Object
+	DeepCopy() T
+}
+
+// autoUpdate restores missing labels and annotations and calls change, unless have has opted out.
+func autoUpdate[T copyable[T]](have, want T, change func()) (changed bool) {
+	if !IsAutoUpdated(have) {
+		return false
+	}
+	before := have.DeepCopy()
+	have.SetLabels(labels.Merge(want.GetLabels(), have.GetLabels()))
+	have.SetAnnotations(labels.Merge(want.GetAnnotations(), have.GetAnnotations()))
+	change()
+	return !equality.Semantic.DeepEqual(before, have)
+}
+
+func appendUncovered(have, want []rbacv1.PolicyRule) []rbacv1.PolicyRule {
+	if equality.Semantic.DeepEqual(have, want) { // the usual case, and cheaper than Covers
+		return have
+	}
+	_, missing := validation.Covers(have, want)
+	return append(have, missing...)
+}
+
+func appendMissing[T any](have, want []T) []T {
+	for _, w := range want {
+		if !slices.ContainsFunc(have, func(h T) bool { return equality.Semantic.DeepEqual(h, w) }) {
+			have = append(have, w)
+		}
+	}
+	return have
+}
