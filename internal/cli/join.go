@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/proa-project/proa/internal/cluster/backup"
 	"github.com/proa-project/proa/internal/cluster/lifecycle"
 	"github.com/proa-project/proa/internal/config"
+	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/membership/enroll"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
@@ -83,9 +83,15 @@ func joinFlags(f *pflag.FlagSet, c *config.Config) {
 	f.Var((*file)(&c.Kubeconfig), "kubeconfig", "when joining as a server, kubeconfig file to add the cluster to (default: the calling user's ~/.kube/config)")
 	f.StringVar(&c.Join.CAHash, "ca-hash", "", "hash of the cluster's CA key, as sha256:HASH, used to verify the server")
 	nodeFlags(f, c)
-	// `proa join` and `proa agent` have no flags for these settings, so set the defaults in case the host joins as a
-	// server.
-	c.SnapshotInterval, c.Audit.LogMiB = backup.Interval, auditLogMiB
+	// A server that rejoins inherits its saved control plane flags, such as the audit policy.
+	var server cobra.Command
+	serverFlags(&server, c)
+	server.Flags().VisitAll(func(flag *pflag.Flag) {
+		if f.Lookup(flag.Name) == nil && settings.IsSaved(flag.Name) {
+			flag.Hidden = true
+			f.AddFlag(flag)
+		}
+	})
 }
 
 func readToken(c *config.Config) {
