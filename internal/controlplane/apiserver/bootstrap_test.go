@@ -18,9 +18,9 @@ func TestRestartReconcilesDefaultRBAC(t *testing.T) {
 		extra, defaults bool
 	}{
 		{"system:monitoring", map[string]string{rbacv1.AutoUpdateAnnotationKey: "true"}, true, true},
-		{"system:basic-user", nil, true, true},
+		{"system:basic-user", nil, true, false},
 		{"system:discovery", map[string]string{rbacv1.AutoUpdateAnnotationKey: "false"}, true, false},
-		{"proa:node-services", nil, false, true},
+		{"proa:node-services", map[string]string{rbacv1.AutoUpdateAnnotationKey: "true"}, false, true},
 	}
 	api := s.Client.RbacV1()
 	for _, c := range roles {

@@ -11,9 +11,10 @@ import (
 	"k8s.io/component-helpers/auth/rbac/validation"
 )
 
-// IsAutoUpdated reports whether the server may update a default role or binding.
+// IsAutoUpdated reports whether the server may update a default role or binding. Unlike upstream, removing the annotation
+// also opts out. Earlier versions allowed that, and an upgrade must not restore permissions that an administrator revoked.
 func IsAutoUpdated(obj metav1.Object) bool {
-	return obj.GetAnnotations()[rbacv1.AutoUpdateAnnotationKey] != "false"
+	return obj.GetAnnotations()[rbacv1.AutoUpdateAnnotationKey] == "true"
 }
 
 // ReconcileClusterRole adds to have what it lacks of the default role want, and reports whether have changed. The rules
