@@ -108,11 +108,10 @@ var procedures = map[string]struct{ why, imports string }{
 
 	"controlplane/membership/enroll": {"joining takes a Node, address ranges and an etcd member",
 		"controlplane/controllers controlplane/etcd controlplane/membership/etcdmember controlplane/membership/join network/podnet"},
-	"controlplane/membership/etcdmember": {"it keeps etcd's members equal to the servers, and reports them with their address changes",
-		"cluster/control controlplane/etcd controlplane/membership/join controlplane/membership/servers"},
-	"controlplane/membership/discovery": {"it finds the servers' host addresses", "controlplane/membership/join controlplane/membership/servers network/podnet"},
-	"controlplane/standalone":           {"it runs each of them as a process", "controlplane/apiserver controlplane/etcd"},
-	"network/podrange":                  {"a node's range must suit both its allocator and its user", "controlplane/controllers network/podnet"},
+	"controlplane/membership/etcdmember": {"it keeps etcd's members equal to the servers, and reports them", "cluster/control controlplane/etcd controlplane/membership/servers"},
+	"controlplane/membership/discovery":  {"it finds the servers' host addresses", "controlplane/membership/join controlplane/membership/servers network/podnet"},
+	"controlplane/standalone":            {"it runs each of them as a process", "controlplane/apiserver controlplane/etcd"},
+	"network/podrange":                   {"a node's range must suit both its allocator and its user", "controlplane/controllers network/podnet"},
 
 	"network/nodenet": {"it assembles a node's network components, which safe mode can pause, and publishes the node's DNS server",
 		"cluster/safemode controlplane/controllers network/cni network/dns network/packetfilter network/podnet network/podrange network/policy network/proxy"},

@@ -20,6 +20,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/controllers/noderange"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/network/podnet"
+	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
 const (
@@ -122,7 +123,7 @@ func (c claim) check(ctx context.Context) error {
 	}
 	addr, err := netip.ParseAddr(node.Annotations[podnet.MachineAnnotation])
 	// A matching --node-ip proves nothing, because the saved flag is copied with the data directory.
-	if err != nil || join.IsLocal(addr) || isSilent(node) {
+	if err != nil || hostaddr.IsLocal(addr) || isSilent(node) {
 		return nil
 	}
 	c.Config.Progress(fmt.Sprintf("Checking that node %s has stopped at its previous address, %s", node.Name, addr))

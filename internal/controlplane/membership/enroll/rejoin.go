@@ -25,6 +25,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/fspath"
+	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
 // surveyTimeout bounds the probes of other servers. A server without quorum takes 2 s to respond.
@@ -173,7 +174,7 @@ func (a Applicant) joinEtcd(ctx context.Context, server string, peerPort int) (*
 // inherits the saved flag, and its join would replace the running server's etcd member.
 func (a Applicant) checkNodeIP(ctx context.Context) error {
 	ip := a.Config.NodeIP
-	if !ip.IsValid() || join.IsLocal(ip) || len(survey(ctx, a.Config.Layout, []string{netip.AddrPortFrom(ip, uint16(a.Cluster.APIPort)).String()})) == 0 {
+	if !ip.IsValid() || hostaddr.IsLocal(ip) || len(survey(ctx, a.Config.Layout, []string{netip.AddrPortFrom(ip, uint16(a.Cluster.APIPort)).String()})) == 0 {
 		return nil
 	}
 	return conflict{fmt.Errorf("another server is running at this host's --node-ip, %s\n"+

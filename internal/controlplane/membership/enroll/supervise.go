@@ -14,6 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/etcd"
 	"github.com/proa-project/proa/internal/controlplane/membership/etcdmember"
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
+	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
 // superviseInterval is how often a server checks for a later incarnation and for a change of its address.
@@ -76,7 +77,7 @@ func UpdateAddress(ctx context.Context, c config.Config, store *etcd.Store, log 
 // reaching the others.
 func localAddress(ctx context.Context, registered string, others []string) netip.Addr {
 	if u, err := url.Parse(registered); err == nil {
-		if addr, err := netip.ParseAddr(u.Hostname()); err == nil && join.IsLocal(addr) {
+		if addr, err := netip.ParseAddr(u.Hostname()); err == nil && hostaddr.IsLocal(addr) {
 			return addr
 		}
 	}

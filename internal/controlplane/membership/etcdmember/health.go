@@ -10,8 +10,8 @@ import (
 
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
-	"github.com/proa-project/proa/internal/controlplane/membership/join"
 	"github.com/proa-project/proa/internal/controlplane/membership/servers"
+	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
 // quorumTimeout is how long a status request waits for a linearizable read. An election takes less than 2 s.
@@ -42,7 +42,7 @@ func AddHealth(ctx context.Context, store *etcd.Store, st *control.Status) {
 
 func isLocalURL(peerURL string) bool {
 	addr, err := netip.ParseAddrPort(strings.TrimPrefix(peerURL, "https://"))
-	return err == nil && join.IsLocal(addr.Addr())
+	return err == nil && hostaddr.IsLocal(addr.Addr())
 }
 
 // AllAlive reports whether every member's server is running and this one has a quorum. The arguments are nil during

@@ -17,6 +17,7 @@ import (
 
 	"github.com/proa-project/proa/internal/controlplane/pki"
 	"github.com/proa-project/proa/internal/sys/atomicfile"
+	"github.com/proa-project/proa/internal/sys/hostaddr"
 )
 
 // incarnationHeader carries the server's incarnation (see package etcd) in every API response. Older releases do not
@@ -147,16 +148,7 @@ func withProbeCert(transport *http.Transport, dir string) *http.Transport {
 func OtherServers(dir string) []string {
 	return slices.DeleteFunc(Servers(dir), func(server string) bool {
 		addr, err := netip.ParseAddrPort(server)
-		return err == nil && IsLocal(addr.Addr())
-	})
-}
-
-// IsLocal reports whether an interface of this host has the address.
-func IsLocal(addr netip.Addr) bool {
-	all, _ := net.InterfaceAddrs() // on error, no address counts as local
-	return slices.ContainsFunc(all, func(a net.Addr) bool {
-		prefix, ok := a.(*net.IPNet)
-		return ok && prefix.IP.Equal(addr.AsSlice())
+		return err == nil && hostaddr.IsLocal(addr.Addr())
 	})
 }
 
