@@ -80,7 +80,7 @@ func TestErrorsNameTheLineAndNoSecret(t *testing.T) {
 		header + "data-dir: ~/x":                    "line 3: data-dir: ~ is not expanded",
 		header + "max-pods: 1\nmax-pods: 2":         `line 4: "max-pods" is already set in line 3`,
 		header + "node-labels:\n\ta: b":             "line 4: YAML is indented with spaces",
-		header + "---\n" + header:                   "line 4: a second document",
+		header + "---\n" + header:                   "line 4: found a second document",
 		header + "a: &a [1]\nb: [*a, *a]":           "line 4: YAML aliases",
 		header + "# caf\xe9":                        "line 3: not valid text",
 		header + "manifest-url-header: *s3cret":     "line 3: a value that starts with *",
