@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -30,8 +31,10 @@ func EnableNesting(root string) error {
 	if _, err := os.Stat(filepath.Join(root, "cgroup.type")); errors.Is(err, fs.ErrNotExist) {
 		return nil // only the host's root cgroup has no cgroup.type
 	}
-	// Retry, because newly started processes may appear in root in the meantime.
-	for range 10 {
+	// Retry for about five seconds: `docker exec` may add a process to root at any time, and a process that is exiting
+	// cannot be moved.
+	for attempt := range 100 {
+		time.Sleep(time.Duration(attempt) * time.Millisecond)
 		if err = moveProcesses(root, filepath.Join(root, initGroup)); err != nil {
 			return err
 		}
