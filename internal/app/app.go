@@ -124,6 +124,8 @@ func (s *system) open(ctx context.Context) error {
 
 // start starts the components of the role and returns when they are ready.
 func (s *system) start(ctx context.Context, components *errgroup.Group) error {
+	restoreGC := memory.RelaxGC()
+	defer restoreGC()
 	switch s.role {
 	case RoleAPIOnly:
 		return s.startAPIOnly(ctx, components)
