@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/proa-project/proa/internal/cluster/backup"
 	"github.com/proa-project/proa/internal/cluster/control"
 	"github.com/proa-project/proa/internal/cluster/datadir"
@@ -20,6 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/config/layout"
 	"github.com/proa-project/proa/internal/config/settings"
 	"github.com/proa-project/proa/internal/controlplane/etcd"
+	"github.com/proa-project/proa/internal/sys/filelock"
 	"github.com/proa-project/proa/internal/sys/fspath"
 )
 
@@ -90,7 +89,7 @@ func awaitSettled(ctx context.Context, l layout.Layout) (lock *os.File, err erro
 	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, fmt.Errorf("it is neither ready nor stopped: see `proa status%s`", datadir.Flag(l.Data)))
 	defer cancel()
 	client := control.Dial(l.Control())
-	for unix.Flock(int(lock.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil {
+	for filelock.TryLockShared(lock) != nil {
 		if status, err := client.Status(ctx); err == nil && status.Ready || ctx.Err() != nil {
 			return nil, errors.Join(context.Cause(ctx), lock.Close())
 		}

@@ -1,4 +1,4 @@
-// Package filelock takes exclusive advisory locks on files and directories, see flock(2).
+// Package filelock takes advisory locks on files and directories, see flock(2). They are exclusive unless named shared.
 //
 // A lock belongs to the open file. It is released when the last descriptor of that file is closed,
 // which includes copies that child processes have inherited.
@@ -24,8 +24,23 @@ const pollInterval = 10 * time.Millisecond
 func Lock(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX) }
 
 // TryLock locks f or returns ErrLocked, without blocking.
-func TryLock(f *os.File) error {
-	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+func TryLock(f *os.File) error { return translate(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)) }
+
+// LockShared blocks until it holds a shared lock on f.
+func LockShared(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_SH) }
+
+// TryLockShared takes a shared lock on f or returns ErrLocked, without blocking.
+func TryLockShared(f *os.File) error {
+	return translate(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB))
+}
+
+// TryLockByte locks the byte at offset or returns ErrLocked, without blocking. f must be open for writing. Byte locks
+// are independent of the locks on the whole file, see F_OFD_SETLK in fcntl(2).
+func TryLockByte(f *os.File, offset int64) error {
+	return translate(unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK, Start: offset, Len: 1}))
+}
+
+func translate(err error) error {
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		return ErrLocked
 	}

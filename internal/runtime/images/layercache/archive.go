@@ -14,6 +14,8 @@ import (
 
 	"github.com/containerd/containerd/v2/pkg/archive"
 	"golang.org/x/sys/unix"
+
+	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
 // A cache archive has this format:
@@ -71,7 +73,7 @@ func (c *Cache) saveLayer(ctx context.Context, w io.Writer, name string) error {
 		if dir, err = os.Open(c.entry(name)); err != nil {
 			return err
 		}
-		return unix.Flock(int(dir.Fd()), unix.LOCK_SH) // keeps trash.add from deleting the layer
+		return filelock.LockShared(dir) // keeps trash.add from deleting the layer
 	})
 	defer dir.Close()
 	if err != nil {

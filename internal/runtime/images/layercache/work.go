@@ -35,9 +35,9 @@ func (c *Cache) Claim(ctx context.Context, chainID string) (release func(), err 
 		return nil, err
 	}
 	hash := sha256.Sum256([]byte(chainID))
-	lock := unix.Flock_t{Type: unix.F_WRLCK, Start: int64(binary.BigEndian.Uint64(hash[:]) >> 2), Len: 1}
+	offset := int64(binary.BigEndian.Uint64(hash[:]) >> 2)
 	for range claimTimeout / claimPoll {
-		if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lock); !errors.Is(err, unix.EAGAIN) {
+		if err := filelock.TryLockByte(f, offset); !errors.Is(err, filelock.ErrLocked) {
 			break
 		}
 		select {
