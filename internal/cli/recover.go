@@ -32,6 +32,7 @@ The command is rejected while another server responds, unless --force is set.`,
 			if os.Geteuid() != 0 {
 				return lifecycle.StartRootless(cmd.Context(), cmd.ErrOrStderr(), c)
 			}
+			c.NoService = lifecycle.RunsDetached(c.Layout)
 			args, err := lifecycle.PrepareRecovery(cmd.Context(), cmd.ErrOrStderr(), c.Layout, force)
 			if err != nil {
 				return err

@@ -64,6 +64,12 @@ func StopKeepingPods(ctx context.Context, l layout.Layout) error {
 	return running.stop(ctx)
 }
 
+// RunsDetached reports whether the server is running in the background without systemd, as after --service=false.
+func RunsDetached(l layout.Layout) bool {
+	running, err := findServer(l)
+	return err == nil && running.checkDetached() == nil
+}
+
 // NotRunning returns the error for a command that needs a running server. It wraps control.ErrNotRunning.
 func NotRunning(l layout.Layout) error {
 	return fmt.Errorf("%w in %s: start it with `%s up%s`", control.ErrNotRunning, l.Data, process.CommandName(), datadir.Flag(l.Data))
