@@ -56,6 +56,36 @@ func TestAFirstServerFromBeforeItHadPeersIsFenced(t *testing.T) {
 	s.repair(&operation{})
 }
 
+func TestAServerTokenDoesNotHideARollback(t *testing.T) {
+	if !long {
+		t.Skip("it takes half a minute: run `make torture`")
+	}
+	s := newSite(t, currentRelease(t))
+	first := s.servers[0]
+	s.must(first, "proa up")
+	s.started(first)
+	s.copyData(first, "alone")
+	s.create()
+	s.verifyWrites()
+
+	s.rollBack(first, &operation{file: "alone", variant: 1})
+	split := time.Now()
+	partition := func(verb string) {
+		for _, other := range s.servers[1:] {
+			s.must(other, fmt.Sprintf("ip rule %s to %s prohibit", verb, first.Addr))
+		}
+	}
+	partition("add")
+	s.must(first, "proa up")
+	s.must(first, "proa token create --server")
+	s.must(first, "proa restart")
+	partition("del")
+	s.awaitOutput(first, "proa status", "not running")
+	s.ledger.forgive(split)
+	s.rejected(first, "proa up", "before the other servers joined")
+	s.repair(&operation{})
+}
+
 func TestASavedNodeIPHidesNeitherACopyNorAMove(t *testing.T) {
 	if !long {
 		t.Skip("it takes a minute: run `make torture`")

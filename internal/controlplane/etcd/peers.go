@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
@@ -67,6 +68,16 @@ func (s *Store) ServePeers(l net.Listener) error {
 	return nil
 }
 
+func (s *Store) serveRPC(rpc *grpc.Server, w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == etcdserverpb.Cluster_MemberAdd_FullMethodName {
+		if err := s.clearSolitary(); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+	}
+	rpc.ServeHTTP(w, r)
+}
+
 func (s *Store) stopPeers() {
 	if s.stop != nil {
 		s.stop()
@@ -99,7 +110,7 @@ func (s *Store) servePeers(l net.Listener, log *zap.Logger) (attach func()) {
 				panic(http.ErrAbortHandler)
 			}
 			if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-				rpc.ServeHTTP(w, r)
+				s.serveRPC(rpc, w, r)
 				return
 			}
 			peers.ServeHTTP(w, r)

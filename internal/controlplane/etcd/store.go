@@ -33,6 +33,7 @@ type Store struct {
 	incarnation int64
 	joiner      *joiner // nil unless Join has started the member
 	streams     streams
+	solitary    atomic.Bool                     // whether solitaryFile exists
 	peerPort    atomic.Int32                    // 0 unless other servers may connect
 	connected   atomic.Pointer[context.Context] // see Connected; nil unless other servers may connect
 

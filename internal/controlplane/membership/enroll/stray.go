@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/membership/join"
 )
 
-// A stray is a first server whose data directory was rolled back to before it had peers. It knows of no other server and
-// has no peer port, so it would run as a second cluster with the same keys. The other servers fence it through its API.
+// A stray is a first server whose data directory was rolled back to before it had peers. It knows of no other server,
+// so it would run as a second cluster with the same keys. The other servers fence it through its API.
 
 // FencePath is the API path at which a stray server is fenced.
 const FencePath = "/proa/fence"
@@ -32,7 +32,7 @@ func FenceHandler(store *etcd.Store, openToPeers func() (port int, err error)) h
 			http.Error(w, "only POST is allowed", http.StatusMethodNotAllowed)
 		case !ok || !slices.Contains(caller.GetGroups(), user.SystemPrivilegedGroup):
 			http.Error(w, "only a server can fence another", http.StatusForbidden)
-		case store.PeerPort() != 0:
+		case store.SharedPeerPort() != 0:
 			http.Error(w, "this server has peers", http.StatusConflict)
 		default:
 			if err := fence(store, openToPeers); err != nil {
@@ -42,8 +42,8 @@ func FenceHandler(store *etcd.Store, openToPeers func() (port int, err error)) h
 	})
 }
 
-// fence halts the store, even if it returns an error. A server with a peer port is no longer recognized as a stray, so
-// the port is saved only after the state is marked as outdated. If the port is not saved, etcdmember.Open saves one.
+// fence halts the store, even if it returns an error. It marks the state as outdated first, so that the server stays
+// fenced if it crashes before the peer port is saved. In that case, etcdmember.Open saves a port at the next start.
 func fence(store *etcd.Store, openToPeers func() (port int, err error)) error {
 	const reason = "it was rolled back to a copy from before the other servers joined"
 	defer store.Halt(reason)
@@ -54,11 +54,12 @@ func fence(store *etcd.Store, openToPeers func() (port int, err error)) error {
 	return err
 }
 
-// fenceStrays fences the servers of this incarnation that have no peer port. It does not require a quorum: with two
+// fenceStrays fences the servers of this incarnation that have never had peers. It does not require a quorum: with two
 // servers, the rollback of one leaves the other without a quorum, but with the only copy of the later writes.
 func fenceStrays(ctx context.Context, l layout.Layout, seen []join.Sighting) {
 	own, err := etcd.Incarnation(l.Etcd())
-	if err != nil || !etcd.HasState(l.Etcd()) || config.PeekCluster(l).EtcdPort == 0 {
+	// Without the HasMetPeers check, a copy of a single server would fence its original.
+	if err != nil || !etcd.HasState(l.Etcd()) || !etcd.HasMetPeers(l.Etcd()) || config.PeekCluster(l).EtcdPort == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)

@@ -33,7 +33,7 @@ func TestAStrayWhosePeerPortIsNotSavedHaltsAndCanRejoin(t *testing.T) {
 	c, saved, store := startStray(t)
 	err := fence(store, func() (int, error) {
 		if etcd.CheckCurrent(c.Layout.Etcd()) == nil {
-			t.Error("a crash after saving the peer port would escape the fence")
+			t.Error("the peer port is saved before the state is marked as outdated")
 		}
 		return 0, syscall.ENOSPC
 	})
@@ -56,7 +56,7 @@ func TestAStrayThatCannotBeMarkedHaltsWithoutAPeerPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := fence(store, func() (int, error) {
-		t.Error("with a peer port, the next start would not be fenced")
+		t.Error("the server accepts peers although its state is not marked as outdated")
 		return 0, nil
 	})
 	if err == nil || !errors.Is(store.Err(), etcd.ErrOutdated) {

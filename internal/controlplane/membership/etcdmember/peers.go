@@ -71,6 +71,9 @@ func Join(ctx context.Context, cfg config.Config, saved *config.Cluster, remote 
 // OpenToPeers lets the etcd members of other servers connect, now and after every start. It
 // returns the peer port.
 func OpenToPeers(store *etcd.Store, l layout.Layout, file *config.ClusterFile) (port int, err error) {
+	if err := store.MarkSolitary(); err != nil {
+		return 0, err
+	}
 	listener, port, err := assignPeerPort(l, file)
 	if listener == nil {
 		return port, err

@@ -27,7 +27,7 @@ const incarnationHeader = "Proa-Incarnation"
 // peerPortHeader carries the port of the server's etcd member, which a server that has lost its state needs to rejoin.
 const peerPortHeader = "Proa-Etcd-Port"
 
-// ServerHeader returns the response headers of a server in the given incarnation. peerPort is 0 if it accepts no peers.
+// ServerHeader returns the response headers of a server in the given incarnation. peerPort is 0 if it has never had peers.
 func ServerHeader(incarnation int64, peerPort uint16) http.Header {
 	return http.Header{incarnationHeader: {strconv.FormatInt(incarnation, 10)}, peerPortHeader: {strconv.Itoa(int(peerPort))}}
 }
