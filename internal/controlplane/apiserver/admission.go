@@ -100,9 +100,9 @@ func (s *Server) admission(a authorizer.Authorizer) (admission.Interface, error)
 	})...))
 }
 
-// withReinvocation wraps chain so that mutating plugins run again after a webhook or policy changes the object. An injected
-// container then also gets its token and limits. k8s.io/apiserver only reinvokes registered plugins, so the whole chain is
-// registered as one plugin.
+// withReinvocation wraps chain so that mutating plugins run again after a webhook or policy changes the object. A container
+// that a webhook injects then also gets the service account token mount and default limits. k8s.io/apiserver only reinvokes
+// registered plugins, so the whole chain is registered as one plugin.
 func withReinvocation(chain admission.Interface) (admission.Interface, error) {
 	const name = "chain"
 	plugins := admission.NewPlugins()

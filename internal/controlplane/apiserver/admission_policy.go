@@ -85,15 +85,16 @@ func (s *Server) resourceOfKind(kind schema.GroupVersionKind) (string, error) {
 	return "", fmt.Errorf("%s is not served", kind)
 }
 
-// skipWithout wraps plugin so that it is skipped while the configurations informer is synced and empty. Even with nothing
-// configured, the k8s.io/apiserver plugins copy every written object and delay the server's first writes by up to 200 ms.
+// skipWithout wraps a webhook or policy plugin so that it is skipped while the given informer is synced and has no
+// configuration objects. Even with nothing configured, the k8s.io/apiserver plugins copy every written object and delay the
+// server's first writes by up to 200 ms.
 func skipWithout(configurations cache.SharedIndexInformer, plugin admission.Interface) admission.Interface {
 	return whenNeeded{plugin, func() bool {
 		return !configurations.HasSynced() || len(configurations.GetStore().ListKeys()) > 0
 	}}
 }
 
-// whenNeeded is a plugin that does nothing unless needed returns true.
+// whenNeeded wraps an admission plugin and skips it unless the needed() callback returns true.
 type whenNeeded struct {
 	admission.Interface
 	needed func() bool

@@ -131,8 +131,8 @@ func (d *aggregatedDiscovery) updateGroupList() {
 	d.s.groups.set(fromAPIServices, versions)
 }
 
-// localAPIServicesDelay defers creating the APIServices of local APIs until after the busy startup. No component
-// depends on these objects.
+// localAPIServicesDelay is how long the server waits before creating the APIService objects for its own APIs, so that
+// these writes do not slow down startup. No component depends on the objects.
 const localAPIServicesDelay = 2 * time.Second
 
 // maintainLocalAPIServices creates and deletes the APIService objects that represent this server's own APIs, until ctx

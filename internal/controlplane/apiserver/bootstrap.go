@@ -97,7 +97,8 @@ func (s *Server) bootstrapRoles(ctx context.Context) error {
 	return s.awaitRoles(ctx, roles, bindings)
 }
 
-// ensureBinding reconciles a default binding. One that refers to another role is recreated, because roleRef is immutable.
+// ensureBinding reconciles a default binding. A stored binding that refers to the wrong role is recreated, because
+// roleRef is immutable.
 func ensureBinding(ctx context.Context, d storeClient, want *rbacv1.ClusterRoleBinding) error {
 	const resource = "clusterrolebindings.rbac.authorization.k8s.io"
 	var wrong *rbacv1.ClusterRoleBinding

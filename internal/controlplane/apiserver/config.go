@@ -42,8 +42,8 @@ type Config struct {
 	ServiceCIDRs    []netip.Prefix // one, or one per IP family; default 10.43.0.0/16
 	NodePorts       PortRange      // default 30000-32767
 
-	// PodCIDRs are the ranges from which the cluster allocates pod CIDRs to nodes; nil if nodes bring their own. No node may
-	// claim addresses in ReservedPodCIDRs, which belong to this server's node.
+	// PodCIDRs are the ranges from which the cluster allocates pod CIDRs to nodes; nil if the cluster does not allocate
+	// them. No node may claim addresses in ReservedPodCIDRs, which belong to this server's node.
 	PodCIDRs, ReservedPodCIDRs []netip.Prefix
 	// AddedPodCIDRs returns the ranges that were added to PodCIDRs after startup. It may be nil.
 	AddedPodCIDRs func() []netip.Prefix

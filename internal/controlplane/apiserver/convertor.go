@@ -16,7 +16,9 @@ type patchConvertor struct{ runtime.ObjectConvertor }
 func (c patchConvertor) ConvertToVersion(in runtime.Object, target runtime.GroupVersioner) (runtime.Object, error) {
 	out, err := c.ObjectConvertor.ConvertToVersion(in, target)
 	if gv, ok := target.(schema.GroupVersion); err != nil || !ok || gv.Version == runtime.APIVersionInternal {
-		return out, err // keep any managedFields that the patch itself set
+		// Leave managedFields intact when converting back to the internal version, because the patch itself may have
+		// set them.
+		return out, err
 	}
 	if typed, ok := out.(metav1.ObjectMetaAccessor); !ok || typed.GetObjectMeta().GetManagedFields() == nil {
 		return out, nil

@@ -46,8 +46,9 @@ func loadEncryption(ctx context.Context, file string, served []resource.Resource
 	return c, nil
 }
 
-// checkEncryptedResource rejects a name that cannot match any resource, because the intended resource would be stored
-// in plaintext. Unknown groups that contain a dot are allowed: they may belong to future custom resources.
+// checkEncryptedResource rejects a resource name in the EncryptionConfiguration that cannot match any resource, because
+// such a typo would leave the intended resource in plaintext. Unknown groups that contain a dot are allowed: they may
+// belong to future custom resources.
 func checkEncryptedResource(served []resource.Resource, gr schema.GroupResource) error {
 	const wildcard = "*"
 	if gr.Group == wildcard || gr == apiextensionsv1.Resource("customresourcedefinitions") {

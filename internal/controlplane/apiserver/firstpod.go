@@ -5,8 +5,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// prepareFirstPod warms the unstructured converter's field cache by converting a typical pod, as patching does. The
-// cache is copy-on-write, so filling it on demand would delay the first pod by 25 ms.
+// prepareFirstPod speeds up the first pod patch by converting a typical pod in advance, which fills the unstructured
+// converter's field cache. Each insertion copies that cache, so filling it on demand would delay the first pod by 25
+// ms.
 func prepareFirstPod() {
 	if fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(usualPod()); err == nil {
 		_ = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &v1.Pod{})

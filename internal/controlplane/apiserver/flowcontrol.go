@@ -55,7 +55,9 @@ func (s *Server) bootstrapFlowControl(ctx context.Context) error {
 			return ensure(ctx, c, priorityLevels, want.DeepCopy(), func(have *flowcontrolv1.PriorityLevelConfiguration) bool {
 				spec := want.Spec.DeepCopy()
 				if mandatory && have.Spec.Exempt != nil && spec.Exempt != nil {
-					spec.Exempt = have.Spec.Exempt // administrators may set the shares of the exempt level
+					// Keep the stored settings, because administrators may change the exempt level's concurrency
+					// shares.
+					spec.Exempt = have.Spec.Exempt
 				}
 				return updateSpec(have, mandatory, &have.Spec, spec)
 			})
@@ -83,9 +85,9 @@ func (s *Server) bootstrapFlowControl(ctx context.Context) error {
 	return g.Wait()
 }
 
-// updateSpec overwrites *have with *want if obj is auto-updated, and reports whether obj changed. An object is
-// auto-updated if it is mandatory, if its auto-update annotation is true, or if it has no annotation and was never
-// modified.
+// updateSpec resets the stored spec (have) to the default (want) if obj is auto-updated, and reports whether obj
+// changed. An object is auto-updated if it is mandatory, if its auto-update annotation is true, or if it has no
+// annotation and was never modified.
 func updateSpec[T any](obj metav1.Object, mandatory bool, have, want *T) bool {
 	annotations := obj.GetAnnotations()
 	auto, err := strconv.ParseBool(annotations[flowcontrolv1.AutoUpdateAnnotationKey])

@@ -33,8 +33,8 @@ func (f storeInformers) Informer(r schema.GroupVersionResource) cache.SharedInde
 	return f.s.informer(r)
 }
 
-// Admission, authorization and flow control watch these groups and resources. Their informers are registered in
-// advance, because client-go's factory would otherwise create informers that send API requests.
+// Admission, authorization and flow control watch these groups and resources. Informers that read storage directly are
+// registered for them in advance, because client-go's factory would otherwise create informers that send API requests.
 var (
 	chainGroups    = []string{"admissionregistration.k8s.io", "flowcontrol.apiserver.k8s.io", "rbac.authorization.k8s.io"}
 	chainResources = []string{"namespaces", "resourcequotas"}
@@ -66,8 +66,8 @@ func (s *Server) informer(gvr schema.GroupVersionResource) cache.SharedIndexInfo
 
 // newInformer returns an informer that reads a resource directly from storage.
 func (s *Server) newInformer(resource string) cache.SharedIndexInformer {
-	// Pass no example object, which disables the type check: watch events carry wrapped objects until forCache unwraps
-	// them.
+	// Pass a nil example object to disable the informer's type check. The check would fail, because the watch cache
+	// sends objects in a wrapper type, which the forCache transform removes only later.
 	i := cache.NewSharedIndexInformerWithOptions(s.watchStore(resource), nil, cache.SharedIndexInformerOptions{
 		ObjectDescription: resource, Indexers: cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc},
 	})
@@ -104,7 +104,9 @@ func (s *Server) watchStore(resource string) *cache.ListWatch {
 				return nil, err
 			}
 			w, err := s.stores[resource].Watch(requestContext(ctx, ""), asked)
-			if err == nil && o.TimeoutSeconds != nil { // enforce the timeout: an endless watch would keep a replaced watch cache in memory
+			// Enforce the timeout, because a watch cache that has been replaced is freed only after its last watch
+			// ends.
+			if err == nil && o.TimeoutSeconds != nil {
 				limited, cancel := context.WithTimeout(ctx, time.Duration(*o.TimeoutSeconds)*time.Second)
 				context.AfterFunc(limited, func() {
 					cancel()

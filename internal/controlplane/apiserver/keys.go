@@ -111,8 +111,8 @@ var _ dynamiccertificates.CAContentProvider = handshakeCAs{}
 
 func (handshakeCAs) Name() string { return "client-ca" }
 
-// AddListener does nothing, because the CAs change only together with the serving certificate, which notifies the same
-// listener.
+// AddListener does nothing. The CAs change only together with the serving certificate, and that change already notifies
+// the same listener.
 func (handshakeCAs) AddListener(dynamiccertificates.Listener) {}
 
 func (h handshakeCAs) CurrentCABundleContent() []byte {

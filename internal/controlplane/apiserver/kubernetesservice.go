@@ -125,7 +125,7 @@ func (s *Server) kubernetesServiceObject(port int32) *corev1.Service {
 }
 
 // serverAddresses returns the sorted addresses of all servers that pods can reach, and a channel that is closed when
-// they change. The API rejects loopback addresses in endpoints; without a reachable address there are no endpoints.
+// they change. Loopback addresses are omitted, because they are invalid in endpoints, so the result may be empty.
 func (s *Server) serverAddresses() (addrs []netip.Addr, changed <-chan struct{}) {
 	if s.config.ServerAddresses != nil {
 		addrs, changed = s.config.ServerAddresses()

@@ -12,7 +12,7 @@ import (
 )
 
 // ownWrites is a fast path for writes to built-in resources by in-process components. It skips the filters that such
-// requests don't need, such as authentication, flow control and the timeout, which saves two goroutines
+// requests don't need, such as authentication, flow control and the timeout, which saves two goroutines per request
 // (docs/adr/0007). Auditing, authorization and all handler logic still apply.
 type ownWrites struct {
 	resolver    request.RequestInfoResolver

@@ -9,10 +9,10 @@ import (
 	"k8s.io/client-go/openapi"
 )
 
-// policyClient is the client of the admission plugins. The mutating policy plugin fetches the OpenAPI index every five
-// seconds, which rebuilds every changed document and can take a fifth of the CPU time while many CRDs are being
-// created. The plugin therefore gets a cached index until the CRDs have settled, unless a policy exists that may need a
-// fresh index.
+// policyClient is the API client of the admission plugins. The mutating policy plugin fetches the OpenAPI index every
+// five seconds. Each fetch rebuilds all changed documents, which can take a fifth of the CPU time while many CRDs are
+// being created. This client therefore returns a cached index while CRDs keep changing, unless a
+// MutatingAdmissionPolicy exists.
 type policyClient struct {
 	kubernetes.Interface
 	unsettled func() bool
@@ -48,7 +48,7 @@ func (s *settledOpenAPI) Paths() (map[string]openapi.GroupVersion, error) {
 	return paths, err
 }
 
-// settlingTime is how long CRDs must be unchanged to count as settled.
+// settlingTime is how long after a CRD change the admission plugins may still get a cached OpenAPI index.
 const settlingTime = 5 * time.Second
 
 // schemasUnsettled reports whether a CRD changed within settlingTime and no MutatingAdmissionPolicy exists.

@@ -27,7 +27,8 @@ func (s *Server) Run(parent context.Context) error {
 	var wg sync.WaitGroup
 	defer func() {
 		cancel(nil)
-		close(s.stopped) // stops the policy parameter informers, which Shutdown also waits for
+		// Stop the informers of admission policy parameters first, because the Shutdown calls below wait for them.
+		close(s.stopped)
 		s.crds.Informers.Shutdown()
 		s.informers.Shutdown()
 		wg.Wait()
@@ -67,9 +68,9 @@ func (s *Server) Run(parent context.Context) error {
 // startWriteInterval is the interval of writeUntilStarted. Most startups finish before the first write.
 const startWriteInterval = 500 * time.Millisecond
 
-// writeUntilStarted periodically writes an etcd key during startup. Reads from a watch cache block until an etcd
-// progress notification confirms that the cache is current. etcd sends none until something is written after the last
-// watch began, and during startup there may be no other writer.
+// writeUntilStarted periodically writes a dummy etcd key to keep reads from hanging during startup. Reads from a watch
+// cache block until an etcd progress notification confirms that the cache is current. etcd sends none until something
+// is written after the last watch began, and during startup there may be no other writer.
 func (s *Server) writeUntilStarted(ctx context.Context) {
 	tick := time.NewTicker(startWriteInterval)
 	defer tick.Stop()

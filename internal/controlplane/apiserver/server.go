@@ -55,7 +55,7 @@ type Server struct {
 	repairer  *alloc.Repairer
 	lookup    token.Stores // set when the stores have been created
 	handler   deferredHandler
-	ownWrites atomic.Pointer[ownWrites] // nil until the handler is set
+	ownWrites atomic.Pointer[ownWrites] // fast path for in-process writes; nil until the handler is set
 	router    routing.Router
 	serving   servingCert
 
@@ -72,7 +72,7 @@ type Server struct {
 	pathsKnown         chan struct{} // closed when all API paths are registered
 	stopped            chan struct{} // closed when all requests have completed
 	lifetime           context.Context
-	endLifetime        context.CancelFunc // cancels lifetime
+	endLifetime        context.CancelFunc // cancels the lifetime context
 }
 
 // New creates a server. When it returns, clients of LoopbackConfig may be created; their requests are served once Run
@@ -185,8 +185,8 @@ func (s *Server) signalDefinitionsChanged() {
 // permissions. A component that writes objects should set its own UserAgent: managedFields shows it as the writer.
 func (s *Server) LoopbackConfig() *rest.Config {
 	c := s.ConfigFor(user.APIServerUser, user.SystemPrivilegedGroup)
-	// The generic API server keeps serving this user agent during shutdown. In-flight requests depend on that, for
-	// example to look up a namespace.
+	// Use the user agent that the generic API server keeps serving during shutdown. In-flight requests still need this
+	// client then, for example to look up a namespace.
 	c.UserAgent = "kube-apiserver/" + version.Kubernetes
 	return c
 }

@@ -69,8 +69,9 @@ func (s *Server) serviceRanges(ctx context.Context) ([]netip.Prefix, error) {
 	return ranges, nil
 }
 
-// isReservedForKubernetes reports whether svc is the Service "kubernetes" and ip was allocated for it, before a crash
-// or by another server. Startup needs that Service, so it cannot wait for a repair.
+// isReservedForKubernetes reports whether svc is the Service "kubernetes" and ip is already allocated to it, by another
+// server or before a crash. The allocation is then reused, because startup cannot wait for the periodic repair to
+// release it.
 func (s *Server) isReservedForKubernetes(ctx context.Context, ip netip.Addr, svc *corev1.Service) bool {
 	if svc.Namespace != metav1.NamespaceDefault || svc.Name != kubernetesName {
 		return false
@@ -80,9 +81,11 @@ func (s *Server) isReservedForKubernetes(ctx context.Context, ip netip.Addr, svc
 }
 
 const (
-	// firstRepairDelay keeps the first repair from competing with startup.
+	// firstRepairDelay postpones the first repair of cluster IP and node port allocations, so that it does not slow
+	// down startup.
 	firstRepairDelay = 10 * time.Second
-	// repairInterval must exceed the request timeout plus the time for a rollback.
+	// repairInterval is the time between repairs of Service allocations. It must exceed the request timeout plus the
+	// time for a rollback, so that an in-flight request's allocation is not mistaken for a leak.
 	repairInterval = 2 * time.Minute
 )
 

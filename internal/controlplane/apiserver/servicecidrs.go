@@ -76,8 +76,8 @@ func (s *Server) signalWhileWatching(ctx context.Context, changed chan<- struct{
 	}
 }
 
-// syncServiceCIDRs applies the decisions of servicecidr.Decide. It returns the delay after which to requeue even
-// without a change; 0 means never.
+// syncServiceCIDRs updates the finalizers and conditions of all ServiceCIDRs. It returns the delay after which to
+// requeue even without a change; 0 means never.
 func (s *Server) syncServiceCIDRs(ctx context.Context) (again time.Duration, err error) {
 	all, err := list[*networkingv1.ServiceCIDR](ctx, s, serviceCIDRsResource, "")
 	if err != nil {

@@ -8,10 +8,12 @@ import (
 // interPodAffinity holds per-domain pod counts for checking required (anti-)affinity. It covers the terms of both the
 // incoming pod and the existing pods.
 type interPodAffinity struct {
-	matchAffinity        []domainCounts // per affinity term: existing pods that match every affinity term
-	matches              int64          // total of matchAffinity; 0 if no pod in the cluster matches
-	matchAntiAffinity    []domainCounts // one per anti-affinity term: existing pods that match it
-	existingAntiAffinity []domainCounts // one per topology key: terms of existing pods that match the incoming pod
+	// For each affinity term's topology, the existing pods that match all of the incoming pod's affinity terms.
+	matchAffinity     []domainCounts
+	matches           int64          // total of matchAffinity; 0 if no pod in the cluster matches
+	matchAntiAffinity []domainCounts // one per anti-affinity term: existing pods that match it
+	// For each topology key, the anti-affinity terms of existing pods that match the incoming pod.
+	existingAntiAffinity []domainCounts
 }
 
 func (a interPodAffinity) clone() interPodAffinity {
@@ -116,7 +118,7 @@ func (p *placement) satisfiesAffinity(n *node) bool {
 // hardAffinityWeight is the score weight applied when an existing pod's required affinity term matches the incoming pod.
 const hardAffinityWeight = 1
 
-// affinityScores are sums of term weights, one element per topology key.
+// affinityScores holds, for each topology key, the per-domain sum of the weights of matching pod affinity terms.
 type affinityScores []domainCounts
 
 func (s *affinityScores) add(c *Cluster, t *affinityTerm, weight int64, n *node) {

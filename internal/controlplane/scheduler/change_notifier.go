@@ -2,8 +2,8 @@ package scheduler
 
 import "sync"
 
-// ChangeNotifier calls its subscribers when something has changed. Implementations of Claims embed it. The zero value is
-// ready for use, from any goroutine.
+// ChangeNotifier calls its subscribers when something has changed. The volume and device binders embed it. The zero
+// value is ready for use, from any goroutine.
 type ChangeNotifier struct {
 	mu        sync.Mutex
 	listeners []func()

@@ -26,11 +26,11 @@ func (c *Cluster) countClaimUses(p *podInfo, change int) {
 	}
 }
 
-// volumeConflicts holds what a placement needs to check attach limits and ReadWriteOncePod conflicts.
+// volumeConflicts holds the state for checking one pod against volume attach limits and ReadWriteOncePod conflicts.
 type volumeConflicts struct {
 	limits    VolumeLimiter // nil for a pod without volume claims
 	exclusive []types.NamespacedName
-	uses      int // uses of the exclusive claims by other pods
+	uses      int // how often other pods use this pod's ReadWriteOncePod claims
 }
 
 func (c *Cluster) newVolumeConflicts(all []PodClaims) (v volumeConflicts) {
@@ -45,7 +45,8 @@ func (c *Cluster) newVolumeConflicts(all []PodClaims) (v volumeConflicts) {
 	return v
 }
 
-// count updates the use count of the exclusive claims when another pod is added (change = 1) or removed (change = -1).
+// count updates the use count of the pod's ReadWriteOncePod claims when another pod is added (change = 1) or removed
+// (change = -1).
 func (v *volumeConflicts) count(other *podInfo, change int) {
 	for _, claim := range other.volumeClaims {
 		if slices.Contains(v.exclusive, claim) {

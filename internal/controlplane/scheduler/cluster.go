@@ -22,22 +22,22 @@ type Cluster struct {
 	imageNodes map[string]int               // by image name: number of nodes that have the image
 	claimUses  map[types.NamespacedName]int // number of pod volumes that reference each claim
 
-	podsByLabel podIndex // by selectors.LabelKeys
-	podsByTerm  podIndex // by termKeys
+	podsByLabel podIndex // assigned pods, indexed by namespace and label
+	podsByTerm  podIndex // assigned pods, indexed by the labels that their affinity terms require
 
 	topologies map[string]*topology // by topology key
 	classes    map[uint64]*equivalenceClass
-	rejections *rejections // cached for the last unschedulable pod; nil if none
+	rejections *rejections // cached per-node filter results of the last unschedulable pod, or nil
 
-	orderedNodes []*node // see existingNodes; nil after a node was added or removed
+	orderedNodes []*node // nodes in search order; reset to nil when a node is added or removed
 	nextStart    int     // index in orderedNodes at which the next search starts
 	freeIndexes  []int   // node indexes freed by deleted nodes
 	block        []node  // preallocated node structs; see nodesPerBlock
 	scratch      scratch
 }
 
-// nodesPerBlock is the number of node structs allocated contiguously. Each search reads hundreds of nodes with a cold CPU
-// cache, and sequential access is six times faster.
+// nodesPerBlock is the number of node structs allocated contiguously. Scheduling a pod reads hundreds of nodes with a
+// cold CPU cache, and sequential access is six times faster.
 const nodesPerBlock = 64
 
 // NewCluster returns an empty cache.
@@ -93,14 +93,14 @@ func (c *Cluster) topologyChanged(n *node) {
 	c.DropClasses()
 }
 
-// DropClasses invalidates the cached equivalence classes and rejections. It must be called after any relevant change
-// that the Cluster does not observe itself, such as a change to a Service's selector.
+// DropClasses invalidates the filter and score results that are cached for equivalent pods. It must be called after any
+// relevant change that the Cluster does not observe itself, such as a change to a Service's selector.
 func (c *Cluster) DropClasses() {
 	clear(c.classes)
 	c.rejections = nil
 }
 
-// dropDerived clears all caches that Place fills on demand.
+// dropDerived clears all caches that are rebuilt on demand when a pod is scheduled.
 func (c *Cluster) dropDerived() {
 	clear(c.topologies)
 	c.orderedNodes = nil
@@ -147,7 +147,8 @@ func (c *Cluster) RemoveNamespace(name string) { delete(c.namespaces, name) }
 func (c *Cluster) SetPod(pod *v1.Pod) {
 	if p, ok := c.pods[pod.UID]; ok && p.node.name == pod.Spec.NodeName && !isTerminal(pod) && isEquivalentUpdate(p.Pod, pod) {
 		p.Pod = pod
-		c.nodeChanged(p.node) // the start time may have changed, and preemption ranks victims by it
+		// Invalidate the node's cached preemption result: victims are ranked by start time, which may have changed.
+		c.nodeChanged(p.node)
 		return
 	}
 	c.RemovePod(pod.UID)
@@ -230,9 +231,9 @@ func (c *Cluster) removeIfUnused(n *node) {
 	c.freeIndexes = append(c.freeIndexes, n.index)
 }
 
-// existingNodes returns the existing nodes in search order. In small clusters, where every search examines all
-// nodes, they are sorted by name so that ties are broken alphabetically. In larger clusters they are in allocation
-// order; see nodesPerBlock.
+// existingNodes returns the existing nodes in search order. In small clusters, where every search examines all nodes,
+// they are sorted by name so that ties are broken alphabetically. In larger clusters they are in memory allocation order,
+// which is faster to scan.
 func (c *Cluster) existingNodes() []*node {
 	if c.orderedNodes == nil {
 		c.orderedNodes = make([]*node, 0, len(c.nodes))

@@ -23,8 +23,8 @@ type equivalenceClass struct {
 	nodeNames      sets.Set[string]                       // nodes that the pod's affinity selects by metadata.name; nil if unrestricted
 	images         []string
 
-	nodes        []nodeFacts // by node.index
-	avoidsTaints bool        // true if any evaluated node has avoidedTaints > 0
+	nodes        []nodeFacts // cached per-node results, indexed by node.index
+	avoidsTaints bool        // true if any evaluated node has a PreferNoSchedule taint that the pod does not tolerate
 	required     constraintCounts
 	preferred    []spreadCounts
 	affinity     affinityScores
@@ -56,7 +56,7 @@ const maxClasses = 256
 
 var hashSeed = maphash.MakeSeed()
 
-// hashOf returns a hash that is equal for pods of the same class.
+// hashOf returns a hash that is equal for pods of the same equivalence class.
 func hashOf(pod *v1.Pod) uint64 {
 	hash := maphash.String(hashSeed, pod.Namespace)
 	for key, value := range pod.Labels { // sum the hashes, because map iteration order is random
@@ -75,7 +75,8 @@ func controllerOf(pod *v1.Pod) types.UID {
 	return ""
 }
 
-// areEquivalent reports whether two pods belong to the same class.
+// areEquivalent reports whether two pods belong to the same equivalence class, and so can share cached scheduling
+// results.
 func areEquivalent(a, b *v1.Pod) bool {
 	return a.Namespace == b.Namespace && maps.Equal(a.Labels, b.Labels) && controllerOf(a) == controllerOf(b) &&
 		maps.Equal(a.Spec.NodeSelector, b.Spec.NodeSelector) &&
@@ -88,7 +89,7 @@ func areEquivalent(a, b *v1.Pod) bool {
 }
 
 func equalTolerations(a, b v1.Toleration) bool {
-	a.TolerationSeconds, b.TolerationSeconds = nil, nil // affects only eviction, not scheduling
+	a.TolerationSeconds, b.TolerationSeconds = nil, nil // ignore tolerationSeconds, which affects only eviction
 	return a == b
 }
 
@@ -143,7 +144,8 @@ func (c *Cluster) newClass(r PodRequest) (class *equivalenceClass, final bool) {
 	return class, final
 }
 
-// count updates the class when a pod is added to a node (change = 1) or removed from it (change = -1).
+// count updates the spread and affinity counts of the equivalence class when a pod is added to a node (change = 1) or
+// removed from it (change = -1).
 func (e *equivalenceClass) count(c *Cluster, p *podInfo, n *node, change int64) {
 	e.required.count(c, e, p, n, change)
 	for i := range e.preferred {
@@ -159,8 +161,8 @@ func (r *constraintCounts) count(c *Cluster, class *equivalenceClass, p *podInfo
 	r.affinity.count(c, class.pod, p, n, change)
 }
 
-// factsOf returns the cached nodeFacts for an existing node, computing them on first use. They never go stale, because
-// relevant node changes drop the whole class.
+// factsOf returns the cached filter and score inputs for an existing node, computing them on first use. They never go
+// stale, because a relevant node change discards the whole equivalence class.
 func (e *equivalenceClass) factsOf(n *node) *nodeFacts {
 	if n.index < len(e.nodes) && e.nodes[n.index].known {
 		return &e.nodes[n.index]

@@ -136,16 +136,16 @@ func (s *Scheduler) namespaceChanged(_, now any) {
 
 func (s *Scheduler) namespaceDeleted(o any) { s.cluster.RemoveNamespace(o.(*v1.Namespace).Name) }
 
-// serviceChanged drops the equivalence classes when a Service is added or its selector changes, because the default
-// spread constraints use Service selectors.
+// serviceChanged invalidates the cached scheduling results when a Service is added or its selector changes, because the
+// default spread constraints use Service selectors.
 func (s *Scheduler) serviceChanged(old, now any) {
 	if before, _ := old.(*v1.Service); before == nil || !maps.Equal(before.Spec.Selector, now.(*v1.Service).Spec.Selector) {
 		s.cluster.DropClasses()
 	}
 }
 
-// replicationControllerChanged drops the equivalence classes if a ReplicationController's selector changed. ReplicaSet
-// and StatefulSet selectors are immutable.
+// replicationControllerChanged invalidates the cached scheduling results if a ReplicationController's selector changed.
+// ReplicaSets and StatefulSets need no such handler, because their selectors are immutable.
 func (s *Scheduler) replicationControllerChanged(old, now any) {
 	if before, _ := old.(*v1.ReplicationController); before != nil && !maps.Equal(before.Spec.Selector, now.(*v1.ReplicationController).Spec.Selector) {
 		s.cluster.DropClasses()

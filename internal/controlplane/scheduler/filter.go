@@ -36,7 +36,8 @@ const (
 	AllFilters Filters = 1<<iota - 1
 )
 
-// rejection is the result of the filters that look only at the node itself. An equivalence class stores it per node.
+// rejection identifies the filter that rejected a node, among those that do not depend on the node's pods. It is cached per
+// node for equivalent pods.
 type rejection uint8
 
 const (
@@ -208,7 +209,7 @@ func insufficientResources(p *placement, n *node) (reasons []Reason) {
 	reasons = ephemeralStorageShortage.add(reasons, want.ephemeralStorage, all.ephemeralStorage, used.ephemeralStorage)
 	for name, request := range want.others {
 		if request <= all.others[name]-used.others[name] {
-			continue // the request fits; avoid allocating in shortageOf
+			continue // the request fits, so skip building the "Insufficient" reasons, which allocates
 		}
 		if all.others[name] == 0 && p.request.isProvidedByClaims(name) {
 			continue // DRA devices provide this resource, and filterClaims checks them

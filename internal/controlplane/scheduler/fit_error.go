@@ -12,7 +12,7 @@ type FitError struct {
 	rejected  *rejections
 	// AllNodes is set when one reason applies to all nodes. In that case no per-node reasons are recorded.
 	AllNodes      string
-	failedFilters Filters // failed filters that have no per-node reasons
+	failedFilters Filters // filters that rejected all nodes at once, without per-node reasons
 	// Preemption is the outcome of the attempt to preempt other pods.
 	Preemption string
 }

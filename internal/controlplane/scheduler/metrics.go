@@ -66,7 +66,7 @@ func (s *Scheduler) countAttempt(result string, began time.Time) {
 // attempt is one attempt to schedule a pod.
 type attempt struct {
 	began time.Time
-	count int       // number of attempts for the pod, including this one
+	count int       // number of scheduling attempts for the pod, including this one
 	first time.Time // start of the first attempt
 }
 

@@ -13,14 +13,14 @@ type node struct {
 	index            int // unique within a Cluster; reused after the node is removed
 	position         int // index in Cluster.existingNodes
 	requested        quantities
-	nonZeroRequested quantities // see requestsOf
+	nonZeroRequested quantities // CPU and memory for scoring, with defaults for containers without requests
 	allocatable      quantities
 	maxPods          int64
 	scored           resourceScore
 	pods             []*podInfo
 	nominees         []*podInfo       // pods for which the node is nominated
 	object           *v1.Node         // nil if pods refer to the node but the Node object does not exist
-	images           map[string]int64 // sizes in bytes
+	images           map[string]int64 // image sizes in bytes, by image name
 }
 
 // assignedPod is a pod with its node.

@@ -44,7 +44,7 @@ func (c *Cluster) Place(r PodRequest) (nodeName string, fitErr *FitError) {
 	return "", &FitError{placement: p, rejected: rejected}
 }
 
-// feasibleNamed filters only the nodes that the pod's affinity selects by name. This fast path avoids a full
+// feasibleNamed returns the feasible nodes among those that the pod's affinity selects by name. This fast path avoids a full
 // search for DaemonSet pods.
 func (p *placement) feasibleNamed() (feasible []*node) {
 	for name := range p.class.nodeNames {

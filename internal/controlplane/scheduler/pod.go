@@ -15,7 +15,7 @@ type podInfo struct {
 	*v1.Pod
 	priority             int32
 	requests             quantities
-	nonZeroRequests      quantities // see requestsOf
+	nonZeroRequests      quantities // CPU and memory for scoring, with defaults for containers without requests
 	ports                []hostPort
 	volumeClaims         []types.NamespacedName
 	requiredAffinity     []affinityTerm

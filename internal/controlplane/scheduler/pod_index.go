@@ -12,8 +12,8 @@ import (
 
 type podSet = sets.Set[*assignedPod]
 
-// podIndex finds assigned pods by labels, so that a new equivalence class is compared only with the pods that may
-// affect it.
+// podIndex indexes assigned pods by label, so that computing affinity and spread counts visits only the pods that may
+// match.
 type podIndex map[string]podSet
 
 func (x podIndex) add(p *assignedPod, keys []string) {
@@ -33,8 +33,8 @@ func (x podIndex) remove(p *assignedPod, keys []string) {
 	}
 }
 
-// termKeys returns one index key for each of the pod's affinity terms. The key is a label that the term requires, and
-// has no namespace scope.
+// termKeys returns one index key for each of the pod's affinity terms. Each key is a label that the term's selector
+// requires, regardless of namespace.
 func termKeys(p *podInfo) (keys []string) {
 	for _, t := range p.terms() {
 		keys = append(keys, selectors.Key("", t.selector))
@@ -63,7 +63,7 @@ func (c *Cluster) podsThatMayMatch(namespace string, selector labels.Selector) p
 }
 
 // podsRelatedByAffinity returns a superset of the pods that have an affinity relationship with the given pod, in either
-// direction. The pod's terms must be resolved (see podInfo.resolve).
+// direction. The namespace selectors in the pod's terms must already be resolved to names.
 func (c *Cluster) podsRelatedByAffinity(pod *podInfo) podSet {
 	related := podSet{}
 	for _, t := range pod.terms() {

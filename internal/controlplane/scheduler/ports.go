@@ -32,8 +32,8 @@ type PodClaims interface {
 	Reserve(nodeName string) (Reservation, error)
 }
 
-// VolumeLimiter is optionally implemented by PodClaims whose volumes can conflict with other pods' volumes. The
-// scheduler checks against assumed and nominated pods too, but not against preemption victims.
+// VolumeLimiter is optionally implemented by PodClaims whose volumes can conflict with other pods' volumes. The other
+// pods include assumed and nominated pods, but not preemption victims.
 type VolumeLimiter interface {
 	// ExclusiveClaims returns the PersistentVolumeClaims that no other pod may use, without duplicates.
 	ExclusiveClaims() []types.NamespacedName
@@ -77,18 +77,19 @@ type Reservation interface {
 	Release()
 }
 
-// claimKind is one implementation of Claims with its filters.
+// claimKind pairs the volume or device binder with the scheduler filters that its claims affect.
 type claimKind struct {
 	Claims
 	filter Filters // the filter that rejects a node because of these claims
-	helped Filters // filters whose rejected pods are retried when OnChange fires
+	helped Filters // pods rejected by these filters are retried when a volume or device changes
 }
 
 func (c Config) claimKinds() (kinds []claimKind) {
 	if c.Volumes != nil {
 		kinds = append(kinds, claimKind{c.Volumes, VolumeBinding, VolumeBinding})
 	}
-	if c.Devices != nil { // devices may satisfy requests for extended resources: see ExtendedResourceProvider
+	// A device change also retries pods rejected by NodeResourcesFit, because devices can provide extended resources.
+	if c.Devices != nil {
 		kinds = append(kinds, claimKind{c.Devices, DynamicResources, DynamicResources | NodeResourcesFit})
 	}
 	return kinds

@@ -60,7 +60,7 @@ func (e *FitError) Preempt(budgets []*policyv1.PodDisruptionBudget, offset int) 
 	return best, SetNomination
 }
 
-// preemptionInProgress reports whether pods that were preempted for this one are still terminating.
+// preemptionInProgress reports whether the victims of an earlier preemption for this pod are still terminating.
 func (e *FitError) preemptionInProgress() bool {
 	nominated, ok := e.placement.cluster.nominated[e.placement.pod.UID]
 	if !ok {
@@ -97,9 +97,9 @@ func (e *FitError) leastHarmful(budgets []*policyv1.PodDisruptionBudget, offset 
 
 var reasonNoVictims = []Reason{{"No preemption victims found for incoming pod", false, NodeResourcesFit}}
 
-// selectVictims finds the smallest set of pods to delete from a node. It removes all pods of lower priority, then
-// reprieves as many as still fit, the most important first. Pods whose deletion violates a PodDisruptionBudget are
-// reprieved before the others.
+// selectVictims finds the smallest set of pods to delete from a node. It simulates removing all pods of lower priority,
+// then adds back as many as still fit, the most important first. Pods whose deletion would violate a
+// PodDisruptionBudget are added back before the others.
 func (p *placement) selectVictims(n *node, budgets []*policyv1.PodDisruptionBudget) (*Preemption, []Reason) {
 	var lower []*podInfo
 	for _, other := range n.pods {

@@ -16,9 +16,11 @@ const (
 	maxUnschedulable = 5 * time.Minute
 )
 
-// podsPerRound keeps a burst in one namespace from starving the others. Pods are served in rounds, and each namespace
-// gets at most podsPerRound pods per round. A namespace's active pods get consecutive turn numbers, starting after the
-// turn being served, and a pod's round is turn/podsPerRound. Within a round, pods are served in arrival order.
+// podsPerRound keeps a burst in one namespace from starving the others. Pods are scheduled in rounds, and each
+// namespace gets at most podsPerRound pods per round. Within a round, pods are scheduled in arrival order.
+//
+// Each namespace numbers its active pods consecutively, starting after the highest number popped so far. This number is
+// the pod's turn, and turn/podsPerRound is its round.
 const podsPerRound = 64
 
 // Queue holds the pods that wait to be scheduled. It has no clock: callers pass the time. A pod moves like this:
@@ -31,14 +33,15 @@ const podsPerRound = 64
 // pod in errorBackoff is never popped early, because it would probably fail again.
 type Queue struct {
 	pods          map[types.UID]*queuedPod
-	active        podHeap // sorted by priority, then by round, then by arrival
+	active        podHeap // sorted by priority, then by namespace round-robin (see podsPerRound), then by arrival
 	backoff       podHeap // this heap and the next two are sorted by due time
 	errorBackoff  podHeap
 	unschedulable podHeap
 	rejectedBy    map[Filters]int // number of unschedulable pods by failedFilters
 	arrivals      uint64
-	lastTurns     map[string]uint64 // by namespace: the last turn number assigned (see podsPerRound)
-	served        uint64            // the highest turn number popped so far
+	// The last round-robin sequence number assigned in each namespace (see podsPerRound).
+	lastTurns map[string]uint64
+	served    uint64 // the highest round-robin sequence number popped so far
 }
 
 // queuedPod is a pod in the queue.
@@ -47,7 +50,7 @@ type queuedPod struct {
 	heap          *podHeap // the heap that holds the pod; nil while it is in flight
 	index         int
 	arrival       uint64 // order of arrival in the active heap
-	turn          uint64 // see podsPerRound
+	turn          uint64 // sequence number for round-robin between namespaces; see podsPerRound
 	attempts      int
 	firstAttempt  time.Time
 	lastAttempt   time.Time

@@ -23,15 +23,16 @@ type change struct {
 
 func keyOf(pod *v1.Pod) string { return pod.Namespace + "/" + pod.Name }
 
-// apply runs a change, and rebuilds the cache if a panic may have left it inconsistent. The queue needs no repair, because
-// its methods finish computing before they modify any state.
+// apply applies an update to the cache and the queue. If the update panics, apply rebuilds the cache, which may be
+// inconsistent. The queue needs no repair, because its methods finish computing before they modify any state.
 func (s *Scheduler) apply(c change) {
 	if !contain.Do(component, c.object, c.apply) {
 		s.rebuild()
 	}
 }
 
-// evaluate runs a scheduling step that modifies only derived caches, and converts a panic to an error.
+// evaluate runs a scheduling step that modifies only recomputable caches. If the step panics, evaluate clears those caches
+// and returns an error.
 func (s *Scheduler) evaluate(pod *podInfo, step func() error) error {
 	err := contain.Run(component, keyOf(pod.Pod), step)
 	if _, panicked := errors.AsType[*contain.PanicError](err); panicked {
@@ -43,7 +44,7 @@ func (s *Scheduler) evaluate(pod *podInfo, step func() error) error {
 // commit runs the step that stores the outcome of an attempt. After a panic, the pod is retried with backoff.
 func (s *Scheduler) commit(pod *podInfo, step func()) {
 	if err := contain.Run(component, keyOf(pod.Pod), func() error { step(); return nil }); err != nil {
-		delete(s.cluster.pods, pod.UID) // the pod may have been assumed, but no binding was started
+		delete(s.cluster.pods, pod.UID) // forget the pod if it was assumed, because its binding never started
 		s.rebuild()
 		s.retryAfterError(pod.Pod, err)
 	}

@@ -31,7 +31,8 @@ func (s *Scheduler) Rejections(ctx context.Context, pod *v1.Pod) []Rejection {
 }
 
 func (s *Scheduler) refusals(pod *v1.Pod) []Rejection {
-	if _, placed := s.cluster.NodeOf(pod.UID); placed { // an already assigned pod would conflict with itself
+	// Skip a pod that is already on a node, because the filters would count it against itself.
+	if _, placed := s.cluster.NodeOf(pod.UID); placed {
 		return nil
 	}
 	request, rejected, err := s.newRequest(newPodInfo(pod))

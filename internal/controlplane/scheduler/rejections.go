@@ -13,7 +13,7 @@ type rejections struct {
 	class *equivalenceClass
 	pod   *podInfo
 
-	nodes      []rejectedNode // by node.position
+	nodes      []rejectedNode // indexed by node.position
 	changed    []*rejectedNode
 	reasons    reasonCounts
 	resolvable int // number of nodes where preemption may help
@@ -77,11 +77,13 @@ func allResolvable(reasons []Reason) bool {
 // of the pod.
 func (p *placement) isJudgedByNode() bool {
 	a := &p.required.affinity
-	_, nominated := p.cluster.nominated[p.pod.UID] // a nominated pod ignores its own reservation, so its results differ
+	// Results for a nominated pod cannot be shared, because it may use resources that are reserved only for it.
+	_, nominated := p.cluster.nominated[p.pod.UID]
 	return !nominated && len(p.request.Claims)+len(p.required.spread)+len(a.matchAffinity)+len(a.matchAntiAffinity)+len(a.existingAntiAffinity) == 0
 }
 
-// nodeChanged must be called when the resources, pods or nominees of a node change.
+// nodeChanged marks a node's cached filter result as stale. It must be called when the node's resources, pods or
+// nominated pods change.
 func (c *Cluster) nodeChanged(n *node) {
 	r := c.rejections
 	if r == nil || n.object == nil {
@@ -92,8 +94,8 @@ func (c *Cluster) nodeChanged(n *node) {
 	}
 }
 
-// rejectToo reports whether the cached rejections also apply to p: the pod is equivalent to the cached pod, and every
-// node that has changed still rejects it.
+// rejectToo reports whether the cached results show that p's pod fits on no node. That is the case if the pod is
+// equivalent to the last unschedulable pod, and every node that has changed since then still rejects it.
 func (r *rejections) rejectToo(p *placement) bool {
 	if r == nil || r.class != p.class || r.pod.priority != p.pod.priority || !r.pod.requests.equal(p.pod.requests) ||
 		!slices.Equal(r.pod.ports, p.pod.ports) || !p.isJudgedByNode() {
@@ -120,7 +122,8 @@ func (r *rejections) useBudgets(budgets []*policyv1.PodDisruptionBudget) {
 		r.budgets[b] = true
 	}
 	for i := range r.nodes {
-		r.nodes[i].preemption = nil // cached failures stay valid: they do not depend on budgets
+		// Discard only successful preemption results, because failures do not depend on budgets.
+		r.nodes[i].preemption = nil
 	}
 }
 

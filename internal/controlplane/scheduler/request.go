@@ -37,15 +37,16 @@ func (r PodRequest) isProvidedByClaims(resource v1.ResourceName) bool {
 
 // placement holds the state for evaluating one PodRequest against the cluster.
 type placement struct {
-	cluster  *Cluster
-	class    *equivalenceClass
-	required *constraintCounts // the equivalence class's counts, or a copy in a simulation
+	cluster *Cluster
+	class   *equivalenceClass
+	// Spread and affinity counts, shared with equivalent pods; a simulation uses a private copy.
+	required *constraintCounts
 	pod      *podInfo
 	request  PodRequest
 	volumes  volumeConflicts
 	filters  []filter
 
-	simulation *simulation // the last result of simulate
+	simulation *simulation // reused by each call to simulate, to avoid allocations
 }
 
 func (c *Cluster) newPlacement(r PodRequest) *placement {
@@ -108,11 +109,12 @@ func requiredNodeNames(pod *v1.Pod) sets.Set[string] {
 	return names
 }
 
-// simulation is a placement with a copy of one node, on which pods are added and removed to see the effect.
+// simulation evaluates a pod against a copy of one node, so that other pods can be added or removed without changing
+// the cache.
 type simulation struct {
 	placement
 	node   node
-	counts constraintCounts // backing storage for placement.required
+	counts constraintCounts // the simulation's private copy of the spread and affinity counts
 }
 
 // simulate returns a simulation of a node. It is valid until the next call, which reuses its memory.

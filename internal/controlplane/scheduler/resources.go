@@ -14,10 +14,10 @@ import (
 )
 
 // quantities are amounts of resources: CPU in millicores, everything else in its base unit. Amounts and their sums
-// saturate at math.MaxInt64, which fits on no real node.
+// saturate at math.MaxInt64, so an overflowing request fits on no real node.
 type quantities struct {
 	cpu, memory, ephemeralStorage int64
-	others                        map[v1.ResourceName]int64 // nil if there are none
+	others                        map[v1.ResourceName]int64 // all other resources; nil if there are none
 }
 
 func quantitiesOf(list v1.ResourceList) (q quantities) {

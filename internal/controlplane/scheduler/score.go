@@ -51,10 +51,10 @@ func (p *placement) bestNode(nodes []*node) *node {
 	return nodes[top]
 }
 
-// scratch holds buffers that are reused across placements.
+// scratch holds buffers that are reused across scheduling attempts.
 type scratch struct {
 	feasible      []*node
-	reasons       [][]Reason // by node.position
+	reasons       [][]Reason // rejection reasons, indexed by node.position
 	total, single []int64
 	seen          []bool
 }
@@ -65,8 +65,8 @@ func (s *scratch) scores(n int) (total, single []int64) {
 	return s.total, s.single
 }
 
-// normalize scales scores so that the largest becomes maxScore, or 0 if reverse is true. It returns false
-// if all scores are 0.
+// normalize scales scores to the range 0 to maxScore. If reverse is true, it also inverts them, so that the largest
+// becomes 0. It returns false if all scores are 0.
 func normalize(scores []int64, reverse bool) bool {
 	most := slices.Max(scores)
 	if most <= 0 {
@@ -137,7 +137,8 @@ func scoreDevices(p *placement, nodes []*node, scores []int64) bool {
 	return scoreClaims(p, nodes, scores, DeviceScorer.ScoreDevices) && normalize(scores, false)
 }
 
-// scoreClaims scores the nodes with the first of the pod's PodClaims that implements S. It returns false if none does.
+// scoreClaims scores the nodes by the pod's volume or device claims. It uses the first PodClaims that implements the
+// scorer interface S, and returns false if none does.
 func scoreClaims[S any](p *placement, nodes []*node, scores []int64, score func(S, *v1.Node) int64) bool {
 	for _, claims := range p.request.Claims {
 		if s, ok := claims.(S); ok {

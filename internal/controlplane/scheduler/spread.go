@@ -61,8 +61,8 @@ func constraintsOf(pod *v1.Pod, list []v1.TopologySpreadConstraint, action v1.Un
 	return out
 }
 
-// withLabelKeys adds the pod's values for matchLabelKeys to the constraint's selector. Current API servers already
-// merge them when the pod is created.
+// withLabelKeys adds the pod's values for matchLabelKeys to the constraint's selector. This matters only for older
+// pods, because current API servers merge the values at creation.
 func withLabelKeys(pod *v1.Pod, t *v1.TopologySpreadConstraint) labels.Selector {
 	selector := selectorOf(t.LabelSelector)
 	own := labels.Set{}
@@ -95,7 +95,8 @@ func softConstraints(pod *v1.Pod, defaultSelector labels.Selector) []spreadConst
 	out := constraintsOf(pod, defaultConstraints, v1.ScheduleAnyway)
 	for i := range out {
 		out[i].selector = defaultSelector
-		out[i].requiredKeys = nil // default constraints spread by hostname even if nodes have no zone label
+		// Require no topology labels, so that pods are spread by hostname even if nodes have no zone label.
+		out[i].requiredKeys = nil
 	}
 	return out
 }

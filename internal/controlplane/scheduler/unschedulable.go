@@ -54,8 +54,8 @@ func (s *Scheduler) deallocateClaims(ctx context.Context, pod *v1.Pod, claims []
 	}
 }
 
-// nominate calls Cluster.Nominate. If that releases a reservation on a node, it retries the pods
-// that may now fit there.
+// nominate sets the pod's nominated node, or clears it if nodeName is empty. If that frees resources on the previously
+// nominated node, it retries the pods that may now fit there.
 func (s *Scheduler) nominate(pod *v1.Pod, nodeName string) (changed bool) {
 	before := s.cluster.NominatedNode(pod.UID)
 	if changed = s.cluster.Nominate(pod, nodeName); changed && before != "" {

@@ -28,7 +28,7 @@ func Count() *rapid.Generator[int32] {
 	return rapid.SampledFrom([]int32{0, 1, 2, 3, 501, 10_000_000, math.MaxInt32/2 + 1, math.MaxInt32 - 1, math.MaxInt32})
 }
 
-// Positive generates a Count that is not 0.
+// Positive generates a positive int32 boundary value.
 func Positive() *rapid.Generator[int32] {
 	return rapid.Map(Count(), func(n int32) int32 { return max(n, 1) })
 }
@@ -63,8 +63,8 @@ func allocated(fn func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// maxAllocation is the limit, in bytes, for Bounded. It is ample for a burst of small pods, but catches code that allocates
-// even one pointer for each of ten million replicas.
+// maxAllocation is the most memory, in bytes, that a function passed to Bounded may allocate. It is ample for a burst of
+// small pods, but catches code that allocates even one pointer for each of ten million replicas.
 const maxAllocation = 16 << 20
 
 // Bounded runs fn, and fails the test if it allocates more than maxAllocation.

@@ -44,7 +44,7 @@ const (
 
 // Run calls fn and returns its error. If fn panics, Run logs the stack, counts the panic and returns a *PanicError; the
 // caller should retry with backoff. The component is a metric label, so it must come from a small fixed set. The object
-// is usually namespace/name. Active lists the call while it runs.
+// is usually namespace/name. While fn runs, the call appears in the result of Active.
 func Run(component, object string, fn func() error) (err error) {
 	defer end(begin(component, object))
 	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels(ComponentLabel, component, ObjectLabel, object)))

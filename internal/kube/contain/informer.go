@@ -15,7 +15,7 @@ func Handler(component string, h cache.ResourceEventHandler) cache.ResourceEvent
 }
 
 // Index wraps an index function to recover from panics. An object that causes a panic is left out of the index. The
-// function cannot return an error, because the store would panic on it.
+// wrapper never returns an error, because client-go's store panics on index errors.
 func Index[T any](component string, keys func(T) []string) cache.IndexFunc {
 	return func(o any) (values []string, _ error) {
 		Do(component, keyOf(o), func() { values = keys(o.(T)) })

@@ -14,14 +14,15 @@ import (
 )
 
 const (
-	// delay is how long a new Normal event is held before it is stored. Four events account for half of the writes
-	// during a pod's startup, and would compete with the startup for CPU and etcd's write-ahead log. Most pods are
+	// delay is how long a new Normal event is held before it is stored. A starting pod emits four events. They make up
+	// half of its API writes, and would slow its startup by competing for CPU and etcd's write-ahead log. Most pods are
 	// running before the delay expires.
 	delay = 50 * time.Millisecond
 
-	// A broadcaster caches the last 4,096 events indefinitely to count repetitions. The cache holds about 100,000 small
-	// objects, which keep memory allocated during a burst from being released. The sink therefore drops the cache when at
-	// least minBurst events are followed by quietPeriod of inactivity. The count of a repeating event then restarts.
+	// A broadcaster caches the last 4,096 events indefinitely to count repetitions. That cache holds about 100,000
+	// small objects, which keep the Go runtime from releasing memory after a burst. The sink therefore drops the cache
+	// once at least minBurst events are followed by quietPeriod without any. As a side effect, repetition counts start
+	// over.
 	minBurst    = 1000
 	quietPeriod = 5 * time.Minute
 )
@@ -65,8 +66,8 @@ func (s *sink) Create(e *v1.Event) (*v1.Event, error) {
 	return s.EventSink.Create(e)
 }
 
-// forget restarts recording after a burst, which drops the correlator's cache. The old and new recordings overlap, so
-// no event is lost.
+// forget restarts event recording after a burst, to free client-go's cache of recent events. The new recording starts
+// before the old one stops, so no event is lost.
 func (s *sink) forget(events record.EventBroadcaster) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -49,7 +49,7 @@ func String(text string, lookup Lookup, limit int) (string, error) {
 	return out.String(), nil
 }
 
-// next returns the expansion of the first token of text, and the token's length. The closed argument specifies whether
+// next returns the expansion of the first token of text, and the token's length. The boolean argument specifies whether
 // text contains a closing parenthesis.
 func next(text string, lookup Lookup, closed bool) (piece string, used int) {
 	switch {

@@ -14,8 +14,8 @@ import (
 // the selector requires.
 const selected = "selected"
 
-// Selecting returns a function that finds the informer's objects whose selector matches a pod's labels, without
-// scanning the namespace. Callers must not modify the objects.
+// Selecting returns a function that finds the informer's objects, such as Services, whose selector matches a pod's
+// labels, without scanning the namespace. Callers must not modify the objects.
 func Selecting[T metav1.Object](informer cache.SharedIndexInformer, selectorOf func(T) labels.Selector) (find func(namespace string, pod map[string]string) []T, err error) {
 	return SelectingIn(informer, T.GetNamespace, selectorOf)
 }

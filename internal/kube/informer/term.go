@@ -9,8 +9,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// Term wraps a Factory for a component that stops before the informers do. Close removes the event handlers that the
-// component added. Only one component at a time may add the same indexers.
+// Term wraps a Factory for one run of a component, such as a leadership term, that ends before the informers stop.
+// Close removes the event handlers that the component added. Only one component at a time may add the same indexers.
 //
 // Handlers added to an informer before Start share one listener, since each listener costs two goroutines and 18 kB.
 // After Start they are called sequentially, so a handler must not block waiting for another handler.

@@ -34,9 +34,10 @@ const (
 // Set holds the clients of a component, and the informers that all components share.
 // Objects from the informers must not be modified.
 type Set struct {
-	Config    *rest.Config
-	Client    kubernetes.Interface
-	Services  kubernetes.Interface // for the node's network services, which authenticate as a separate user on an agent
+	Config *rest.Config
+	Client kubernetes.Interface
+	// Client of the node's network services; on a worker node, it authenticates as a separate user.
+	Services  kubernetes.Interface
 	Informers informer.Factory
 	Clock     clock.WithTicker
 	events    record.EventBroadcaster
@@ -66,8 +67,8 @@ func (clients *Set) Recorder(component, host string) record.EventRecorder {
 	return clients.events.NewRecorder(scheme.Scheme, v1.EventSource{Component: component, Host: host})
 }
 
-// ForAgent returns clients whose pod cache has only the pods of this node: the API server does not
-// let a node list other pods.
+// ForAgent returns the clients of a worker node. The pod cache has only this node's pods, because the API server does
+// not let a node list other pods.
 func ForAgent(ctx context.Context, node string, nodeConfig, servicesConfig *rest.Config) (*Set, error) {
 	own, err := kubernetes.NewForConfig(nodeConfig)
 	if err != nil {

@@ -39,7 +39,7 @@ func FromCRI(err error) Failure {
 	return Failure{Class: map[codes.Code]Class{codes.NotFound: NotFound, codes.PermissionDenied: Denied, codes.Unauthenticated: Denied}[s.Code()]}
 }
 
-// phrases classifies the error messages of containerd and CRI-O. Each phrase contains a space, so it cannot match
+// phrases classifies the error messages of containerd and CRI-O. Every phrase contains a space, so that it cannot match
 // inside an image name or a URL. The first match wins.
 var phrases = []struct {
 	class   Class

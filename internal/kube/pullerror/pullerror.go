@@ -44,7 +44,8 @@ type Failure struct {
 	Proxy string `json:"proxy,omitempty"` // host and port of the proxy that was used, if any
 }
 
-// text is the user-facing description of a class. HOST and PROXY stand for the fields of a Failure.
+// text is the user-facing description of a failure class. The placeholders HOST and PROXY are replaced with
+// Failure.Host and Failure.Proxy.
 type text struct{ cause, remedy string }
 
 const setProxy = "set it with `proa up --http-proxy URL`"

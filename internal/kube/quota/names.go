@@ -35,8 +35,8 @@ func PodResource(name v1.ResourceName) bool {
 	return strings.HasPrefix(plain, v1.ResourceHugePagesPrefix) || requested && strings.Contains(plain, "/")
 }
 
-// MissingFromPod returns, for each of the limited resources, the containers that lack the request or limit
-// that the quota needs.
+// MissingFromPod returns, for each resource that a quota limits, the names of the containers that do not set the
+// required request or limit.
 func MissingFromPod(p *v1.Pod, limited []v1.ResourceName) map[v1.ResourceName][]string {
 	if p.Spec.Resources != nil && (len(p.Spec.Resources.Requests) > 0 || len(p.Spec.Resources.Limits) > 0) {
 		return nil

@@ -184,8 +184,8 @@ func ClaimInScope(c *v1.PersistentVolumeClaim, r v1.ScopedResourceSelectorRequir
 	return slices.ContainsFunc(classes, func(class string) bool { return selects(r, class) })
 }
 
-// selects reports whether a class meets a requirement; "" stands for no class. It does not use a label selector, because
-// class names can be longer than label values.
+// selects reports whether a PriorityClass or VolumeAttributesClass name matches a scope selector requirement; "" stands
+// for no class. It does not use a label selector, because class names can be longer than label values.
 func selects(r v1.ScopedResourceSelectorRequirement, class string) bool {
 	listed := class != "" && slices.Contains(r.Values, class)
 	switch r.Operator {

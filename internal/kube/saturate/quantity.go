@@ -36,8 +36,8 @@ func exceeds(q resource.Quantity, scale resource.Scale) bool {
 	return q.Cmp(*resource.NewScaledQuantity(math.MaxInt64, scale)) > 0 || q.Cmp(*resource.NewScaledQuantity(-math.MaxInt64, scale)) < 0
 }
 
-// Quantity limits q to ±math.MaxInt64. Cmp, Add and Sub take constant time on the result, whereas they compute a
-// billion digits for 1e999999999 or 0e999999999.
+// Quantity clamps q to ±math.MaxInt64, so that Cmp, Add and Sub take constant time. On an unclamped value such as
+// 1e999999999 or 0e999999999, they would compute a billion digits.
 func Quantity(q resource.Quantity) resource.Quantity {
 	bounded, _ := bound(q)
 	return bounded
@@ -53,7 +53,8 @@ func bound(q resource.Quantity) (bounded resource.Quantity, changed bool) {
 	return q, false
 }
 
-// Resources applies Quantity to each entry. It never modifies list, and returns list itself if no entry changes.
+// Resources clamps each quantity in list to ±math.MaxInt64. It never modifies list, and returns list itself if no entry
+// changes.
 func Resources(list v1.ResourceList) v1.ResourceList {
 	result, cloned := list, false
 	for name, q := range list {

@@ -1,6 +1,6 @@
 // Package saturate provides saturating arithmetic for numbers from API objects. Validation accepts almost any int32, int64
-// or quantity, so plain arithmetic can overflow and turn "never" into "now" or "too large" into "fits". These functions
-// clamp the result to the range of its type instead.
+// or quantity, so plain arithmetic can overflow and make a huge timeout expire immediately, or a huge request appear to
+// fit. These functions clamp the result to the range of its type instead.
 //
 // Saturation loses information: subtracting from a saturated sum does not restore the earlier value. Recompute such a sum.
 package saturate
@@ -27,7 +27,7 @@ func limit[T Integer](negative bool) T {
 	return T(largest)
 }
 
-// Add returns a + b.
+// Add returns a + b, clamped to the range of T.
 func Add[T Integer](a, b T) T {
 	if sum := a + b; (sum > a) == (b > 0) {
 		return sum
@@ -35,7 +35,7 @@ func Add[T Integer](a, b T) T {
 	return limit[T](b < 0)
 }
 
-// Sub returns a - b.
+// Sub returns a - b, clamped to the range of T.
 func Sub[T Integer](a, b T) T {
 	if difference := a - b; (difference < a) == (b > 0) {
 		return difference
@@ -43,7 +43,7 @@ func Sub[T Integer](a, b T) T {
 	return limit[T](b > 0)
 }
 
-// Mul returns a * b.
+// Mul returns a * b, clamped to the range of T.
 func Mul[T Integer](a, b T) T {
 	if a == 0 || b == 0 {
 		return 0
@@ -63,7 +63,7 @@ func MulDiv(a, b, c int64) int64 {
 	return FromFloat[int64](float64(a) * float64(b) / float64(c))
 }
 
-// Int32 converts n to an int32.
+// Int32 converts n to an int32, clamping values that are out of range.
 func Int32[T Integer](n T) int32 {
 	return int32(min(max(int64(n), math.MinInt32), math.MaxInt32))
 }

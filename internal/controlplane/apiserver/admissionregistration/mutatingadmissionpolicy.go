@@ -16,7 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// mutatingAdmissionPolicies describes the MutatingAdmissionPolicy, which mutates objects with CEL expressions.
+// mutatingAdmissionPolicies returns the API resource definition for MutatingAdmissionPolicy, which mutates objects with
+// CEL expressions.
 func mutatingAdmissionPolicies() resource.Resource {
 	return resource.Resource{
 		GroupVersion: admissionv1.SchemeGroupVersion,

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// mutatingAdmissionPolicyBindings describes the MutatingAdmissionPolicyBinding, which
-// puts a policy into effect.
+// mutatingAdmissionPolicyBindings returns the API resource definition for MutatingAdmissionPolicyBinding, which puts a
+// policy into effect.
 func mutatingAdmissionPolicyBindings() resource.Resource {
 	return resource.Resource{
 		GroupVersion: admissionv1.SchemeGroupVersion,

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// mutatingWebhookConfigurations describes the MutatingWebhookConfiguration, which registers webhooks that may mutate
-// objects.
+// mutatingWebhookConfigurations returns the API resource definition for MutatingWebhookConfiguration, which registers
+// webhooks that may mutate objects.
 func mutatingWebhookConfigurations() resource.Resource {
 	return resource.Resource{
 		GroupVersion: admissionv1.SchemeGroupVersion,

@@ -18,7 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// validatingAdmissionPolicies describes the ValidatingAdmissionPolicy, which rejects requests by CEL expressions.
+// validatingAdmissionPolicies returns the API resource definition for ValidatingAdmissionPolicy, which rejects requests
+// by CEL expressions.
 func validatingAdmissionPolicies() resource.Resource {
 	return resource.Resource{
 		GroupVersion: admissionv1.SchemeGroupVersion,
@@ -51,7 +52,8 @@ func validatingAdmissionPolicies() resource.Resource {
 
 const (
 	mostAnnotations = 20
-	longestValue    = 5 << 10 // maximum length of a valueExpression; its result may be twice as long
+	// Maximum length of an audit annotation's valueExpression; the evaluated value may be twice as long.
+	longestValue = 5 << 10
 )
 
 // checkValidatingPolicy validates a policy. On create, old is nil.

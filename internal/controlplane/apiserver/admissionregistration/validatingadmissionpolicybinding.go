@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// validatingAdmissionPolicyBindings describes the ValidatingAdmissionPolicyBinding,
-// which puts a policy into effect.
+// validatingAdmissionPolicyBindings returns the API resource definition for ValidatingAdmissionPolicyBinding, which
+// puts a policy into effect.
 func validatingAdmissionPolicyBindings() resource.Resource {
 	return resource.Resource{
 		GroupVersion: admissionv1.SchemeGroupVersion,

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// validatingWebhookConfigurations describes the ValidatingWebhookConfiguration, which registers webhooks that may
-// reject requests.
+// validatingWebhookConfigurations returns the API resource definition for ValidatingWebhookConfiguration, which
+// registers webhooks that may reject requests.
 func validatingWebhookConfigurations() resource.Resource {
 	return resource.Resource{
 		GroupVersion: admissionv1.SchemeGroupVersion,

@@ -59,8 +59,9 @@ var reviewVersions = []string{"v1", "v1beta1"}
 // leniency records which rules a stored object already violates, so that they are not enforced on update.
 type leniency struct {
 	sideEffects, versions, names, conditions bool
-	selector                                 *metav1.LabelSelector // a stored selector with an invalid value
-	stored                                   sets.Set[string]      // CEL expressions in the stored object
+	// A selector of the stored object that has an invalid label value, or nil.
+	selector *metav1.LabelSelector
+	stored   sets.Set[string] // CEL expressions in the stored object
 }
 
 func lenient(hooks, old []admissionv1.MutatingWebhook) leniency {

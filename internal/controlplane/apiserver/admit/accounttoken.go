@@ -19,8 +19,9 @@ type TokenSecrets struct {
 	CA      func() []byte // returns the CA bundle for verifying the API server
 }
 
-// ServiceAccountToken adds a token to a kubernetes.io/service-account-token Secret that lacks one. It only acts on updates by the
-// accounttoken controller. For other clients, the response could reveal the token to a user who is only allowed to create Secrets.
+// ServiceAccountToken adds a token to a kubernetes.io/service-account-token Secret that lacks one. It only acts on updates by
+// the in-process service account token controller. For other clients, the response could reveal the token to a user who is
+// only allowed to create Secrets.
 func ServiceAccountToken(t TokenSecrets) admission.Interface {
 	return Plugin[*corev1.Secret]{Name: "ServiceAccountToken", Resource: schema.GroupResource{Resource: "secrets"}, Operations: onUpdate, Mutate: t.fill}
 }

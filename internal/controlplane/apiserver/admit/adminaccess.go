@@ -35,8 +35,8 @@ func ClaimTemplateAdminAccess(namespace namespaceGetter) admission.Interface {
 		}}
 }
 
-// AllocationAdminAccess rejects allocations with admin access in namespaces without the admin-access label. An
-// allocation is immutable once set.
+// AllocationAdminAccess rejects device allocations with admin access in namespaces without the admin-access label. An
+// existing allocation is immutable, so it is not checked again.
 func AllocationAdminAccess(namespace namespaceGetter) admission.Interface {
 	return Plugin[*resourceapi.ResourceClaim]{Name: "DRAAdminAccess", Resource: resourceapi.Resource("resourceclaims"), Subresources: []string{"status"}, Operations: onUpdate,
 		Check: func(ctx context.Context, r Request[*resourceapi.ResourceClaim]) error {

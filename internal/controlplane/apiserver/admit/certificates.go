@@ -87,7 +87,8 @@ func CertificateSubjectRestriction() admission.Interface {
 			if err != nil {
 				return forbid(r, fmt.Errorf("failed to parse CSR: %w", err))
 			}
-			for _, group := range []string{user.SystemPrivilegedGroup, pki.AdminGroup} { // an admin certificate issued this way could not be revoked
+			// Reject the admin groups, because an admin certificate issued through a CSR could not be revoked.
+			for _, group := range []string{user.SystemPrivilegedGroup, pki.AdminGroup} {
 				if slices.Contains(request.Subject.Organization, group) {
 					return forbid(r, fmt.Errorf("use of %s signer with %s group is not allowed", certificatesv1.KubeAPIServerClientSignerName, group))
 				}

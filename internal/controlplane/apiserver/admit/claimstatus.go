@@ -55,7 +55,9 @@ func mayBind(ctx context.Context, a authorizer.UnconditionalAuthorizer, now, old
 func mayReport(ctx context.Context, a authorizer.UnconditionalAuthorizer, now, old *resourceapi.ResourceClaimStatus) (rejected field.ErrorList) {
 	drivers := changedDrivers(now.Devices, old.Devices)
 	if now.Allocation == nil || len(drivers) == 0 {
-		return nil // device statuses are removed together with their allocation
+		// No permission is needed if no device status changed, or if the statuses are removed along with the
+		// allocation.
+		return nil
 	}
 	at := field.NewPath("status", "devices")
 	request, err := filters.GetAuthorizerAttributes(ctx)

@@ -33,7 +33,8 @@ func (r AddressRanges) added() []netip.Prefix {
 func restrictNodeIdentity(ctx context.Context, o NodeObjects, now, old *corev1.Node) error {
 	hostnames := hostnamesOf(now).Difference(hostnamesOf(old)).Delete(now.Name)
 	addresses := addressesOf(now).Difference(addressesOf(old))
-	setsCIDRs := len(old.Spec.PodCIDRs) == 0 && len(now.Spec.PodCIDRs) > 0 // validation rejects later changes
+	// Only the first assignment needs a check, because validation rejects later changes to the pod CIDRs.
+	setsCIDRs := len(old.Spec.PodCIDRs) == 0 && len(now.Spec.PodCIDRs) > 0
 	registers, key := old.Name == "", wireGuardKeyOf(now)
 	setsKey := key != wgtypes.Key{} && key != wireGuardKeyOf(old)
 	if len(hostnames) == 0 && len(addresses) == 0 && !setsCIDRs && !setsKey && !registers {
@@ -63,8 +64,9 @@ func restrictNodeIdentity(ctx context.Context, o NodeObjects, now, old *corev1.N
 	return o.Ranges.checkAddresses(now, addresses, others)
 }
 
-// checkPodCIDRs accepts only pod CIDRs that the cluster could allocate to the node now. A new node specifies no CIDRs. If its Node
-// object was deleted or is missing from a restored snapshot, a node registers again with the CIDRs that its pods still use.
+// checkPodCIDRs accepts the pod CIDRs that a node sets on itself only if they are in the cluster's ranges and unused. A new
+// node sets none. A node sets them when it registers again, to keep its pods' addresses, after its Node object was deleted or
+// was lost in a snapshot restore.
 func (r AddressRanges) checkPodCIDRs(node *corev1.Node, others []*corev1.Node) error {
 	for _, text := range node.Spec.PodCIDRs {
 		cidr, err := netip.ParsePrefix(text)
@@ -83,7 +85,8 @@ func (r AddressRanges) checkPodCIDRs(node *corev1.Node, others []*corev1.Node) e
 	return nil
 }
 
-// usualBits returns the default prefix length of a node's pod CIDR. A range added to a running cluster may be this small.
+// usualBits returns the default prefix length of a node's pod CIDR in the given CIDR's IP family. A pod range that was added
+// to a running cluster may have this length, in which case one node gets the whole range.
 func usualBits(cidr netip.Prefix) int {
 	if cidr.Addr().Is4() {
 		return 24

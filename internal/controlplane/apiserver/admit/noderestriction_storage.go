@@ -94,8 +94,8 @@ func restrictNewVolume(ctx context.Context, o NodeObjects, node string, volume *
 	return nil
 }
 
-// changesOnly returns the denial error if an update changes any field that the erase function does not clear. An update with a stale
-// resourceVersion gets a Conflict instead, because it also differs in fields that the client did not change.
+// changesOnly returns the denial error if an update changes any field that the erase function does not clear. An update with
+// a stale resourceVersion gets a Conflict error instead, because other writers may have caused the differences.
 func changesOnly[T interface {
 	runtime.Object
 	metav1.Object

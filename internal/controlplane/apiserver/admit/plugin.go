@@ -71,8 +71,8 @@ func forbidField(a admission.Attributes, path *field.Path, detail string) error 
 	return apierrors.NewInvalid(a.GetKind().GroupKind(), a.GetName(), field.ErrorList{field.Forbidden(path, detail)})
 }
 
-// notFound reports whether a lookup failed because the object does not exist. Storage returns BadRequest for an invalid
-// name.
+// notFound reports whether a lookup failed because the object does not exist. BadRequest counts too, because storage
+// returns it for a name that no object can have.
 func notFound(err error) bool { return apierrors.IsNotFound(err) || apierrors.IsBadRequest(err) }
 
 var (

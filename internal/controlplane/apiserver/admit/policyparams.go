@@ -69,8 +69,8 @@ func (p PolicyParams) checkBinding(ctx context.Context, a admission.Attributes, 
 	return forbidField(a, field.NewPath("spec", "paramRef"), detail)
 }
 
-// requestFor returns the attributes of a request to get objects of a kind. A kind that cannot be resolved yet could
-// later map to any resource, so it becomes a wildcard.
+// requestFor returns the attributes of a request to get objects of a kind. A kind that cannot be resolved yet could later map
+// to any resource, so the request is for all resources ("*").
 func (p PolicyParams) requestFor(a admission.Attributes, kind *registrationv1.ParamKind) authorizer.AttributesRecord {
 	request := authorizer.AttributesRecord{User: a.GetUserInfo(), Verb: "get", APIGroup: "*", APIVersion: "*", Resource: "*"}
 	if kind == nil {
@@ -95,8 +95,8 @@ func paramKindOf(object runtime.Object) *registrationv1.ParamKind {
 	return nil
 }
 
-// policyBinding holds the fields that validating and mutating policy bindings share. Its fields are exported for semantic
-// comparison.
+// policyBinding holds the fields that validating and mutating policy bindings share. Its fields are exported so that
+// equality.Semantic.DeepEqual can compare them.
 type policyBinding struct {
 	Resource, Policy string
 	Ref              *registrationv1.ParamRef

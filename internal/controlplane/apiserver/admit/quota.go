@@ -116,7 +116,8 @@ type evaluator[T runtime.Object] struct {
 	handles  func(admission.Attributes) bool
 	counts   func(corev1.ResourceName) bool                         // whether the kind counts toward this quota resource
 	inScope  func(T, corev1.ScopedResourceSelectorRequirement) bool // if nil, objects match no scope
-	complete func(object T, limited []corev1.ResourceName) error    // if nil, objects always pass
+	// Checks that the object specifies every resource that the quota limits; if nil, all objects pass.
+	complete func(object T, limited []corev1.ResourceName) error
 }
 
 var _ library.Evaluator = evaluator[*corev1.Pod]{}

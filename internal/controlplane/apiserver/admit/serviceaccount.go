@@ -33,12 +33,14 @@ const (
 	defaultAccount = "default"
 	tokenPath      = "/var/run/secrets/kubernetes.io/serviceaccount"
 	tokenVolume    = "kube-api-access-"
-	tokenLifetime  = 3607 // seconds; package token recognizes this exact value
-	rootCA         = "kube-root-ca.crt"
+	// Lifetime in seconds; the token issuer recognizes this exact value and extends the lifetime of such tokens.
+	tokenLifetime = 3607
+	rootCA        = "kube-root-ca.crt"
 
 	mountableAnnotation = "kubernetes.io/enforce-mountable-secrets"
 
-	// The default account of a new namespace is created asynchronously by a controller.
+	// A controller creates a new namespace's default service account asynchronously, so admission waits this long for
+	// it.
 	defaultAccountWait = 2 * time.Second
 	defaultAccountPoll = 5 * time.Millisecond
 )

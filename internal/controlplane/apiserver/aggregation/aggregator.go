@@ -80,7 +80,7 @@ func (a *Aggregator) clientCert() (cert, key []byte) {
 	return a.cert, a.key
 }
 
-// Synced is closed when every APIService that existed when Run started has a route.
+// Synced returns a channel that is closed once every APIService that existed when Run started has a proxy route.
 func (a *Aggregator) Synced() <-chan struct{} { return a.synced }
 
 func (a *Aggregator) current() routes {
@@ -98,7 +98,8 @@ func (a *Aggregator) updateRoutes(f func(routes) routes) {
 	a.routes.Store(&r)
 }
 
-// Run watches the APIServices until ctx is canceled. It returns when all monitors have stopped.
+// Run watches the APIServices until ctx is canceled. It returns when all goroutines that probe extension API servers
+// have stopped.
 func (a *Aggregator) Run(ctx context.Context) {
 	defer a.wg.Wait()
 	informer := a.config.APIServices

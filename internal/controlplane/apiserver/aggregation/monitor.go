@@ -33,7 +33,7 @@ type monitor struct {
 	gv         schema.GroupVersion
 	cancel     context.CancelFunc
 	updates    chan *registrationv1.APIService // holds the newest unprocessed APIService
-	latest     *registrationv1.APIService      // the APIService most recently passed to update
+	latest     *registrationv1.APIService      // the most recently received version of the APIService
 
 	service   *registrationv1.APIService
 	transport http.RoundTripper
@@ -41,7 +41,7 @@ type monitor struct {
 	stale     bool   // whether the group version is marked stale in discovery
 }
 
-// update hands the monitor a changed APIService. The caller holds the aggregator's lock.
+// update queues a changed APIService for the monitor's goroutine. The caller must hold the aggregator's lock.
 func (k *monitor) update(s *registrationv1.APIService) {
 	k.latest = s
 	select {

@@ -60,7 +60,8 @@ func (p *Ports) Allocate(ctx context.Context, owner string, dry bool, choose fun
 	return taken, nil
 }
 
-// uniqueOwner adds a random suffix, so that Repairer can distinguish two allocations of a port for the same Service.
+// uniqueOwner appends a random suffix to the name of a port's owning Service. The suffix keeps leak repair from
+// mistaking a new allocation for an earlier, leaked allocation of the same port to the same Service.
 func uniqueOwner(owner string) string { return fmt.Sprintf("%s %x", owner, rand.Uint32()) }
 
 // randomFree returns a random unused port, 0 if there is none.
@@ -92,7 +93,8 @@ func (p *Ports) Release(ctx context.Context, ports ...int) error {
 	})
 }
 
-// update applies f to the record with a compare-and-swap, retrying on conflict.
+// update calls f to modify the map of allocated ports, and stores the map in etcd with a compare-and-swap. It retries
+// on conflict.
 func (p *Ports) update(ctx context.Context, dry bool, f func(used map[int]string) (changed bool, err error)) error {
 	for {
 		got, err := p.Client.Get(ctx, p.Key)

@@ -19,8 +19,8 @@ type RepairStore interface {
 	DeleteUnchanged(ctx context.Context, obj *networkingv1.IPAddress) error
 }
 
-// Repairer reconciles allocations with Services. They are separate writes, so a crash can leave one without the other.
-// Every server may run a Repairer.
+// Repairer reconciles cluster IP and node port allocations with Services. A Service and its allocations are written
+// separately, so a crash can leave one without the other. Every server may run a Repairer.
 type Repairer struct {
 	Services *Services
 	Store    RepairStore
@@ -81,7 +81,9 @@ func byAddress(services []*corev1.Service) map[string]*corev1.Service {
 func (r *Repairer) repairPorts(ctx context.Context) error {
 	var unused map[int]string
 	err := r.Services.Ports.update(ctx, false, func(used map[int]string) (changed bool, err error) {
-		services, err := r.Store.ListServices(ctx) // after reading the record, so that a concurrent release causes a conflict
+		// List the Services after reading the allocated ports, so that releasing a port concurrently makes this update
+		// conflict and retry.
+		services, err := r.Store.ListServices(ctx)
 		if err != nil {
 			return false, err
 		}

@@ -30,7 +30,7 @@ type Services struct {
 	Ports     *Ports
 	Families  []corev1.IPFamily // the cluster's IP families, primary first
 	Log       *slog.Logger
-	// Reserved reports whether ip is already allocated for a Service that may take it over.
+	// Reserved reports whether the existing allocation of ip was made for Service s, in which case s may reuse it.
 	Reserved func(ctx context.Context, ip netip.Addr, s *corev1.Service) bool
 }
 
@@ -99,7 +99,8 @@ func (a *Services) begin(ctx context.Context, s, old *corev1.Service, dry bool) 
 	return t.finish, nil
 }
 
-// finish releases t.freed if the write succeeded, or rolls back t.taken if the write failed.
+// finish completes a Service write. On success it releases the addresses and ports that the Service no longer uses. On
+// failure it releases those that were allocated for the write.
 func (t *transaction) finish(_ context.Context, success bool) {
 	h := t.taken
 	if success {
@@ -174,7 +175,9 @@ func (t *transaction) allocateAddress(ctx context.Context, s *corev1.Service, te
 	}
 	if err := t.a.Addresses.Allocate(ctx, ip, s, dry); err != nil {
 		if errors.Is(err, errAddressTaken) && t.a.Reserved(ctx, ip, s) {
-			return nil // not recorded, because a rollback must not release it
+			// Reuse the existing allocation, but leave it out of the transaction so that a rollback does not release
+			// it.
+			return nil
 		}
 		return invalid(s, field.ErrorList{field.Invalid(field.NewPath("spec", "clusterIPs"), s.Spec.ClusterIPs, fmt.Sprintf("failed to allocate IP %v: %v", text, err))})
 	}
@@ -213,8 +216,9 @@ func chooseNodePorts(s, old *corev1.Service, allocate allocator) error {
 	if old != nil {
 		have.Insert(portsOf(old)...)
 	}
-	byPort := map[int32]int32{}            // service port → node port, to share it across protocols
-	used := sets.Set[corev1.ServicePort]{} // keys have only Protocol and NodePort set
+	// Node port by Service port number, so that TCP and UDP ports with the same number can share a node port.
+	byPort := map[int32]int32{}
+	used := sets.Set[corev1.ServicePort]{} // the (Protocol, NodePort) pairs assigned so far
 	for i := range s.Spec.Ports {
 		p := &s.Spec.Ports[i]
 		switch shared := byPort[p.Port]; {

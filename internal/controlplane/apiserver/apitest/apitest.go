@@ -94,7 +94,7 @@ func (s *Server) start(t testing.TB) {
 func (s *Server) prepare(t testing.TB) apiserver.Config {
 	t.Helper()
 	var err error
-	_, measured := t.(*testing.B) // benchmarks fsync, like a real server
+	_, measured := t.(*testing.B) // enable etcd's fsync only in benchmarks, so that they measure a realistic server
 	if s.store, err = etcd.Start(t.Context(), etcd.Config{Dir: filepath.Join(s.Dir, "etcd"), NoFsync: !measured}); err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// controllerRevisions describes the ControllerRevision, a snapshot of a workload that is used for rollbacks.
+// controllerRevisions returns the API resource definition for ControllerRevision, a snapshot of a workload that is used
+// for rollbacks.
 func controllerRevisions() resource.Resource {
 	return resource.Resource{
 		GroupVersion: appsv1.SchemeGroupVersion,

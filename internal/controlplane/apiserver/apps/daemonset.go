@@ -19,7 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// daemonSets describes the DaemonSet, which runs one pod on each node.
+// daemonSets returns the API resource definition for DaemonSet, which runs one pod on each node.
 func daemonSets() resource.Resource {
 	status := appsv1.DaemonSetStatus{}.SwaggerDoc()
 	return resource.Resource{
@@ -86,7 +86,7 @@ func defaultDaemonSet(d *appsv1.DaemonSet) {
 }
 
 // templateGeneration returns the DaemonSet's template generation. Older API versions had a field for this value, and
-// apps/v1 keeps it in an annotation for their clients.
+// apps/v1 keeps it in an annotation for clients of those versions.
 func templateGeneration(d *appsv1.DaemonSet) int64 {
 	n, err := strconv.ParseInt(d.Annotations[appsv1.DeprecatedTemplateGeneration], 10, 64)
 	if err != nil {
@@ -130,7 +130,7 @@ func checkDaemonSet(d, old *appsv1.DaemonSet) field.ErrorList {
 	selector, wrong := workload.CheckSelector(path.Child("selector"), spec.Selector, storedSelector, "daemonset")
 	switch {
 	case spec.Selector == nil:
-		wrong = nil // the mismatch with the template's labels is reported instead
+		wrong = nil // drop the "selector is required" error; the template check below reports a label mismatch instead
 	case selector == nil:
 		selector = labels.Everything()
 	}

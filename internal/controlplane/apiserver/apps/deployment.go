@@ -16,7 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// deployments describes the Deployment, which runs replicas of a pod template and rolls out template changes.
+// deployments returns the API resource definition for Deployment, which runs replicas of a pod template and rolls out
+// template changes.
 func deployments() resource.Resource {
 	spec, status := appsv1.DeploymentSpec{}.SwaggerDoc(), appsv1.DeploymentStatus{}.SwaggerDoc()
 	return resource.Resource{

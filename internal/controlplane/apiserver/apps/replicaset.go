@@ -16,8 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// replicaSets describes the ReplicaSet, which keeps a number of pods of one template
-// running.
+// replicaSets returns the API resource definition for ReplicaSet, which keeps a number of pods of one template running.
 func replicaSets() resource.Resource {
 	spec, status := appsv1.ReplicaSetSpec{}.SwaggerDoc(), appsv1.ReplicaSetStatus{}.SwaggerDoc()
 	return resource.Resource{

@@ -18,7 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// statefulSets describes the StatefulSet, whose pods keep their names and volumes.
+// statefulSets returns the API resource definition for StatefulSet, whose pods keep their names and volumes.
 func statefulSets() resource.Resource {
 	return resource.Resource{
 		GroupVersion: appsv1.SchemeGroupVersion,
@@ -93,8 +93,8 @@ func defaultStatefulSet(s *appsv1.StatefulSet) {
 	podspec.DefaultTemplate(&spec.Template)
 }
 
-// defaultClaimTemplate sets the defaults of a StatefulSet's volume claim template. It also sets kind and phase, because
-// clients compare the result with the object that they sent.
+// defaultClaimTemplate sets the defaults of a StatefulSet's volume claim template. It also sets kind and phase, for
+// clients that compare the stored template with the one that they sent.
 func defaultClaimTemplate(c *corev1.PersistentVolumeClaim) {
 	c.TypeMeta = metav1.TypeMeta{Kind: "PersistentVolumeClaim", APIVersion: "v1"}
 	if c.Status.Phase == "" {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// certificateCacheTime is how long a verified client certificate is cached. It must be short, because only
-	// verification updates the certificate expiration metric, and alerts on that metric use a five-minute window.
+	// certificateCacheTime is how long a verified client certificate is cached. A cache hit does not update the
+	// certificate expiration metric, so the time must be well below the five-minute window of alerts on that metric.
 	certificateCacheTime = time.Minute
 	// certificateCacheSize is the maximum number of cached certificates.
 	certificateCacheSize = 4096

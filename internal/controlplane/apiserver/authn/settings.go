@@ -131,7 +131,8 @@ func (s *Settings) reload(ctx context.Context) error {
 		return err
 	}
 	s.seen = data
-	time.AfterFunc(time.Minute, s.issuers.Swap(next).stop) // in-flight requests still use the previous issuers
+	// Stop the previous issuers only after a minute, because in-flight requests may still use them.
+	time.AfterFunc(time.Minute, s.issuers.Swap(next).stop)
 	s.config.Log.Info("Reloaded the authentication configuration", "path", s.config.Path)
 	return nil
 }
@@ -190,9 +191,10 @@ func (s *Settings) newIssuer(ctx context.Context, c apiserver.JWTAuthenticator) 
 	return oidc.New(ctx, options)
 }
 
-// await waits until all issuers have been discovered.
+// await waits until OIDC discovery has succeeded for all issuers.
 func (i *issuers) await(ctx context.Context) (problem error) {
-	_ = wait.PollUntilContextTimeout(ctx, discoveryPoll, discoveryTimeout, true, func(context.Context) (bool, error) { // on timeout, the last health check error is returned instead
+	// Ignore the timeout error and return the last health check error instead.
+	_ = wait.PollUntilContextTimeout(ctx, discoveryPoll, discoveryTimeout, true, func(context.Context) (bool, error) {
 		problem = nil
 		for _, check := range i.checks {
 			problem = errors.Join(problem, check())

@@ -45,7 +45,8 @@ func (h Hooks) reporting(next authenticator.Request) authenticator.Request {
 		return next
 	}
 	return authenticator.RequestFunc(func(req *http.Request) (*authenticator.Response, bool, error) {
-		_, token, _ := strings.Cut(req.Header.Get("Authorization"), " ") // read the token first, because next removes the header
+		// Read the token first, because the wrapped authenticator removes the header.
+		_, token, _ := strings.Cut(req.Header.Get("Authorization"), " ")
 		response, ok, err := next.AuthenticateRequest(req)
 		if ok && err == nil {
 			var cert *x509.Certificate

@@ -212,7 +212,7 @@ func selectedByNode(many, field, also string, verbs ...string) nodeRule {
 		case a.GetSubresource() != "":
 			return "nodes may not access subresources of " + a.GetResource()
 		case verb == "create" && single(verb):
-			return "" // admission checks the new object
+			return "" // allow; the NodeRestriction admission plugin checks the new object
 		case single(verb):
 			return relatedRule(ctx, n, node, a)
 		case slices.Contains(strings.Split(many, "/"), verb):
@@ -238,7 +238,8 @@ func selects(a authorizer.Attributes, node string, fields ...string) bool {
 	return false
 }
 
-// nodesRule allows access to Node objects. Admission rejects changes to other nodes.
+// nodesRule authorizes a node's access to Node objects. It allows writes to any Node, because the NodeRestriction admission
+// plugin rejects changes to other nodes.
 func nodesRule(_ context.Context, _ *Node, node string, a authorizer.Attributes) string {
 	switch verb := a.GetVerb(); a.GetSubresource() {
 	case "":
@@ -262,8 +263,8 @@ func nodesRule(_ context.Context, _ *Node, node string, a authorizer.Attributes)
 	return "nodes may not do this to nodes"
 }
 
-// podsRule allows mirror pods to be created and deleted. Admission checks that they
-// belong to the node.
+// podsRule authorizes a node's access to pods. It allows all creates and deletes, which nodes need for mirror pods. The
+// NodeRestriction admission plugin checks that the pod belongs to the node.
 func podsRule(ctx context.Context, n *Node, node string, a authorizer.Attributes) string {
 	verb := a.GetVerb()
 	switch a.GetSubresource() {

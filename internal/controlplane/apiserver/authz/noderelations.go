@@ -108,8 +108,8 @@ func (r NodeRelations) OwnsVolume(ctx context.Context, node string, volume *core
 	if err != nil || !localpath.IsOnNode(volume, object) {
 		return false
 	}
-	// A node controls its own hostname label, and could have set the label to the name of a node that joined later. Deny
-	// ownership if such a node exists.
+	// Volumes are tied to a node by its hostname label, which the node itself controls. Deny ownership if the label is the
+	// name of another node, which may have joined after the label was set.
 	if hostname := localpath.Hostname(object); hostname != node {
 		_, err := r.Node(ctx, hostname)
 		return apierrors.IsNotFound(err)

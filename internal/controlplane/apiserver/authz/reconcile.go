@@ -11,14 +11,16 @@ import (
 	"k8s.io/component-helpers/auth/rbac/validation"
 )
 
-// IsAutoUpdated reports whether the server may update a default role or binding. Unlike upstream, removing the annotation
-// also opts out. Earlier versions allowed that, and an upgrade must not restore permissions that an administrator revoked.
+// IsAutoUpdated reports whether the server may update a default role or binding, which requires the autoupdate annotation
+// to be "true". Unlike upstream, a missing annotation disables updates: earlier proa versions allowed opting out that way,
+// and an upgrade must not restore permissions that an administrator revoked.
 func IsAutoUpdated(obj metav1.Object) bool {
 	return obj.GetAnnotations()[rbacv1.AutoUpdateAnnotationKey] == "true"
 }
 
-// ReconcileClusterRole adds to have what it lacks of the default role want, and reports whether have changed. The rules
-// of proa's own roles are replaced instead: earlier versions granted nodes permissions that an upgrade must revoke.
+// ReconcileClusterRole adds any missing rules of a default role (want) to the stored role (have), and reports whether the
+// stored role changed. For "proa:" roles it replaces the rules instead, because earlier versions granted nodes permissions
+// that an upgrade must revoke.
 func ReconcileClusterRole(have, want *rbacv1.ClusterRole) bool {
 	return autoUpdate(have, want, func() {
 		if want.AggregationRule == nil || have.AggregationRule == nil {
@@ -35,12 +37,14 @@ func ReconcileClusterRole(have, want *rbacv1.ClusterRole) bool {
 	})
 }
 
-// ReconcileRole adds to have the rules that it lacks of the default role want, and reports whether have changed.
+// ReconcileRole adds any missing rules of a default role (want) to the stored role (have), and reports whether the stored
+// role changed.
 func ReconcileRole(have, want *rbacv1.Role) bool {
 	return autoUpdate(have, want, func() { have.Rules = appendUncovered(have.Rules, want.Rules) })
 }
 
-// ReconcileBinding adds to have the subjects that it lacks of the default binding want, and reports whether have changed.
+// ReconcileBinding adds any missing subjects of a default binding (want) to the stored binding (have), and reports whether
+// the stored binding changed.
 func ReconcileBinding(have, want *rbacv1.ClusterRoleBinding) bool {
 	return autoUpdate(have, want, func() { have.Subjects = appendMissing(have.Subjects, want.Subjects) })
 }
@@ -50,7 +54,8 @@ type copyable[T any] interface {
 	DeepCopy() T
 }
 
-// autoUpdate restores missing labels and annotations and calls change, unless have has opted out.
+// autoUpdate restores missing default labels and annotations on the stored object (have), and then calls change(). It does
+// nothing if the object has opted out of automatic updates.
 func autoUpdate[T copyable[T]](have, want T, change func()) (changed bool) {
 	if !IsAutoUpdated(have) {
 		return false
@@ -63,7 +68,7 @@ func autoUpdate[T copyable[T]](have, want T, change func()) (changed bool) {
 }
 
 func appendUncovered(have, want []rbacv1.PolicyRule) []rbacv1.PolicyRule {
-	if equality.Semantic.DeepEqual(have, want) { // the usual case, and cheaper than Covers
+	if equality.Semantic.DeepEqual(have, want) { // fast path: the rules are usually unchanged
 		return have
 	}
 	_, missing := validation.Covers(have, want)

@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// horizontalPodAutoscalersV2 describes the HorizontalPodAutoscaler, which scales a
-// workload by the metrics of its pods. v2 is the version that is stored and validated.
+// horizontalPodAutoscalersV2 returns the API resource definition for HorizontalPodAutoscaler, which scales a workload
+// by the metrics of its pods. v2 is the version that is stored and validated.
 func horizontalPodAutoscalersV2() resource.Resource {
 	spec := autoscalingv2.HorizontalPodAutoscalerSpec{}.SwaggerDoc()
 	return resource.Resource{
@@ -55,8 +55,8 @@ func horizontalPodAutoscalersV2() resource.Resource {
 	}
 }
 
-// horizontalPodAutoscalersV1 describes the autoscaling/v1 HorizontalPodAutoscaler. This version has a field only for
-// the CPU target, and keeps the other v2 fields in annotations.
+// horizontalPodAutoscalersV1 returns the API resource definition for the autoscaling/v1 HorizontalPodAutoscaler. This
+// version has a field only for the CPU target, and keeps the other v2 fields in annotations.
 func horizontalPodAutoscalersV1() resource.Resource {
 	r := horizontalPodAutoscalersV2()
 	r.GroupVersion = autoscalingv1.SchemeGroupVersion

@@ -3,7 +3,7 @@ package autoscaling
 
 import "github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 
-// Resources returns the resources of the group.
+// Resources returns the resource definitions of this API group.
 func Resources() []resource.Resource {
 	return []resource.Resource{
 		horizontalPodAutoscalersV2(),

@@ -18,7 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// cronJobs describes the CronJob, which creates Jobs on a schedule.
+// cronJobs returns the API resource definition for CronJob, which creates Jobs on a schedule.
 func cronJobs() resource.Resource {
 	spec, status := batchv1.CronJobSpec{}.SwaggerDoc(), batchv1.CronJobStatus{}.SwaggerDoc()
 	return resource.Resource{
@@ -131,7 +131,7 @@ func checkCronJobSpec(c, old *batchv1.CronJob) field.ErrorList {
 // may keep it.
 func checkSchedule(path *field.Path, spec *batchv1.CronJobSpec, zoneAllowed bool) field.ErrorList {
 	if spec.Schedule == "" {
-		return nil // the caller reports a missing schedule after all other errors
+		return nil // the caller reports a missing schedule, so that this error comes last in the list
 	}
 	var errs field.ErrorList
 	if err := parseSchedule(spec.Schedule); err != nil {

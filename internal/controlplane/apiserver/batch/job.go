@@ -19,7 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// jobs describes the Job, which runs pods until enough of them have succeeded.
+// jobs returns the API resource definition for Job, which runs pods until enough of them have succeeded.
 func jobs() resource.Resource {
 	return resource.Resource{
 		GroupVersion:    batchv1.SchemeGroupVersion,
@@ -30,7 +30,7 @@ func jobs() resource.Resource {
 		Namespaced:      true,
 		New:             func() runtime.Object { return &batchv1.Job{} },
 		NewList:         func() runtime.Object { return &batchv1.JobList{} },
-		OrphanByDefault: true, // legacy default that predates propagation policies
+		OrphanByDefault: true, // for backward compatibility, deleting a Job orphans its pods by default
 		OrphanWarning: "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them " +
 			"or set propagationPolicy=Orphan to suppress this warning",
 		Generation: true,
@@ -121,7 +121,8 @@ const (
 )
 
 // prepareJob generates a selector and labels from the job's UID, unless manualSelector is set, so that no two jobs
-// select the same pod. Validation rejects conflicting labels.
+// select the same pod. It keeps label values that the user set; validation rejects those that differ from the generated
+// ones.
 func prepareJob(j *batchv1.Job) {
 	dropDisabledFields(&j.Spec)
 	if meta.Deref(j.Spec.ManualSelector, false) {

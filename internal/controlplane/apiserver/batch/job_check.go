@@ -17,18 +17,19 @@ import (
 
 // These limits bound the size of the lists of indexes in a job's status.
 const (
-	mostParallel       = 100_000
-	mostFailedIndexes  = 100_000
-	manyCompletions    = 100_000
-	mostForMany        = 10_000 // limit on parallelism and failed indexes when completions exceeds manyCompletions
-	longestManagedBy   = 63
-	mostFailureRules   = 20
-	mostExitCodes      = 255
-	mostConditions     = 20
-	longestIndexes     = 64 * 1024
-	mostSuccessRules   = 20
-	requiresIndexed    = "requires indexed completion mode"
-	longestCronJobName = validation.DNS1035LabelMaxLength - 11 // Job names append "-" and the Unix time in minutes
+	mostParallel      = 100_000
+	mostFailedIndexes = 100_000
+	manyCompletions   = 100_000
+	mostForMany       = 10_000 // limit on parallelism and failed indexes when completions exceeds manyCompletions
+	longestManagedBy  = 63
+	mostFailureRules  = 20
+	mostExitCodes     = 255
+	mostConditions    = 20
+	longestIndexes    = 64 * 1024
+	mostSuccessRules  = 20
+	requiresIndexed   = "requires indexed completion mode"
+	// Leave 11 characters for the suffix of generated Job names: "-" and the Unix time in minutes.
+	longestCronJobName = validation.DNS1035LabelMaxLength - 11
 )
 
 func checkJob(j *batchv1.Job) field.ErrorList {
@@ -189,7 +190,8 @@ func checkReplacement(path *field.Path, spec *batchv1.JobSpec) field.ErrorList {
 	}
 	allowed := []batchv1.PodReplacementPolicy{batchv1.Failed, batchv1.TerminatingOrFailed}
 	if spec.PodFailurePolicy != nil {
-		allowed = allowed[:1] // the failure policy needs the final state of a pod
+		// Allow only the Failed replacement policy, because a pod failure policy needs the pod's final state.
+		allowed = allowed[:1]
 	}
 	return meta.Supported(path, *spec.PodReplacementPolicy, allowed...)
 }

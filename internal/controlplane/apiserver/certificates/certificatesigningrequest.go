@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// certificateSigningRequests describes the CertificateSigningRequest. Admission plugins
+// certificateSigningRequests returns the API resource definition for CertificateSigningRequest. Admission plugins
 // decide who may request, approve and sign.
 func certificateSigningRequests() resource.Resource {
 	spec := certificatesv1beta1.CertificateSigningRequestSpec{}.SwaggerDoc()
@@ -89,7 +89,7 @@ func prepareCSRStatus(ctx context.Context, obj, before runtime.Object) {
 	for _, t := range decisions {
 		was, is := indexes(old, t), indexes(r, t)
 		if len(was) != len(is) {
-			continue // rejected by validation
+			continue // a condition was added or removed, which validation rejects later
 		}
 		for i := range was {
 			r.Status.Conditions[is[i]] = old.Status.Conditions[was[i]]

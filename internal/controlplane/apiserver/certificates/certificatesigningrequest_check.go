@@ -103,7 +103,7 @@ func checkConditions(r, old *certificatesv1.CertificateSigningRequest) field.Err
 			errs = append(errs, field.Required(at.Child("type"), ""))
 		}
 		allowed := []corev1.ConditionStatus{corev1.ConditionTrue, corev1.ConditionFalse, corev1.ConditionUnknown}
-		switch c.Type { // these conditions can only be True
+		switch c.Type { // the Approved, Denied and Failed conditions only allow the status True
 		case certificatesv1.CertificateApproved, certificatesv1.CertificateDenied, certificatesv1.CertificateFailed:
 			allowed = allowed[:1]
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// clusterTrustBundles describes the ClusterTrustBundle: trust anchors for pods, with or
+// clusterTrustBundles returns the API resource definition for ClusterTrustBundle: trust anchors for pods, with or
 // without a signer.
 func clusterTrustBundles() resource.Resource {
 	return resource.Resource{
@@ -48,8 +48,8 @@ func clusterTrustBundles() resource.Resource {
 
 const largestBundle = 1 << 20
 
-// checkBundle validates a bundle. The certificates are parsed only if they changed,
-// because the parser's rules differ between Go versions.
+// checkBundle validates a bundle. Callers set parse only for new or changed certificates, because a different Go
+// version might reject certificates that are already stored.
 func checkBundle(b *certificatesv1.ClusterTrustBundle, parse bool) field.ErrorList {
 	errs := meta.Names(b, func(name string, prefix bool) []string { return checkBundleName(name, prefix, b.Spec.SignerName) })
 	if b.Spec.SignerName != "" {

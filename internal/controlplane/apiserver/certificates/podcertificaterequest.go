@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// podCertificateRequests describes the PodCertificateRequest, which a node creates to obtain a certificate for a pod.
-// An admission plugin checks who may sign it.
+// podCertificateRequests returns the API resource definition for PodCertificateRequest, which a node creates to obtain
+// a certificate for a pod. An admission plugin checks who may sign it.
 func podCertificateRequests() resource.Resource {
 	spec := certificatesv1.PodCertificateRequestSpec{}.SwaggerDoc()
 	return resource.Resource{

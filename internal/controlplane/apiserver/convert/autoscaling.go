@@ -158,8 +158,8 @@ func toAnnotation(annotations map[string]string, key string, v any, present bool
 	}
 }
 
-// These types encode the behavior annotation. The JSON keys are Go field names, because upstream marshals an internal
-// type. Decoding is case-insensitive.
+// These types encode the behavior annotation. The JSON keys are Go field names, to match upstream, which marshals an
+// internal type without JSON tags. Decoding is case-insensitive.
 type (
 	behavior     struct{ ScaleUp, ScaleDown *scalingRules }
 	scalingRules struct {

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// leases describes the Lease, which has one holder at a time. Leader election and the
+// leases returns the API resource definition for Lease, which has one holder at a time. Leader election and the
 // heartbeats of nodes use it.
 func leases() resource.Resource {
 	return resource.Resource{

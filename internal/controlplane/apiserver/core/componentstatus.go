@@ -9,8 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// ComponentStatuses describes the ComponentStatus. Resources omits this kind, because it is not stored: package review
-// computes the objects for each get and list.
+// ComponentStatuses returns the API resource definition for ComponentStatus. The list that Resources returns omits this
+// kind, because it is not stored: package review computes the objects for each get and list.
 func ComponentStatuses() resource.Resource {
 	return resource.Resource{
 		GroupVersion: corev1.SchemeGroupVersion,

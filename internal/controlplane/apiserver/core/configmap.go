@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// configMaps describes the ConfigMap, which holds up to 1 MiB of configuration by key.
+// configMaps returns the API resource definition for ConfigMap, which holds up to 1 MiB of configuration by key.
 func configMaps() resource.Resource {
 	return resource.Resource{
 		GroupVersion: corev1.SchemeGroupVersion,

@@ -21,8 +21,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// events describes the core group's Event. events.k8s.io serves the same objects with a different schema and stricter
-// rules.
+// events returns the API resource definition for the core group's Event. events.k8s.io serves the same objects with a
+// different schema and stricter rules.
 func events() resource.Resource {
 	return resource.Resource{
 		GroupVersion: corev1.SchemeGroupVersion,
@@ -34,7 +34,7 @@ func events() resource.Resource {
 		New:          func() runtime.Object { return &corev1.Event{} },
 		NewList:      func() runtime.Object { return &corev1.EventList{} },
 		Check:        checkEventCreation,
-		CheckName:    func(string, bool) []string { return nil }, // event names have never been validated
+		CheckName:    func(string, bool) []string { return nil }, // for compatibility, any event name is accepted
 		Update: resource.Update{
 			CheckUpdate:    checkEventUpdate,
 			Unconditional:  true,

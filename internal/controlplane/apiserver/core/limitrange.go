@@ -17,8 +17,8 @@ import (
 	served "github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// limitRanges describes the LimitRange, which limits the resources of single pods,
-// containers and claims in a namespace and sets their defaults.
+// limitRanges returns the API resource definition for LimitRange, which limits the resources of single pods, containers
+// and claims in a namespace and sets their defaults.
 func limitRanges() served.Resource {
 	return served.Resource{
 		GroupVersion: corev1.SchemeGroupVersion,

@@ -14,10 +14,9 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// Namespaces describes the namespace. It is Active until it is deleted, then
-// Terminating while the namespace controller deletes its content. The finalizer
-// "kubernetes" in spec.finalizers keeps the object until the controller removes it
-// through the finalize subresource.
+// Namespaces returns the API resource definition for Namespace. A namespace is Active until it is deleted, then
+// Terminating while the namespace controller deletes its content. The finalizer "kubernetes" in spec.finalizers keeps
+// the object until the controller removes it through the finalize subresource.
 func Namespaces() resource.Resource {
 	return resource.Resource{
 		GroupVersion: v1.SchemeGroupVersion,
@@ -82,7 +81,7 @@ func prepareNamespace(ns *v1.Namespace) {
 	if !slices.Contains(ns.Spec.Finalizers, v1.FinalizerKubernetes) {
 		ns.Spec.Finalizers = append(ns.Spec.Finalizers, v1.FinalizerKubernetes)
 	}
-	defaultNamespace(ns) // run again, because a generateName has been resolved by now
+	defaultNamespace(ns) // set the name label again, because a name derived from generateName is known only now
 }
 
 func checkNamespace(ns *v1.Namespace) field.ErrorList {

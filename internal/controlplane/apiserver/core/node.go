@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// Nodes describes the node. Node agents create it together with its status;
+// Nodes returns the API resource definition for Node. Node agents create the object together with its status;
 // administrators edit the spec.
 func Nodes() resource.Resource {
 	return resource.Resource{
@@ -82,7 +82,8 @@ func defaultPodCIDR(spec *v1.NodeSpec) {
 	}
 }
 
-// prepareNodeUpdate drops fields that are obsolete or disabled, unless the stored node already has them.
+// prepareNodeUpdate restores the stored status. It also drops fields that are obsolete or disabled, unless the stored
+// node already has them.
 func prepareNodeUpdate(node, old *v1.Node) {
 	node.Status = old.Status
 	if old.Spec.ConfigSource == nil {

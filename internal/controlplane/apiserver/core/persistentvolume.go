@@ -13,8 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// persistentVolumes describes the PersistentVolume, a piece of storage that outlives
-// pods.
+// persistentVolumes returns the API resource definition for PersistentVolume, a piece of storage that outlives pods.
 func persistentVolumes() resource.Resource {
 	spec, status := corev1.PersistentVolumeSpec{}.SwaggerDoc(), corev1.PersistentVolumeStatus{}.SwaggerDoc()
 	return resource.Resource{

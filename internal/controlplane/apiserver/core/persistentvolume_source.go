@@ -11,12 +11,12 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/meta"
 )
 
-// faultyAt holds the field names that upstream uses in error paths, for the volume sources where that name differs from
-// the source's name.
+// faultyAt maps a volume source's field name to the name that upstream uses in validation error paths, where the two
+// differ.
 var faultyAt = map[string]string{"cephFS": "cephfs", "gcePersistentDisk": "persistentDisk"}
 
 // source describes one PersistentVolume source type. Only hostPath, local, nfs, iscsi, fc and csi are still supported.
-// The other types are validated so that old manifests get the expected responses.
+// The other types are validated so that old manifests are accepted or rejected as they are upstream.
 type source struct {
 	name  string
 	set   bool

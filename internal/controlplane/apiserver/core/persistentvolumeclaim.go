@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// persistentVolumeClaims describes the PersistentVolumeClaim, a request for storage
-// that is bound to one volume.
+// persistentVolumeClaims returns the API resource definition for PersistentVolumeClaim, a request for storage that is
+// bound to one volume.
 func persistentVolumeClaims() resource.Resource {
 	spec, status := corev1.PersistentVolumeClaimSpec{}.SwaggerDoc(), corev1.PersistentVolumeClaimStatus{}.SwaggerDoc()
 	return resource.Resource{
@@ -87,7 +87,7 @@ func preparePersistentVolumeClaimUpdate(c, old *corev1.PersistentVolumeClaim) {
 
 func preparePersistentVolumeClaimStatus(c, old *corev1.PersistentVolumeClaim) {
 	if old.Status.HealthStatus == nil {
-		c.Status.HealthStatus = nil // the feature CSIVolumeHealth is alpha
+		c.Status.HealthStatus = nil // drop the field, because the alpha feature CSIVolumeHealth is disabled
 	}
 }
 
@@ -95,7 +95,8 @@ func preparePersistentVolumeClaimStatus(c, old *corev1.PersistentVolumeClaim) {
 // snapshot is dropped.
 func prepareDataSource(spec, old *corev1.PersistentVolumeClaimSpec) {
 	if ref := spec.DataSourceRef; ref != nil && meta.Deref(ref.Namespace, "") != "" && (old == nil || old.DataSourceRef == nil) {
-		spec.DataSourceRef = nil // data sources in other namespaces are an alpha feature
+		// Drop the reference, because cross-namespace data sources are a disabled alpha feature.
+		spec.DataSourceRef = nil
 	}
 	used := old != nil && (old.DataSource != nil || old.DataSourceRef != nil)
 	if !used && spec.DataSourceRef == nil && !claimOrSnapshot(spec.DataSource) {

@@ -19,8 +19,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// Pods describes the Pod resource. Package podspec defaults and validates the spec. This package handles creation,
-// updates of the pod and its subresources, deletion, and table output.
+// Pods returns the API resource definition for Pod. Package podspec defaults and validates the spec. This package
+// handles creation, updates of the pod and its subresources, deletion, and table output.
 func Pods() resource.Resource {
 	return resource.Resource{
 		GroupVersion: v1.SchemeGroupVersion,

@@ -8,8 +8,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// podSpecFieldsBut returns the paths of all fields of a pod's spec except the named
-// ones. A subresource that writes one field resets all others.
+// podSpecFieldsBut returns the paths of all fields of a pod's spec except the named ones. A subresource uses it to list
+// the fields that its updates must not change.
 func podSpecFieldsBut(names ...string) [][]string {
 	var paths [][]string
 	spec := reflect.TypeFor[v1.PodSpec]()

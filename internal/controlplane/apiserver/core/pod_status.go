@@ -29,7 +29,7 @@ func podStatus() resource.Update {
 // preparePodStatus restores fields that status updates must not change, and fields that older clients drop.
 func preparePodStatus(pod, old *v1.Pod) {
 	pod.Spec = old.Spec
-	pod.DeletionTimestamp = nil // k8s.io/apiserver restores the stored value
+	pod.DeletionTimestamp = nil // ignore the client's value; k8s.io/apiserver restores the stored one
 	pod.OwnerReferences = old.OwnerReferences
 	status, was := &pod.Status, &old.Status
 	if status.QOSClass == "" {

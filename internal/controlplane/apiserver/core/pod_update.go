@@ -157,8 +157,8 @@ func withAllowedChangesUndone(spec, old *v1.PodSpec) *v1.PodSpec {
 }
 
 // checkGatedUpdate allows the node selector and node affinity of a pod with scheduling gates to become stricter. It
-// then resets both to their old values in the first argument, so that the caller's immutability check ignores them. Pod
-// affinity may not change, because matchLabelKeys were merged into it at creation.
+// then resets both fields to their old values in the new spec (rest), so that the caller's immutability check ignores
+// them. Pod affinity may not change, because matchLabelKeys were merged into it at creation.
 func checkGatedUpdate(rest, old *v1.PodSpec, at *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if !equality.Semantic.DeepEqual(rest.NodeSelector, old.NodeSelector) {
@@ -219,7 +219,8 @@ func checkNodeAffinityUpdate(affinity, old *v1.NodeAffinity, at *field.Path) fie
 }
 
 func narrows(term, old v1.NodeSelectorTerm) bool {
-	if len(old.MatchExpressions)+len(old.MatchFields) == 0 { // an empty term selects nothing, so any addition widens it
+	// An empty term must stay empty: it selects no nodes, so adding a requirement would widen the selection.
+	if len(old.MatchExpressions)+len(old.MatchFields) == 0 {
 		return len(term.MatchExpressions)+len(term.MatchFields) == 0
 	}
 	return startsWith(term.MatchExpressions, old.MatchExpressions) && startsWith(term.MatchFields, old.MatchFields)

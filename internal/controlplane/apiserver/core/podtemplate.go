@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// PodTemplates describes the PodTemplate, which no built-in controller uses.
+// PodTemplates returns the API resource definition for PodTemplate, which no built-in controller uses.
 func PodTemplates() resource.Resource {
 	at := field.NewPath("template")
 	return resource.Resource{

@@ -18,20 +18,21 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/workload"
 )
 
-// replicationControllers describes the ReplicationController. ReplicaSets replace it.
+// replicationControllers returns the API resource definition for ReplicationController. ReplicaSets replace it.
 func replicationControllers() resource.Resource {
 	spec, status := corev1.ReplicationControllerSpec{}.SwaggerDoc(), corev1.ReplicationControllerStatus{}.SwaggerDoc()
 	return resource.Resource{
-		GroupVersion:    corev1.SchemeGroupVersion,
-		Name:            "replicationcontrollers",
-		Singular:        "replicationcontroller",
-		Kind:            "ReplicationController",
-		ShortNames:      []string{"rc"},
-		Categories:      []string{"all"},
-		Namespaced:      true,
-		New:             func() runtime.Object { return &corev1.ReplicationController{} },
-		NewList:         func() runtime.Object { return &corev1.ReplicationControllerList{} },
-		OrphanByDefault: true, // legacy default that predates propagation policies
+		GroupVersion: corev1.SchemeGroupVersion,
+		Name:         "replicationcontrollers",
+		Singular:     "replicationcontroller",
+		Kind:         "ReplicationController",
+		ShortNames:   []string{"rc"},
+		Categories:   []string{"all"},
+		Namespaced:   true,
+		New:          func() runtime.Object { return &corev1.ReplicationController{} },
+		NewList:      func() runtime.Object { return &corev1.ReplicationControllerList{} },
+		// For backward compatibility, deleting a ReplicationController orphans its pods by default.
+		OrphanByDefault: true,
 		Generation:      true,
 		Default:         meta.Default(defaultReplicationController),
 		CheckName:       checkReplicationControllerName,
@@ -80,7 +81,8 @@ func defaultReplicationController(c *corev1.ReplicationController) {
 	podspec.DefaultTemplate(c.Spec.Template)
 }
 
-// checkReplicationControllerName validates only the name; an accompanying generateName has never been validated.
+// checkReplicationControllerName validates metadata.name. For compatibility, it accepts any generateName (prefix is
+// true).
 func checkReplicationControllerName(name string, prefix bool) []string {
 	if prefix {
 		return nil

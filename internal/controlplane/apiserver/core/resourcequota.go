@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// resourceQuotas describes the ResourceQuota, which limits the total resources and
-// objects of a namespace.
+// resourceQuotas returns the API resource definition for ResourceQuota, which limits the total resources and objects of
+// a namespace.
 func resourceQuotas() resource.Resource {
 	return resource.Resource{
 		GroupVersion: corev1.SchemeGroupVersion,
@@ -92,7 +92,7 @@ var (
 	}
 )
 
-// misfits counts the resources of a quota to which a scope can't apply.
+// misfits returns how many standard resources in spec.hard are not allowed with the given quota scope.
 func misfits(spec *corev1.ResourceQuotaSpec, scope corev1.ResourceQuotaScope) int {
 	allowed, known := scopedResources[scope]
 	n := 0

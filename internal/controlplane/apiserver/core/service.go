@@ -17,9 +17,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// services describes the Service. The server allocates its cluster IPs and node ports
-// before the validation here runs; service_address.go has the pure functions that the
-// allocation uses.
+// services returns the API resource definition for Service. The server allocates its cluster IPs and node ports before
+// the validation here runs; service_address.go has the pure functions that the allocation uses.
 func services() resource.Resource {
 	spec := corev1.ServiceSpec{}.SwaggerDoc()
 	return resource.Resource{

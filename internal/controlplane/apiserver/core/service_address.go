@@ -19,7 +19,7 @@ import (
 //	create: SyncClusterIPs(s, nil);  ResolveFamilies(s, nil, families);  allocate
 //	update: KeepAllocated(s, old); SyncClusterIPs(s, old); ResolveFamilies(s, old, families); allocate
 
-// NeedsClusterIP reports whether the Service's type has a cluster IP ("None" included).
+// NeedsClusterIP reports whether the Service's type uses spec.clusterIP. This includes headless Services.
 func NeedsClusterIP(s *corev1.Service) bool { return s.Spec.Type != corev1.ServiceTypeExternalName }
 
 // NeedsNodePorts reports whether the Service's type supports node ports.
@@ -97,8 +97,8 @@ func KeepAllocated(s, old *corev1.Service) {
 	}
 }
 
-// keepNodePorts fills in omitted node ports from the stored ports of the same name. It skips a node port that the
-// update assigns to a different port.
+// keepNodePorts fills in omitted node ports from the stored ports of the same name. It does not reuse a node port that
+// the update has moved to another entry of spec.ports.
 func keepNodePorts(s, old *corev1.Service) {
 	taken := nodePorts(s).Intersection(nodePorts(old))
 	byName := map[string]int32{}

@@ -22,7 +22,8 @@ func checkAddressChange(s, old *corev1.Service) field.ErrorList {
 	path := field.NewPath("spec", "clusterIPs")
 	var errs field.ErrorList
 	for i, ip := range before {
-		second := i > 0 && len(ips) != len(before) // checkFamilyChange validates adding or releasing the secondary IP
+		// Skip the secondary IP if it is being added or released; checkFamilyChange validates that case.
+		second := i > 0 && len(ips) != len(before)
 		if i < len(ips) && ip != ips[i] && !second {
 			errs = append(errs, field.Invalid(path.Index(i), ips, fixed))
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// serviceAccounts describes the ServiceAccount, the identity of pods.
+// serviceAccounts returns the API resource definition for ServiceAccount, the identity of pods.
 func serviceAccounts() resource.Resource {
 	return resource.Resource{
 		GroupVersion: corev1.SchemeGroupVersion,

@@ -17,7 +17,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// endpointSlices describes the EndpointSlice, a part of a service's endpoints.
+// endpointSlices returns the API resource definition for EndpointSlice, a part of a service's endpoints.
 func endpointSlices() resource.Resource {
 	docs := discoveryv1.EndpointSlice{}.SwaggerDoc()
 	return resource.Resource{
@@ -86,8 +86,8 @@ func dropTopology(s, old *discoveryv1.EndpointSlice) {
 	}
 }
 
-// ownManagers lists the built-in EndpointSlice controllers. Their many slices always have canonical addresses, so the
-// address warnings are skipped.
+// ownManagers lists the built-in EndpointSlice controllers. Their slices are not checked for non-canonical IP
+// addresses, because they are numerous and always canonical.
 var ownManagers = sets.New("endpointslice-controller.k8s.io", "endpointslicemirroring-controller.k8s.io")
 
 func warnEndpointSlice(s *discoveryv1.EndpointSlice) []string {

@@ -31,7 +31,7 @@ func checkEndpointSlice(s *discoveryv1.EndpointSlice) field.ErrorList {
 func checkEndpointSliceUpdate(s, old *discoveryv1.EndpointSlice) field.ErrorList {
 	endpoints := checkSliceEndpoints(s)
 	if len(endpoints) > 0 && equality.Semantic.DeepEqual(s.Endpoints, old.Endpoints) {
-		endpoints = nil // ratcheting: unchanged endpoints may predate the current rules
+		endpoints = nil // accept unchanged endpoints, which may predate the current rules
 	}
 	return meta.Join(checkSlice(s), endpoints, meta.Unchanged(field.NewPath("addressType"), s.AddressType, old.AddressType))
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// events describes the events.k8s.io Event, which is an alternative view of the core/v1 Event. Package core stores,
-// validates and prints both.
+// events returns the API resource definition for the events.k8s.io Event, which is an alternative view of the core/v1
+// Event. Package core stores, validates and prints both.
 func events() resource.Resource {
 	return resource.Resource{
 		GroupVersion: eventsv1.SchemeGroupVersion,

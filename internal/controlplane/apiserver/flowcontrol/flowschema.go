@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// flowSchemas describes the FlowSchema, which assigns requests to priority levels.
+// flowSchemas returns the API resource definition for FlowSchema, which assigns requests to priority levels.
 func flowSchemas() resource.Resource {
 	docs := flowcontrolv1.FlowSchemaSpec{}.SwaggerDoc()
 	return resource.Resource{

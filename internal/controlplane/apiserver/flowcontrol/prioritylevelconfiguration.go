@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// priorityLevelConfigurations describes the PriorityLevelConfiguration, which limits the concurrent requests of one
-// level and specifies how excess requests are handled.
+// priorityLevelConfigurations returns the API resource definition for PriorityLevelConfiguration, which limits the
+// concurrent requests of one level and specifies how excess requests are handled.
 func priorityLevelConfigurations() resource.Resource {
 	queuing := flowcontrolv1.QueuingConfiguration{}.SwaggerDoc()
 	return resource.Resource{

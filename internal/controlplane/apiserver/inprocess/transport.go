@@ -20,7 +20,7 @@ type Transport struct {
 	Handler http.Handler
 	User    user.Info
 	// Shortcut, if non-nil, may return a fast path handler for a request with a small response. That handler runs in
-	// the caller's goroutine, which saves starting two goroutines.
+	// the caller's goroutine, whereas the normal path starts two goroutines per request.
 	Shortcut func(*http.Request, user.Info) http.Handler
 }
 
@@ -187,7 +187,7 @@ func (w *writer) finish() {
 	}
 	w.mu.Lock()
 	w.done = true
-	if panicked { // handlers panic to abort a response
+	if panicked { // as in net/http, a panic in the handler aborts the response
 		w.buf, w.err = nil, io.ErrUnexpectedEOF
 	}
 	w.cond.Broadcast()

@@ -77,7 +77,7 @@ func PathSegment(path *field.Path, value, required string) field.ErrorList {
 	return Invalid(path, value, content.IsPathSegmentName(value))
 }
 
-// OneOf rejects a value that is not allowed, and reports an empty value as missing.
+// OneOf rejects a value that is not in the allowed list. It reports an empty value as missing.
 func OneOf[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
 	if value == "" {
 		return field.ErrorList{field.Required(path, "")}
@@ -85,7 +85,7 @@ func OneOf[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
 	return Supported(path, value, allowed...)
 }
 
-// Supported rejects a value that is not allowed, including an empty one.
+// Supported rejects a value that is not in the allowed list. It reports an empty value as unsupported, not as missing.
 func Supported[T ~string](path *field.Path, value T, allowed ...T) field.ErrorList {
 	if slices.Contains(allowed, value) {
 		return nil

@@ -12,7 +12,7 @@ import (
 // The adapters below turn functions of a concrete type into the functions of a Resource.
 // They panic on objects of another type, which the server never passes.
 
-// Default adapts a defaulting function.
+// Default adapts a typed function for use as Resource.Default.
 func Default[T runtime.Object](f func(T)) func(runtime.Object) {
 	return func(obj runtime.Object) { f(obj.(T)) }
 }
@@ -27,7 +27,7 @@ func Check[T runtime.Object](f func(T) field.ErrorList) func(context.Context, ru
 	return func(_ context.Context, obj runtime.Object) field.ErrorList { return f(obj.(T)) }
 }
 
-// Warn adapts a function that returns warnings at creation.
+// Warn adapts a typed function for use as Resource.Warn.
 func Warn[T runtime.Object](f func(T) []string) func(context.Context, runtime.Object) []string {
 	return func(_ context.Context, obj runtime.Object) []string { return f(obj.(T)) }
 }
@@ -42,7 +42,7 @@ func CheckUpdate[T runtime.Object](f func(obj, old T) field.ErrorList) func(_ co
 	return func(_ context.Context, obj, old runtime.Object) field.ErrorList { return f(obj.(T), old.(T)) }
 }
 
-// WarnUpdate adapts a function that returns warnings for updates.
+// WarnUpdate adapts a typed function for use as Update.WarnUpdate.
 func WarnUpdate[T runtime.Object](f func(obj, old T) []string) func(_ context.Context, obj, old runtime.Object) []string {
 	return func(_ context.Context, obj, old runtime.Object) []string { return f(obj.(T), old.(T)) }
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// ingresses describes the Ingress, which routes HTTP requests from outside to services.
+// ingresses returns the API resource definition for Ingress, which routes HTTP requests from outside to services.
 func ingresses() resource.Resource {
 	return resource.Resource{
 		GroupVersion: networkingv1.SchemeGroupVersion,

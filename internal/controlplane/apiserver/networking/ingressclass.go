@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// ingressClasses describes the IngressClass, which names the controller of Ingresses.
+// ingressClasses returns the API resource definition for IngressClass, which names the controller of Ingresses.
 func ingressClasses() resource.Resource {
 	return resource.Resource{
 		GroupVersion: networkingv1.SchemeGroupVersion,

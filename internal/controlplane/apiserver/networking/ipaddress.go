@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// ipAddresses describes the IPAddress, which records that an address is allocated, and
-// to which object.
+// ipAddresses returns the API resource definition for IPAddress, which records that an address is allocated, and to
+// which object.
 func ipAddresses() resource.Resource {
 	return resource.Resource{
 		GroupVersion: networkingv1.SchemeGroupVersion,

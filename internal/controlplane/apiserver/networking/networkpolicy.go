@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// networkPolicies describes the NetworkPolicy, which limits the traffic of pods.
+// networkPolicies returns the API resource definition for NetworkPolicy, which limits the traffic of pods.
 func networkPolicies() resource.Resource {
 	return resource.Resource{
 		GroupVersion: networkingv1.SchemeGroupVersion,
@@ -79,7 +79,7 @@ func defaultNetworkPolicy(p *networkingv1.NetworkPolicy) {
 // checkNetworkPolicy validates a policy. On create, old is nil.
 func checkNetworkPolicy(p, old *networkingv1.NetworkPolicy) field.ErrorList {
 	path := field.NewPath("spec")
-	var stored []string // stored address ranges, which are accepted as they are
+	var stored []string // CIDRs of the stored policy, which are exempt from strict validation
 	var selector *metav1.LabelSelector
 	if old != nil {
 		selector = &old.Spec.PodSelector

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// serviceCIDRs describes the ServiceCIDR, a range from which cluster IPs are allocated.
+// serviceCIDRs returns the API resource definition for ServiceCIDR, a range from which cluster IPs are allocated.
 func serviceCIDRs() resource.Resource {
 	return resource.Resource{
 		GroupVersion: networkingv1.SchemeGroupVersion,

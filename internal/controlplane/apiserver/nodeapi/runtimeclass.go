@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// runtimeClasses describes the RuntimeClass, which selects a container runtime and specifies its pod overhead and
-// scheduling constraints.
+// runtimeClasses returns the API resource definition for RuntimeClass, which selects a container runtime and specifies
+// its pod overhead and scheduling constraints.
 func runtimeClasses() resource.Resource {
 	return resource.Resource{
 		GroupVersion: nodev1.SchemeGroupVersion,

@@ -65,8 +65,8 @@ func listWith[T runtime.Object](ctx context.Context, from rest.Lister, namespace
 // described is implemented by stores that expose their resource.Resource.
 type described interface{ Resource() resource.Resource }
 
-// inside returns a context for an internal call to the given store. It replaces the current request's RequestInfo, so
-// that errors name the store's resource instead of the resource that the client requested.
+// inside returns a request context for an internal call to the given store. It replaces the current request's
+// RequestInfo, so that errors name the store's resource instead of the resource that the client requested.
 func inside(ctx context.Context, from any, namespace string) context.Context {
 	info := &request.RequestInfo{}
 	if store, ok := from.(described); ok {

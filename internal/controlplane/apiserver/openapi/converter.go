@@ -16,15 +16,14 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/openapi/definitions"
 )
 
-// Converter is the type converter for managed fields of every kind in a scheme.
-// Creating it takes about 50 ms, so that happens at the first use or in the background
-// (Warm).
+// Converter is the server-side apply type converter for every kind in a scheme. Initialization takes about 50 ms, so it
+// is deferred until the first use. Warm can trigger it earlier, in the background.
 type Converter struct {
 	scheme *runtime.Scheme
 	once   sync.Once
 	c      managedfields.TypeConverter
 	err    error
-	types  sync.Map // from schema.GroupVersionKind to the *typed.TypedValue of an empty object
+	types  sync.Map // caches the *typed.TypedValue of an empty object, keyed by schema.GroupVersionKind
 }
 
 var _ managedfields.TypeConverter = (*Converter)(nil)
@@ -38,9 +37,9 @@ func (c *Converter) Warm() error {
 	return c.err
 }
 
-// ObjectToTyped returns obj with its schema. Configurations that clients apply are validated. Typed Go objects are not,
-// because they cannot have fields outside the schema, and the library would validate them before and after each write,
-// which costs as much as comparing them.
+// ObjectToTyped pairs obj with its schema. It validates apply configurations from clients against the schema, but skips
+// validation for Go structs, which cannot have unknown fields. The default converter validates structs before and after
+// each write, which costs as much as computing the managed fields diff.
 func (c *Converter) ObjectToTyped(obj runtime.Object, o ...typed.ValidationOptions) (*typed.TypedValue, error) {
 	if err := c.Warm(); err != nil {
 		return nil, err
@@ -49,7 +48,8 @@ func (c *Converter) ObjectToTyped(obj runtime.Object, o ...typed.ValidationOptio
 		return c.c.ObjectToTyped(obj, o...)
 	}
 	empty, err := c.emptyTyped(obj)
-	if _, binding := obj.(*corev1.Binding); err != nil || binding { // a Binding is neither stored nor returned, so nobody sees its managed fields
+	// Treat a Binding as empty: it is neither stored nor returned, so its managed fields are never seen.
+	if _, binding := obj.(*corev1.Binding); err != nil || binding {
 		return empty, err
 	}
 	v, err := value.NewValueReflect(obj)
@@ -59,7 +59,7 @@ func (c *Converter) ObjectToTyped(obj runtime.Object, o ...typed.ValidationOptio
 	return typed.AsTypedUnvalidated(v, empty.Schema(), empty.TypeRef()), nil //nolint:staticcheck // deprecated because validation "has been solved", see above
 }
 
-// emptyTyped returns an object of the same kind, without content, for its schema.
+// emptyTyped returns the TypedValue of an empty object of obj's kind. Callers use it to get the kind's schema.
 func (c *Converter) emptyTyped(obj runtime.Object) (*typed.TypedValue, error) {
 	kind := obj.GetObjectKind().GroupVersionKind()
 	if known, ok := c.types.Load(kind); ok {

@@ -19,17 +19,17 @@ import (
 
 type crd = apiextensionsv1.CustomResourceDefinition
 
-// lazySpecs has the documents of one group version by the names of their CRDs.
+// lazySpecs maps the name of each CRD in one group version to a function that builds the CRD's OpenAPI document.
 type lazySpecs map[string]func() (*spec3.OpenAPI, error)
 
-// customV3 publishes the v3 documents of custom resources, and builds each when it is first requested. The library's
-// controller builds all of them twice while the server starts.
+// customV3 publishes the OpenAPI v3 documents of custom resources, and builds each when it is first requested. It
+// replaces the apiextensions controller, which builds every document twice during startup.
 type customV3 struct {
 	service *handler3.OpenAPIService
-	specs   map[string]lazySpecs // by path
+	specs   map[string]lazySpecs // keyed by "apis/<group>/<version>"
 }
 
-// CRDHandler returns the handler for the informer of CustomResourceDefinitions that maintains V3.
+// CRDHandler returns a CRD event handler that keeps the OpenAPI v3 documents of custom resources up to date.
 func (h *Handler) CRDHandler() cache.ResourceEventHandler {
 	return &customV3{service: h.V3, specs: map[string]lazySpecs{}}
 }
@@ -71,7 +71,7 @@ func (c *customV3) OnUpdate(oldObject, object any) {
 	}
 }
 
-// servedVersions returns versions by the paths of their documents.
+// servedVersions returns the versions that a CRD serves, keyed by "apis/<group>/<version>".
 func servedVersions(d *crd) map[string]string {
 	versions := map[string]string{}
 	for _, v := range d.Spec.Versions {
@@ -90,11 +90,13 @@ func (c *customV3) publish(gv string) {
 		return
 	}
 	c.service.UpdateGroupVersionLazy(gv, cached.Once(cached.Func(func() (*spec3.OpenAPI, string, error) {
-		return specs.merge(), rand.Text(), nil // clients get a hash of the content instead of this ETag
+		// A random ETag suffices, because clients never see it; they get a hash of the content.
+		return specs.merge(), rand.Text(), nil
 	})))
 }
 
-// merge skips the CRDs that fail, because an error would break the index of all groups.
+// merge combines the CRDs' OpenAPI documents into one. It skips a CRD whose document cannot be built, because an error
+// would break the /openapi/v3 index for all groups.
 func (l lazySpecs) merge() *spec3.OpenAPI {
 	var specs []*spec3.OpenAPI
 	for _, name := range slices.Sorted(maps.Keys(l)) {
@@ -108,7 +110,8 @@ func (l lazySpecs) merge() *spec3.OpenAPI {
 	return mergeInto(&spec3.OpenAPI{}, specs)
 }
 
-// mergeInto adds specs to a copy of merged. It bisects specs to find and skip those that redefine a schema.
+// mergeInto returns a copy of the first document with the other documents merged in. If merging fails, it bisects the
+// list to find and skip the documents that redefine a schema.
 func mergeInto(merged *spec3.OpenAPI, specs []*spec3.OpenAPI) *spec3.OpenAPI {
 	all, err := builder.MergeSpecsV3(append(slices.Clip(specs), merged)...)
 	if err == nil {

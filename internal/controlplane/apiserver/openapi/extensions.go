@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/openapi/definitions/extensions"
 )
 
-// Extensions returns the OpenAPI configuration that the library's server of custom
-// resources requires. It covers only that server's own types.
+// Extensions returns the OpenAPI configuration that the apiextensions server requires. It covers only that server's own
+// types.
 func Extensions(s *runtime.Scheme) *common.OpenAPIV3Config {
 	namer := apiopenapi.NewDefinitionNamer(s)
 	c := genericserver.DefaultOpenAPIV3Config(extensions.GetOpenAPIDefinitions, namer)

@@ -39,7 +39,7 @@ type Handler struct {
 	// Aggregated serves the v3 documents of aggregated APIs. Nil if there are none.
 	Aggregated AggregatedSpecs
 
-	custom *mux.PathRecorderMux // serves only V2 and V3
+	custom *mux.PathRecorderMux // serves only the documents of custom resources
 	index  func() (map[string]string, error)
 }
 
@@ -47,7 +47,7 @@ type Handler struct {
 type AggregatedSpecs interface {
 	// Remote returns the group versions as paths: apis/<group>/<version>.
 	Remote() []string
-	// OpenAPI serves the document of a group version; false if it is not aggregated.
+	// OpenAPI serves the document of a group version. It returns false if the group version is not aggregated.
 	OpenAPI(w http.ResponseWriter, r *http.Request, path string) bool
 }
 
@@ -56,7 +56,7 @@ func NewHandler() *Handler {
 	h := &Handler{V2: handler.NewOpenAPIService(emptyV2()), V3: handler3.NewOpenAPIService(), custom: mux.NewPathRecorderMux("openapi")}
 	h.V2.RegisterOpenAPIVersionedService(v2Path, h.custom)
 	if err := h.V3.RegisterOpenAPIV3VersionedService(v3Path, h.custom); err != nil {
-		panic(err) // the document is a constant
+		panic(err) // cannot happen: the input is constant
 	}
 	h.index = sync.OnceValues(hashes)
 	return h
@@ -154,8 +154,8 @@ func (h *Handler) serveV2(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(merged))
 }
 
-// leastDefinitions is a size threshold: in either encoding, an empty document is smaller and one with any custom
-// resource is larger.
+// leastDefinitions is a size in bytes that reveals, without parsing, whether an OpenAPI document has any custom
+// resources. In both JSON and protobuf, an empty document is smaller and any other is larger.
 const leastDefinitions = 200
 
 // merge adds the specifications of custom resources to the prebuilt document. Protobuf
@@ -167,7 +167,8 @@ func merge(e *encoding, staticGzip, custom []byte) ([]byte, error) {
 		return nil, err
 	}
 	if e.ending == "pb" {
-		return append(custom, static...), nil // in protobuf, the last title and version win
+		// Put the prebuilt document last, so that its title and version win when the protobuf is decoded.
+		return append(custom, static...), nil
 	}
 	var a, b map[string]json.RawMessage
 	if err := json.Unmarshal(static, &a); err != nil {
@@ -230,7 +231,8 @@ func (h *Handler) serveIndex(w http.ResponseWriter, r *http.Request) {
 		index.Paths[gv] = handler3.OpenAPIV3DiscoveryGroupVersion{ServerRelativeURL: hashedURL(gv, hash)}
 	}
 	if h.Aggregated != nil {
-		for _, gv := range h.Aggregated.Remote() { // without a hash, because they may change at any time
+		// List aggregated APIs without a content hash, because their documents may change at any time.
+		for _, gv := range h.Aggregated.Remote() {
 			index.Paths[gv] = handler3.OpenAPIV3DiscoveryGroupVersion{ServerRelativeURL: path.Join(v3Path, gv)}
 		}
 	}

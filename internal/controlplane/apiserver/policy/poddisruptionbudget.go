@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// podDisruptionBudgets describes the PodDisruptionBudget, which limits how many pods
-// may be evicted at the same time.
+// podDisruptionBudgets returns the API resource definition for PodDisruptionBudget, which limits how many pods may be
+// evicted at the same time.
 func podDisruptionBudgets() resource.Resource {
 	return resource.Resource{
 		GroupVersion: policyv1.SchemeGroupVersion,

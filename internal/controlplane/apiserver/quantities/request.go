@@ -83,8 +83,8 @@ func (d decoder) typeOf(kind schema.GroupVersionKind, defaults *schema.GroupVers
 // protobufPrefix is the magic number at the start of a Kubernetes protobuf object.
 const protobufPrefix = "k8s\x00"
 
-// open returns the kind that data declares, and a function that checks data as a given type. Parse errors are ignored here,
-// because the serializer rejects the same data later.
+// open returns the kind that a request body declares, and a function that checks the body's quantities given its Go type.
+// Parse errors are ignored here, because the serializer rejects the same body later.
 func (d decoder) open(data []byte) (kind schema.GroupVersionKind, check func(reflect.Type) error) {
 	switch d.mediaType {
 	case runtime.ContentTypeProtobuf:
@@ -105,7 +105,7 @@ func (d decoder) open(data []byte) (kind schema.GroupVersionKind, check func(ref
 type Patches struct {
 	// TypeOf returns the type that a request patches, or nil if it is not built in.
 	TypeOf   func(*request.RequestInfo) reflect.Type
-	MaxBytes int64 // the handlers reject larger bodies
+	MaxBytes int64 // maximum body size to scan; the patch handler rejects larger bodies
 	Codecs   runtime.NegotiatedSerializer
 }
 

@@ -79,8 +79,8 @@ func (s *shape) scanMember(d *json.Decoder) error {
 
 var errMalformed = errors.New("malformed protobuf message")
 
-// scanProtobuf checks the quantities in a protobuf message. It rejects malformed messages, because the generated decoders would
-// accept some of them unchecked.
+// scanProtobuf checks the quantities in a protobuf message. It rejects malformed messages, because the generated decoders
+// accept some of them and would then parse unchecked quantities.
 func (s *shape) scanProtobuf(message []byte) error {
 	for s != nil && len(message) > 0 {
 		number, kind, tagLength := protowire.ConsumeTag(message)

@@ -38,8 +38,8 @@ func shapeOf(t reflect.Type) *shape {
 	return s
 }
 
-// newShape builds the shape of t. The known map caches the structs visited so far. Cycles are cut off, which is safe because no
-// recursive API type contains a quantity.
+// newShape records where type t contains quantities. The map argument caches the structs visited so far. Cycles are cut off,
+// which is safe because no recursive API type contains a quantity.
 func newShape(t reflect.Type, known map[reflect.Type]*shape) *shape {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[resource.Quantity]():

@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// clusterRoles describes the ClusterRole, which allows verbs on resources and URLs,
+// clusterRoles returns the API resource definition for ClusterRole, which allows verbs on resources and URLs,
 // cluster-wide or in the namespace of a binding.
 func clusterRoles() resource.Resource {
 	return resource.Resource{

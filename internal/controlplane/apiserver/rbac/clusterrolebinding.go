@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// clusterRoleBindings describes the ClusterRoleBinding, which grants a role in the
-// whole cluster.
+// clusterRoleBindings returns the API resource definition for ClusterRoleBinding, which grants a role in the whole
+// cluster.
 func clusterRoleBindings() resource.Resource {
 	return resource.Resource{
 		GroupVersion: rbacv1.SchemeGroupVersion,

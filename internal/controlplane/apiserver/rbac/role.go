@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// roles describes the Role, which allows verbs on resources in its namespace.
+// roles returns the API resource definition for Role, which allows verbs on resources in its namespace.
 func roles() resource.Resource {
 	return resource.Resource{
 		GroupVersion: rbacv1.SchemeGroupVersion,

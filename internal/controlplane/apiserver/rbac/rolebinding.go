@@ -11,7 +11,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// roleBindings describes the RoleBinding, which grants a role in one namespace.
+// roleBindings returns the API resource definition for RoleBinding, which grants a role in one namespace.
 func roleBindings() resource.Resource {
 	return resource.Resource{
 		GroupVersion: rbacv1.SchemeGroupVersion,

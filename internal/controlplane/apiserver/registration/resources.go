@@ -10,7 +10,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// Resources returns the resources of the group.
+// Resources returns the resource definitions of this API group.
 func Resources() []resource.Resource { return []resource.Resource{apiServices()} }
 
 // AddToScheme registers the external types only. kube-aggregator's install function would register its internal types

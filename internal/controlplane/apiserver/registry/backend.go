@@ -80,7 +80,7 @@ func (b *Backend) WaitReady(ctx context.Context) error {
 	}()
 	b.mu.Lock()
 	all := b.cachers
-	b.cachers = nil // drop the references, because these caches may be replaced later
+	b.cachers = nil // drop the references, so that a cache can be garbage collected if it is replaced later
 	b.mu.Unlock()
 	for _, c := range all {
 		if err := c.Wait(ctx); err != nil {
@@ -201,7 +201,8 @@ func (b *Backend) newWatchCache(c *storagebackend.ConfigForResource, config cach
 	}
 	w, key := &watchCache{}, config.KeyFunc
 	config.Storage = raw
-	config.KeyFunc = func(obj runtime.Object) (string, error) { // called once for each object that the cache stores
+	// Count changes here, because the cache calls KeyFunc once for each object that it stores.
+	config.KeyFunc = func(obj runtime.Object) (string, error) {
 		w.changes.Add(1)
 		return key(obj)
 	}

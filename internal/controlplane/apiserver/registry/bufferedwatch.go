@@ -10,15 +10,16 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// The k8s.io/apiserver watch cache buffers as few as 20 events per watcher. When the buffer is full, the cache waits at most 100
-// ms and then closes the watch. All watchers of a resource share this time budget, which refills by 50 ms per second. A burst of
-// writes can exhaust the budget even if the client reads promptly, and none of these limits is configurable.
+// The k8s.io/apiserver watch cache buffers as few as 20 events per watcher. When the buffer is full, the cache waits at most
+// 100 ms and then closes the watch. All watchers of a resource share this time budget, which refills by 50 ms per second. A
+// burst of writes can exhaust the budget even if the client reads promptly. None of these limits is configurable, so
+// bufferedWatch adds its own queue.
 const (
-	// maxBacklog is the number of events that are queued for a client. The objects are shared with the cache's history.
+	// maxBacklog is the maximum number of events queued for a client. Queued events share their objects with the watch cache.
 	maxBacklog = 1000
 	// stallTimeout closes the watch of a client that reads nothing while events are queued.
 	stallTimeout = 30 * time.Second
-	// maxFruitlessResumes limits the number of consecutive resumes that yield no event.
+	// maxFruitlessResumes limits how many times in a row a closed watch is reopened without delivering an event.
 	maxFruitlessResumes = 3
 	// resultBuffer is the capacity of the result channel. Buffering lets the watch handler see pending events and flush less
 	// often.

@@ -13,9 +13,9 @@ type alignedClock struct{ clock.RealClock }
 // step is the interval that timers are aligned to.
 const step = time.Second
 
-// progressPeriod replaces the watch cache's only sub-second timer, the 100 ms interval between etcd progress requests.
-// A list that follows a write waits for the next progress notification, so a client that alternates writes and lists
-// pays this delay every time.
+// progressPeriod is the interval between the watch cache's etcd progress requests. It shortens the default of 100 ms,
+// the cache's only sub-second timer, because every list that follows a write has to wait for the next progress
+// notification.
 const progressPeriod = 20 * time.Millisecond
 
 // epoch is the reference time for alignment. It has a monotonic clock reading, so wall clock changes have no effect.

@@ -20,11 +20,11 @@ type watchCache struct {
 	cacher  *cacher.Cacher
 	destroy func()
 
-	changes atomic.Int64 // objects stored since the last renewal check
+	changes atomic.Int64 // objects stored since the last check of whether to replace this cache
 	watches atomic.Int64 // number of open watches
 }
 
-// renewedCache is a storage whose watch cache is replaced after a burst of changes.
+// renewedCache is a storage that replaces its watch cache after a burst of changes, to free the cache's event history.
 //
 // The k8s.io/apiserver cache grows to hold every object version from its busiest eventsHistoryWindow, and evicts
 // versions only as newer ones arrive: 300 MB remain after 1,800 pods were created and deleted. Replacing the cache does
@@ -37,7 +37,8 @@ type renewedCache struct {
 
 	mu      sync.Mutex  // held while retiring a cache or choosing the cache for a watch
 	retired *watchCache // the previous cache, or nil
-	// Until resumableUntil, the retired cache also serves new watches that start before revision currentFrom.
+	// Until the time resumableUntil, the previous cache still serves new watches that start before revision
+	// currentFrom, because the current cache may lack those events.
 	currentFrom    uint64
 	resumableUntil time.Time
 }
@@ -46,15 +47,16 @@ const (
 	// A burst is at least minBurst changes within one eventsHistoryWindow. The burst is over once the rate drops to
 	// 1/calmFactor of its peak.
 	minBurst, calmFactor = 1000, 16
-	// resumePeriod is how long a retired cache accepts new watches. Within this time every watch gets a bookmark that
-	// the new cache can resume from, because etcd reports progress once a minute and the cache sends bookmarks once a
-	// minute. The period also outlasts any non-watch request.
+	// resumePeriod is how long a replaced watch cache still accepts new watches. It is long enough for every client to
+	// get a bookmark from which it can resume on the new cache: etcd progress reports and bookmarks each come once a
+	// minute. It is also longer than any non-watch request.
 	resumePeriod = 3 * time.Minute
 	// renewalTimeout bounds the wait for a new cache to initialize.
 	renewalTimeout = time.Minute
 )
 
-// start runs cache renewal in the background until destroy is called, which also destroys the caches.
+// start periodically checks, in the background, whether to replace the watch cache. The returned function stops the
+// checks and destroys the caches.
 func (r *renewedCache) start() (destroy func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -80,8 +82,8 @@ func (r *renewedCache) start() (destroy func()) {
 	})
 }
 
-// look runs one renewal check. It destroys the retired cache if that cache is unused, and replaces the current cache if
-// doing so frees memory.
+// look destroys the previous watch cache if it is no longer used, and replaces the current cache if doing so frees
+// memory.
 func (r *renewedCache) look(ctx context.Context, now time.Time) error {
 	if unused := r.takeUnused(now); unused != nil {
 		unused.destroy()
@@ -91,8 +93,8 @@ func (r *renewedCache) look(ctx context.Context, now time.Time) error {
 	if r.peak < minBurst || changes*calmFactor > r.peak || r.retired != nil || memory.Short() {
 		return nil
 	}
-	// During renewal all objects are in memory twice, so it pays off only if the history is much larger than the live
-	// set.
+	// While both caches exist, all objects are in memory twice. Replace the cache only if its event history is much
+	// larger than the number of current objects.
 	if stats, err := r.Stats(ctx); err != nil || r.peak < 4*stats.ObjectCount {
 		return err
 	}
@@ -108,7 +110,9 @@ func (r *renewedCache) renew(ctx context.Context, now time.Time) error {
 	defer cancel()
 	var from uint64
 	if err = next.cacher.Wait(ctx); err == nil {
-		from, err = next.GetCurrentResourceVersion(ctx) // no older than the new cache's initial list
+		// This revision is no older than the new cache's initial list, so the new cache can serve watches that start
+		// from it.
+		from, err = next.GetCurrentResourceVersion(ctx)
 	}
 	if err != nil {
 		next.destroy()
@@ -120,7 +124,7 @@ func (r *renewedCache) renew(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// takeUnused removes and returns the retired cache if it has no watches and no longer accepts new ones.
+// takeUnused removes and returns the previous watch cache if it has no watches and no longer accepts new ones.
 func (r *renewedCache) takeUnused(now time.Time) (unused *watchCache) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -135,7 +139,7 @@ func (r *renewedCache) Watch(ctx context.Context, key string, o storage.ListOpti
 	return newBufferedWatch(ctx, func(ctx context.Context, o storage.ListOptions) (watch.Interface, error) { return r.watch(ctx, key, o) }, o)
 }
 
-// watch starts a watch on the current cache, or on the retired cache if the requested resource version predates the
+// watch starts a watch on the current cache, or on the previous cache if the requested resource version predates the
 // current cache.
 func (r *renewedCache) watch(ctx context.Context, key string, o storage.ListOptions) (watch.Interface, error) {
 	from, _ := r.Versioner().ParseResourceVersion(o.ResourceVersion) // c.Watch reports an invalid resource version
@@ -157,8 +161,9 @@ func (r *renewedCache) watch(ctx context.Context, key string, o storage.ListOpti
 	})}, nil
 }
 
-// countedWatch is a watch that is counted in watchCache.watches. Only its stop function references the cache, and
-// calling that function drops the reference. This matters because an informer retains its first watch forever.
+// countedWatch is a watch that is counted among its cache's open watches. Once stopped, it holds no reference to the
+// cache. Informers retain their first watch forever, so such a reference would keep a replaced cache from being garbage
+// collected.
 type countedWatch struct {
 	events <-chan watch.Event
 	stop   func()

@@ -15,14 +15,14 @@ import (
 )
 
 // Group is an API group with its versions, the preferred one first. If a kind exists in several versions, the first
-// such version is its hub.
+// such version is its hub, the version that the handlers use internally.
 type Group struct {
 	Name        string
 	Versions    []string
 	AddToScheme []func(*runtime.Scheme) error
 }
 
-// Convert registers conversions, for kinds with several Go types.
+// Convert registers conversion functions for a kind whose API versions have different Go types.
 type Convert func(*runtime.Scheme) error
 
 // Scheme holds the types, their defaults and their codecs.
@@ -47,7 +47,9 @@ func NewScheme(groups []Group, resources []resource.Resource, conversions ...Con
 			return nil, fmt.Errorf("API group %q: %w", g.Name, err)
 		}
 	}
-	for _, convert := range conversions { // run before addHubs, because a conversion may register its own hub type
+	// Register conversions before the default internal (hub) types, because a conversion may register its own internal
+	// type.
+	for _, convert := range conversions {
 		if err := convert(s.Scheme); err != nil {
 			return nil, err
 		}

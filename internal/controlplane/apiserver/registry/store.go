@@ -57,8 +57,8 @@ func (s *Store) warnOfOrphans(ctx context.Context, o *metav1.DeleteOptions) {
 }
 
 // withAskedGrace wraps the validation callback so that every deletion attempt starts with the grace period that the
-// client requested. The first attempt uses a cached, possibly stale object. If that copy of a pod is still unscheduled,
-// its grace period of 0 would otherwise carry over to the retry.
+// client requested. The first attempt uses a cached, possibly stale object. If the stale pod appears unscheduled, that
+// attempt sets the grace period to 0, which must not carry over to the retry.
 func withAskedGrace(check rest.ValidateObjectFunc, o *metav1.DeleteOptions) rest.ValidateObjectFunc {
 	if o == nil {
 		return check

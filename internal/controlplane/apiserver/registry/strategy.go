@@ -103,8 +103,8 @@ func (s strategy) PrepareForUpdate(ctx context.Context, obj, old runtime.Object)
 	}
 }
 
-// reset restores a top-level field that this endpoint must not change. Deeper paths are restored by the resource's own
-// functions.
+// reset copies spec, status or metadata back from the stored object, for an update that must not change that field. It
+// ignores nested paths, which the resource's own functions restore.
 func (s strategy) reset(path []string, obj, old runtime.Object) {
 	if len(path) != 1 {
 		return

@@ -8,14 +8,13 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Watches of one etcd client share a gRPC stream unless their request metadata differs, and etcd sends the response to
-// a progress request to every watch on the stream. The watch caches request progress and ignore unsolicited responses,
-// but an uncached watch would forward them to its client as bookmarks, so uncached watches use a separate stream.
+// These are the names of the gRPC streams for etcd watches. Watches of one client share a stream unless their request
+// metadata differs, and etcd answers a progress request on every watch of the stream. Uncached watches use a separate
+// stream, because they would otherwise send their clients a bookmark whenever a watch cache requests progress.
 //
-// etcd does not respond to a progress request until every watch on the stream has reached its start revision. A new
-// cache's watch only reaches that revision with the next write, and until then the other caches cannot confirm that
-// they are current. Caches that are created at arbitrary times (for custom resources, or as replacements) therefore
-// each get their own stream.
+// Caches that are created later (for custom resources, or as replacements) each get their own stream. etcd ignores
+// progress requests until every watch on the stream has reached its start revision, which a new watch does only at the
+// next write. On a shared stream, the other caches could not confirm until then that they are current.
 const (
 	cachedStream   = "cached"
 	uncachedStream = "uncached"

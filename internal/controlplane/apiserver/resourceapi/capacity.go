@@ -80,8 +80,8 @@ func checkRange(path *field.Path, chosen, most resource.Quantity, r resourcev1.C
 	return append(errs, checkStep(path, chosen, most, r)...)
 }
 
-// checkStep validates the step of a range. Like the device allocator, it uses milli-units if any quantity is
-// fractional, and integers otherwise.
+// checkStep validates the step of a capacity request policy's validRange. Like the device allocator, it uses
+// milli-units if any quantity is fractional, and integers otherwise.
 func checkStep(path *field.Path, chosen, most resource.Quantity, r resourcev1.CapacityRequestPolicyRange) field.ErrorList {
 	step := path.Child("step")
 	named := []struct {

@@ -170,8 +170,8 @@ func checkNodeName(path *field.Path, name string) field.ErrorList {
 	return meta.Invalid(path, name, apivalidation.NameIsDNSSubdomain(name, false))
 }
 
-// onlyTrue validates an optional flag that must be true if present. If the flag is true, its name is appended to the
-// returned list of set fields.
+// onlyTrue validates an optional boolean field that must be true if present. If it is true, onlyTrue appends its name
+// to the list of fields that are set, and returns that list.
 func onlyTrue(errs field.ErrorList, set []string, path *field.Path, name string, flag *bool) (field.ErrorList, []string) {
 	switch {
 	case flag == nil:

@@ -13,7 +13,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// deviceClasses describes the DeviceClass, which selects and configures devices.
+// deviceClasses returns the API resource definition for DeviceClass, which selects and configures devices.
 func deviceClasses() resource.Resource {
 	return resource.Resource{
 		GroupVersion: resourcev1.SchemeGroupVersion,

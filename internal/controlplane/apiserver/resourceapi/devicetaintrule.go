@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// deviceTaintRules describes the DeviceTaintRule, which taints devices independently of the taints that their driver
-// publishes.
+// deviceTaintRules returns the API resource definition for DeviceTaintRule, which taints devices independently of the
+// taints that their driver publishes.
 func deviceTaintRules() resource.Resource {
 	docs := resourcev1.DeviceTaint{}.SwaggerDoc()
 	return resource.Resource{

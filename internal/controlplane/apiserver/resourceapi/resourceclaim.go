@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// resourceClaims describes the ResourceClaim, a request for devices. Its status has the
+// resourceClaims returns the API resource definition for ResourceClaim, a request for devices. Its status has the
 // allocated devices and the pods that use them.
 func resourceClaims() resource.Resource {
 	return resource.Resource{

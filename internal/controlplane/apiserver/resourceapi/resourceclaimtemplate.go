@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// resourceClaimTemplates describes the ResourceClaimTemplate, from which the claims of
-// pods are created.
+// resourceClaimTemplates returns the API resource definition for ResourceClaimTemplate, from which the claims of pods
+// are created.
 func resourceClaimTemplates() resource.Resource {
 	return resource.Resource{
 		GroupVersion: resourcev1.SchemeGroupVersion,

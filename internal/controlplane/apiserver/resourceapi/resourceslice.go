@@ -16,7 +16,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// resourceSlices describes the ResourceSlice, which lists devices of a driver.
+// resourceSlices returns the API resource definition for ResourceSlice, which lists devices of a driver.
 func resourceSlices() resource.Resource {
 	docs := resourcev1.ResourceSliceSpec{}.SwaggerDoc()
 	return resource.Resource{

@@ -27,7 +27,8 @@ func checkExpression(path *field.Path, expression string) field.ErrorList {
 	if len(expression) > resourcev1.CELSelectorExpressionMaxLength {
 		return field.ErrorList{field.TooLong(path, "", resourcev1.CELSelectorExpressionMaxLength)}
 	}
-	// Use the same features as the scheduler, because cel.GetCompiler caches only the most recent compiler.
+	// Use the same CEL features as the scheduler. cel.GetCompiler caches only one compiler per process, so differing
+	// features would make it rebuild the compiler repeatedly.
 	compiled := cel.GetCompiler(cel.Features{EnableConsumableCapacity: true}).
 		CompileCELExpression(expression, cel.Options{EnvType: new(environment.NewExpressions)})
 	switch {

@@ -14,8 +14,9 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 )
 
-// fieldRequirements returns the recognized requirements, and an error if any are unrecognized. Dropping unrecognized
-// requirements only broadens the query, so it can still be evaluated.
+// fieldRequirements converts the field selector of an access review. It returns the requirements that it recognizes,
+// and an error for any others. The review can proceed without those, because omitting a requirement only asks for
+// broader access.
 func fieldRequirements(s *authorizationv1.FieldSelectorAttributes) (fields.Requirements, error) {
 	if s == nil {
 		return nil, nil

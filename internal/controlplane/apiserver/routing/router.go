@@ -125,8 +125,8 @@ type resourceWithoutVerbs interface {
 	rest.SingularNameProvider
 }
 
-// completeRegistry is prepopulated with all kinds. Webhooks use it to match requests, including for versions whose
-// routes do not exist yet.
+// completeRegistry is an equivalent-resource registry that already has all kinds, so it ignores new registrations.
+// Admission webhooks need all kinds to match requests, even for versions whose routes have not been created yet.
 type completeRegistry struct {
 	runtime.EquivalentResourceMapper
 }

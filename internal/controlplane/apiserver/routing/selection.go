@@ -53,8 +53,8 @@ func words(services []*restful.WebService) map[string]bool {
 	return found
 }
 
-// key returns everything that route selection depends on: method, media types, and the path without parameter values.
-// No route has conditions or parameter patterns.
+// key returns the cache key of a request: its method, media types, and path with parameter values replaced by "*".
+// Nothing else affects route selection, because no route has conditions or parameter patterns.
 func (s *selector) key(r *http.Request) string {
 	var b strings.Builder
 	b.Grow(256)

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// priorityClasses describes the PriorityClass, which maps a name to a pod priority.
+// priorityClasses returns the API resource definition for PriorityClass, which maps a name to a pod priority.
 func priorityClasses() resource.Resource {
 	docs := schedulingv1.PriorityClass{}.SwaggerDoc()
 	return resource.Resource{
@@ -26,9 +26,10 @@ func priorityClasses() resource.Resource {
 		New:          func() runtime.Object { return &schedulingv1.PriorityClass{} },
 		NewList:      func() runtime.Object { return &schedulingv1.PriorityClassList{} },
 		Generation:   true,
-		SpecOf:       func(runtime.Object) any { return nil }, // only the description may change, which does not increment the generation
-		Default:      meta.Default(func(c *schedulingv1.PriorityClass) { meta.SetDefault(&c.PreemptionPolicy, corev1.PreemptLowerPriority) }),
-		Check:        meta.Check(checkPriorityClass),
+		// Never increment the generation: only the description may change.
+		SpecOf:  func(runtime.Object) any { return nil },
+		Default: meta.Default(func(c *schedulingv1.PriorityClass) { meta.SetDefault(&c.PreemptionPolicy, corev1.PreemptLowerPriority) }),
+		Check:   meta.Check(checkPriorityClass),
 		Update: resource.Update{
 			CheckUpdate:   meta.CheckUpdate(checkPriorityClassUpdate),
 			Unconditional: true,

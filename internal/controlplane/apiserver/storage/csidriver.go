@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// csiDrivers describes the CSIDriver, which specifies how Kubernetes uses a driver.
+// csiDrivers returns the API resource definition for CSIDriver, which specifies how Kubernetes uses a driver.
 func csiDrivers() resource.Resource {
 	spec := storagev1.CSIDriverSpec{}.SwaggerDoc()
 	return resource.Resource{

@@ -13,8 +13,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// csiNodes describes the CSINode, which lists the drivers of a node. Its status belongs to a feature that is off by
-// default in v1.37, so the status subresource is served but stays empty.
+// csiNodes returns the API resource definition for CSINode, which lists the drivers of a node. Its status belongs to a
+// feature that is off by default in v1.37, so the status subresource is served but stays empty.
 func csiNodes() resource.Resource {
 	return resource.Resource{
 		GroupVersion: storagev1.SchemeGroupVersion,

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// csiStorageCapacities describes the CSIStorageCapacity: the free capacity of a driver for one StorageClass in one
-// topology segment.
+// csiStorageCapacities returns the API resource definition for CSIStorageCapacity: the free capacity of a driver for
+// one StorageClass in one topology segment.
 func csiStorageCapacities() resource.Resource {
 	docs := storagev1.CSIStorageCapacity{}.SwaggerDoc()
 	return resource.Resource{

@@ -17,7 +17,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/storageclass"
 )
 
-// storageClasses describes the StorageClass, which specifies how volumes for claims are provisioned.
+// storageClasses returns the API resource definition for StorageClass, which specifies how volumes for claims are
+// provisioned.
 func storageClasses() resource.Resource {
 	docs := storagev1.StorageClass{}.SwaggerDoc()
 	return resource.Resource{

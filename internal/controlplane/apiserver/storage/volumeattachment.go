@@ -16,8 +16,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// volumeAttachments describes the VolumeAttachment, which requests that a driver
-// attaches a volume to a node.
+// volumeAttachments returns the API resource definition for VolumeAttachment, which requests that a driver attaches a
+// volume to a node.
 func volumeAttachments() resource.Resource {
 	spec := storagev1.VolumeAttachmentSpec{}.SwaggerDoc()
 	attacher := meta.String("Attacher", spec["attacher"])

@@ -12,8 +12,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// volumeAttributesClasses describes the VolumeAttributesClass: the parameters of a
-// volume that can change while it is in use.
+// volumeAttributesClasses returns the API resource definition for VolumeAttributesClass: the parameters of a volume
+// that can change while it is in use.
 func volumeAttributesClasses() resource.Resource {
 	return resource.Resource{
 		GroupVersion: storagev1.SchemeGroupVersion,

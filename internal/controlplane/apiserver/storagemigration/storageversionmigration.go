@@ -15,8 +15,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/apiserver/resource"
 )
 
-// storageVersionMigrations describes the StorageVersionMigration, which requests that
-// all objects of a resource are stored again in the current version.
+// storageVersionMigrations returns the API resource definition for StorageVersionMigration, which requests that all
+// objects of a resource are stored again in the current version.
 func storageVersionMigrations() resource.Resource {
 	name := meta.Name()
 	name.Format = "" // upstream's column has no format either

@@ -66,7 +66,8 @@ func (c connection) pass(w http.ResponseWriter, r *http.Request) {
 	c.local.ServeHTTP(w, r)
 }
 
-// passWebSocket is like connection.pass, but responds with the node's error if the node rejects the connection.
+// passWebSocket proxies a WebSocket connection to the node. If the node rejects the connection, it relays the node's
+// error response.
 func (c connection) passWebSocket(w http.ResponseWriter, r *http.Request) {
 	(&httputil.ReverseProxy{
 		Transport: c.kubelet,
@@ -80,8 +81,8 @@ func (c connection) passWebSocket(w http.ResponseWriter, r *http.Request) {
 	}).ServeHTTP(idlecopy.Hijacker(w), r)
 }
 
-// rejectedSession captures the response of a node that rejects a session. The session may still
-// succeed with another protocol.
+// rejectedSession is a ResponseWriter that holds back a node's rejection of an exec or attach session, so that the
+// server can retry with another protocol.
 type rejectedSession struct {
 	http.ResponseWriter
 	header   http.Header

@@ -25,7 +25,7 @@ import (
 // Eviction serves pods/eviction, which deletes a pod if its PodDisruptionBudget allows
 // that.
 type Eviction struct {
-	Pods    rest.StandardStorage // status storage, because eviction sets a condition before deleting the pod
+	Pods    rest.StandardStorage // storage of pods/status, because eviction sets a condition before deleting the pod
 	Budgets policyclient.PodDisruptionBudgetsGetter
 }
 

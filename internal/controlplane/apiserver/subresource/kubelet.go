@@ -31,14 +31,15 @@ type Kubelet struct {
 	inProcess  InProcess
 }
 
-// peer identifies a transport. Connections are never shared between nodes, because a node could report another node's
-// address.
+// peer identifies the node that a cached transport connects to. Transports are kept per node rather than per address,
+// because a node could report another node's address.
 type peer struct {
 	node     string
 	insecure bool // for logs with insecureSkipTLSVerifyBackend
 }
 
-// transportKey includes the TLS configuration, so that a transport from before SetTLS is never reused.
+// transportKey is the key of the transport cache. It includes the TLS configuration, so that a transport is never
+// reused after that configuration is replaced.
 type transportKey struct {
 	peer
 	tls *tls.Config

@@ -79,8 +79,8 @@ func NodeProxy(k *Kubelet) rest.Storage {
 			if port == "" || port == u.Port() {
 				return u, k.transport(peer{node: name}), nil
 			}
-			// Connect to the IP that was just checked. No certificate is verified here, so a second DNS lookup could
-			// redirect the request.
+			// Connect to the IP address that was just checked, not to the hostname. A second DNS lookup could return a
+			// forbidden address, and no certificate check would catch that.
 			return &url.URL{Scheme: scheme, Host: net.JoinHostPort(ip, port)}, plain, nil
 		},
 	}

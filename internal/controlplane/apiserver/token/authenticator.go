@@ -33,8 +33,8 @@ type Authenticator struct {
 
 var _ authenticator.Token = (*Authenticator)(nil)
 
-// leeway is how long a token stays valid after the deletionTimestamp of its bound object, so that the holder can clean
-// up. It is also the allowed clock skew.
+// leeway is how long a token stays valid after the deletionTimestamp of its bound object, so that the token's user can
+// clean up. It is also the allowed clock skew.
 const leeway = time.Minute
 
 // NewAuthenticator returns an authenticator for tokens signed by the given issuer.
@@ -120,7 +120,8 @@ func (a *Authenticator) check(ctx context.Context, token string, c *claims) (*se
 		info.PodName, info.PodUID = k.Pod.Name, string(k.Pod.UID)
 	}
 	if k.Node != nil {
-		if k.Pod == nil { // in a pod-bound token, the node is only informational
+		// Check that the node exists only for node-bound tokens; in a pod-bound token, the node is informational.
+		if k.Pod == nil {
 			n, err := a.lookup.Node(ctx, k.Node.Name)
 			if err := a.checkExists(n, k.Node, err); err != nil {
 				return nil, err

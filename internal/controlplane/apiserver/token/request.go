@@ -36,8 +36,8 @@ const (
 	minLifetime     = 10 * 60
 	maxLifetime     = 1 << 32
 
-	// The ServiceAccount admission plugin requests this unusual lifetime for pod tokens. Old clients never reload their
-	// token, so such a token is issued with a much longer lifetime.
+	// projectedLifetime is the distinctive lifetime, in seconds, that ServiceAccount admission requests for pod tokens.
+	// Such tokens are issued with extendedLifetime instead, because old clients never reload their token.
 	projectedLifetime = 3600 + 7
 	extendedLifetime  = 365 * 24 * 3600
 )

@@ -16,7 +16,7 @@ const (
 	longest  = time.Minute
 )
 
-// Source reads the counters of a node.
+// Source fetches a node's CPU and memory statistics.
 type Source func(ctx context.Context, node string) (*statsapi.Summary, error)
 
 // sampler keeps a node's last sample and last result.

@@ -48,7 +48,7 @@ func CheckSelector(path *field.Path, selector, old *metav1.LabelSelector, kind s
 	if selector == nil {
 		return labels.Nothing(), field.ErrorList{field.Required(path, "")}
 	}
-	errs := meta.SelectorUpdate(path, selector, old) // strict if old is nil
+	errs := meta.SelectorUpdate(path, selector, old) // on create, old is nil and invalid label values are rejected
 	if meta.SelectorEmpty(selector) {
 		errs = append(errs, field.Invalid(path, selector, fmt.Sprintf("empty selector is invalid for %s", kind)))
 	}

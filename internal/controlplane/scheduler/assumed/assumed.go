@@ -34,7 +34,7 @@ func (o *Objects[T]) Latest(seen T) T {
 	return later
 }
 
-// Assume stores objects in place of earlier versions.
+// Assume caches objects that the informers do not show yet, replacing any versions that were cached earlier.
 func (o *Objects[T]) Assume(objects ...T) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

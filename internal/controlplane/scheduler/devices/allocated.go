@@ -10,8 +10,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// allocated tracks the devices allocated to claims. The set method is safe for concurrent use; only the scheduler's
-// goroutine may call the devices method.
+// allocated tracks the devices allocated to claims. Any goroutine may call set(), but only the scheduler's goroutine
+// may call devices().
 type allocated struct {
 	mu      sync.Mutex
 	changed map[types.UID]*resourceapi.AllocationResult // updates not yet applied by devices(); nil means deallocated

@@ -52,7 +52,8 @@ func (r *reservation) Release() {
 	r.Notify()
 }
 
-// finishAllocation removes a claim from inFlight. From then on, its allocation is taken from the API object.
+// finishAllocation discards a claim's pending in-memory allocation. From then on, the allocation is taken from the API
+// object.
 func (b *Binder) finishAllocation(claim *resourceapi.ResourceClaim) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -145,7 +146,7 @@ func (r *reservation) discard(ctx context.Context, created *resourceapi.Resource
 	return ignoreNotFound(err)
 }
 
-// write stores a binding in the claim's status, retrying on conflicts.
+// write stores a claim's allocation and its reservation for the pod in the claim's status, retrying on conflicts.
 func (r *reservation) write(ctx context.Context, b binding) (*resourceapi.ResourceClaim, error) {
 	client, claim := r.client.ResourceV1().ResourceClaims(b.claim.Namespace), b.claim.DeepCopy()
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() (err error) {

@@ -37,7 +37,8 @@ var features = structured.Features{
 // compiledSelectors is the size of the compiled CEL selector cache, as in kube-scheduler.
 const compiledSelectors = 10
 
-// Binder implements scheduler.Claims on the shared informers.
+// Binder allocates DRA devices to the ResourceClaims of pods, using the shared informers. It implements
+// scheduler.Claims.
 type Binder struct {
 	scheduler.ChangeNotifier // notified of changes to any DRA object
 	client                   kubernetes.Interface
@@ -154,7 +155,7 @@ func (b *Binder) boundExtended(pod *v1.Pod) *resourceapi.ResourceClaim {
 }
 
 // claimOf resolves one of the pod's claim references. It returns a nil claim if no claim is needed or if the pod must
-// wait; in the latter case, allNodes holds the reason.
+// wait; in the latter case, the allNodes result explains why no node can run the pod yet.
 func (b *Binder) claimOf(pod *v1.Pod, reference *v1.PodResourceClaim) (claim *resourceapi.ResourceClaim, allNodes string, err error) {
 	name, mustCheckOwner, err := resourceclaim.Name(pod, reference)
 	if errors.Is(err, resourceclaim.ErrClaimNotFound) {

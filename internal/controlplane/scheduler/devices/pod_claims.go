@@ -25,19 +25,22 @@ const allocationTimeout = 10 * time.Second
 
 var errTimeout = errors.New("timed out trying to allocate devices")
 
-// podClaims implements scheduler.PodClaims.
+// podClaims holds the device allocation state of one pod that is being scheduled. It implements scheduler.PodClaims.
 type podClaims struct {
 	*Binder
-	pod           *v1.Pod
-	claims        []*resourceapi.ResourceClaim
-	reachable     map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector // for allocated claims that only some nodes can access
-	unreachable   map[*resourceapi.ResourceClaim]bool                       // allocated claims for which Filter rejected a node
-	free          []*resourceapi.ResourceClaim                              // claims that have to be allocated
-	allocator     structured.Allocator                                      // allocates devices for the unallocated claims
-	deviceClassOf map[v1.ResourceName]string                                // the class whose devices provide an extended resource
-	extended      map[v1.ResourceName]string                                // same as deviceClassOf, or nil if the extended resource claim already exists
-	results       map[string]result                                         // by node
-	allocationErr error                                                     // error from Filter that makes Reserve fail for every node
+	pod    *v1.Pod
+	claims []*resourceapi.ResourceClaim
+	// Node selectors of the allocated claims that only some nodes can access.
+	reachable     map[*resourceapi.ResourceClaim]*nodeaffinity.NodeSelector
+	unreachable   map[*resourceapi.ResourceClaim]bool // allocated claims for which Filter rejected a node
+	free          []*resourceapi.ResourceClaim        // claims that have to be allocated
+	allocator     structured.Allocator                // allocates devices for the unallocated claims
+	deviceClassOf map[v1.ResourceName]string          // the class whose devices provide an extended resource
+	// Device class of each extended resource that still needs a generated claim; nil if that claim exists.
+	extended map[v1.ResourceName]string
+	// Allocations that Filter found, by node name.
+	results       map[string]result
+	allocationErr error // error from Filter that makes Reserve fail for every node
 }
 
 // result holds the allocations that Filter found on a node: one per unallocated claim, followed by one for the extended
@@ -141,8 +144,8 @@ func (p *podClaims) Filter(node *v1.Node) []scheduler.Reason {
 	return nil
 }
 
-// exceedsDeviceLimit reports whether a claim requests more devices than one allocation can hold. The allocator has the
-// same check, but its sum can overflow.
+// exceedsDeviceLimit reports whether a claim requests more devices than one allocation can hold. It duplicates a check
+// in the upstream allocator, whose sum of device counts can overflow.
 func exceedsDeviceLimit(claim *resourceapi.ResourceClaim) bool {
 	total := int64(0)
 	for _, r := range claim.Spec.Devices.Requests {

@@ -26,13 +26,13 @@ type reservation struct {
 
 var _ scheduler.Reservation = (*reservation)(nil)
 
-// Release forgets the assumed objects.
+// Release discards the in-memory volume and claim bindings that were assumed for the pod.
 func (r *reservation) Release() {
 	r.assumedVolumes.Forget(r.volumes...)
 	r.assumedClaims.Forget(r.toProvision...)
 }
 
-// Bind writes the assumed objects to the API and waits until every claim is bound.
+// Bind writes the reserved volume and claim bindings to the API and waits until every claim is bound.
 func (r *reservation) Bind(ctx context.Context) error {
 	for _, v := range r.volumes {
 		if _, err := r.client.CoreV1().PersistentVolumes().Update(ctx, v, metav1.UpdateOptions{}); err != nil {

@@ -27,7 +27,8 @@ import (
 // bindTimeout is how long a pod waits for its volumes before it is rescheduled. The value is kube-scheduler's default.
 const bindTimeout = 10 * time.Minute
 
-// Binder implements scheduler.Claims on the shared informers.
+// Binder finds and binds volumes for the PersistentVolumeClaims of pods, using the shared informers. It implements
+// scheduler.Claims.
 type Binder struct {
 	scheduler.ChangeNotifier // notified of changes to any storage object
 	client                   kubernetes.Interface
@@ -103,8 +104,8 @@ func (b *Binder) PodClaims(pod *v1.Pod) (scheduler.PodClaims, string, error) {
 	return n, "", nil
 }
 
-// claimOf returns the claim of a volume, or nil if it has none. If the claim is missing or unusable, allNodes holds the
-// reason.
+// claimOf returns the claim of a volume, or nil if it has none. If the claim is missing or unusable, the allNodes
+// result explains why no node can run the pod.
 func (b *Binder) claimOf(pod *v1.Pod, vol *v1.Volume) (claim *v1.PersistentVolumeClaim, allNodes string, err error) {
 	name := pods.ClaimName(pod, vol)
 	if name == "" {

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 )
 
-// Rejection reasons, with kube-scheduler's message text. Only the volume count is resolvable: preemption can free an
-// attachment slot, but cannot move a volume to another node.
+// Rejection reasons, with kube-scheduler's message text. Preemption can resolve only the volume count limit: it can
+// free an attachment slot, but cannot move a volume to another node.
 var (
 	reasonNodeAffinity   = scheduler.Reason{Text: "node(s) didn't match PersistentVolume's node affinity", Filter: scheduler.VolumeBinding}
 	reasonNoneToBind     = scheduler.Reason{Text: "node(s) didn't find available persistent volumes to bind", Filter: scheduler.VolumeBinding}

@@ -76,7 +76,7 @@ func lacksDriver(node *storagev1.CSINode, driver *storagev1.CSIDriver) bool {
 	return true
 }
 
-// attachedDevices returns the devices of VolumeAttachments.
+// attachedDevices returns the set of CSI volumes that the VolumeAttachments refer to.
 func attachedDevices(attachments []*storagev1.VolumeAttachment, volume func(string) *v1.PersistentVolume) map[device]bool {
 	attached := map[device]bool{}
 	for _, a := range attachments {

@@ -12,7 +12,7 @@ import (
 	"github.com/proa-project/proa/internal/controlplane/scheduler"
 )
 
-// podVolumes implements scheduler.PodClaims.
+// podVolumes holds the volume binding state of one pod that is being scheduled. It implements scheduler.PodClaims.
 type podVolumes struct {
 	*Binder
 	claims    claims

@@ -69,7 +69,7 @@ func checkClaimSource(claim v1.PodResourceClaim, at *field.Path) field.ErrorList
 // and entries must not overlap.
 func checkClaimNames(uses []v1.ResourceClaim, known sets.Set[string], path *field.Path) field.ErrorList {
 	var errs field.ErrorList
-	used := sets.Set[string]{} // "claim" or "claim/request"
+	used := sets.Set[string]{} // references seen so far, as "claim" or "claim/request"
 	partlyUsed := sets.Set[string]{}
 	for i, use := range uses {
 		at := path.Index(i)

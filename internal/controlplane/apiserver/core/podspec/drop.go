@@ -9,8 +9,8 @@ import (
 // upstream does. It is called when an object with a pod spec is created or updated,
 // before validation.
 //
-// lifecycle.stopSignal is an exception: its feature gate is off, but the node agent supports it. The field is dropped only where
-// validation would reject it, because upstream accepts such pods.
+// lifecycle.stopSignal is an exception: its feature gate is off upstream, but proa's node agent supports it. The field is
+// kept unless validation would reject it. In that case it is dropped, so that pods that upstream accepts remain valid.
 func DropDisabledFields(spec *v1.PodSpec, annotations map[string]string) {
 	spec.SchedulingGroup = nil
 	spec.EvictionResponders = nil
@@ -55,7 +55,7 @@ func dropUnusableStopSignals(spec *v1.PodSpec) {
 	}
 }
 
-// DropDisabledTemplateFields is DropDisabledFields for a pod template.
+// DropDisabledTemplateFields clears the fields of disabled features in a pod template.
 func DropDisabledTemplateFields(template *v1.PodTemplateSpec) {
 	DropDisabledFields(&template.Spec, template.Annotations)
 }

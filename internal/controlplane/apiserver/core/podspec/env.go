@@ -32,7 +32,7 @@ func checkEnvSource(v *v1.EnvVar, at *field.Path) field.ErrorList {
 	if source == nil {
 		return nil
 	}
-	// Unlike exactlyOne, validate every source that is set, not just the first.
+	// Validate every value source that is set, even though only one is allowed.
 	var errs field.ErrorList
 	count := 0
 	if ref := source.FieldRef; ref != nil {
@@ -128,7 +128,7 @@ func checkEnvFrom(sources []v1.EnvFromSource, path *field.Path) field.ErrorList 
 			count++
 			errs = append(errs, checkEnvFromName(ref.Name, at.Child("secretRef", "name"))...)
 		}
-		// Upstream reports this error at the list's field path.
+		// To match upstream, report these errors at the path of the envFrom list, without the entry's index.
 		if count == 0 {
 			errs = append(errs, field.Invalid(path, "", "must specify one of: `configMapRef` or `secretRef`"))
 		} else if count > 1 {

@@ -32,7 +32,8 @@ func (s *scope) checkEphemeralContainers() field.ErrorList {
 		errs = append(errs, onlyFields(e.EphemeralContainerCommon, at, rejection,
 			"Name", "Image", "Command", "Args", "WorkingDir", "EnvFrom", "Env", "VolumeMounts", "VolumeDevices",
 			"TerminationMessagePath", "TerminationMessagePolicy", "ImagePullPolicy", "SecurityContext", "Stdin", "StdinOnce", "TTY")...)
-		for j, m := range e.VolumeMounts { // the bind mount of a subpath can't be removed while the pod runs
+		// Reject subpath mounts, because their bind mounts can't be removed while the pod runs.
+		for j, m := range e.VolumeMounts {
 			if m.SubPath != "" {
 				errs = append(errs, field.Forbidden(at.Child("volumeMounts").Index(j).Child("subPath"), rejection))
 			}

@@ -37,8 +37,8 @@ func CheckNoBacksteps(at *field.Path, target string) field.ErrorList {
 	return nil
 }
 
-// projectedPath is relativePath for projected files. Their names must not begin with
-// "..", because the kubelet uses such names ("..data") to replace all files atomically.
+// projectedPath validates the relative path of a projected file. The path must not begin with "..", because the kubelet
+// uses such names ("..data") to replace all files atomically.
 func projectedPath(at *field.Path, target string) field.ErrorList {
 	errs := relativePath(at, target)
 	if strings.HasPrefix(target, "..") && !strings.HasPrefix(target, "../") {

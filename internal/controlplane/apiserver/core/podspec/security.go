@@ -229,7 +229,8 @@ func (s *scope) checkUserNamespace() field.ErrorList {
 		return errs
 	}
 	for c, at := range AllAt(s.spec, s.path) {
-		if len(c.VolumeDevices) > 0 { // the ownership of block devices can't be mapped
+		// Reject block devices, because their ownership can't be mapped into a user namespace.
+		if len(c.VolumeDevices) > 0 {
 			errs = append(errs, field.Forbidden(at.Child("volumeDevices"), rejection))
 		}
 	}

@@ -27,7 +27,8 @@ func OptionsForUpdate(old *v1.PodSpec, annotations map[string]string) Options {
 	}
 }
 
-// OptionsForTemplateUpdate is OptionsForUpdate for a pod template. On create, old is nil.
+// OptionsForTemplateUpdate returns validation options that relax each rule that the stored template already violates.
+// On create, old is nil.
 func OptionsForTemplateUpdate(old *v1.PodTemplateSpec) Options {
 	if old == nil {
 		return Options{}

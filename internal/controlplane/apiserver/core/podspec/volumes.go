@@ -13,8 +13,8 @@ import (
 
 const badFileMode = "must be a number between 0 and 0777 (octal), both inclusive"
 
-// checkVolumes validates the volumes and returns the valid ones. A mount of an invalid
-// volume is reported as not found.
+// checkVolumes validates the volumes and returns the valid ones. A volume mount that names an invalid volume later gets
+// a "not found" error.
 func (s *scope) checkVolumes() (map[string]*v1.VolumeSource, field.ErrorList) {
 	valid := map[string]*v1.VolumeSource{}
 	created := s.createdClaims()
@@ -78,7 +78,8 @@ func (s *scope) checkVolume(v *v1.Volume, at *field.Path) field.ErrorList {
 	pick(&one, "rbd", v.RBD, checkRBD)
 	pick(&one, "cinder", v.Cinder, checkCinder)
 	pick(&one, "cephFS", v.CephFS, func(c *v1.CephFSVolumeSource, _ *field.Path) field.ErrorList {
-		return checkCephFS(c, at.Child("cephfs")) // upstream's path is "cephfs", except in the "more than 1 volume type" error
+		// Upstream's error paths spell this field "cephfs", except in the "more than 1 volume type" error.
+		return checkCephFS(c, at.Child("cephfs"))
 	})
 	pick(&one, "quobyte", v.Quobyte, CheckQuobyte)
 	pick(&one, "downwardAPI", v.DownwardAPI, checkDownwardAPI)

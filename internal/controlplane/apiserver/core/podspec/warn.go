@@ -196,8 +196,8 @@ func (w *warner) containers() {
 	}
 }
 
-// appArmor warns of AppArmor annotations in templates. For pods, package core warns when it copies the annotation to
-// the field.
+// appArmor warns of deprecated AppArmor annotations in pod templates. It skips pods, which get the warning when the
+// annotation is copied to securityContext at creation.
 func (w *warner) appArmor(c *v1.Container) {
 	key := AppArmorOfContainer + c.Name
 	value, set := w.annotations[key]

@@ -7,8 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// file is a path in a volume projected from API objects. If the volume has several sources, file.of names the source
-// object.
+// file is a file path in a ConfigMap, Secret, downward API or projected volume. If the volume has several sources, the
+// "of" field names the file's source.
 type file struct{ path, of string }
 
 func (f file) String() string {
