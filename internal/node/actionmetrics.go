@@ -8,7 +8,7 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// actionFinished records an action in the agent's metrics.
+// actionFinished updates the agent's metrics for a finished pod operation, such as a container start.
 func (a *Agent) actionFinished(r execute.Request, out podlife.Outcome, took time.Duration) {
 	m, uid := a.cfg.Metrics, string(r.Pod.UID)
 	canceled := out.Reason == podlife.Cancelled

@@ -124,7 +124,7 @@ func (a *Agent) waitForRuntime(ctx context.Context) (string, map[types.UID]obser
 	}
 }
 
-// newLoop creates the loop with its dependencies.
+// newLoop creates the pod sync loop and its dependencies.
 func (a *Agent) newLoop(ctx context.Context, runtimeName string, kept map[types.UID]journal.Entry, recorder *events.Recorder) error {
 	userns, err := execute.OpenUserns(a.cfg.podsDir(), a.cfg.IDsPerPod)
 	if err != nil {
@@ -166,8 +166,8 @@ func (a *Agent) newLoop(ctx context.Context, runtimeName string, kept map[types.
 	return err
 }
 
-// imageAccess opens the records of pulled images. Pulls are recorded under every policy, because the policy may be
-// tightened later.
+// imageAccess opens the records of which credentials pulled each image. Pulls are recorded even if the current image
+// policy does not check them, because the user may switch to a stricter policy later.
 func (a *Agent) imageAccess(ctx context.Context) (execute.ImageAccess, error) {
 	records, err := imageaccess.Open(a.cfg.imagesDir(), func() ([]*runtimeapi.Image, error) {
 		list, err := a.cfg.Images.ListImages(ctx, &runtimeapi.ListImagesRequest{})
@@ -289,7 +289,7 @@ func (a *Agent) nodeFacts() container.Node {
 	return n
 }
 
-// thermalFiles returns the thermal_throttle directories of the host's CPUs, see container.Node.Thermal.
+// thermalFiles returns the thermal_throttle directories of the host's CPUs, which are hidden from containers.
 var thermalFiles = sync.OnceValue(func() []string {
 	paths, _ := filepath.Glob("/sys/devices/system/cpu/cpu[0-9]*/thermal_throttle") // Glob fails only for a malformed pattern
 	return paths
@@ -359,7 +359,7 @@ func (a *Agent) PodsKnown() bool { return a.sourcesSynced.Load() && a.loop.PodsK
 // called once PodsKnown is true.
 func (a *Agent) WatchPods() ([]*v1.Pod, watch.Interface) { return a.loop.Watch() }
 
-// startTime is how long Pod waits for the pod sources to sync.
+// startTime is how long Agent.Pod waits for the initial list of pods after the agent starts.
 const startTime = 10 * time.Second
 
 // Pod returns a pod of this node by name. If the pod is unknown and the agent has just started, Pod waits for the pod

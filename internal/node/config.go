@@ -33,10 +33,10 @@ type Config struct {
 	StaticPods StaticPodSource // nil if there are no static pods
 	MirrorPods MirrorPods      // nil if there are no static pods
 
-	// Node returns the Node object against which pods are admitted, or nil if it is not available yet. Until then,
-	// static pods are admitted against LocalNode.
+	// Node returns the Node object used for pod admission, or nil if it is not available yet. While it returns nil,
+	// admission of static pods uses the result of LocalNode.
 	Node      func() *v1.Node
-	LocalNode func() *v1.Node // the node as the agent would register it; may be nil
+	LocalNode func() *v1.Node // builds the Node object without the API server; may be nil
 	// HostIPs returns the node's addresses, at most one for each IP family, the primary first.
 	HostIPs func() []string
 
@@ -52,7 +52,7 @@ type Config struct {
 	// ImagePolicy specifies which images pods may use without credentials.
 	ImagePolicy imageaccess.Policy
 
-	// DataDir is the cluster's data directory, for pods' data, logs and the journal.
+	// DataDir is the cluster's data directory. It holds the pods' data and logs, and the agent's saved pod state.
 	DataDir    string
 	SeccompDir string // directory of Localhost profiles; default DataDir/seccomp
 	// ClusterDomain and ClusterDNS configure DNS in pods. ResolvConf is the file for pods with dnsPolicy Default; if it

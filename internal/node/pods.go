@@ -32,7 +32,8 @@ func (a *Agent) handler() cache.ResourceEventHandler {
 	}
 }
 
-// updatePod handles an informer update. After an interrupted watch, the update may carry a new pod with the same name.
+// updatePod handles an informer update. If a pod was deleted and recreated while the watch was interrupted, the
+// informer reports a single update, so a changed UID is treated as a deletion followed by an addition.
 func (a *Agent) updatePod(before, now any) {
 	old, pod := podOf(before), podOf(now)
 	if old.UID != pod.UID {
@@ -83,8 +84,8 @@ func (a *Agent) runStaticPods(ctx context.Context, kept map[types.UID]journal.En
 	})
 }
 
-// terminateStaticOrphans stops the static pods whose manifests were changed or removed while the
-// agent was down. It must be called before their successors are passed to the loop.
+// terminateStaticOrphans stops the static pods whose manifests were changed or removed while the agent was down. It
+// must be called before the pods from the current manifests are passed to the sync loop.
 func (a *Agent) terminateStaticOrphans(manifests []*v1.Pod, kept map[types.UID]journal.Entry) {
 	for uid, e := range kept {
 		if e.Source != "" && !slices.ContainsFunc(manifests, func(p *v1.Pod) bool { return p.UID == uid }) {
@@ -104,9 +105,9 @@ func (a *Agent) terminateOrphans(ctx context.Context, seen map[types.UID]observe
 		left[uid] = podFromSnapshot(s)
 	}
 	for uid, e := range kept {
-		left[uid] = e.Skeleton() // the journal's copy is the most complete
+		left[uid] = e.Skeleton() // the agent's saved copy is more complete than those above
 		if e.Source != "" {
-			delete(left, uid) // see terminateStaticOrphans
+			delete(left, uid) // static pods are handled by terminateStaticOrphans
 		}
 	}
 	for uid, pod := range left {
@@ -117,7 +118,7 @@ func (a *Agent) terminateOrphans(ctx context.Context, seen map[types.UID]observe
 	}
 }
 
-// podsWithDevices returns the UIDs of pods whose claims are prepared.
+// podsWithDevices returns the UIDs of pods that have prepared ResourceClaims.
 func (a *Agent) podsWithDevices() []types.UID {
 	if a.cfg.Claims == nil {
 		return nil

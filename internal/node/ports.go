@@ -24,7 +24,7 @@ type (
 		execute.DevicePlugins
 		loop.DevicePlugins
 	}
-	// Probes is implemented by package probe, through an adapter in package app.
+	// Probes is implemented by package probe, through an adapter in package kubelet.
 	Probes = loop.Probes
 	// StaticPodSource and MirrorPods are implemented by package static.
 	StaticPodSource = loop.StaticPodSource

@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/node/shutdown"
 )
 
-// StopPods calls StopContainers for all pods before the host shuts down. Pods stop in order of increasing priority,
-// and each pod's grace period is capped by its shutdown step. If steps is empty, shutdown.DefaultSteps is used.
+// StopPods calls StopContainers for all pods before the host shuts down. Pods stop in order of increasing priority.
+// Each element of steps caps the grace period for a range of priorities; the default is shutdown.DefaultSteps.
 func (a *Agent) StopPods(ctx context.Context, steps []shutdown.Step) {
 	if len(steps) == 0 {
 		steps = shutdown.DefaultSteps()

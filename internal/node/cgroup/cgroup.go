@@ -37,7 +37,7 @@ type Tree struct {
 	root string // mount point, /sys/fs/cgroup
 	base string // cgroup of all pods, with a leading slash
 	v2   bool
-	// dirs maps each controller to the mount point of its hierarchy (v1), or "" to the unified hierarchy (v2).
+	// dirs holds the mount points of the hierarchies: one per controller on cgroup v1, and one with the key "" on v2.
 	dirs       map[string]string
 	pids       int64 // PID limit per pod; 0 means unlimited
 	noCPUQuota bool
@@ -75,7 +75,7 @@ func Open(root, base string) (*Tree, error) {
 			return nil, err
 		}
 	}
-	// BestEffort pods get the CPU time that other pods leave unused.
+	// Give BestEffort pods the minimum CPU shares, so that they only get CPU time that other pods leave unused.
 	return t, t.write("cpu", t.base+"/besteffort", cpuShares(t.v2, 2))
 }
 
@@ -199,7 +199,7 @@ func (t *Tree) hierarchies() []string {
 	return out
 }
 
-// removeTree removes leaves first; in cgroupfs only directories can be removed.
+// removeTree removes a cgroup and its descendants, deepest first. It skips files, which cgroupfs cannot unlink.
 func removeTree(dir string) error {
 	if syscall.Rmdir(dir) == nil { // fast path: most cgroups have no children
 		return nil

@@ -47,13 +47,14 @@ func ParseResolver(data string) Resolver {
 	return r
 }
 
-// podResolver returns the pod's resolver configuration within the limits, and a message for each
-// limit that was exceeded.
+// podResolver returns the pod's DNS configuration, truncated to the size limits of resolv.conf, and a message for
+// each limit that was exceeded.
 func podResolver(pod *v1.Pod, node Node) (r Resolver, omitted []string) {
 	return untruncatedResolver(pod, node).truncate()
 }
 
-// untruncatedResolver builds the resolver configuration from the pod's dnsPolicy and dnsConfig, ignoring the limits.
+// untruncatedResolver builds the DNS configuration from the pod's dnsPolicy and dnsConfig, ignoring the size
+// limits of resolv.conf.
 func untruncatedResolver(pod *v1.Pod, node Node) Resolver {
 	r := policyResolver(pod, node)
 	if c := pod.Spec.DNSConfig; c != nil {
@@ -64,7 +65,8 @@ func untruncatedResolver(pod *v1.Pod, node Node) Resolver {
 	return r
 }
 
-// truncate applies the limits and returns upstream's message for each limit that was exceeded.
+// truncate drops the nameservers and search domains that exceed the limits of resolv.conf. It returns the kubelet's
+// warning for each exceeded limit.
 func (r Resolver) truncate() (truncated Resolver, omitted []string) {
 	servers, searches := len(r.Servers), len(r.Searches)
 	r.Servers = r.Servers[:min(servers, maxNameservers)]

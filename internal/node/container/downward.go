@@ -28,8 +28,8 @@ type Node struct {
 
 	LogDir     string // parent of the pods' log directories
 	SeccompDir string // directory of Localhost seccomp profiles
-	// Thermal are the thermal_throttle files in sysfs. They are masked like maskedPaths,
-	// since they are a side channel between containers.
+	// Thermal lists the CPUs' thermal_throttle paths in sysfs. They are hidden from containers because they can
+	// serve as a side channel between containers.
 	Thermal []string
 }
 
@@ -86,7 +86,8 @@ func resourceValue(pod *v1.Pod, own *v1.Container, ref *v1.ResourceFieldSelector
 			return "", fmt.Errorf("container %s not found", ref.ContainerName)
 		}
 	}
-	// Avoid copying the container: a copy per variable would take quadratic time.
+	// Copy only the resources. This runs once per variable, so a deep copy of the container with all its variables
+	// would take quadratic time.
 	resources := v1.ResourceRequirements{Requests: c.Resources.Requests, Limits: pods.EffectiveLimits(pod, c, allocatable)}
 	return resourcehelper.ExtractContainerResourceValue(ref, &v1.Container{Resources: resources})
 }

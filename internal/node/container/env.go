@@ -79,7 +79,8 @@ type envResolver struct {
 	env       *Env
 }
 
-// add defines one variable. Its value may refer to earlier variables and to the service variables in links.
+// add defines one environment variable. Its value may use $(NAME) to refer to earlier variables and to the
+// Service variables in the links map.
 func (r *envResolver) add(v *v1.EnvVar, links map[string]string) error {
 	if v.ValueFrom != nil && v.Value == "" {
 		value, found, err := r.value(v.ValueFrom)

@@ -78,7 +78,7 @@ func LogLinkName(pod *v1.Pod, containerName, id string) string {
 // LogLinkPattern returns a glob that matches all of the pod's LogLinkNames. For a long name it may also match those of
 // pods whose names share a prefix.
 func LogLinkPattern(pod *v1.Pod) string {
-	const neverShortened = 50 // name bytes that always fit next to the namespace, container name and ID
+	const neverShortened = 50 // LogLinkName keeps at least this many bytes of the pod name
 	name := pod.Name
 	if len(name) > neverShortened {
 		name = name[:neverShortened] + "*"
@@ -86,7 +86,7 @@ func LogLinkPattern(pod *v1.Pod) string {
 	return name + "_" + pod.Namespace + "_*"
 }
 
-// fitFileName joins the three parts, truncating middle to fit the file name limit.
+// fitFileName returns prefix+middle+suffix, truncating the middle part to fit the file name limit.
 func fitFileName(prefix, middle, suffix string) string {
 	room := max(maxFileName-len(prefix)-len(suffix), 0)
 	return prefix + middle[:min(len(middle), room)] + suffix

@@ -31,14 +31,16 @@ func (p *Providers) ForPod(pod *v1.Pod, accounts ServiceAccounts) *Providers {
 	return &out
 }
 
-// identity is the service account for which a plugin runs. The zero value stands for the node.
+// identity is the service account on whose behalf a plugin runs. The zero value means that it runs
+// on behalf of the node.
 type identity struct {
 	account     types.UID
 	annotations map[string]string
 	scope       string // identities with the same scope share cached responses
 }
 
-// identify returns the identity for a plugin's tokenAttributes, or nil if the pod does not meet their requirements.
+// identify returns the service account identity to run a plugin with, or nil if the pod lacks a service account or
+// an annotation that the plugin's tokenAttributes require.
 func (p *Providers) identify(ctx context.Context, t *kubelet.ServiceAccountTokenAttributes) (*identity, error) {
 	if t == nil || p.pod == nil || p.pod.Spec.ServiceAccountName == "" {
 		if t != nil && *t.RequireServiceAccount {
@@ -84,8 +86,8 @@ func (p *Providers) runWithToken(ctx context.Context, plugin provider, id *ident
 		return nil, err
 	}
 	if plugin.TokenAttributes.CacheType == kubelet.TokenServiceAccountTokenCacheType {
-		// The credentials may expire with the token, so cache them for at most 80% of its lifetime, when the kubelet
-		// would rotate it.
+		// The credentials may expire with the token, so cache them for at most 80% of the token's lifetime. The
+		// kubelet rotates tokens at the same point.
 		response.CacheDuration.Duration = min(response.CacheDuration.Duration, time.Until(token.Status.ExpirationTimestamp.Time)/5*4)
 		return response, nil
 	}

@@ -13,12 +13,14 @@ import (
 
 type auths map[string]credentialprovider.AuthConfig
 
-// scopeLocks is the number of hashed locks per plugin, and therefore limits concurrent invocations.
+// scopeLocks is the size of a plugin's hashed lock table. Each plugin invocation holds one lock, so this is
+// also the maximum number of concurrent invocations.
 const scopeLocks = 32
 
-// cache holds the responses of a plugin, separately for each identity's scope.
+// cache holds the responses of a plugin. Responses are not shared between service accounts
+// (see identity.scope).
 type cache struct {
-	running keymutex.KeyMutex // locked per scope, so concurrent pod starts run the plugin only once
+	running keymutex.KeyMutex // held during an invocation, so that pods sharing a cache entry run the plugin only once
 	now     func() time.Time
 
 	mu      sync.Mutex

@@ -27,10 +27,10 @@ const timeout = time.Minute
 // Providers are the plugins of a CredentialProviderConfig. They are safe for concurrent use.
 type Providers struct {
 	all  []provider
-	dirs []string // see WithFiles
+	dirs []string // directories to search for Docker config files
 	log  *slog.Logger
 
-	pod      *v1.Pod // see ForPod
+	pod      *v1.Pod // the pod that needs the credentials; set by ForPod
 	accounts ServiceAccounts
 }
 
@@ -49,9 +49,9 @@ type Credential struct {
 	ServiceAccount types.UID
 }
 
-// Credentials runs the plugins whose patterns match the image and returns their credentials for all registries, in
-// configuration order, after those in the node's Docker configuration. A plugin failure is only logged: another plugin
-// may have the credentials, or none may be needed.
+// Credentials returns the credentials in the node's Docker configuration, followed by those from each plugin that
+// matches the image, in configuration order. The result is not filtered by registry. A plugin failure is only logged:
+// another plugin may have the credentials, or none may be needed.
 func (p *Providers) Credentials(ctx context.Context, image string) []Credential {
 	named, err := reference.ParseNormalizedNamed(image)
 	if err != nil {

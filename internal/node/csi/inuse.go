@@ -12,8 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// reportInUse updates the Node's volumesInUse from the record files. The attach/detach controller
-// never detaches a listed volume, so a volume must be listed before the driver is called.
+// reportInUse sets the Node's status.volumesInUse from the vol_data.json files on disk. Listing a
+// volume keeps the attach/detach controller from detaching it, so this must happen before the
+// driver mounts the volume.
 func (m *Manager) reportInUse(ctx context.Context) error {
 	m.reporting.Lock()
 	defer m.reporting.Unlock()

@@ -18,8 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// callTime is the timeout for the driver calls for one volume. The driver may continue after a timeout; the next call,
-// or Unmount, picks up the result.
+// callTime is the total timeout for the driver calls of one volume operation. The driver may still finish the operation after
+// the timeout; a retry then completes it, or Unmount undoes it.
 const callTime = 2 * time.Minute
 
 // appearTime is how long a volume may take to appear after its driver has published it. Some drivers mount asynchronously,
@@ -107,7 +107,7 @@ func awaitPublished(ctx context.Context, path string, block bool) error {
 	}
 }
 
-// saveRecord writes the volume's record file. It must be called before any driver call for the volume.
+// saveRecord writes the volume's metadata file (vol_data.json). It must be called before any driver call for the volume.
 func (m *Manager) saveRecord(ctx context.Context, v *Volume, dir string, attached bool) error {
 	r := record{Volume: v.Name, Handle: v.handle(), Driver: v.driver(), Node: m.cfg.Node, Mode: string(v.mode())}
 	if v.Persistent == nil || !attached {
@@ -200,7 +200,7 @@ func published(path string, block bool) (bool, error) {
 	return stat.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 || block && stat.Mode&unix.S_IFMT == unix.S_IFBLK, nil
 }
 
-// Unmount undoes Mount for dir, even after an agent restart. It does nothing if dir has no record file.
+// Unmount undoes Mount for dir, even after an agent restart. It does nothing if dir has no vol_data.json.
 func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	r, err := readRecord(dir)
 	if err != nil || r == nil {
@@ -222,7 +222,8 @@ func (m *Manager) Unmount(ctx context.Context, dir string) error {
 	if r.Mode == string(storagev1.VolumeLifecycleEphemeral) {
 		return removeRecord(dir)
 	}
-	// The record is removed last: while it exists, the volume counts as used and stays staged.
+	// Unstage the volume if this pod is its last user. Remove the pod's vol_data.json only afterwards, so that a failure
+	// leaves the volume marked as in use and Unmount can be retried.
 	users, err := m.publishedDirs(r.volumeID())
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ func writeRecord(dir string, r record) error {
 	return atomicfile.Write(filepath.Join(dir, recordFile), data, 0o600)
 }
 
-// readRecord returns nil if there is no record in dir.
+// readRecord reads the volume metadata file in dir. It returns nil if the file does not exist.
 func readRecord(dir string) (*record, error) {
 	data, err := os.ReadFile(filepath.Join(dir, recordFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -79,7 +79,7 @@ func records(pattern string) (map[string]*record, error) {
 	return found, nil
 }
 
-// removeRecord removes the record and its directory, which must contain no other files.
+// removeRecord removes the volume metadata file and its directory, which must contain no other files.
 func removeRecord(dir string) error {
 	if err := os.Remove(filepath.Join(dir, recordFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

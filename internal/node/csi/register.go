@@ -56,7 +56,7 @@ func (m *Manager) release(ctx context.Context, d *driver) {
 	}
 }
 
-// supported accepts any version 1.x, since minor versions are compatible.
+// supported returns an error unless the driver offers a CSI version 1.x. All minor versions are compatible.
 func supported(versions []string) error {
 	for _, text := range versions {
 		if v, err := version.ParseGeneric(text); err == nil && v.Major() == 1 {

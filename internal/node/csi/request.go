@@ -114,8 +114,8 @@ func (v *Volume) capability(capabilities map[pb.NodeServiceCapability_RPC_Type]b
 	return c
 }
 
-// accessMode converts a Kubernetes access mode to a CSI access mode. Drivers without the SINGLE_NODE_MULTI_WRITER
-// capability (multiWriter) get SINGLE_NODE_WRITER for both single-node modes.
+// accessMode converts a Kubernetes access mode to a CSI access mode. multiWriter is true if the driver has the
+// SINGLE_NODE_MULTI_WRITER capability; if not, ReadWriteOnce and ReadWriteOncePod both map to SINGLE_NODE_WRITER.
 func accessMode(mode v1.PersistentVolumeAccessMode, multiWriter bool) pb.VolumeCapability_AccessMode_Mode {
 	switch mode {
 	case v1.ReadOnlyMany:
@@ -176,7 +176,7 @@ func (v *Volume) checkLifecycleMode(d *storagev1.CSIDriver) error {
 	return nil
 }
 
-// merged returns a copy of base with the entries of top added.
+// merged returns a new map with the entries of both maps. The second map wins on duplicate keys.
 func merged(base, top map[string]string) map[string]string {
 	out := maps.Clone(base)
 	if out == nil {

@@ -92,8 +92,8 @@ func removeStaging(dir string) error {
 	return removeRecord(dir)
 }
 
-// unstageUnused unstages the driver's volumes that a crash left staged and that no pod uses. It is
-// called before pods can use the driver.
+// unstageUnused unstages the driver's volumes that a crash left staged and that no pod uses. It is called
+// when the driver registers.
 func (m *Manager) unstageUnused(ctx context.Context, d *driver) {
 	left, err := records(filepath.Join(m.cfg.Plugins, pluginName, d.name, "*"))
 	if err != nil {

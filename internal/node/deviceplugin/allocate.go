@@ -86,7 +86,7 @@ func (m *Manager) releaseEnded(pod types.UID) bool {
 // later containers, except those of sidecars, which keep running.
 func (m *Manager) allocatePod(ctx context.Context, pod *v1.Pod) (podDevices, error) {
 	out := podDevices{}
-	reusable := map[string]map[string]bool{} // by resource
+	reusable := map[string]map[string]bool{} // resource name → device ID → whether a later container may reuse the device
 	for i, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
 		keeps := i >= len(pod.Spec.InitContainers) || pods.IsSidecar(&c)
 		for _, name := range slices.Sorted(maps.Keys(c.Resources.Limits)) {
@@ -114,8 +114,8 @@ func (m *Manager) allocatePod(ctx context.Context, pod *v1.Pod) (podDevices, err
 	return out, nil
 }
 
-// allocate asks the plugin of a resource for n devices. It returns nil if the resource has no plugin. The earlier
-// parameter holds the devices allocated to the pod so far.
+// allocate asks the plugin of a resource for n devices. It returns nil if the resource has no plugin. The podDevices
+// argument holds the devices allocated to the pod so far.
 func (m *Manager) allocate(ctx context.Context, earlier podDevices, resource string, n int, reusable map[string]bool) (*allocation, error) {
 	m.mu.Lock()
 	p := m.plugins[resource]

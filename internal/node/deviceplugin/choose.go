@@ -14,8 +14,8 @@ type candidates struct {
 	free     []string
 }
 
-// newCandidates returns the healthy devices that are free or reusable. The used set holds the devices
-// allocated to any pod.
+// newCandidates returns the healthy devices that are either unallocated or reusable from the pod's init
+// containers. used[id] is true for a device that is allocated to any pod.
 func newCandidates(devices map[string]bool, reusable, used map[string]bool) candidates {
 	var c candidates
 	for _, id := range slices.Sorted(maps.Keys(devices)) {

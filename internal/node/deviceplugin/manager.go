@@ -56,7 +56,7 @@ type Manager struct {
 	pods    map[types.UID]podDevices
 }
 
-// New returns a Manager with the allocations of earlier runs. It accepts no plugins before Run.
+// New returns a Manager with the device allocations saved on disk. Plugins cannot register until Run is called.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Dir == "" || cfg.State == "" || cfg.Active == nil || cfg.Changed == nil {
 		return nil, errors.New("device plugins: Dir, State, Active and Changed are required")

@@ -27,7 +27,7 @@ type plugin struct {
 	connections int             // total number of endpoints ever connected
 }
 
-// endpoint returns the newest endpoint, or nil. p may be nil.
+// endpoint returns the newest connection to the plugin, or nil if there is none. The receiver may be nil.
 func (p *plugin) endpoint() *endpoint {
 	if p == nil || len(p.endpoints) == 0 {
 		return nil

@@ -79,8 +79,8 @@ func (m *Manager) load() error {
 	return nil
 }
 
-// save writes the state file. An error is only logged, since the containers have their devices regardless and the next
-// change is saved again.
+// save writes the state file. An error is only logged: the allocations remain valid in memory, and the next change
+// rewrites the whole file.
 func (m *Manager) save() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -37,7 +37,7 @@ type driver struct {
 }
 
 func connect(p plugins.Plugin) (*driver, error) {
-	services := []string{pb.DRAPluginService, v1beta1.DRAPluginService} // the newest first
+	services := []string{pb.DRAPluginService, v1beta1.DRAPluginService} // supported API versions, newest first
 	at := slices.IndexFunc(services, func(s string) bool { return slices.Contains(p.Versions, s) })
 	if at < 0 {
 		return nil, fmt.Errorf("none of services supported by the plugin (%q) are supported by the kubelet (%q)", p.Versions, services)

@@ -87,10 +87,10 @@ func (m *Manager) watchHealth(ctx context.Context, d *driver) {
 	}
 }
 
-// takeHealth applies a health report, which may omit devices.
+// takeHealth records a driver's health report. Devices that the report omits keep their previous health.
 func (m *Manager) takeHealth(d *driver, report *healthapi.NodeWatchResourcesResponse) {
 	changed := m.storeHealth(d, report)
-	m.wakeUp() // the next expiry may now be earlier
+	m.wakeUp() // make Run reset its timer, since this report may be the next to expire
 	if changed {
 		m.healthChanged(d.Name)
 	}

@@ -44,7 +44,7 @@ type Manager struct {
 
 var _ execute.Claims = (*Manager)(nil)
 
-// New returns a Manager with the claims that earlier runs have prepared.
+// New returns a Manager with the prepared claims loaded from the state file.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Node == "" || cfg.State == "" || cfg.Client == nil || cfg.Retry == nil || cfg.HealthChanged == nil {
 		return nil, errors.New("DRA: Node, State, Client, Retry and HealthChanged are required")

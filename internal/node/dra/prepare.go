@@ -32,7 +32,8 @@ func (m *Manager) Prepare(ctx context.Context, pod *v1.Pod) error {
 		}
 		claims = append(claims, c)
 	}
-	// Resolve the drivers before recording anything, so that a pod whose driver is missing can still be deleted.
+	// Check that all drivers are registered before saving the claims. A saved claim must be unprepared by its driver,
+	// so a missing driver would block the pod's deletion.
 	drivers := map[string]*driver{}
 	for _, c := range claims {
 		for name := range c.Drivers {
@@ -95,7 +96,7 @@ func (m *Manager) record(pod types.UID, claims []*claim) (map[string][]*pb.Claim
 	return requests, m.save()
 }
 
-// addTo adds the claim to the requests for each of its drivers.
+// addTo appends the claim to requests[name] for the name of each driver that provides its devices.
 func (c *claim) addTo(requests map[string][]*pb.Claim) {
 	for name := range c.Drivers {
 		requests[name] = append(requests[name], &pb.Claim{Namespace: c.Namespace, Name: c.Name, Uid: string(c.UID)})

@@ -19,7 +19,8 @@ type state struct {
 }
 
 func readBootID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without a boot ID, claims are prepared again
+	// On error the ID is empty, which marks all saved claims as unprepared.
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return strings.TrimSpace(string(id))
 }
 

@@ -19,7 +19,7 @@ import (
 // hardEvictionGrace is the grace period of a pod that is evicted at a hard threshold.
 const hardEvictionGrace = time.Second
 
-// Input is the input of Decide.
+// Input holds the node state and settings on which an eviction decision is based.
 type Input struct {
 	Now        time.Time
 	Memory     Memory
@@ -65,8 +65,8 @@ var signalOrder = map[Signal]int{
 	MemoryAvailable: 0, AllocatableMemoryAvailable: 0, PIDAvailable: 1, NodeFSAvailable: 2, NodeFSInodesFree: 3, ImageFSAvailable: 4, ImageFSInodesFree: 5,
 }
 
-// Decide returns the actions to take for the signals. It evicts at most one pod for a threshold, and every pod that
-// exceeds its own limits.
+// Decide computes the node's pressure conditions and selects the pods to evict: every pod that exceeds its own
+// storage limits or, if there is none, at most one pod to relieve node pressure.
 func Decide(in Input) Output {
 	due, conditions, memory := applyThresholds(&in)
 	out := Output{Memory: memory, Conditions: conditions}
@@ -107,7 +107,7 @@ func evictOverLimit(pods []Pod) []Eviction {
 	return out
 }
 
-// evictFor picks the pod that is evicted for a threshold.
+// evictFor selects the pod to evict when a resource has fallen below threshold t.
 func evictFor(in *Input, t *Threshold) []Eviction {
 	for _, p := range rank(in.Pods, t.Signal) {
 		if podlife.IsCritical(p.Pod) {

@@ -18,7 +18,7 @@ import (
 const (
 	// interval is the period for reading the eviction signals and the usage of pods with local-storage limits.
 	interval = 10 * time.Second
-	// stopSlack is how long past its grace period an evicted pod may delay the next eviction.
+	// stopSlack is how long to wait for an evicted pod to stop, beyond its grace period, before evicting another pod.
 	stopSlack = 30 * time.Second
 	// defaultTransition is upstream's default of evictionPressureTransitionPeriod.
 	defaultTransition = 5 * time.Minute
@@ -52,7 +52,8 @@ type Config struct {
 	Log          *slog.Logger
 }
 
-// Manager watches the node's resources. Only the goroutine of Run uses its fields, except cfg and pressure.
+// Manager monitors the node's resources and evicts pods. Only the cfg and pressure fields may be accessed
+// outside Run's goroutine.
 type Manager struct {
 	cfg      Config
 	memory   Memory
@@ -95,10 +96,11 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 }
 
-// reconcile reads the signals, decides and acts. Decide may ask for the pods' usage and for a removal of images, so it is called up to
-// three times.
+// reconcile runs one round of eviction. It calls Decide up to three times, because Decide may first ask for unused images to be
+// removed and for pod usage to be measured.
 func (m *Manager) reconcile(ctx context.Context, now time.Time) error {
-	waiting := m.awaitsEvicted(now) // check before reading the signals, so they reflect freed resources
+	// Check this before reading the node stats. If an evicted pod is gone, the stats then include the resources it freed.
+	waiting := m.awaitsEvicted(now)
 	node, err := m.cfg.Node(ctx)
 	if err != nil {
 		return err

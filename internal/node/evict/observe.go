@@ -28,7 +28,7 @@ func addFS(out map[Signal]Observation, f *statsapi.FsStats, bytes, inodes Signal
 	if f.AvailableBytes != nil && f.CapacityBytes != nil {
 		out[bytes] = Observation{Capacity: int64(*f.CapacityBytes), Available: int64(*f.AvailableBytes)}
 	}
-	// Some file systems (btrfs) have no fixed number of inodes.
+	// Skip the inode signal on file systems without a fixed number of inodes, such as btrfs.
 	if f.InodesFree != nil && f.Inodes != nil && *f.Inodes > 0 {
 		out[inodes] = Observation{Capacity: int64(*f.Inodes), Available: int64(*f.InodesFree)}
 	}

@@ -8,7 +8,7 @@ import (
 // Problem returns an error that describes the node's resource pressure and how to relieve it, or nil if there is none.
 // It reads the signals itself, so it is accurate before Run has started, and may be called concurrently with Run.
 func (m *Manager) Problem(ctx context.Context) error {
-	if node, err := m.cfg.Node(ctx); err == nil { // Run logs the error
+	if node, err := m.cfg.Node(ctx); err == nil { // an error is ignored here because Run logs it
 		if err := Shortage(m.cfg.Thresholds, m.signals(node)); err != nil {
 			return fmt.Errorf("it is under %w, so it evicts pods and may reject new ones. Free some, or lower the threshold with --eviction-hard or in kubelet.yaml", err)
 		}

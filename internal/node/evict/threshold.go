@@ -72,13 +72,13 @@ type Threshold struct {
 	MinReclaim Amount
 }
 
-// LargeDisk is the size from which the default thresholds stop growing with the disk. Upstream's percentages suit a
-// dedicated disk, but on a large shared disk they would block pods even with 100 GB free.
+// LargeDisk caps the disk size to which the default percentage thresholds are applied. Without the cap, upstream's
+// percentages, meant for a dedicated disk, would block pods on a large shared disk that still has 100 GB free.
 const LargeDisk = 40 << 30
 
-// DefaultThresholds returns the kubelet's default thresholds, with disk percentages applied to at most LargeDisk. The
-// imagefs thresholds are omitted if images share the node's file system, where they would only override the lower
-// nodefs thresholds.
+// DefaultThresholds returns the kubelet's default thresholds, with the disk size capped at LargeDisk. The imagefs
+// thresholds are omitted if images share the node's file system, because the imagefs threshold (15%) would always trigger
+// before the nodefs threshold (10%).
 func DefaultThresholds(separateImageFS bool) []Threshold {
 	out := []Threshold{
 		{Signal: MemoryAvailable, Amount: Amount{Quantity: resource.MustParse("100Mi")}},

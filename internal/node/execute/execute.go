@@ -108,7 +108,7 @@ func New(c Config) *Executor {
 	return &Executor{c}
 }
 
-// Do executes one action and returns when it has finished or ctx has canceled it.
+// Do executes one action and returns when the action has finished or has been canceled through ctx.
 func (e *Executor) Do(ctx context.Context, r Request) podlife.Outcome {
 	began := e.Clock.Now()
 	out := e.do(ctx, r)

@@ -71,8 +71,8 @@ func (e *Executor) messageMount(r Request, c *v1.Container) (*runtimeapi.Mount, 
 	return &runtimeapi.Mount{HostPath: file, ContainerPath: c.TerminationMessagePath, SelinuxRelabel: true}, nil
 }
 
-// writeFile overwrites the file in place, since containers may have it mounted, and truncates it last, so
-// that they never read an empty file. The mode is independent of the umask.
+// writeFile overwrites the file in place, since containers may have it bind-mounted. It truncates only after
+// writing, so that readers never see an empty file. The mode is independent of the umask.
 func writeFile(file, content string, mode os.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
 		return err

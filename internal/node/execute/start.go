@@ -14,15 +14,16 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// runContainerError is the reason of a failed start. It takes precedence over podlife.Cancelled, which would
-// otherwise hide the error when the pod's termination is observed before the runtime responds.
+// runContainerError is the status reason for a container that the runtime failed to start. It is
+// reported even if the start was canceled in the meantime because the pod is terminating, so that the
+// real error is not hidden.
 const runContainerError = "RunContainerError"
 
 // startContainer creates and starts a container. If the container was created before an agent crash, it is only
 // started. Cancellation takes effect between the two CRI calls, never during a call.
 func (e *Executor) startContainer(ctx context.Context, r Request) podlife.Outcome {
 	uncancelled := context.WithoutCancel(ctx)
-	if r.Action.CgroupAllocation != nil { // the pod's cgroup may be too small for this container
+	if r.Action.CgroupAllocation != nil { // grow the pod's cgroup first, in case it is too small for this container
 		if err := e.Cgroups.Ensure(r.Pod, largerOfBoth(r)); err != nil {
 			return failed("CreateContainerConfigError", err)
 		}

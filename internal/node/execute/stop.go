@@ -24,7 +24,7 @@ func (e *Executor) stopContainer(ctx context.Context, r Request) error {
 	return ignoreNotFound(err)
 }
 
-// removeContainer removes an exited instance and, unless KeepLogs is set, its log.
+// removeContainer removes an exited container and, unless KeepLogs is set, its log.
 func (e *Executor) removeContainer(ctx context.Context, r Request) error {
 	_, err := e.Runtime.RemoveContainer(ctx, &runtimeapi.RemoveContainerRequest{ContainerId: r.Action.ContainerID})
 	if err := ignoreNotFound(err); err != nil || r.Action.KeepLogs {
@@ -33,7 +33,7 @@ func (e *Executor) removeContainer(ctx context.Context, r Request) error {
 	return errors.Join(removeLogs(r), e.removeLogLinks(r.Pod))
 }
 
-// removeLogs removes the log of the instance with its rotated files.
+// removeLogs removes the container's log file, including rotated copies.
 func removeLogs(r Request) error {
 	for _, inst := range r.Observed.Instances {
 		if inst.ID != r.Action.ContainerID || inst.LogPath == "" || inst.State == podlife.InstanceRunning {

@@ -16,8 +16,8 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// IDBlock is the unit in which IDs are allocated to pods with their own user namespace. The first block belongs to the
-// host.
+// IDBlock is the number of host UIDs and GIDs in a block, the unit of allocation for pod user namespaces. The first
+// block is reserved for the host.
 const IDBlock = 65536
 
 // lastBlock is the last usable block: the next one contains 4294967295, which the kernel treats as an invalid ID.

@@ -59,7 +59,7 @@ func (c *Claims) Expand(ctx context.Context, pod *v1.Pod, volumeName string, enl
 }
 
 // isForNode reports whether node expansion is pending: the controller has expanded the volume, and no node has marked
-// the expansion infeasible. Old controllers do not report this state.
+// the expansion infeasible. An empty resize status also counts as pending, because old controllers do not set it.
 func isForNode(claim *v1.PersistentVolumeClaim) bool {
 	switch claim.Status.AllocatedResourceStatuses[v1.ResourceStorage] {
 	case "", v1.PersistentVolumeClaimNodeResizePending, v1.PersistentVolumeClaimNodeResizeInProgress:
@@ -104,9 +104,9 @@ var (
 // operation did not take effect.
 func MayBeActive(err error) bool { return slices.Contains(unfinished, status.Code(err)) }
 
-// failed returns the claim status patch that reports why the driver did not expand the volume. If the error is
-// permanent, or if the expansion failed before and the user has since requested another size, the node gives up and the
-// controller takes over with the requested size.
+// failed returns the claim status patch that reports why the driver did not expand the volume. The patch marks the
+// resize as infeasible if the error is permanent, or if the user has requested another size since an earlier failure.
+// The resize controller then starts over with the requested size.
 func failed(claim *v1.PersistentVolumeClaim, size resource.Quantity, cause error) map[string]any {
 	code := status.Code(cause)
 	if MayBeActive(cause) {

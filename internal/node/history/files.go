@@ -21,10 +21,11 @@ import (
 
 const suffix = ".history"
 
-// maxLines is the line count at which a file is compacted to the entries that the history retains.
+// maxLines is the line count above which a history file is rewritten from the shorter in-memory history.
 const maxLines = 4000
 
-// maxLineSize is the longest line that is read, in bytes. Earlier versions wrote lines of any length.
+// maxLineSize is the longest line that is read, in bytes. Longer lines, which earlier versions
+// could write, are skipped.
 const maxLineSize = 64 << 10
 
 // Stored is a history read from disk.
@@ -130,8 +131,8 @@ func (f *Files) Read(uid types.UID) (Stored, error) {
 	return s, nil
 }
 
-// Append adds entries and spans to the pod's file. If the file is new or exceeds maxLines, it is rewritten from the
-// full history, passed as all.
+// Append adds log entries and time spans to the pod's history file. If the file is new or exceeds maxLines, it is
+// instead rewritten from the last argument, the pod's full history.
 func (f *Files) Append(uid types.UID, namespace, name string, entries []podlife.LogEntry, spans []Span, all *History) error {
 	if len(entries)+len(spans) == 0 {
 		return nil

@@ -27,7 +27,7 @@ const (
 type Span struct {
 	Lane string    `json:"lane,omitempty"` // container name, or "" for the pod itself
 	Kind Kind      `json:"kind"`
-	ID   string    `json:"id"` // identifies the state while the span is open
+	ID   string    `json:"id"` // matches later observations of the same state to this span
 	From time.Time `json:"from"`
 	To   time.Time `json:"to,omitzero"` // zero while the span is open
 	Note string    `json:"note,omitempty"`

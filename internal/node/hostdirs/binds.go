@@ -72,7 +72,8 @@ func mountsInPod(podDir, path string) ([]*mountinfo.Info, error) {
 		if !found {
 			return true, false
 		}
-		other, err := os.Stat(filepath.Join("/", pods, uid)) // static pods of two clusters can have the same UID
+		// Static pods of two clusters can have the same UID, so check that the mount is in this pod's directory.
+		other, err := os.Stat(filepath.Join("/", pods, uid))
 		return err != nil || !os.SameFile(own, other), false
 	})
 }

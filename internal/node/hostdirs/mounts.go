@@ -51,9 +51,9 @@ func (m bindMount) taken() (bool, error) {
 	return len(entries) > 0, err
 }
 
-// mount mounts the source at the target. The mount is shared, so that mounts made in a CSI driver's container propagate to
-// the host and to other containers. Existing submounts of the source are replicated at the target only if unmounts
-// propagate between the two: a mount left at the target would keep its directory in the source from being removed.
+// mount bind-mounts the source at the target. The mount is shared, so that mounts made in a CSI driver's container
+// propagate to the host and to other containers. The bind is recursive only if the source propagates unmounts. Otherwise
+// the target's copy of a submount would outlive the original and block the removal of its directory.
 func (m bindMount) mount() error {
 	if m.mounted() {
 		return nil

@@ -13,8 +13,8 @@ type Paths struct {
 	DevicePlugins, PodResources, PodsAPI string
 }
 
-// SetUp calls Provide for the host's primary cluster, and Share for any other. Errors are only logged, since most pods
-// work without the directories.
+// SetUp enables mount propagation for the directories. For the host's primary cluster, it also mounts them below
+// /var/lib/kubelet and /var/log. Errors are only logged, since most pods work without the directories.
 func (d Dirs) SetUp(primary bool, log *slog.Logger) Paths {
 	provide := d.Share
 	if primary {

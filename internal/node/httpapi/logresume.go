@@ -56,8 +56,8 @@ func (l *logReads) attachRejected(key containerKey) {
 	}
 }
 
-// resume returns the time from which to read the log. If the request continues an earlier read, the result is the exact
-// time of that read minus writeDelay. Otherwise it is the since argument.
+// resume returns the time from which to read the log, normally the requested time. If the request is kubectl's second read
+// after a failed attach, resume returns the exact time of the first read minus writeDelay, to avoid repeating output.
 func (l *logReads) resume(key containerKey, since, now time.Time) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()

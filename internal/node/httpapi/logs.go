@@ -178,7 +178,7 @@ func loggedContainer(pod *v1.Pod, name string, previous bool) (string, error) {
 	case state.Terminated != nil && state.Terminated.ContainerID != "":
 		id = state.Terminated.ContainerID
 	case last != nil && last.ContainerID != "":
-		// The next instance failed to start or is in back-off, so use the previous one.
+		// The container is waiting to restart or failed to restart, so use the log of its previous run.
 		id = last.ContainerID
 	case state.Terminated != nil || last != nil:
 		return "", fmt.Errorf("container %q in pod %q is terminated", name, pod.Name)

@@ -41,9 +41,9 @@ type users struct {
 	Keys []string `json:"keys,omitempty"` // keys of the credentials that the registry has accepted
 }
 
-// Open reads the records in a directory, creating it if needed. The images function lists the images that are present;
-// records of other images are removed. An image whose pull was interrupted by the previous process's exit is denied to all
-// pods until it is pulled again.
+// Open reads the pull records in dir, creating the directory if needed. It removes the records of images that the
+// callback does not list. If the agent exited during a pull, the pull's credentials are unknown, so pods must pull that
+// image again before using it.
 func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, error) {
 	r := &Records{pulled: filepath.Join(dir, "pulled"), pulling: filepath.Join(dir, "pulling"), pulls: map[string]int{}}
 	if err := errors.Join(os.MkdirAll(r.pulled, 0o700), os.MkdirAll(r.pulling, 0o700)); err != nil {
@@ -85,8 +85,9 @@ func Open(dir string, images func() ([]*runtimeapi.Image, error)) (*Records, err
 	return r, errors.Join(errs...)
 }
 
-// Begin records that a pull is in progress, so that the image is not mistaken for a preloaded image before Allow is called,
-// even after a crash. The caller must call the returned function after the pull and Allow have finished.
+// Begin records on disk that a pull is in progress. Otherwise, until Allow is called, the image would look preloaded and
+// could be used without credentials, even after a crash. The caller must call the returned function after the pull and
+// Allow have finished.
 func (r *Records) Begin(image string) (end func(), err error) {
 	name, _, err := parse(image)
 	if err != nil {
@@ -119,13 +120,15 @@ func (r *Records) Allow(image, id string, keys []string) error {
 	if err = r.add(id, repository, keys); err != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.pulls[name]++ // like the kubelet, leave the pull marked in progress so the image does not count as preloaded
+		// Like the kubelet, leave the pull marked as in progress. Otherwise the unrecorded image would look preloaded and
+		// could be used without credentials.
+		r.pulls[name]++
 	}
 	return err
 }
 
-// add grants the keys access to an image from the given repository. If repository is empty, add only ensures
-// that the image has a record.
+// add records that the credentials identified by keys may use the image from the given repository. If repository is empty,
+// add only ensures that the image has a record.
 func (r *Records) add(id, repository string, keys []string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -22,7 +22,8 @@ type Image struct {
 type Policy struct {
 	// A collection starts at HighPercent disk usage and continues down to LowPercent.
 	HighPercent, LowPercent int
-	// MaxCapacity caps the disk capacity used to compute the usage percentage; free space is not adjusted. Zero means no cap.
+	// MaxCapacity caps the capacity in the formula usage = 1 - available/capacity, so that a large disk with ample free space
+	// does not count as full. Zero means no cap.
 	MaxCapacity int64
 	// MinAge is the age below which an image is never removed. It protects images just pulled for a starting pod.
 	MinAge time.Duration
@@ -30,8 +31,8 @@ type Policy struct {
 	MaxAge time.Duration
 }
 
-// DefaultPolicy returns upstream's defaults, with the same capacity cap as the default eviction thresholds, so that
-// images are removed before pods are evicted.
+// DefaultPolicy returns upstream's defaults. It caps the disk size as the default eviction thresholds do, so that on large
+// disks too, images are removed before pods are evicted.
 func DefaultPolicy() Policy {
 	return Policy{HighPercent: 85, LowPercent: 80, MaxCapacity: evict.LargeDisk, MinAge: 2 * time.Minute}
 }
@@ -48,8 +49,8 @@ func (d Disk) usedPercent() int64 {
 	return 100 - d.Available*100/d.Capacity
 }
 
-// Plan lists what to remove, least recently used first. Images may share layers, and shared layers are counted once per
-// image, so less may be freed than the plan estimates.
+// Plan lists the images to remove, least recently used first. It may overestimate the space freed, because a shared layer is
+// counted once per image.
 type Plan struct {
 	Remove []Image
 	// Need is the number of bytes to free. Missing is the shortfall that remains after the removals.

@@ -26,7 +26,7 @@ import (
 
 const suffix = ".json"
 
-// Entry is the journal's record of one pod.
+// Entry is the state of one pod that is saved across agent restarts.
 type Entry struct {
 	UID       types.UID      `json:"uid"`
 	Namespace string         `json:"namespace"`
@@ -51,8 +51,8 @@ func (e Entry) Skeleton() *v1.Pod {
 	return pod
 }
 
-// Journal is a directory of entries. It is safe for concurrent use, except for concurrent calls of Save for the same
-// pod.
+// Journal stores the agent's pod state in a directory, one file per pod. It is safe for concurrent use, except for
+// concurrent calls of Save for the same pod.
 type Journal struct {
 	dir string
 

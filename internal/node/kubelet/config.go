@@ -34,7 +34,8 @@ type Config struct {
 	Certificates Certificates
 	Log          *slog.Logger
 
-	// HostDirs are the kubelet's well-known directories. The node provides them only if Primary is set.
+	// HostDirs are the directories to bind-mount below /var/lib/kubelet and /var/log. They are mounted only if
+	// Primary is set, since only one cluster per host can own those paths.
 	HostDirs            hostdirs.Dirs
 	Primary             bool
 	SeccompDir          string
@@ -56,7 +57,8 @@ type Config struct {
 
 	// ReadCgroup returns the resource usage of a cgroup.
 	ReadCgroup func(path string) (*runtimeapi.ContainerStats, error)
-	// GoPausable starts loops that wait while safe mode pauses the node agent.
+	// GoPausable runs each function in the background. The functions are held back while the cluster's safe mode
+	// has paused the node agent.
 	GoPausable func(loops ...func(context.Context) error)
 }
 

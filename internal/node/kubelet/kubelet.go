@@ -67,7 +67,8 @@ func New(c Config) (*Kubelet, error) {
 		return nil, err
 	}
 	k.paths = c.HostDirs.SetUp(c.Primary, c.Log)
-	// A step may use the parts that earlier steps created. It refers to later parts only in callbacks.
+	// Order matters: a constructor may use the components created before it, but may refer to later
+	// ones only in callbacks.
 	for _, create := range []func() error{
 		k.makeDevices, k.makeRegistrar, k.makeShutdown, k.makeVolumes, k.makeAgent, k.makeStorage, k.makeStats, k.makeHTTPServer, k.makeLocalAPIs,
 	} {
@@ -81,7 +82,8 @@ func New(c Config) (*Kubelet, error) {
 // Start registers the node, serves its APIs and runs its pods, until ctx is cancelled.
 func (k *Kubelet) Start(ctx context.Context, components *errgroup.Group) {
 	components.Go(func() error { return k.API.Serve(ctx, k.cfg.Listener) })
-	components.Go(func() error { return k.Registrar.Run(ctx) }) // never paused: a node without heartbeats loses its pods
+	// Send heartbeats even while the node agent is paused, or the node's pods would be evicted.
+	components.Go(func() error { return k.Registrar.Run(ctx) })
 	k.cfg.GoPausable(k.Agent.Run, k.storage.Run, k.registerPlugins, k.claims.Run, k.devices.Run, k.resources.Run, k.podsAPI.Run)
 }
 
@@ -98,7 +100,8 @@ func (k *Kubelet) StartMaintenance(ctx context.Context, components *errgroup.Gro
 		return err
 	}
 	k.Eviction = loops.Eviction
-	components.Go(func() error { return loops.Logs.Run(ctx) }) // never paused: running pods keep logging
+	// Rotate logs even while the node agent is paused, because running pods keep logging.
+	components.Go(func() error { return loops.Logs.Run(ctx) })
 	k.cfg.GoPausable(loops.Images.Run, loops.Eviction.Run)
 	return nil
 }

@@ -100,7 +100,7 @@ func (k *Kubelet) clusterDNS() []string {
 	if len(k.cfg.Settings.ClusterDNS) > 0 {
 		return k.cfg.Settings.ClusterDNS
 	}
-	return toStrings(k.cfg.Cluster.DNSAddrs()[:1]) // one DNS address suffices: it serves the records of both IP families
+	return toStrings(k.cfg.Cluster.DNSAddrs()[:1]) // one server suffices on dual-stack, since it answers both A and AAAA queries
 }
 
 // staticPodConfig returns the configuration of the static pod sources.

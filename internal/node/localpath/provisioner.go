@@ -167,7 +167,8 @@ func (p *Provisioner) provision(ctx context.Context, claim *v1.PersistentVolumeC
 		return p.reportFailure(ctx, claim, err)
 	}
 	if class.Provisioner != localpath.Provisioner {
-		return nil // users can set the annotation; leave the claim to its class's provisioner
+		// The claim's annotation names this provisioner, but users can set it. Trust the StorageClass instead.
+		return nil
 	}
 	if err := unsupported(claim, class); err != nil {
 		return p.reportFailure(ctx, claim, fmt.Errorf("failed to provision volume with StorageClass %q: %w", class.Name, err))
@@ -272,7 +273,7 @@ func (p *Provisioner) reconcileVolume(ctx context.Context, volume *v1.Persistent
 	if !mustDelete(volume) {
 		return nil
 	}
-	// A force-deleted pod may be gone from the API while its containers still run.
+	// Keep the data while a local pod uses it: a force-deleted pod may still run after it is gone from the API.
 	if used, err := p.InUse(volume.Name); err != nil || used {
 		return errors.Join(err, errInUse)
 	}

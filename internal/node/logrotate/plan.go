@@ -14,8 +14,8 @@ type plan struct {
 	remove, compress []string
 }
 
-// planFor builds the plan from the file names in the log directory. The plan removes incomplete files left by a crash, removes
-// the oldest rotated logs beyond the keep limit, and compresses the rest.
+// planFor selects the files to remove and compress, given the names in the log directory. Temporary files left by a crash are
+// removed. The newest rotated logs, up to the given count, are kept and compressed; older ones are removed.
 func planFor(log string, names []string, keep int) plan {
 	var p plan
 	var old []string

@@ -158,9 +158,10 @@ func (r *Rotator) removeOldLogs(path string) error {
 	return errors.Join(errs...)
 }
 
-// compress replaces name by name.gz. A crash may leave name.tmp, or both files: planFor cleans that up.
+// compress replaces the named file with a gzipped copy. Files left by a crash are removed at the next rotation.
 func compress(name string) (err error) {
-	// Log collectors mount this directory, so the source or the temporary path could be a planted symlink.
+	// Pods that mount this directory could plant symlinks, so use safeopen for the source and O_EXCL
+	// for the temporary file.
 	in, err := safeopen.Regular(filepath.Dir(name), filepath.Base(name))
 	if err != nil {
 		return err

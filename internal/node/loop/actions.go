@@ -42,14 +42,16 @@ func (w *worker) startActions(ctx context.Context, out podlife.Output) {
 	pod.Status = w.status
 	for _, a := range out.Actions {
 		if a.Kind == podlife.DeleteAPIObject {
-			w.loop.updateReservation(w.pod, podlife.Memory{}) // release first: deletion lets the scheduler reuse the resources
+			// Free the pod's reserved resources first: once the Pod object is deleted, the scheduler may give
+			// them to another pod.
+			w.loop.updateReservation(w.pod, podlife.Memory{})
 		}
 		w.startAction(ctx, execute.Request{Pod: &pod, Action: a, Observed: w.observed})
 	}
 }
 
-// startAction runs an action in its own goroutine. The outcome is queued together with a fresh runtime snapshot. If
-// Decide saw the outcome before the action's effect, it would request the action again.
+// startAction runs an action in its own goroutine and queues the result together with a fresh snapshot of the
+// runtime. With an older snapshot, the next sync would not see the action's effect and would repeat the action.
 func (w *worker) startAction(ctx context.Context, r execute.Request) {
 	ctx, cancel := context.WithCancel(ctx)
 	w.running[r.Action.ID] = &runningAction{action: r.Action, since: w.loop.cfg.Clock.Now(), cancel: cancel}
@@ -58,14 +60,14 @@ func (w *worker) startAction(ctx context.Context, r execute.Request) {
 		cancel()
 		if changesRuntime(r.Action.Kind) {
 			if e.snapshot = w.observeAfterAction(r.Pod); e.snapshot == nil {
-				return // the agent is stopping, and the effect was not observed
+				return // the agent is stopping, so drop the result
 			}
 		}
 		w.queue.put(func(u *updates) { u.finished = append(u.finished, e) })
 	})
 }
 
-// do runs an action. A panic becomes a failure, which Decide retries with backoff like any other.
+// do runs an action. A panic is reported as an ordinary failure, so the action is retried with backoff.
 func (w *worker) do(ctx context.Context, r execute.Request) (o podlife.Outcome) {
 	if err := contain.Run(component, w.name.String(), func() error {
 		o = w.loop.cfg.Executor.Do(ctx, r)

@@ -29,8 +29,9 @@ func (l *Loop) admit(w *worker) *podlife.Admission {
 		}
 	}
 	defer l.notifyAdmitted()
-	// The cached Node may be seconds old. Use it only to admit pods that the scheduler has also checked, and static
-	// pods, which must start without an API server. Otherwise fetch the latest Node, because a rejection is final.
+	// The cached Node may be seconds old. It is good enough to admit a pod that the scheduler has checked, or a
+	// static pod, which must start without an API server. For other pods, and before any rejection, fetch the latest
+	// Node, because the decision is final.
 	if isScheduled(pod) || podlife.IsStatic(pod) {
 		if a := l.reserveResources(node, pod); a.Admitted {
 			return &a
@@ -48,9 +49,9 @@ func (l *Loop) admit(w *worker) *podlife.Admission {
 	return &a
 }
 
-// readmit rechecks a pod that lost its sandbox while the agent was down, as in a reboot, because its
-// devices may have changed. It returns a rejection if the device plugins have not reported those devices
-// healthy since then, and nil otherwise.
+// readmit rechecks the devices of a pod that lost its sandbox while the agent was down, as in a reboot. It returns
+// nil if the pod may keep running, or a rejection if the device plugins have not reported the pod's devices as
+// healthy since the agent started.
 func (l *Loop) readmit(w *worker) *podlife.Desired {
 	ready := slices.ContainsFunc(w.observed.Sandboxes, func(s podlife.Sandbox) bool { return s.Ready })
 	if l.cfg.DevicePlugins == nil || ready || w.memory.Stop != nil {
@@ -101,7 +102,7 @@ func (l *Loop) reserveResources(node *v1.Node, pod *v1.Pod) podlife.Admission {
 	return a
 }
 
-// releaseResources frees the pod's requests permanently, even if its containers still run.
+// releaseResources permanently frees the node resources reserved for the pod, even if its containers still run.
 func (l *Loop) releaseResources(pod *v1.Pod) {
 	l.mu.Lock()
 	if w := l.workers[pod.UID]; w != nil {
@@ -111,7 +112,8 @@ func (l *Loop) releaseResources(pod *v1.Pod) {
 	l.updateReservation(pod, podlife.Memory{})
 }
 
-// updateReservation makes the reservation match the pod's podlife.Memory: a pod that has terminated reserves nothing.
+// updateReservation updates the node resources reserved for the pod from its state m. A pod that is not admitted or
+// has terminated reserves nothing.
 func (l *Loop) updateReservation(pod *v1.Pod, m podlife.Memory) {
 	var had, has bool
 	l.locked(func() {

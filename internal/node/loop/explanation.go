@@ -77,8 +77,8 @@ type explanations struct {
 
 type podRecord struct {
 	Explanation
-	// history is empty once the pod is deleted and its history is on disk. This saves memory, since up to
-	// maxDeletedPods are kept.
+	// history is cleared once the pod is deleted and its history is on disk. This saves memory, since the
+	// records of many deleted pods are kept.
 	history history.History
 	onDisk  bool
 	unsaved []history.Span // spans that ended since the last update
@@ -109,7 +109,8 @@ func newExplanations(c clock.PassiveClock, files Histories, stored []history.Sto
 	return r
 }
 
-// update records a pod's current state, new entries of its decision log and its open spans.
+// update records a pod's current state for `proa why`, and adds the log entries and state changes
+// to the pod's history.
 func (r *explanations) update(e Explanation, entries []podlife.LogEntry, states []history.Span) error {
 	r.mu.Lock()
 	rec := r.pods[e.UID]
@@ -117,7 +118,7 @@ func (r *explanations) update(e Explanation, entries []podlife.LogEntry, states 
 		rec = &podRecord{}
 		r.pods[e.UID] = rec
 	}
-	if !rec.GoneAt.IsZero() { // a static pod whose manifest was removed and then restored
+	if !rec.GoneAt.IsZero() { // a deleted pod is back, as when a static pod's manifest is restored
 		r.deleted = slices.DeleteFunc(r.deleted, func(uid types.UID) bool { return uid == e.UID })
 		rec.history, rec.onDisk = r.historyOf(rec), false
 	}
@@ -183,8 +184,8 @@ func (r *explanations) podDeleted(uid types.UID) error {
 	return err
 }
 
-// closeUnknown marks a pod's history as deleted if the pod is no longer known, which means that it
-// terminated while the agent was down.
+// closeUnknown records a deletion in the history of each pod for which the callback returns false. Such pods
+// were removed while the agent was down.
 func (r *explanations) closeUnknown(known func(types.UID) bool) error {
 	r.mu.Lock()
 	var left []types.UID
@@ -242,7 +243,7 @@ func (r *explanations) find(namespace, name string) []Explanation {
 	return found
 }
 
-// probeVerdicts returns the probe verdicts about running containers.
+// probeVerdicts returns the current probe results of the pod's running containers.
 func probeVerdicts(m podlife.Memory) []Probe {
 	var out []Probe
 	for _, name := range slices.Sorted(maps.Keys(m.Containers)) {

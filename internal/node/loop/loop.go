@@ -34,7 +34,7 @@ type Observer interface {
 	Pod(ctx context.Context, uid types.UID) (observe.Snapshot, error)
 }
 
-// Journal persists each pod's podlife.Memory; *journal.Journal implements it.
+// Journal saves each pod's state across agent restarts; *journal.Journal implements it.
 type Journal interface {
 	// Save persists the entry and reports whether it differs from the previously saved entry.
 	Save(journal.Entry) (changed bool, err error)
@@ -68,16 +68,16 @@ type Config struct {
 	// loaded at startup.
 	Histories       Histories
 	StoredHistories []history.Stored
-	// HasDevices is the set of pods whose claims an earlier run of the agent has prepared.
+	// HasDevices is the set of pods whose ResourceClaims were prepared before the agent restarted.
 	HasDevices map[types.UID]bool
 	// DeviceHealth reports the health of the devices of ResourceClaims. If nil, no pod has such devices.
 	DeviceHealth DeviceHealth
-	// DevicePlugins may be nil.
+	// DevicePlugins reports on the devices allocated by device plugins. It may be nil.
 	DevicePlugins DevicePlugins
 	// Node returns the node object from the cache. Pods are not admitted while it is nil.
 	Node func() *v1.Node
-	// LocalNode returns the node as the agent would register it, so that static pods are admitted without an API
-	// server. If nil, they wait for Node.
+	// LocalNode builds the Node object locally, so that static pods can be admitted without an API server. If LocalNode is
+	// nil, static pods wait until the Node is registered.
 	LocalNode func() *v1.Node
 	// LatestNode reads the node object from the API server, for admission decisions that must not rest on a stale cache.
 	// It returns nil if that fails. If LatestNode is nil, admission uses the cached node.
@@ -126,14 +126,14 @@ type Loop struct {
 	mu             sync.Mutex
 	workers        map[types.UID]*worker
 	started        int                          // total number of workers ever started
-	startedAtFirst int                          // value of started when all pod sources had synced
-	memories       map[types.UID]podlife.Memory // journaled state of pods whose worker has not started yet
+	startedAtFirst int                          // number of workers started during the initial pod sync
+	memories       map[types.UID]podlife.Memory // saved state of pods whose worker has not started yet
 	admitted       map[types.UID]podlife.Reservation
 	manifests      map[types.NamespacedName]*v1.Pod // the desired static pods; nil until their source was read
 	resizes        map[types.UID]*resizeRequest     // resizes that are not completed yet
 }
 
-// New returns a Loop. The memories map holds the per-pod state restored from the journal.
+// New returns a Loop. The map holds the per-pod state that was saved before the agent restarted.
 func New(cfg Config, memories map[types.UID]podlife.Memory) (*Loop, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -303,7 +303,7 @@ func (l *Loop) Active(uid types.UID) bool {
 	return pod == nil || pod.Status.Phase != v1.PodSucceeded && pod.Status.Phase != v1.PodFailed
 }
 
-// Releasing reports whether a pod has terminated but has not reached the phase podlife.Done.
+// Releasing reports whether a pod has terminated but still holds node resources, such as volumes or a cgroup.
 func (l *Loop) Releasing(uid types.UID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 
 const (
 	// mirrorRecreateDelay is the delay before a deleted mirror pod is recreated, and also the initial retry backoff.
-	// `kubectl delete` would mistake an immediate successor for the old pod and wait forever.
+	// Without the delay, `kubectl delete` would mistake the new pod for the old one and wait forever.
 	mirrorRecreateDelay = time.Second
 	mirrorRetryMax      = 10 * time.Second
 )
@@ -98,7 +98,9 @@ func (l *Loop) syncMirror(name types.NamespacedName) (done bool, err error) {
 	case !known:
 		return false, nil
 	case stopping || (w == nil) != (manifest == nil):
-		return true, nil // keep the mirror pod; the name is requeued when a worker exits or starts
+		// The static pod is about to start or stop. Leave the mirror pod alone; it is synced
+		// again when that happens.
+		return true, nil
 	case w == nil:
 		return true, l.cfg.MirrorPods.Remove(l.ctx, name.Namespace, name.Name)
 	}

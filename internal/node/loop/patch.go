@@ -135,7 +135,9 @@ func (f statusField) diffList(changes map[string]any, was, now reflect.Value) {
 	if len(elements) > 0 {
 		changes[f.name] = elements
 	} else if f.name == "conditions" {
-		return // order is irrelevant for conditions; for addresses, the first is the primary
+		// Only the order changed. That is irrelevant for conditions, unlike IP lists, whose first
+		// entry is the primary.
+		return
 	}
 	changes["$setElementOrder/"+f.name] = order
 }

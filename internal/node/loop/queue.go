@@ -16,9 +16,9 @@ type updates struct {
 	mirror        *v1.Pod // newest version of a static pod's mirror pod
 	mirrorDeleted bool
 	observe       bool // something changed in the runtime
-	retryNow      bool // see Loop.RetryNow
+	retryNow      bool // retry failed actions without waiting for their backoff
 	addedImages   []string
-	devices       bool // see Loop.DevicesChanged
+	devices       bool // the health of the pod's devices may have changed
 	snapshot      *observe.Snapshot
 	observeErr    error
 	finished      []finishedAction

@@ -45,8 +45,8 @@ func (l *Loop) resize(w *worker) *podlife.Admission {
 	return &r.verdict
 }
 
-// settleResizes grants the waiting requests that fit, in the order of resizeOrder. A request that does not fit does not
-// block the others. The caller holds l.mu.
+// settleResizes grants the pending pod resizes that fit on the node, in the order defined by resizeOrder. A resize that
+// does not fit does not block the others. The caller holds l.mu.
 func (l *Loop) settleResizes(node *v1.Node) {
 	open := make([]*resizeRequest, 0, len(l.resizes))
 	for _, r := range l.resizes {

@@ -61,7 +61,7 @@ func (w *worker) containerStates() []history.Span {
 	return out
 }
 
-// recordExits records the exit of instances that have exited since the last observation.
+// recordExits updates the pod's timeline and the metrics for containers that exited between two runtime snapshots.
 func (w *worker) recordExits(before, now []podlife.Instance) {
 	for i := range now {
 		inst := &now[i]
@@ -87,7 +87,8 @@ func ContainerType(pod *v1.Pod, name string) string {
 
 var containerTypes = map[string]string{"containers": "container", "initContainers": "init_container", "ephemeralContainers": "ephemeral_container"}
 
-// exitSpan returns the span of an instance that has exited. An exit that the agent caused is not a failure.
+// exitSpan returns the timeline entry for an exited container. A container that the agent killed is
+// not marked as failed.
 func exitSpan(inst *podlife.Instance, killed bool) history.Span {
 	note := fmt.Sprintf("#%d exit %d", inst.Attempt, inst.ExitCode)
 	if inst.Reason != "Completed" && inst.Reason != "Error" {

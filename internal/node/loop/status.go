@@ -25,9 +25,9 @@ const (
 	retryMax     = 10 * time.Second
 )
 
-// A non-urgent status update is delayed by mergeWindow so that one patch covers several changes; most pods are
-// running by then. Non-urgent patches for one pod are at least minInterval apart. Pods start more slowly in bulk, so
-// the window grows by windowPerPod for each other pod with a pending update.
+// A non-urgent status update is delayed by mergeWindow, which is long enough for most pods to start, so that one
+// patch covers several changes. Pods start more slowly in bulk, so the delay grows by windowPerPod for each other pod
+// with a pending update. Non-urgent patches for one pod are at least minInterval apart.
 const (
 	mergeWindow  = 250 * time.Millisecond
 	windowPerPod = 50 * time.Millisecond
@@ -62,7 +62,7 @@ type pendingStatus struct {
 	sentVersion string        // resource version returned by the last patch
 	final       bool          // the object is about to be deleted: send urgent changes immediately and drop the others
 	sending     bool          // a goroutine is sending
-	changed     chan struct{} // signaled when status or unsent changes
+	changed     chan struct{} // signaled when the status is replaced or dropped
 	idle        chan struct{} // closed when sending ends
 }
 
@@ -107,8 +107,8 @@ func (p *pendingStatus) signal() {
 	}
 }
 
-// alreadySent reports whether p.status was already sent and p.object is the result. If the object's status still
-// differs, the API server altered it, and resending would loop forever.
+// alreadySent reports whether p.status was already sent and the Pod has not changed since. It does not compare with
+// the Pod's stored status, because the API server may alter a status on write, which would cause endless resends.
 func (p *pendingStatus) alreadySent() bool {
 	return p.sentVersion != "" && p.sentVersion == p.object.ResourceVersion && sameStatus(&p.sent, &p.status)
 }

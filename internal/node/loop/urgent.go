@@ -41,8 +41,8 @@ func urgentPart(s *v1.PodStatus) *v1.PodStatus {
 	return &out
 }
 
-// trueConditions returns the conditions with status True. It omits the intermediate PodReadyToStartContainers, and
-// Initialized, which the init container statuses already imply.
+// trueConditions returns the conditions with status True, except two that do not warrant an immediate status update:
+// PodReadyToStartContainers is an intermediate step, and Initialized follows from the init container statuses.
 func trueConditions(all []v1.PodCondition) (out []v1.PodCondition) {
 	for _, c := range all {
 		if c.Status != v1.ConditionTrue || c.Type == v1.PodReadyToStartContainers || c.Type == v1.PodInitialized {

@@ -45,7 +45,8 @@ func (ws *watchers) drop(w *watcher) {
 	}
 }
 
-// send delivers e to every watcher whose sequence number exceeds the given number. A watcher whose queue is full is dropped.
+// send delivers e to the watchers, skipping those with a registration number up to the given one. A watcher whose
+// queue is full is dropped.
 func (ws *watchers) send(after int, e watch.Event) {
 	for w := range ws.current {
 		if w.number <= after {
@@ -78,8 +79,8 @@ func (l *Loop) SourcesRead() {
 	l.startedAtFirst = l.started
 }
 
-// PodsKnown reports whether Pods includes every pod from the initial sync. A pod appears there only once its
-// first status is computed.
+// PodsKnown reports whether Loop.Pods returns every pod from the initial sync, that is, whether each of those pods has had its
+// first status computed.
 func (l *Loop) PodsKnown() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -18,8 +18,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// worker holds the state of one pod's goroutine. Only that goroutine accesses the fields, except queue and latest,
-// which are safe for concurrent use, and those with a documented lock.
+// worker holds the state of one pod's goroutine. Other goroutines may access only w.queue, the atomic fields, and
+// fields with a documented lock.
 type worker struct {
 	loop   *Loop
 	uid    types.UID
@@ -28,12 +28,12 @@ type worker struct {
 	number int // sequence number in start order
 	queue  *updateQueue
 	latest atomic.Pointer[v1.Pod] // the pod with its newest status, read by other goroutines
-	// terminal is set before a terminal phase is reported. It is safe for concurrent use.
+	// terminal is set before the pod is reported as Succeeded or Failed. It is safe for concurrent use.
 	terminal atomic.Bool
 
 	object    *v1.Pod // the unmodified pod from its source
 	pod       *v1.Pod // w.object plus the annotations that the node sets
-	seen      string  // the value of podlife.AnnotationSeen
+	seen      string  // when the agent first saw the pod, for the config.seen annotation
 	orphaned  bool
 	successor *v1.Pod // set if the deleted API object reappears; started after this worker exits
 	// released is true once the pod reserves no resources anymore. Guarded by Loop.mu.
@@ -42,7 +42,7 @@ type worker struct {
 	mirror   *v1.Pod
 	eviction *podlife.Desired
 	victims  []*v1.Pod // pods preempted to make room for this pod
-	resumed  bool      // an earlier run of the agent admitted the pod, and Loop.readmit has not checked it yet
+	resumed  bool      // the pod was admitted before an agent restart, and its devices are not rechecked yet
 
 	memory           podlife.Memory
 	observed         podlife.Observed
@@ -50,13 +50,13 @@ type worker struct {
 	observing        bool   // a query of the runtime is in progress
 	observeAgain     bool   // run another query when the current one finishes
 	running          map[string]*runningAction
-	outcomes         []podlife.Outcome     // not yet passed to Decide
-	probes           []podlife.ProbeResult // not yet passed to Decide
+	outcomes         []podlife.Outcome     // action results that the next sync will process
+	probes           []podlife.ProbeResult // probe results that the next sync will process
 	firstSeen        time.Time             // for the start latency metric; zero once recorded, or if admitted before an agent restart
 	deviceReports    int                   // number of calls of Loop.DevicesChanged
 	status           v1.PodStatus
 	reported         bool
-	ended            atomic.Bool  // the pod has reached podlife.Done; safe for concurrent use
+	ended            atomic.Bool  // the pod has terminated and its node resources are released
 	reportedInputs   statusInputs // inputs of the last status computation
 	probedContainers []ProbedContainer
 	volumePod        *v1.Pod // the version that downward API volumes were written from
@@ -140,7 +140,8 @@ func (w *worker) sync(ctx context.Context) bool {
 		return true
 	}
 	changed := w.saveMemory()
-	if changed || u.pod != nil { // the reservation also depends on the resources in the pod's status
+	// A new Pod object also counts as a change, because the resources reserved for a pod depend on its status.
+	if changed || u.pod != nil {
 		w.loop.updateReservation(w.pod, w.memory)
 	}
 	w.updateStatus(changed)
@@ -150,7 +151,9 @@ func (w *worker) sync(ctx context.Context) bool {
 	w.startActions(ctx, out)
 	w.refreshVolumes(ctx)
 	w.publish(out)
-	if undecided { // poll: no event signals that the Node is cached or that preempted pods have stopped
+	// Retry admission on a timer, since no event signals that the Node is cached or that
+	// preempted pods have stopped.
+	if undecided {
 		out.WakeAt = w.loop.cfg.Clock.Now().Add(admitRetryInterval)
 	}
 	w.setTimer(out.WakeAt)
@@ -204,7 +207,7 @@ func (w *worker) applyUpdates(ctx context.Context, u updates) {
 	}
 }
 
-// applySnapshot applies an observation to the worker's state, unless a newer one was already applied.
+// applySnapshot stores a runtime snapshot in the worker's state, unless a newer one was already applied.
 func (w *worker) applySnapshot(s *observe.Snapshot) {
 	if s == nil || s.Seq <= w.seq {
 		return
@@ -269,7 +272,7 @@ func (w *worker) apiObject() *v1.Pod {
 	return &p
 }
 
-// saveMemory persists w.memory in the journal and reports whether it has changed.
+// saveMemory writes the pod's persistent state to disk and reports whether that state has changed.
 func (w *worker) saveMemory() bool {
 	entry := journal.Entry{UID: w.uid, Namespace: w.pod.Namespace, Name: w.pod.Name, Memory: w.memory, Pod: terminationSpec(&w.pod.Spec)}
 	if w.static {
@@ -277,7 +280,7 @@ func (w *worker) saveMemory() bool {
 	}
 	changed, err := w.loop.cfg.Journal.Save(entry)
 	if err != nil {
-		// Not fatal: the journal is needed only after an agent restart.
+		// Not fatal: the saved state is needed only after an agent restart.
 		w.loop.cfg.Log.Error("Failed to save pod state to the journal", pods.LogAttr(w.pod), "err", err)
 	}
 	return changed
@@ -340,7 +343,8 @@ func (w *worker) containersToProbe() []ProbedContainer {
 	return out
 }
 
-// startedAt returns the exact start time; the status has only seconds.
+// startedAt returns a container's exact start time from the runtime. The time in the pod status is
+// truncated to seconds.
 func (w *worker) startedAt(id string) time.Time {
 	for i := range w.observed.Instances {
 		if w.observed.Instances[i].ID == id {
@@ -352,7 +356,7 @@ func (w *worker) startedAt(id string) time.Time {
 
 // setTimer sets the timer to the given time.
 func (w *worker) setTimer(until time.Time) {
-	d := time.Hour // arbitrary default; an extra Decide call is harmless
+	d := time.Hour // arbitrary default; an extra sync is harmless
 	if !until.IsZero() {
 		d = max(until.Sub(w.loop.cfg.Clock.Now()), 0)
 	}
@@ -381,7 +385,7 @@ func (w *worker) finish() {
 	w.loop.removeWorker(w)
 }
 
-// outcomes converts the pending updates to the outcomes that Decide takes as input.
+// outcomes converts finished actions, added images and retry requests to input for podlife.Decide.
 func outcomes(u updates) []podlife.Outcome {
 	var out []podlife.Outcome
 	for _, e := range u.finished {

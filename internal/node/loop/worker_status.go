@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podstatus"
 )
 
-// statusInputs holds the inputs of the status computation, other than podlife.Memory,
-// for change detection.
+// statusInputs holds the values that the pod status is computed from, apart from the pod's persistent state.
+// It is compared between syncs to avoid recomputing an unchanged status.
 type statusInputs struct {
 	pod, mirror      *v1.Pod
 	seq              uint64

@@ -34,7 +34,7 @@ func CredentialProviders(c config.Node, l layout.Layout, log *slog.Logger) (exec
 			return nil, err
 		}
 	}
-	// Unlike the kubelet, do not read $HOME/.docker: every pod would get the registry credentials of the
+	// Unlike the kubelet, do not read $HOME/.docker. Otherwise every pod would get the registry credentials of the
 	// user who ran `proa up`.
 	return plugins.WithFiles(log, l.Data, "/etc/proa", "/var/lib/kubelet"), nil
 }

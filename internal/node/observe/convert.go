@@ -38,7 +38,9 @@ func instanceOf(s *runtimeapi.ContainerStatus, c *runtimeapi.Container) podlife.
 	if inst.Name == "" {
 		inst.Name = s.GetMetadata().GetName()
 	}
-	if neverRan(s) { // when a sandbox is stopped, some runtimes mark its created containers as exited
+	// Report a container that never started as created. Some runtimes mark it as exited when
+	// its sandbox is stopped.
+	if neverRan(s) {
 		inst.State, inst.FinishedAt = podlife.InstanceCreated, time.Time{}
 	}
 	if inst.State == podlife.InstanceExited {

@@ -87,8 +87,8 @@ func logTail(path string) string {
 	return text[max(0, len(text)-maxLogMessage):]
 }
 
-// readTail reads at most the last n bytes of a regular file. The container controls the path, and may have replaced
-// the file with a FIFO or another special file.
+// readTail reads at most the last n bytes of a file. It rejects anything but a regular file, because the container may have
+// replaced the file with a FIFO or another special file.
 func readTail(path string, n int64) ([]byte, error) {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() { // reject symlinks, even to a file in the same directory
 		return nil, errors.New("is not a regular file")

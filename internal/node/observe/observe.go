@@ -38,7 +38,7 @@ type Observer struct {
 	seq     atomic.Uint64
 
 	mu    sync.Mutex
-	ended map[string]podlife.Instance // cache of exited instances, which don't change, by ID
+	ended map[string]podlife.Instance // cached statuses of exited containers, by ID
 }
 
 // New returns an Observer of the runtime.
@@ -148,7 +148,7 @@ func (o *Observer) instance(ctx context.Context, c *runtimeapi.Container) (podli
 	return inst, nil
 }
 
-// forgetEnded evicts cached instances that the runtime has removed.
+// forgetEnded drops the cached statuses of containers that the runtime has removed.
 func (o *Observer) forgetEnded(present map[string]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

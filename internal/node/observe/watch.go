@@ -148,8 +148,8 @@ func (o *Observer) fingerprints(ctx context.Context) (map[types.UID]uint64, erro
 	return out, nil
 }
 
-// hash hashes an ID and a state. The state goes first because FNV barely mixes the last byte, so simultaneous changes
-// to two containers could cancel out in the sum.
+// hash hashes an ID and a state. The state goes first because FNV barely mixes the last byte. The caller sums these
+// hashes, so with the state last, changes to two containers could cancel each other out.
 func hash(id string, state int32) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte{byte(state)})

@@ -135,8 +135,8 @@ func (d *decision) decideResize() {
 
 // deferResize records a resize that the node has no room for at the moment.
 func (d *decision) deferResize(verdict *Admission, generation int64) {
-	// The loop wakes this pod when other pods free resources, but not when the node's capacity grows, so
-	// also retry periodically.
+	// Retry periodically. The pod is synced when other pods free resources, but nothing triggers a sync when the
+	// node's capacity grows.
 	d.waitFor("", "node capacity to resize: "+verdict.Message, d.in.Now.Add(d.in.Policy.RetryMax))
 	old := d.mem.ResizePending
 	now := &ResizeCondition{Reason: v1.PodReasonDeferred, Message: verdict.Message, Generation: generation, Since: d.in.Now}

@@ -15,7 +15,7 @@ func (d *decision) runMainContainers() {
 	var starting *containerState
 	for _, v := range d.withRole(Sidecar, Main) {
 		switch {
-		case v.role == Sidecar: // see runInitContainers
+		case v.role == Sidecar: // sidecars are started by runInitContainers
 		case starting == nil || v.alive():
 			d.reconcileContainer(v)
 		case v.inst == nil:
@@ -27,8 +27,8 @@ func (d *decision) runMainContainers() {
 	}
 }
 
-// isStarting reports whether v is anywhere between the pull of its image and the return of its
-// postStart hook. A container that waits for a retry is not starting, so it does not block others.
+// isStarting reports whether the container is between the start of its image pull and the return of its postStart hook.
+// A container that waits for a retry does not count as starting, so it does not block later containers.
 func (d *decision) isStarting(v *containerState) bool {
 	return d.inProgress(PullImage, v.spec.Name) || d.inProgress(StartContainer, v.spec.Name) || v.alive() && v.hookPending()
 }
@@ -114,7 +114,7 @@ func (d *decision) killUnhealthy(v *containerState, kind ProbeKind, p ProbeState
 	again := d.mayRestart(v)
 	message := fmt.Sprintf("%s %s failed %s probe%s", containerNoun(v), v.spec.Name, word, restartSuffix(v, again))
 	if !again && d.isLastMain(v) {
-		message = stoppingMessage(v) // match the kubelet, which stops the whole pod in this case
+		message = stoppingMessage(v) // use the kubelet's message, which reflects that the whole pod stops
 	}
 	d.requestKill(v, killRequest{
 		message: message,

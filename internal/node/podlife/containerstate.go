@@ -26,7 +26,8 @@ const (
 type containerState struct {
 	spec *v1.Container
 	role Role
-	// inst is the container's newest instance, from the runtime or from Memory. It is nil if none was ever created.
+	// inst is the container's latest run, from the runtime or from saved state. It is nil if the
+	// container was never created.
 	inst *Instance
 	// inRuntime is true if the runtime has a record of inst.
 	inRuntime bool
@@ -90,9 +91,9 @@ func (d *decision) addContainer(c *v1.Container, role Role) {
 	d.containers = append(d.containers, v)
 }
 
-// lostBeforeStart reports whether a container instance disappeared from the runtime before it ever ran. This happens if
-// the runtime is killed while it prepares the container. That counts as neither a run nor a restart. If the sandbox is
-// lost too, as in a reboot, the result is false, because the instance may have started after it was last observed.
+// lostBeforeStart reports whether a container disappeared from the runtime before it ever ran, as when the runtime is
+// killed while preparing it. Such a container does not increase the restart count. If the sandbox is gone too, as after a
+// reboot, the result is false, because the container may have started since it was last observed.
 func (d *decision) lostBeforeStart(last *Instance) bool {
 	sb := d.sandbox()
 	return last.State == InstanceCreated && sb != nil && sb.ID == last.SandboxID
@@ -101,8 +102,8 @@ func (d *decision) lostBeforeStart(last *Instance) bool {
 // reasonLost is the termination reason of a container whose exit was never observed, as in a reboot of the node.
 const reasonLost = "ContainerStatusUnknown"
 
-// lostInstance returns an exit record for an instance that the runtime no longer has. If the exit was never observed,
-// the record has exit code 137 and reasonLost.
+// lostInstance returns an exited status for a container that the runtime no longer has. If the exit was never observed,
+// the status has exit code 137 and reason ContainerStatusUnknown.
 func (d *decision) lostInstance(last *Instance) *Instance {
 	inst := *last
 	if inst.State != InstanceExited {
@@ -121,7 +122,7 @@ func newer(a, b *Instance) bool {
 	return a.CreatedAt.After(b.CreatedAt)
 }
 
-// saveContainers writes the per-container state back to the pod's Memory.
+// saveContainers copies each container's state back into the pod's persistent state.
 func (d *decision) saveContainers() {
 	for _, v := range d.containers {
 		d.mem.Containers[v.spec.Name] = *v.mem
@@ -167,7 +168,7 @@ func (d *decision) wasStopped(id string) bool {
 	return false
 }
 
-// inCurrentSandbox reports whether the newest instance belongs to the current sandbox.
+// inCurrentSandbox reports whether the container's latest run belongs to the pod's current sandbox.
 func (d *decision) inCurrentSandbox(v *containerState) bool {
 	sb := d.sandbox()
 	return v.inst != nil && sb != nil && v.inst.SandboxID == sb.ID
@@ -179,10 +180,10 @@ func (v *containerState) alive() bool { return v.inRuntime && v.inst.Alive() }
 // running reports whether the container is known to run.
 func (v *containerState) running() bool { return v.inRuntime && v.inst.State == InstanceRunning }
 
-// replaced reports whether the agent stopped the newest instance to start another in its place.
+// replaced reports whether the agent stopped the container in order to restart it.
 func (v *containerState) replaced() bool { return v.inst != nil && v.inst.ID == v.mem.Replaced.ID }
 
-// exited reports whether the newest instance has exited.
+// exited reports whether the container's latest run has exited.
 func (v *containerState) exited() bool { return v.inst != nil && v.inst.State == InstanceExited }
 
 // started reports whether the container has started in the sense of the API: it runs, its postStart
@@ -194,12 +195,12 @@ func (v *containerState) started() bool {
 	return v.spec.StartupProbe == nil || v.probe().Startup.Verdict == Success
 }
 
-// hookPending reports whether the postStart hook of the newest instance is not done.
+// hookPending reports whether the container's postStart hook has yet to finish.
 func (v *containerState) hookPending() bool {
 	return v.mem.Hook != nil && v.inst != nil && v.mem.Hook.Attempt == v.inst.Attempt && !v.mem.Hook.Done
 }
 
-// probe returns the probe results of the newest instance.
+// probe returns the probe results of the container's latest run.
 func (v *containerState) probe() Probe {
 	if v.inst == nil || v.mem.Probe.ID != v.inst.ID {
 		return Probe{}
@@ -207,7 +208,7 @@ func (v *containerState) probe() Probe {
 	return v.mem.Probe
 }
 
-// nextAttempt returns the attempt number of the next instance.
+// nextAttempt returns the restart count for the container's next run.
 func (v *containerState) nextAttempt() int { return v.mem.NextAttempt }
 
 func postStart(c *v1.Container) *v1.LifecycleHandler {
@@ -224,7 +225,8 @@ func preStop(c *v1.Container) *v1.LifecycleHandler {
 	return c.Lifecycle.PreStop
 }
 
-// untrackedInstances returns the superseded instances and the instances of containers missing from the spec, newest first.
+// untrackedInstances returns the pod's runtime containers that a restart has superseded or that are not in
+// the spec, newest first.
 func (d *decision) untrackedInstances() []Instance {
 	current := map[string]bool{}
 	for _, v := range d.containers {
@@ -242,7 +244,7 @@ func (d *decision) untrackedInstances() []Instance {
 	return out
 }
 
-// exitDescription describes how an instance exited.
+// exitDescription describes how a container exited.
 func exitDescription(i *Instance) string {
 	if i.Reason != "" && i.Reason != "Error" && i.Reason != "Completed" {
 		return fmt.Sprintf("%s, exit code %d", i.Reason, i.ExitCode)

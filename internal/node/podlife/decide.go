@@ -141,7 +141,7 @@ func (d *decision) cancel(kinds ...Kind) {
 	}
 }
 
-// log adds an entry to the decision log.
+// log adds an entry to the pod's history, which `proa why` shows.
 func (d *decision) log(subject, what, why string) {
 	d.out.Log = append(d.out.Log, LogEntry{At: d.in.Now, Phase: d.mem.Phase, Subject: subject, What: what, Why: why})
 }
@@ -158,7 +158,7 @@ func (d *decision) waitFor(subject, what string, until time.Time) {
 	d.wakeAt(until)
 }
 
-// hint attaches a suggested remedy to the most recently recorded wait.
+// hint attaches a suggested remedy to the entry added by the last waitFor call.
 func (d *decision) hint(text string) { d.out.Waits[len(d.out.Waits)-1].Hint = text }
 
 // wakeAt makes sure that Decide is called again at the given time or earlier.

@@ -36,7 +36,7 @@ func (r Reservation) amount(name v1.ResourceName) int64 {
 }
 
 // Fits decides whether the node admits a pod that is bound to it. The scheduler may have used an older state of the
-// node, so the node checks again. The existing slice holds the admitted pods that have not terminated.
+// node, so the node checks again. The reservations are those of the admitted pods that have not terminated.
 func Fits(node *v1.Node, existing []Reservation, pod *v1.Pod) Admission {
 	for _, check := range []func(*v1.Node, []Reservation, *v1.Pod) *Admission{fitsOS, fitsResources, fitsAffinity, fitsPorts, fitsTaints} {
 		if rejection := check(node, existing, pod); rejection != nil {

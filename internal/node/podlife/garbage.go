@@ -1,7 +1,7 @@
 package podlife
 
-// collectGarbage removes exited instances except the newest ones, which `kubectl logs --previous` needs. It also
-// removes old sandboxes that have no containers left.
+// collectGarbage removes exited containers except the newest ones, which `kubectl logs --previous` needs. It
+// also removes old sandboxes that have no containers left.
 func (d *decision) collectGarbage() {
 	if d.mem.Stop != nil || !d.mem.Admitted || d.mem.RestartAll != nil {
 		return

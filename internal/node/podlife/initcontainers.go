@@ -29,7 +29,9 @@ func (d *decision) runInitContainers() bool {
 		}
 	}
 	if sb == nil {
-		return len(d.withRole(Init, Sidecar)) == 0 // let the main containers record why they are waiting
+		// There is no sandbox yet. If the pod has no init containers, proceed so that the main containers record
+		// why they are waiting.
+		return len(d.withRole(Init, Sidecar)) == 0
 	}
 	if !done {
 		if n := len(d.withRole(Init, Sidecar)); n > 0 {

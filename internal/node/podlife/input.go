@@ -6,14 +6,14 @@ import (
 	v1 "k8s.io/api/core/v1"
 )
 
-// Input holds all inputs of Decide.
+// Input holds everything that Decide needs to choose the next actions for a pod.
 type Input struct {
 	Pod      *v1.Pod // read-only; Decide takes container state from Observed, not from Pod.Status
 	Desired  Desired
 	Observed Observed
 	// InFlight holds the actions that were started and have no outcome yet, by ID.
 	InFlight map[string]Action
-	// Outcomes and Probes are the results since the last call, oldest first.
+	// Outcomes and Probes are the action and probe results since the last call of Decide, oldest first.
 	Outcomes []Outcome
 	Probes   []ProbeResult
 	Memory   Memory
@@ -69,7 +69,7 @@ const (
 type Observed struct {
 	Known     bool       // the runtime has been queried successfully at least once
 	Sandboxes []Sandbox  // newest first
-	Instances []Instance // instances of all containers, newest first
+	Instances []Instance // current and past runs of all containers, newest first
 	Cgroup    Presence
 	Volumes   Presence
 	Claims    Presence // whether the claims' devices are prepared; Absent if the pod has no claims
@@ -116,7 +116,7 @@ type Instance struct {
 	Resources *v1.ResourceRequirements `json:"resources,omitempty"` // resources in effect, as reported by the runtime
 }
 
-// Alive reports whether the instance is running or in an unknown state.
+// Alive reports whether the container is running or in an unknown state.
 func (i Instance) Alive() bool { return i.State == InstanceRunning || i.State == InstanceUnknown }
 
 // Policy holds the node's settings for restarts, retries and grace periods.

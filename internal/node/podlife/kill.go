@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// killRequest specifies how and why to stop an instance.
+// killRequest specifies how and why to stop a container.
 type killRequest struct {
 	message  string // message of the Killing event
-	why      string // reason recorded in the decision log
+	why      string // reason shown by `proa why`
 	deadline time.Time
 	// replace is true if the container must be restarted after the kill, regardless of its restart policy.
 	replace bool
 }
 
-// requestKill records that the instance must exit by the deadline. Later requests can only shorten the deadline.
+// requestKill records that the container must exit by the deadline. Later requests can only
+// shorten the deadline.
 func (d *decision) requestKill(v *containerState, e killRequest) {
 	k := v.mem.Kill
 	if k == nil {

@@ -62,7 +62,7 @@ func (m Memory) ResetAfterEviction() Memory {
 	return fresh
 }
 
-// RestartCounts returns a fresh Memory that retains only the container restart counts of m.
+// RestartCounts returns an otherwise empty pod state with the container restart counts of m.
 func (m Memory) RestartCounts() Memory {
 	fresh := Memory{Containers: map[string]ContainerMemory{}}
 	for name, c := range m.Containers {
@@ -76,7 +76,7 @@ type Stop struct {
 	Kind            StopKind  `json:"kind"`
 	DeleteObject    bool      `json:"delete,omitempty"`    // the API object is to be deleted as well
 	Orphaned        bool      `json:"gone,omitempty"`      // the API object is gone
-	OverLimit       bool      `json:"overLimit,omitempty"` // see Desired.OverLimit
+	OverLimit       bool      `json:"overLimit,omitempty"` // the pod was evicted for exceeding its own limits
 	Reason, Message string    `json:",omitempty"`
 	Since           time.Time `json:"since"`
 	Deadline        time.Time `json:"deadline"` // never extended, except after waiting for a postStart hook
@@ -98,17 +98,17 @@ type RestartAll struct {
 
 // ContainerMemory is the persisted state of one container in the spec.
 type ContainerMemory struct {
-	// Last is the newest observed instance. It keeps the exit record after the runtime has removed
-	// the container.
+	// Last is the container's latest observed run. It preserves the exit status after the runtime has
+	// removed the container.
 	Last *Instance `json:"last,omitempty"`
-	// NextAttempt is one more than the highest attempt that was ever started.
+	// NextAttempt is the restart count for the container's next run.
 	NextAttempt int         `json:"nextAttempt,omitempty"`
 	BackOff     BackOff     `json:"backOff,omitzero"`
 	Image       ImageMemory `json:"image,omitzero"`
 	// StartFailure is why the last start failed; the next successful start clears it.
 	StartFailure *Waiting `json:"startFailure,omitempty"`
 	StartRetry   Retry    `json:"startRetry,omitzero"`
-	Hook         *Hook    `json:"hook,omitempty"` // postStart of the newest instance
+	Hook         *Hook    `json:"hook,omitempty"` // postStart hook of the latest run
 	Kill         *Kill    `json:"kill,omitempty"`
 	Probe        Probe    `json:"probe,omitzero"`
 	// Waiting is the waiting state in the container's status while it does not run.
@@ -116,19 +116,19 @@ type ContainerMemory struct {
 	// Resources are the resources that were last passed to the runtime.
 	Resources *v1.ResourceRequirements `json:"resources,omitempty"`
 	Replaced  ReplacedInstance         `json:"again,omitzero"`
-	// Reset is the instance that RestartAllContainers last removed.
+	// Reset is the last run of this container that was removed by a RestartAllContainers rule.
 	Reset *Instance `json:"reset,omitempty"`
 }
 
-// ReplacedInstance identifies an instance that the agent stopped in order to restart the container regardless of its
-// restart policy. Why holds the reason.
+// ReplacedInstance identifies a container that the agent stopped in order to restart it regardless of its restart policy.
+// The Why field holds the reason.
 type ReplacedInstance struct {
 	ID  string `json:"id,omitempty"`
 	Why string `json:"why,omitempty"`
 }
 
-// Replacing reports whether a container is between two instances: the next one was created but does not run yet, or the
-// agent stopped the last one to replace it. The status of such a pod changes again within milliseconds.
+// Replacing reports whether a container is in the middle of a restart: the agent has stopped it to replace it, or the
+// replacement is created but not running yet. The status of such a pod changes again within milliseconds.
 func (m Memory) Replacing() bool {
 	if m.Stop != nil {
 		return false
@@ -155,20 +155,20 @@ type Waiting struct {
 
 // BackOff is the restart backoff of a container.
 type BackOff struct {
-	Instance string        `json:"for,omitempty"`   // the exited instance that Due applies to
-	Wait     time.Duration `json:"wait,omitempty"`  // time from the instance's exit to Due
+	Instance string        `json:"for,omitempty"`   // ID of the exited container that caused the backoff
+	Wait     time.Duration `json:"wait,omitempty"`  // delay between that container's exit and the restart
 	Due      time.Time     `json:"due,omitzero"`    // when the container may be restarted
-	Delay    time.Duration `json:"delay,omitempty"` // value of Wait for the next exit
-	Hash     string        `json:"hash,omitempty"`  // see backOffHash
+	Delay    time.Duration `json:"delay,omitempty"` // delay to apply after the next exit
+	Hash     string        `json:"hash,omitempty"`  // hash of the container spec; a change resets the backoff
 }
 
-// endedAt returns the exit time of the instance that caused the backoff.
+// endedAt returns the exit time of the container that caused the backoff.
 func (b BackOff) endedAt() time.Time { return b.Due.Add(-b.Wait) }
 
 // ImageMemory is the state of the image that a container or image volume needs.
 type ImageMemory struct {
 	Ref             string    `json:"ref,omitempty"`     // set once the image is present
-	Attempt         int       `json:"attempt,omitempty"` // restart attempt for which Ref is valid; each start reapplies the pull policy
+	Attempt         int       `json:"attempt,omitempty"` // restart count that Ref was resolved for; a restart resolves it again
 	Image           string    `json:"image,omitempty"`   // the image's name in the spec
 	Failures        int       `json:"failures,omitempty"`
 	FailedAt        time.Time `json:"failedAt,omitzero"`
@@ -178,7 +178,7 @@ type ImageMemory struct {
 	AddedDuringPull bool      `json:"addedDuringPull,omitempty"`
 }
 
-// Hook is the state of the postStart hook of one instance.
+// Hook is the state of the postStart hook for one run of a container.
 type Hook struct {
 	Attempt int  `json:"attempt"`
 	Done    bool `json:"done,omitempty"`
@@ -198,7 +198,7 @@ type Kill struct {
 	Attempts int `json:"tries,omitempty"`
 }
 
-// Probe holds the probe results of one instance.
+// Probe holds the probe results for one run of a container.
 type Probe struct {
 	ID        string     `json:"id,omitempty"`
 	Startup   ProbeState `json:"startup,omitzero"`
@@ -206,7 +206,7 @@ type Probe struct {
 	Readiness ProbeState `json:"readiness,omitzero"`
 }
 
-// ProbeState is the verdict of a probe with its last output.
+// ProbeState holds a probe's result, after thresholds are applied, and its last output.
 type ProbeState struct {
 	Verdict   Verdict   `json:"verdict,omitempty"`
 	Output    string    `json:"output,omitempty"`
@@ -259,7 +259,7 @@ func clonePtr[T any](p *T) *T {
 	return &v
 }
 
-// Encode serializes m as JSON, the format used in the journal.
+// Encode serializes the pod state as JSON, the format in which it is saved to disk.
 func (m Memory) Encode() ([]byte, error) {
 	b, err := json.Marshal(m)
 	if err != nil {

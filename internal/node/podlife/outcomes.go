@@ -27,7 +27,7 @@ func (d *decision) applyOutcome(o Outcome) {
 		return
 	}
 	if o.Failed && o.Reason == Cancelled {
-		return // not a failure: an earlier Decide call canceled the action
+		return // not a failure: the agent canceled the action on purpose
 	}
 	a := o.Action
 	switch a.Kind {
@@ -198,7 +198,8 @@ func (d *decision) applyHook(o Outcome) {
 	}
 	v.mem.Hook.Done, v.mem.Hook.Failed = true, o.Failed
 	if o.Failed {
-		// As in the kubelet, the event omits the hook's error, which may contain the server's response.
+		// As in the kubelet, the event omits the hook's error, which could expose the
+		// response to an HTTP hook.
 		d.event(true, v.spec.Name, "FailedPostStartHook", "PostStartHook failed")
 		v.mem.StartFailure = &Waiting{Reason: "PostStartHookError", Message: o.Message}
 		d.log(v.spec.Name, "postStart hook failed", o.Message)
@@ -208,7 +209,7 @@ func (d *decision) applyHook(o Outcome) {
 func (d *decision) applyProbe(r ProbeResult) {
 	v := d.container(r.Container)
 	if v == nil || v.inst == nil || v.inst.ID != r.ContainerID {
-		return // ignore results for an older instance
+		return // ignore results from before the container restarted
 	}
 	p := v.probe()
 	p.ID = v.inst.ID

@@ -8,7 +8,7 @@ import (
 
 // Output is the result of Decide.
 type Output struct {
-	Memory  Memory // must be persisted before the actions start
+	Memory  Memory // new pod state; must be persisted before the actions start
 	Phase   Phase
 	Actions []Action // to be started now, in parallel
 	Cancel  []string // IDs of actions in flight that are no longer needed
@@ -99,8 +99,8 @@ type Action struct {
 	Hook        HookName      // lifecycle hook to run
 	Grace       time.Duration // time until KILL, or the hook's timeout (0 means none)
 	KeepLogs    bool          // RemoveContainer: keep the log until the pod is deleted
-	// CgroupAllocation holds the current resources of the pod's cgroup. EnsureCgroup applies them, or the spec's
-	// resources if nil. ResizePod changes them to Target.
+	// CgroupAllocation holds the resources currently applied to the pod's cgroup. An EnsureCgroup action reapplies them,
+	// or uses the spec's if CgroupAllocation is nil. Target holds the new resources for a ResizePod action.
 	CgroupAllocation, Target *Allocation
 	Resizes                  []ContainerResize // ResizePod: the containers that change
 }
@@ -136,9 +136,10 @@ type Outcome struct {
 	// Results of StartContainer.
 	Created, Started bool
 	ContainerID      string
-	// RetryNow marks a synthetic outcome without an action. It requests an immediate retry of all failed actions,
-	// because the cause of the failure may be gone.
+	// RetryNow requests an immediate retry of all failed actions, because the cause of the failure may be gone. Such an
+	// Outcome is only a notification and has no Action.
 	RetryNow bool
-	// AddedImage marks a synthetic outcome without an action: the image with this spec name is now present on the node.
+	// AddedImage, if set, names an image (as written in the pod spec) that has just appeared on the node. Such an Outcome
+	// is only a notification and has no Action.
 	AddedImage string
 }

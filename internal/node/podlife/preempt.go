@@ -74,8 +74,8 @@ func (s shortage) without(gone ...Reservation) shortage {
 	return rest
 }
 
-// choose greedily picks a small set of candidates that covers the shortage. Among equally useful ones it prefers the
-// smallest.
+// choose greedily picks a small set of pods whose preemption frees the missing resources. Among equally useful pods
+// it prefers the one with the smallest requests.
 func (s shortage) choose(candidates []Reservation) (chosen []Reservation) {
 	for len(s) > 0 && len(candidates) > 0 {
 		best := slices.MinFunc(candidates, func(a, b Reservation) int {

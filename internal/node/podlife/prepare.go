@@ -6,7 +6,7 @@ import (
 )
 
 // prepare creates the pod's cgroup, volumes and devices in parallel, then the sandbox. As in the kubelet, a pod
-// that waits for a volume has no address.
+// therefore gets no IP address until its volumes are mounted.
 func (d *decision) prepare() {
 	o := d.in.Observed
 	if o.Cgroup != Present {
@@ -18,7 +18,7 @@ func (d *decision) prepare() {
 	d.prepareClaims()
 	if d.inProgress(CreateSandbox, "") {
 		d.waitFor("", "the sandbox", time.Time{})
-		return // a sandbox that is being created may be observed in an intermediate state
+		return // wait, or the half-created sandbox could be mistaken for a dead one
 	}
 	if !d.clearOldSandboxes() || d.sandbox() != nil || o.Cgroup != Present || o.Volumes != Present || !d.claimsReady() {
 		return

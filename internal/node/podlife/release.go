@@ -6,7 +6,7 @@ import (
 )
 
 // release frees the pod's resources on the node: network, volumes, devices and cgroup, in parallel where possible.
-// Exit records and logs of a pod that has terminated stay until the pod is deleted.
+// Exited containers and their logs stay until the pod is deleted.
 func (d *decision) release() {
 	gone := d.mem.Stop.DeleteObject || d.mem.Stop.Orphaned
 	d.stopSandboxes()
@@ -75,7 +75,7 @@ func (d *decision) nothingLeft() bool {
 	return len(d.in.Observed.Sandboxes) == 0 && len(d.in.Observed.Instances) == 0
 }
 
-// released reports whether all of the pod's node resources are freed. Exit records and logs may remain
+// released reports whether all of the pod's node resources are freed. Exited containers and their logs may remain
 // unless the pod is deleted.
 func (d *decision) released() bool {
 	o := d.in.Observed

@@ -54,8 +54,8 @@ func (d *decision) restartDue(v *containerState) (why string, ok bool) {
 	return why, true
 }
 
-// scheduleRestart computes, once for each exited instance, when the container may restart. The first restart is
-// immediate; then the backoff doubles until an instance runs for longer than Policy.RestartReset.
+// scheduleRestart computes, once per exit, when the container may restart. The first restart is immediate, and later
+// delays double. The backoff resets after the container has run for longer than Policy.RestartReset.
 func (d *decision) scheduleRestart(v *containerState) BackOff {
 	b := v.mem.BackOff
 	if b.Instance == v.inst.ID {
@@ -92,7 +92,7 @@ func (d *decision) nextBackOff(v *containerState, end time.Time) (wait, next tim
 	byAgent := v.replaced()
 	switch {
 	case v.inst.Reason == reasonLost:
-		return 0, b.Delay // the container was lost rather than failed, so restart it immediately
+		return 0, b.Delay // the container vanished, as in a reboot, so restart it immediately
 	case byAgent && b.Instance == "":
 		return 0, 0 // no backoff: this is the first exit, and the agent caused it
 	case b.Delay == 0 || b.Hash != backOffHash(v.spec) || ranLongerThan(v.inst, p.RestartReset):
@@ -105,8 +105,8 @@ func (d *decision) nextBackOff(v *containerState, end time.Time) (wait, next tim
 	return wait, min(2*b.Delay, p.RestartMax)
 }
 
-// ranLongerThan reports whether the instance ran for longer than the backoff reset period, so that earlier failures
-// no longer count.
+// ranLongerThan reports whether the container ran for longer than the backoff reset period, after which earlier
+// failures no longer count.
 func ranLongerThan(i *Instance, reset time.Duration) bool {
 	return !i.StartedAt.IsZero() && i.FinishedAt.Sub(i.StartedAt) > reset
 }

@@ -50,7 +50,7 @@ func (d *decision) restartAll() {
 }
 
 // restartAllRequested reports whether an exited container matches a RestartAllContainers rule and is due to restart.
-// If so, it sets Memory.RestartAll.
+// If so, it records in the pod's state that all containers are restarting.
 func (d *decision) restartAllRequested() bool {
 	for _, v := range d.withRole(Init, Sidecar, Main) {
 		if !v.exited() {
@@ -70,7 +70,7 @@ func (d *decision) restartAllRequested() bool {
 	return false
 }
 
-// removeAllInstances removes the exited instances of all containers. It reports whether any is left.
+// removeAllInstances requests the removal of the pod's non-ephemeral containers. It reports whether any still exist.
 func (d *decision) removeAllInstances() bool {
 	left := false
 	for _, inst := range d.in.Observed.Instances {

@@ -16,8 +16,9 @@ const (
 
 const sourceAPI = "api"
 
-// FromAPI returns a shallow copy of an API object with the node's annotations set. Any user can
-// write these annotations, so a pod from the API must pass through FromAPI before anything reads them.
+// FromAPI returns a shallow copy of an API pod with the config.source and config.seen annotations
+// overwritten. Users can forge these annotations, so every API pod must pass through FromAPI before
+// anything reads them.
 func FromAPI(object *v1.Pod, seen string) *v1.Pod {
 	pod := *object
 	pod.Annotations = make(map[string]string, len(object.Annotations)+2)
@@ -33,9 +34,9 @@ func IsStatic(pod *v1.Pod) bool {
 	return source != "" && source != sourceAPI
 }
 
-// Mirrors reports whether mirror can show the status of a static pod with the same namespace and name.
-// The mirror pod must match this version of the manifest, and must not have a terminal phase unless
-// the static pod has one, because a terminal phase cannot be changed.
+// Mirrors reports whether a mirror pod is valid for the static pod with the given UID and the same name. It
+// must match this version of the manifest. It may be Succeeded or Failed only if the static pod has
+// terminated too, because a pod cannot leave those phases.
 func Mirrors(mirror *v1.Pod, static types.UID, terminal bool) bool {
 	phase := mirror.Status.Phase
 	return mirror.Annotations[AnnotationMirror] == string(static) && mirror.DeletionTimestamp == nil &&

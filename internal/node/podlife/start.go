@@ -16,7 +16,7 @@ func (d *decision) startContainer(v *containerState, why string) {
 		return
 	}
 	if v.inRuntime && v.inst.State == InstanceCreated && v.mem.StartFailure == nil && d.inCurrentSandbox(v) {
-		// The agent exited between create and start: use the created instance.
+		// The agent exited after creating the container but before starting it, so start the existing container.
 		if d.podReady(v.spec.Name) {
 			d.requestStart(v, v.inst.Attempt, v.inst.ID, "it was created but not started")
 		}
@@ -37,8 +37,8 @@ func (d *decision) startContainer(v *containerState, why string) {
 	d.requestStart(v, attempt, "", why)
 }
 
-// requestStart requests a container start. If id is set, that existing instance is started; otherwise a new
-// instance is created.
+// requestStart requests a container start. If id is set, that existing container is started;
+// otherwise a new one is created.
 func (d *decision) requestStart(v *containerState, attempt int, id, why string) {
 	before := len(d.out.Actions)
 	d.request(Action{

@@ -22,7 +22,7 @@ func (d *decision) stopContainers() {
 			d.requestKill(v, killPermanently(v, why, s.Deadline))
 			d.continueKill(v, true)
 		}
-		// Sidecars don't wait for ephemeral containers, which do not depend on them.
+		// Sidecars stop after the other containers, but need not wait for ephemeral containers.
 		if v.role != Ephemeral && (v.alive() || d.inProgress(StartContainer, v.spec.Name)) {
 			turn = false
 		}
@@ -39,7 +39,8 @@ func (d *decision) stopContainers() {
 		}
 	}
 	d.stopUntrackedInstances(s.Deadline, why)
-	// Report a terminal phase only after the claims are unprepared, because the control plane then reallocates the devices.
+	// Wait until the ResourceClaims are unprepared before reporting a terminal phase, because that phase lets the control
+	// plane give the devices to other pods.
 	if d.allStopped() && d.in.Observed.Claims == Absent && d.mem.Terminal == nil {
 		d.mem.Terminal = d.terminalStatus()
 		if d.mem.Terminal != nil {
@@ -48,7 +49,7 @@ func (d *decision) stopContainers() {
 	}
 }
 
-// killPermanently returns a kill request for an instance that is not replaced.
+// killPermanently returns a request to stop a container without forcing a restart.
 func killPermanently(v *containerState, why string, deadline time.Time) killRequest {
 	return killRequest{message: stoppingMessage(v), why: why, deadline: deadline}
 }

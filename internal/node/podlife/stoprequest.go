@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/saturate"
 )
 
-// minPodGrace is the shortest grace period of a stopping pod. As in the kubelet, preStop hooks start even if the
-// grace period is 0.
+// minPodGrace is the lower bound on a stopping pod's grace period. It lets preStop hooks start even if the
+// requested grace period is 0, as in the kubelet.
 const minPodGrace = time.Second
 
 // applyStopRequest records a request to stop the pod. A stop is never revoked: later requests can only shorten the
@@ -32,7 +32,7 @@ func (d *decision) applyStopRequest() {
 }
 
 // applyTerminalPhase stops a pod whose phase in the API is already Succeeded or Failed. Either a controller set
-// that phase, or the agent reported it and then lost its journal entry. Static pods are exempt, because the API
+// that phase, or the agent reported it and then lost its saved state. Static pods are exempt, because the API
 // holds only their mirror pods.
 func (d *decision) applyTerminalPhase() {
 	st := d.in.Pod.Status

@@ -43,7 +43,7 @@ type Config struct {
 	Log     *slog.Logger // default slog.Default
 }
 
-// Server serves the API.
+// Server serves the kubelet's pod resources gRPC API.
 type Server struct {
 	pb.UnimplementedPodResourcesListerServer
 	cfg     Config

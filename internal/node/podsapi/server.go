@@ -49,7 +49,7 @@ type Config struct {
 	Log     *slog.Logger // default slog.Default
 }
 
-// Server serves the API.
+// Server serves the kubelet's pods gRPC API.
 type Server struct {
 	pb.UnimplementedPodsServer
 	cfg Config

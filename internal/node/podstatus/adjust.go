@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/node/podlife"
 )
 
-// holdRestarts keeps the previous Waiting status of a restarting container until the new instance has started or failed.
-// Upstream reports nothing in between, and clients take a higher restart count to mean that the restart has happened.
+// holdRestarts keeps the previous Waiting status of a restarting container until it has started or failed to start. Like
+// the kubelet, it does not raise the restart count earlier, because clients would take the restart as complete.
 func holdRestarts(in Input, statuses, previous []v1.ContainerStatus) {
 	for i, s := range statuses {
 		at := slices.IndexFunc(previous, func(p v1.ContainerStatus) bool { return p.Name == s.Name })
@@ -23,8 +23,8 @@ func holdRestarts(in Input, statuses, previous []v1.ContainerStatus) {
 	}
 }
 
-// noteRemovedInit sets the kubelet's message on each completed init container of a static pod if the runtime
-// has removed that container.
+// noteRemovedInit applies to static pods only. For each completed init container that the runtime has removed, it sets
+// the kubelet's "Unable to get init container status" message.
 func noteRemovedInit(in Input, statuses []v1.ContainerStatus) {
 	if !podlife.IsStatic(in.Pod) || !in.Observed.Known || in.Memory.Stop != nil {
 		return

@@ -78,7 +78,9 @@ func readyToStartContainers(in Input) v1.PodCondition {
 	switch sandboxes := in.Observed.Sandboxes; {
 	case len(sandboxes) == 0:
 		c.Message = "no pod sandbox exists"
-	case !anyReady(sandboxes), in.Memory.Terminal != nil: // a terminal pod may be deleted before its sandbox is seen to stop
+	// Treat a terminated pod's sandbox as not ready right away: the pod may be deleted before the
+	// sandbox is seen to stop.
+	case !anyReady(sandboxes), in.Memory.Terminal != nil:
 		c.Message = "pod sandbox is not ready"
 	default:
 		return v1.PodCondition{Type: c.Type, Status: v1.ConditionTrue}
@@ -120,8 +122,8 @@ func initialized(in Input, s *v1.PodStatus) v1.PodCondition {
 	return c
 }
 
-// wasInitialized reports whether the pod was initialized before: a restart of all containers in
-// place does not reset the condition.
+// wasInitialized reports whether the pod's previous status had Initialized=True. That condition stays true
+// when RestartAllContainers reruns the init containers.
 func wasInitialized(in Input) bool {
 	for _, c := range in.Previous.Conditions {
 		if c.Type == v1.PodInitialized && c.Status == v1.ConditionTrue {

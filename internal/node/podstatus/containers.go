@@ -86,8 +86,8 @@ func status(in Input, c *v1.Container, previous []v1.ContainerStatus) v1.Contain
 	return s
 }
 
-// inFirstPostStart reports whether the postStart hook of a container's first instance has not returned yet. As in the
-// kubelet, the status does not show the instance until then.
+// inFirstPostStart reports whether a container is on its first run and its postStart hook has not returned yet. As in the
+// kubelet, the status shows such a container as not yet created.
 func inFirstPostStart(mem podlife.ContainerMemory, inst *podlife.Instance) bool {
 	return inst.Attempt == 0 && inst.State != podlife.InstanceExited && mem.Hook != nil && mem.Hook.Attempt == 0 && !mem.Hook.Done
 }
@@ -103,8 +103,8 @@ func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, i
 		}
 		s.State = v1.ContainerState{Running: &v1.ContainerStateRunning{StartedAt: apiTime(inst.StartedAt)}}
 	case podlife.InstanceExited:
-		// Report Waiting instead of Terminated if the agent restarts the container against its restart policy. The API server
-		// would reject the later transition out of Terminated.
+		// If the agent is restarting a container that its restart policy would not restart, report Waiting instead of
+		// Terminated. The API server does not let such a container leave the Terminated state.
 		replacedAgainstPolicy := inst.ID == mem.Replaced.ID && in.Memory.Stop == nil && !pods.ShouldRestart(c, in.Pod.Spec.RestartPolicy, inst.ExitCode)
 		if mem.Waiting != nil || replacedAgainstPolicy {
 			s.LastTerminationState.Terminated = terminated(in, inst)
@@ -114,7 +114,7 @@ func setContainerState(in Input, c *v1.Container, mem podlife.ContainerMemory, i
 	}
 }
 
-// instances returns a container's newest instance and its previous instance. The latter is nil unless it has exited.
+// instances returns the latest and the previous run of a container. The previous run is nil unless it has exited.
 func instances(in Input, name string) (newest, before *podlife.Instance) {
 	for i := range in.Observed.Instances {
 		inst := &in.Observed.Instances[i]
@@ -129,7 +129,7 @@ func instances(in Input, name string) (newest, before *podlife.Instance) {
 		}
 	}
 	if last := in.Memory.Containers[name].Last; last != nil && (newest == nil || last.Attempt > newest.Attempt) {
-		newest, before = last, newest // the runtime no longer has the newest instance
+		newest, before = last, newest // the runtime has removed the latest run, so use the saved copy
 	}
 	if before != nil && before.State != podlife.InstanceExited {
 		before = nil

@@ -48,8 +48,9 @@ func sizedPod(in Input) *v1.Pod {
 	return in.Memory.CgroupAllocation.ApplyTo(in.Pod)
 }
 
-// setFromCgroup sets the CPU request and the limits last applied to the pod's cgroup. The cgroup has no memory request. As in
-// the kubelet, each limit is the sum of the container limits, even if an unlimited container leaves the cgroup unlimited.
+// setFromCgroup sets r to the CPU request and the CPU and memory limits last applied to the pod's cgroup. It leaves the
+// memory request alone, since the cgroup has none. As in the kubelet, a reported limit is the sum of the container limits,
+// even if the cgroup is unlimited because some container has no limit.
 func setFromCgroup(in Input, r *v1.ResourceRequirements) {
 	sized := sizedPod(in)
 	if container.PodResources(sized).CpuShares > container.MinShares {
@@ -75,7 +76,7 @@ func withPodLimits(in Input, own *v1.ResourceRequirements) *v1.ResourceRequireme
 	}
 	inherit(r.Limits, v1.ResourceCPU)
 	inherit(r.Limits, v1.ResourceMemory)
-	inherit(r.Requests, v1.ResourceCPU) // without a request, the CPU weight follows the limit
+	inherit(r.Requests, v1.ResourceCPU) // a missing CPU request defaults to the pod's CPU limit
 	return r
 }
 

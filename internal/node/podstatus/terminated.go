@@ -8,8 +8,8 @@ import (
 	"github.com/proa-project/proa/internal/kube/pods"
 )
 
-// terminateAll sets a terminated state on every container of a terminal pod, as the API requires, including those
-// without an exit record. Containers that could not have started yet stay waiting.
+// terminateAll marks the containers of a Succeeded or Failed pod as Terminated, as the API requires, even if no exit was
+// observed. Containers that were still blocked by an earlier init container stay Waiting.
 func terminateAll(in Input, s *v1.PodStatus) {
 	if in.Memory.Terminal == nil {
 		return

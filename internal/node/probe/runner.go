@@ -124,7 +124,7 @@ func (r *Runner) startDue(slots chan struct{}, start func(*probeState)) time.Dur
 		select {
 		case slots <- struct{}{}:
 		default:
-			// All slots are in use; the end of an attempt wakes Run.
+			// The concurrency limit is reached. Sleep until a finishing probe wakes the loop.
 			return time.Hour
 		}
 		e := r.schedule.startDue(time.Now())

@@ -202,8 +202,8 @@ func (s *schedule) startDue(now time.Time) *probeState {
 	return e
 }
 
-// finish records an attempt and returns its Result and whether that Result must be reported. Attempts are identified
-// by their probeState, so that the result of a removed probe is dropped even if the container was added again.
+// finish records a probe attempt and returns its Result and whether that Result must be reported. If the probe was removed
+// during the attempt, the result is dropped, even if the same probe has since been added again.
 func (s *schedule) finish(e *probeState, a attemptResult, now time.Time) (Result, bool) {
 	attempt := a.verdict
 	if e.removed || !e.inFlight {

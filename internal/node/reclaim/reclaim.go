@@ -72,7 +72,8 @@ func (c Config) enforceAllocatable() {
 	if !c.Settings.EnforceAllocatable {
 		memory = 0
 	}
-	if err := c.Cgroups.LimitAll(milliCPU, memory); err != nil { // cgroup v1 rejects a limit below the usage
+	// Only warn on failure, because cgroup v1 rejects a memory limit below the current usage.
+	if err := c.Cgroups.LimitAll(milliCPU, memory); err != nil {
 		c.Log.Warn("Pods are not limited to the node's allocatable resources", "err", err)
 	}
 }
@@ -87,7 +88,8 @@ func (c Config) eviction(images *imagegc.Collector) evict.Config {
 		return evict.Observation{Capacity: limit, Available: limit - used}, ok
 	}
 	e.Reclaim = func(ctx context.Context) error {
-		containersErr := c.Agent.RemoveDeadContainers(ctx) // first, because dead containers keep their images in use
+		// Remove dead containers first, because they keep their images in use.
+		containersErr := c.Agent.RemoveDeadContainers(ctx)
 		_, err := images.RemoveUnused(ctx)
 		return errors.Join(containersErr, err)
 	}

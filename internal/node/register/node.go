@@ -209,7 +209,7 @@ func Merge(existing, desired *v1.Node, now time.Time) *v1.Node {
 	out.Labels = merged(out.Labels, desired.Labels)
 	out.Annotations = merged(out.Annotations, desired.Annotations)
 	if out.Spec.PodCIDR == "" && len(out.Spec.PodCIDRs) == 0 {
-		// The pod CIDR is immutable once set, and another writer may have set it first.
+		// Set the pod CIDR only if it is empty: it is immutable, and another writer may have set it first.
 		out.Spec.PodCIDR, out.Spec.PodCIDRs = desired.Spec.PodCIDR, desired.Spec.PodCIDRs
 	}
 	if out.Spec.ProviderID == "" {
@@ -241,7 +241,7 @@ func merged(base, top map[string]string) map[string]string {
 }
 
 // withExtended returns the desired resources, plus any other extended resources in the node's existing capacity.
-// Clients add extended resources to the capacity, and they are fully allocatable.
+// This preserves resources that clients have patched into the capacity; their whole amount is allocatable.
 func withExtended(desired, capacity v1.ResourceList) v1.ResourceList {
 	out := desired.DeepCopy()
 	for name, amount := range capacity {

@@ -29,13 +29,14 @@ func (f rejection) next(err error, now time.Time) rejection {
 	return rejection{err, now}
 }
 
-// etcdTimedOut reports whether etcd took too long, as on a slow disk or a busy host. Such updates are delayed, not
-// rejected.
+// etcdTimedOut reports whether err is an etcd timeout, as on a slow disk or a busy host. A timeout does not count
+// as a rejection of the status update.
 func etcdTimedOut(err error) bool {
 	return strings.Contains(err.Error(), "etcdserver: request timed out")
 }
 
-// lasting returns the error if it has persisted too long to be transient.
+// lasting returns an error if status updates have been rejected for at least
+// rejectionGracePeriod, and nil otherwise.
 func (f rejection) lasting(now time.Time) error {
 	if f.err == nil || now.Sub(f.since) < rejectionGracePeriod {
 		return nil

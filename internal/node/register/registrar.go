@@ -155,9 +155,9 @@ func (r *Registrar) Allocatable() v1.ResourceList {
 	return allocatableOf(capacityOf(r.state, r.machine), r.cfg.Reserve)
 }
 
-// PodsLimit returns the combined limit for all pods: capacity minus reserved resources. The eviction
-// threshold is not subtracted, so pods are evicted before they reach the limit. The memory limit is 0 if no
-// memory is reserved or if all of it is.
+// PodsLimit returns the combined limit for all pods: capacity minus reserved resources. The eviction threshold is not
+// subtracted, so pods are evicted before they reach the limit. The memory limit is 0 (unlimited) if either none or all
+// of the host's memory is reserved.
 func (r *Registrar) PodsLimit() (milliCPU, memory int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

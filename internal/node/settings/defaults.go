@@ -9,8 +9,8 @@ import (
 )
 
 // showDefaults sets the unset fields of c to the values in effect, so that a client can read c from /configz, edit it
-// and write it back. staticPodPath, port and maxPods stay unset, because their defaults depend on the host. The disk
-// percentages are shown without the evict.LargeDisk cap, which the format cannot express.
+// and write it back. staticPodPath, port and maxPods stay unset, because their defaults depend on the host. The
+// default disk percentages apply to at most 40 GiB, but KubeletConfiguration cannot express that cap.
 func (s *Settings) showDefaults(c *kubelet.KubeletConfiguration) {
 	duration := func(d *metav1.Duration, value time.Duration) { d.Duration = cmp.Or(d.Duration, value) }
 	duration(&c.FileCheckFrequency, 20*time.Second)

@@ -146,7 +146,7 @@ func (s *Settings) images(c *kubelet.KubeletConfiguration) (errs field.ErrorList
 		if *value < 0 || *value > 100 {
 			errs = append(errs, field.Invalid(field.NewPath(name), *value, "must be between 0 and 100"))
 		}
-		*to, s.Images.MaxCapacity = int(*value), 0 // an explicit percentage refers to the whole disk
+		*to, s.Images.MaxCapacity = int(*value), 0 // a user-set percentage applies to the whole disk, so drop the size cap
 	}
 	percent("imageGCHighThresholdPercent", c.ImageGCHighThresholdPercent, &s.Images.HighPercent)
 	percent("imageGCLowThresholdPercent", c.ImageGCLowThresholdPercent, &s.Images.LowPercent)

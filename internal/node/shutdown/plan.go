@@ -20,8 +20,8 @@ type Step struct {
 	Grace    time.Duration
 }
 
-// Steps converts shutdownGracePeriod (total) and shutdownGracePeriodCriticalPods (forCritical, included in total) to
-// shutdown steps. It returns nil if total is zero.
+// Steps splits shutdownGracePeriod into one step for regular pods and one, of length forCritical, for critical pods.
+// It returns nil if the total grace period is zero.
 func Steps(total, forCritical time.Duration) ([]Step, field.ErrorList) {
 	var errs field.ErrorList
 	checkSeconds := func(name string, d time.Duration) {

@@ -80,8 +80,8 @@ func (f *directory) watch(watcher *fsnotify.Watcher) {
 	}
 }
 
-// settle debounces file events: it returns once no event has arrived for settleTime. It returns false if ctx is canceled. As in
-// the kubelet, removing a manifest stops its pods even if the file comes back immediately.
+// settle debounces file events: it returns once no event has arrived for settleTime, or returns false if ctx is canceled.
+// Removals are not debounced: as in the kubelet, the manifest's pods stop even if the file reappears immediately.
 func (f *directory) settle(ctx context.Context, watcher *fsnotify.Watcher, event fsnotify.Event, set func([]*v1.Pod)) bool {
 	for {
 		// Ignore removals of f.path itself: a directly watched manifest file also gets a Remove event when it is replaced atomically.

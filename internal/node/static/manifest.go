@@ -171,8 +171,8 @@ func contentUID(pod *v1.Pod, from origin, node string) (types.UID, error) {
 	return types.UID(hex.EncodeToString(hash.Sum(nil)[:16])), nil
 }
 
-// tolerateNoExecute adds a toleration for all NoExecute taints: a static pod can't run on another
-// node.
+// tolerateNoExecute adds a toleration for all NoExecute taints, because an evicted static pod cannot
+// move to another node.
 func tolerateNoExecute(pod *v1.Pod) {
 	want := v1.Toleration{Operator: v1.TolerationOpExists, Effect: v1.TaintEffectNoExecute}
 	for i := range pod.Spec.Tolerations {

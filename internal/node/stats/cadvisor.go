@@ -50,7 +50,8 @@ func (p *Provider) containerMetrics(ctx context.Context) *runtimeMetrics {
 	return out
 }
 
-// cadvisorMetrics adds the runtime's container metrics or, if there are none, those of the summary.
+// cadvisorMetrics adds the samples for /metrics/cadvisor. Container metrics come from the runtime if it
+// reports any, and otherwise from the stats summary.
 func cadvisorMetrics(s *samples, summary *statsapi.Summary, runtime *runtimeMetrics) {
 	usageSamples(s, labels{"id": "/", "container": "", "pod": "", "namespace": ""}, summary.Node.CPU, summary.Node.Memory)
 	cpus := map[string]*statsapi.CPUStats{}
@@ -83,7 +84,8 @@ func containerKey(namespace, pod, container string) string {
 	return namespace + "/" + pod + "/" + container
 }
 
-// add converts runtime metrics to samples. CPU usage is taken from cpus, which has sub-second precision.
+// add converts CRI metrics to Prometheus samples. CPU usage comes from the cpus map instead, because CRI
+// metrics have only whole seconds.
 func (r *runtimeMetrics) add(s *samples, metrics []*runtimeapi.Metric, cpus map[string]*statsapi.CPUStats) {
 	for _, m := range metrics {
 		d := r.descriptors[m.GetName()]

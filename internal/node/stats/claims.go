@@ -18,8 +18,9 @@ import (
 // claimTimeout is how long a summary waits for the statistics of a claim's volume.
 const claimTimeout = 100 * time.Millisecond
 
-// claimSampler samples the file systems and block devices of claims. A volume whose server is unresponsive blocks
-// system calls on it, so at most one goroutine queries at a time, and callers get the last known statistics.
+// claimSampler collects usage statistics for PersistentVolumeClaim volumes. A system call on a volume hangs if
+// its storage server is down, so each volume is queried by at most one background goroutine, and callers that
+// time out get the last known statistics.
 type claimSampler struct {
 	mu      sync.Mutex
 	volumes map[string]*claimVolume // by path

@@ -22,7 +22,7 @@ var mountedFiles = []string{"etc-hosts", "containers"}
 func MeasurePod(podsDir, logsDir string, pod *v1.Pod) PodDisk {
 	podDir := filepath.Join(podsDir, string(pod.UID))
 	out := PodDisk{Volumes: map[string]Usage{}, Logs: map[string]Usage{}}
-	plugins, _ := os.ReadDir(filepath.Join(podDir, "volumes")) // the pod may have no volumes
+	plugins, _ := os.ReadDir(filepath.Join(podDir, "volumes")) // ignore the error: the pod may have no volumes
 	for _, plugin := range plugins {
 		measureEach(filepath.Join(podDir, "volumes", plugin.Name()), out.Volumes)
 	}
@@ -35,7 +35,7 @@ func MeasurePod(podsDir, logsDir string, pod *v1.Pod) PodDisk {
 
 // measureEach stores the usage of each entry of dir under the entry's name.
 func measureEach(dir string, into map[string]Usage) {
-	entries, _ := os.ReadDir(dir) // the pod may not have started yet, or be gone
+	entries, _ := os.ReadDir(dir) // ignore the error: the pod may not have started yet, or be gone
 	for _, entry := range entries {
 		into[entry.Name()] = measure(filepath.Join(dir, entry.Name()))
 	}

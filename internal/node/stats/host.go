@@ -33,7 +33,7 @@ type Host struct {
 	Processes  int64
 	// Pressure stall information; zero if the kernel has none.
 	CPUPressure, MemoryPressure, IOPressure statsapi.PSIStats
-	// System holds the system containers by name.
+	// System holds the usage of the system cgroups (kubelet, runtime, pods, misc), by name.
 	System map[string]*runtimeapi.ContainerStats
 }
 

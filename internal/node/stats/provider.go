@@ -19,7 +19,8 @@ import (
 const (
 	// minRateInterval is the minimum time between two samples used to compute a CPU usage rate.
 	minRateInterval = 5 * time.Second
-	// A pod's disk usage is cached for diskShare times the duration of the directory walk, clamped to [diskLeast, diskMost].
+	// A pod's disk usage is cached for 20 times as long as it took to measure, but for at least 5 seconds
+	// and at most a minute.
 	diskShare           = 20
 	diskLeast, diskMost = 5 * time.Second, time.Minute
 )
@@ -68,7 +69,7 @@ type Provider struct {
 	started time.Time
 
 	mu           sync.Mutex
-	host, system window // the system window holds only samples that include system containers
+	host, system window // recent samples for the CPU rates of the host and of the system cgroups
 
 	measuring sync.Mutex // held while directories are walked
 	disks     map[string]measuredPod
@@ -146,8 +147,8 @@ func (p *Provider) addFileSystems(in *Input) error {
 	return nil
 }
 
-// sample samples the host and also returns an earlier sample that is old enough for a rate. The first sample always
-// includes the system containers, so that the first summary has their rates.
+// sample returns the host's current usage and an earlier sample from which to compute CPU rates. It reads the system cgroups
+// if requested, and always on the first call, so that the first stats summary has a baseline for them.
 func (p *Provider) sample(system bool) (now, before Host, err error) {
 	now, err = ReadHost(p.cfg.Root, time.Now())
 	if err != nil {

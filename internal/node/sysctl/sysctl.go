@@ -87,8 +87,8 @@ func (a Allowed) allows(name string) bool {
 	return false
 }
 
-// Normalize returns the name with dots as separators. In the form with slashes, "net/ipv4/conf/eth0.100/x", dots are
-// part of an interface name.
+// Normalize converts a slash-separated sysctl name to the dotted form. Dots in such a name are part of an interface
+// name and become slashes: "net/ipv4/conf/eth0.100/x" turns into "net.ipv4.conf.eth0/100.x".
 func Normalize(name string) string {
 	first := strings.IndexAny(name, "./")
 	if first < 0 || name[first] == '.' {

@@ -41,8 +41,8 @@ func (m *Manager) claimedVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume
 	return volume, checkMode(pod, vol.Name, volume)
 }
 
-// boundVolume reads directly from the API server: a claim's binding never changes, so there is nothing to watch, and a
-// node may not list claims.
+// boundVolume returns the PersistentVolume bound to the named claim. It uses direct reads instead of a watch, because a
+// binding never changes and nodes are not authorized to list claims.
 func (m *Manager) boundVolume(ctx context.Context, pod *v1.Pod, vol *v1.Volume, name string) (*v1.PersistentVolume, error) {
 	claim, err := m.cfg.Client.CoreV1().PersistentVolumeClaims(pod.Namespace).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {

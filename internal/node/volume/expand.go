@@ -42,7 +42,7 @@ func (m *Manager) expandVolumes(ctx context.Context) {
 
 // expand starts expanding the pod's volumes in the background. The caller holds the state's lock.
 func (m *Manager) expand(ctx context.Context, state *podState) {
-	pod := state.pod // the tasks run without the lock
+	pod := state.pod // copy the pointer, since the goroutines below run without the lock
 	for _, v := range state.volumes {
 		kind, is := v.kind.(expandable)
 		if !is || m.cfg.Now().Unix() < v.rejected.Load()+int64(expandAgain.Seconds()) {

@@ -16,7 +16,7 @@ type inputs struct {
 	objects      map[Ref]readObjects
 	tokens       map[projection]issuedToken
 	certificates map[projection]issuedCertificate
-	// stale joins the errors of the volumes that could not be updated from these inputs and keep their old contents.
+	// stale holds the joined errors of volumes that failed to update and therefore kept their old contents.
 	stale error
 }
 

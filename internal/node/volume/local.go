@@ -42,7 +42,7 @@ func (l local) hostPath(v *podVolume) (string, error) {
 }
 
 // mountPoint returns where a device's file system is mounted for a pod. It is a subdirectory, because a mount on v.dir
-// would hide the mode bit that onFirstMount checks.
+// would hide v.dir's sticky bit, which marks that fsGroup has yet to be applied.
 func (local) mountPoint(v *podVolume) string { return filepath.Join(v.dir, "mount") }
 
 // setUp checks the directory or device, and mounts a device with a file system. It applies fsGroup when the pod first
@@ -96,8 +96,8 @@ func (l local) mountDevice(v *podVolume, target string) error {
 	return mounter.FormatAndMount(l.path, target, l.fsType, v.persistent.Spec.MountOptions)
 }
 
-// expander returns a function that expands the file system on a device that has grown. Directories and raw devices need
-// no resizing, but their claims also wait for node expansion.
+// expander returns a function that expands the file system on a device that has grown. Directories and raw devices need no
+// resizing, so for them the function only marks the claim's expansion as complete.
 func (l local) expander(m *Manager, v *podVolume) func(context.Context) error {
 	if m.cfg.Claims == nil || v.readOnly || localpath.Directory(v.persistent, m.cfg.Storage) != "" {
 		return nil

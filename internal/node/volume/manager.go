@@ -90,8 +90,8 @@ type podState struct {
 	volumes map[string]*podVolume
 	// republishing is the most recent CSI republish task for the pod, or nil.
 	republishing *republishTask
-	// ready is set once Setup has succeeded. gone is set once TearDown has begun; a caller that waited for the lock
-	// must then start over.
+	// The ready flag is set once Setup has succeeded. The gone flag is set once TearDown has begun; a caller that
+	// finds it set after acquiring the lock must look up the pod's state again.
 	ready bool
 	gone  bool
 }

@@ -57,8 +57,8 @@ func (o *objects) acquire(ref Ref) {
 // delay, consecutive pods would each restart the same watch.
 const linger = 30 * time.Second
 
-// release decrements the reference count of ref. The last release stops the watch: immediately, or after linger for a
-// ConfigMap.
+// release decrements the reference count of ref. The last release stops the watch, after a delay in the
+// case of a ConfigMap.
 func (o *objects) release(ref Ref) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -282,7 +282,7 @@ func (s *objectStore) put(obj any) error {
 		return nil
 	}
 	s.mu.Lock()
-	// An object that was read from the API server may be newer than the watch event.
+	// Ignore the watch event if a direct read from the API server has already cached a newer version.
 	stale := s.items[nameOf(object)] != nil && newer(s.items[nameOf(object)], object)
 	if !stale {
 		s.items[nameOf(object)] = object

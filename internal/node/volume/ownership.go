@@ -43,7 +43,8 @@ func setGroup(root string, group *int64, readOnly bool, policy *v1.PodFSGroupCha
 	if readOnly {
 		bits = groupRead
 	}
-	// Walk visits the root last, so after a crash OnRootMismatch sees a mismatch and repeats the walk.
+	// Walk changes the root directory last. After a crash midway, the root therefore still has its old group, and
+	// the OnRootMismatch policy does not skip the retry.
 	return tree.Walk(context.Background(), root, func(e tree.Entry) error {
 		handle, err := e.Handle()
 		if err != nil {
@@ -77,16 +78,17 @@ func giveToGroup(handle *os.File, group int, bits fs.FileMode) error {
 	return nil
 }
 
-// For a volume that outlives its pods, fsGroup is applied once, when the pod first mounts it. After that the pod
-// controls ownership and modes, across agent restarts, label changes and reboots. The sticky bit on the volume's
-// directory under the pod directory means that fsGroup has not been applied yet. Directories created by earlier
-// versions lack the bit, and their pods have already run.
+// On a volume that outlives its pods, fsGroup is applied only when the pod first mounts it, so the pod's own
+// ownership and mode changes survive agent restarts, label changes and reboots. A sticky bit on the pod's directory
+// for the volume means that fsGroup is still to be applied. Directories from earlier proa versions lack the bit,
+// which is correct because their pods have already run.
 const (
 	volumeDirMode     = 0o750
 	firstMountPending = fs.ModeSticky
 )
 
-// makeVolumeDir creates a volume's directory under the pod directory, if missing, and marks it for onFirstMount.
+// makeVolumeDir creates the pod's directory for a volume, if missing, with the sticky bit set to mark that fsGroup
+// has yet to be applied.
 func makeVolumeDir(dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), volumeDirMode); err != nil {
 		return err
@@ -100,7 +102,8 @@ func makeVolumeDir(dir string) error {
 // markFirstMount marks dir so that the next onFirstMount call applies fsGroup again.
 func markFirstMount(dir string) error { return os.Chmod(dir, volumeDirMode|firstMountPending) }
 
-// onFirstMount calls apply if no earlier call for the same directory has succeeded.
+// onFirstMount runs the callback unless it has already succeeded for dir. It records success by
+// clearing dir's sticky bit.
 func onFirstMount(dir string, apply func() error) error {
 	info, err := os.Stat(dir)
 	if err != nil || info.Mode()&firstMountPending == 0 {

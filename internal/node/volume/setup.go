@@ -29,8 +29,8 @@ func (m *Manager) setUpAll(ctx context.Context, state *podState, in *inputs, vol
 	return errors.Join(errs...)
 }
 
-// setUpVolume prepares a volume for the pod's containers, or updates its contents. A volume without API contents is
-// left alone once it is ready: neither its claim nor its files are rechecked when the pod's labels change.
+// setUpVolume prepares a volume for the pod's containers, or updates its contents. Only ConfigMap, Secret, downward
+// API and projected volumes are updated; other volumes and their claims are not rechecked once they are ready.
 func (m *Manager) setUpVolume(ctx context.Context, state *podState, in *inputs, vol *v1.Volume) error {
 	v := state.volumes[vol.Name]
 	if v == nil {

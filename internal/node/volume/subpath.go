@@ -23,7 +23,7 @@ func openSubPath(volume, subPath string) (*os.File, error) {
 	if filepath.IsAbs(subPath) {
 		return nil, fmt.Errorf("error SubPath `%s` must not be an absolute path", subPath)
 	}
-	if len(subPath) > maxPathLength { // resolveWithin takes quadratic time
+	if len(subPath) > maxPathLength { // limit the length, because resolving the path takes quadratic time
 		return nil, fmt.Errorf("SubPath must not be longer than %d bytes", maxPathLength)
 	}
 	for part := range strings.SplitSeq(subPath, "/") {
@@ -164,9 +164,9 @@ func bindAsPeer(source *os.File, target string, recursive bool) error {
 	return unix.Mount(fdPath(source), target, "", flags, "")
 }
 
-// bindAsSlave creates a bind mount that receives the source's mounts and propagates nothing back. The mount is made a slave
-// before it is attached, because attaching propagates a copy to /var/lib/kubelet. Kernels before 5.12 lack mount_setattr and fall
-// back to bindAsPeer.
+// bindAsSlave creates a bind mount that receives the source's mounts and propagates nothing back. Attaching the mount also
+// creates a copy below /var/lib/kubelet, so MS_SLAVE is set beforehand to cover that copy too. On kernels before 5.12, which lack
+// mount_setattr, it falls back to a plain bind mount.
 func bindAsSlave(source *os.File, target string, recursive bool) error {
 	flags := uint(unix.AT_EMPTY_PATH)
 	if recursive {

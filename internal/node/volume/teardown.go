@@ -25,8 +25,8 @@ func removeVolumes(podDir string) error {
 		return err
 	}
 	for _, v := range volumes {
-		// Ignore errors: most volumes are not mounts, and unmountBelow detaches busy ones later. Using MNT_DETACH here
-		// would propagate the unmounts of submounts.
+		// Ignore errors: most volumes are not mounts, and unmountBelow detaches busy ones later. Avoid MNT_DETACH
+		// here: it also unmounts submounts, which would propagate to the host's original mounts.
 		_ = unix.Unmount(v, unix.UMOUNT_NOFOLLOW)
 	}
 	remove := func() error {

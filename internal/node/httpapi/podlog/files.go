@@ -70,13 +70,13 @@ type logFile struct {
 	compressed bool
 }
 
-// openFile opens a regular file in the directory of a log. Log collectors mount that directory, and must not be able to expose a
-// host file through a symlink.
+// openFile opens a regular file without following symlinks out of its directory. Log collector pods mount that directory, and
+// could otherwise plant a symlink to read a host file.
 func openFile(name string) (*os.File, error) {
 	return safeopen.Regular(filepath.Dir(name), filepath.Base(name))
 }
 
-// openLog opens a file of a log, or its compressed copy if it was compressed since it was listed.
+// openLog opens the named log file. If the file is missing, it tries name.gz, in case the file was just compressed.
 func openLog(name string) (*logFile, error) {
 	file, err := openFile(name)
 	if errors.Is(err, fs.ErrNotExist) && !strings.HasSuffix(name, ".gz") {
@@ -143,7 +143,7 @@ func (l *logFile) close() {
 }
 
 // next returns the next complete line without its newline, valid until the next call, or io.EOF. After io.EOF it may be called
-// againto read newly appended data.
+// again to read newly appended data.
 func (l *logFile) next() ([]byte, error) {
 	l.resume()
 	for {
@@ -174,7 +174,8 @@ func (l *logFile) next() ([]byte, error) {
 type fileList struct {
 	rotated []string
 	current *logFile // nil if there is no current file
-	// lastSegment is the size of a file's last segment in bytes; segment sizes double toward the start of the file.
+	// lastSegment is the size in bytes of the chunk at the end of a file, which is scanned first. Each earlier chunk is twice as
+	// large as the one after it.
 	lastSegment int64
 }
 
@@ -188,7 +189,7 @@ func openFileList(path string, lastSegment int64) (fileList, error) {
 		return p, err
 	}
 	if last := len(p.rotated) - 1; p.current == nil && last >= 0 && !strings.HasSuffix(p.rotated[last], ".gz") {
-		// During a rotation, the runtime keeps writing to the renamed file.
+		// A rotation is in progress and the runtime still writes to the renamed file, so treat that file as the current one.
 		if p.current, err = openLog(p.rotated[last]); err != nil {
 			return p, err
 		}

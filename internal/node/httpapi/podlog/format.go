@@ -23,7 +23,7 @@ type Options struct {
 	// NoStdout and NoStderr leave a stream out.
 	NoStdout, NoStderr bool
 
-	lastSegment int64 // see fileList.lastSegment; 0 is the default
+	lastSegment int64 // size of the first chunk scanned from a file's end; 0 selects the default
 }
 
 func (o *Options) wants(e *Entry) bool {
@@ -39,7 +39,7 @@ const stampLayout = "2006-01-02T15:04:05.000000000Z07:00"
 // errLimit stops reading when Options.Limit bytes have been written.
 var errLimit = errors.New("byte limit reached")
 
-// writers pools the buffers of idle formatters.
+// writers pools output buffers, so that idle log streams do not each hold one.
 var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 32<<10) }}
 
 // formatter turns entries into output. A timestamp is written only at the start of a line, not before its

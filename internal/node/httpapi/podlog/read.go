@@ -39,7 +39,8 @@ type reader struct {
 	current *logFile
 	// rotatedDone holds the timestamps (see stampOf) of the rotated files that were already read or skipped.
 	rotatedDone map[string]bool
-	// started is true if the file that was opened last is not in rotatedDone yet.
+	// started is true if a file has been opened but is not yet in rotatedDone. After a rotation, that file must not be read
+	// again under its new name.
 	started bool
 }
 
@@ -152,8 +153,8 @@ func (r *reader) follow(ctx context.Context, ended <-chan struct{}) error {
 	}
 }
 
-// catchUp reads to the end of the log, across rotations. If path now names a different file, it first finishes the old
-// file, then any files rotated after it, which exist if the client was slow.
+// catchUp reads to the end of the log, across rotations. If the open file was rotated, catchUp finishes it and then reads the
+// newer files in order. There can be several if the client is slow.
 func (r *reader) catchUp(ctx context.Context) error {
 	for {
 		now, err := os.Stat(r.path)

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// defaultLastSegment is small, so that finding the last lines of a large log reads little more than those lines.
+// defaultLastSegment is the number of bytes at the end of a log file that are scanned first. It is small, so that tailing a large
+// log reads little more than the requested lines.
 const defaultLastSegment = 256 << 10
 
 // segment is a byte range of a log file that starts at a line boundary.
@@ -105,7 +106,8 @@ type startPoint struct {
 // streamDelay is the maximum time by which stdout and stderr entries can be out of order in a log.
 const streamDelay = 10 * time.Second
 
-// findSince returns a position that skips only entries older than the given time. Some entries after that position may be older too.
+// findSince returns a position from which to read all entries at or after the given time. The position is approximate, so the
+// caller must still filter out older entries.
 func findSince(p *fileList, since time.Time) (startPoint, error) {
 	segments, err := p.segments()
 	if err != nil {

@@ -15,9 +15,9 @@ type lineStart struct {
 	skip    int64 // number of entries in the segment before this line
 }
 
-// findTail returns where the last n lines of the streams in opts begin. It scans segments from newest to oldest until it has
-// found n lines. A line may begin in one segment and end in the next: whether the first entry of a stream in a segment begins a
-// line is known only when the segment before it has been scanned.
+// findTail returns the position of the last n lines of the streams selected in opts. It scans the log backward, one segment
+// (byte range) at a time. A long line can span segments, so a stream's first entry in a segment counts as a line start only
+// after the preceding segment has been scanned.
 func findTail(p *fileList, opts *Options, n int64) (startPoint, error) {
 	segments, err := p.segments()
 	if err != nil {
@@ -27,7 +27,7 @@ func findTail(p *fileList, opts *Options, n int64) (startPoint, error) {
 		s := segments[found.segment]
 		return startPoint{file: s.file, offset: s.from, skip: found.skip}
 	}
-	var scans []segmentScan // scans of segment i and later ones
+	var scans []segmentScan // results for the segments scanned so far, oldest first
 	for i := len(segments) - 1; i >= 0; i-- {
 		s, err := scanSegment(p, segments[i], opts, n)
 		if err != nil {
@@ -45,8 +45,8 @@ func findTail(p *fileList, opts *Options, n int64) (startPoint, error) {
 	return startPoint{}, nil
 }
 
-// lineStarts returns the line starts in the scanned segments; offset is the segment index of scans[0]. Entries in
-// starts[:certain] are unconfirmed: they may continue a line from an older, unscanned segment.
+// lineStarts returns the line starts in the scanned segments; offset is the segment index of scans[0]. The second result is the
+// index from which all starts are confirmed. Earlier ones may continue a line from an unscanned segment.
 func lineStarts(scans []segmentScan, offset int) (starts []lineStart, certain int64) {
 	partial, known := [2]bool{}, [2]bool{offset == 0, offset == 0}
 	for j := range scans {
@@ -116,7 +116,8 @@ func (s *segmentScan) add(e *Entry, n int64) {
 		s.starts = append(s.starts, s.entries)
 	}
 	s.partial[stream] = e.Partial
-	// Keep two extra starts, because the first start of each stream may turn out to be a continuation.
+	// To bound memory, keep only the last n line starts plus two spares. The spares are needed because the first entry of
+	// stdout and of stderr may turn out to continue an earlier line.
 	if keep := n + 2; int64(len(s.starts)) > 2*keep+1024 {
 		s.starts = slices.Clone(s.starts[int64(len(s.starts))-keep:])
 	}
