@@ -1,5 +1,5 @@
-// Package builtin assembles the built-in container runtime from the keeper, the image store and the CRI service, and
-// manages their lifetimes.
+// Package builtin assembles the built-in container runtime from the keeper (container supervisor), the image store and
+// the CRI service, and manages their lifetimes.
 package builtin
 
 import (
@@ -27,7 +27,7 @@ type Config struct {
 	Layout       layout.Layout
 	Images       images.Config
 	RuntimesFile string // path of the file that defines the runtime handlers
-	// Binaries returns the directory of the keeper and pause binaries.
+	// Binaries returns the directory of the proa-keeper and pause binaries.
 	Binaries func(layout.Layout) (string, error)
 	Progress func(stage string)
 	Log      *slog.Logger
@@ -44,7 +44,8 @@ type Runtime struct {
 	service   atomic.Pointer[cri.Service]
 }
 
-// Open concurrently starts the keeper and opens the image store. The caller must call Close even if Open fails.
+// Open concurrently starts the keeper (container supervisor) and opens the image store. The caller must call Close even
+// if Open fails.
 func (r *Runtime) Open(ctx context.Context, c Config) error {
 	r.cfg = c
 	var g errgroup.Group
@@ -91,8 +92,8 @@ type Network interface {
 	Recover(context.Context)
 }
 
-// Serve creates the CRI service, serves it and the image store on their sockets, and returns the CRI image service.
-// It calls listening, which may be nil, when clients can connect.
+// Serve creates the CRI service, serves it and the image store on their sockets, and returns the CRI image service. The
+// optional listening callback runs once clients can connect.
 func (r *Runtime) Serve(ctx context.Context, components *errgroup.Group, network Network, listening func()) (*images.CRIServer, error) {
 	handlers, err := config.RuntimeHandlers(r.cfg.RuntimesFile)
 	if err != nil {
@@ -119,7 +120,7 @@ func (r *Runtime) Serve(ctx context.Context, components *errgroup.Group, network
 	return store, nil
 }
 
-// SuperviseKeeper restarts the keeper whenever it exits, until ctx is cancelled.
+// SuperviseKeeper restarts the keeper (container supervisor) whenever it exits, until ctx is cancelled.
 func (r *Runtime) SuperviseKeeper(ctx context.Context) error {
 	dir, err := r.cfg.Binaries(r.cfg.Layout)
 	if err != nil {
@@ -129,10 +130,10 @@ func (r *Runtime) SuperviseKeeper(ctx context.Context) error {
 	return nil
 }
 
-// keeperShutdownTimeout bounds the wait for the keeper to stop the remaining containers.
+// keeperShutdownTimeout bounds the wait for the keeper (container supervisor) to stop the remaining containers.
 const keeperShutdownTimeout = 10 * time.Second
 
-// Shutdown stops the keeper and all containers.
+// Shutdown stops the keeper (container supervisor) and all containers.
 func (r *Runtime) Shutdown(ctx context.Context) error {
 	if r.keeper == nil {
 		return nil
@@ -142,7 +143,7 @@ func (r *Runtime) Shutdown(ctx context.Context) error {
 	return r.keeper.Shutdown(ctx, true)
 }
 
-// Close closes the parts that were opened. The keeper and the containers keep running.
+// Close closes the parts that were opened. The containers and their supervisor, proa-keeper, keep running.
 func (r *Runtime) Close() error {
 	var failed []error
 	if service := r.Service(); service != nil {
@@ -160,7 +161,7 @@ func (r *Runtime) Close() error {
 // Service returns the CRI service, or nil before Serve has created it.
 func (r *Runtime) Service() *cri.Service { return r.service.Load() }
 
-// KeeperPID returns the PID of the current keeper, or 0 before it has started.
+// KeeperPID returns the PID of the current keeper (container supervisor), or 0 before it has started.
 func (r *Runtime) KeeperPID() int { return int(r.keeperPID.Load()) }
 
 // PullProgress describes the running pull of an image, if there is one.

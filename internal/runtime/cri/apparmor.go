@@ -26,9 +26,9 @@ const (
 	appArmorParser = "/sbin/apparmor_parser"
 )
 
-// profileLoader loads the default AppArmor profile into the kernel: once for each run of proa, so that
-// an upgrade replaces the profile of an older version, and again whenever it has been removed since
-// (aa-remove-unknown removes every profile that has no file in /etc/apparmor.d).
+// profileLoader loads the default AppArmor profile into the kernel. It loads the profile once per run of proa, so that
+// an upgrade replaces the older version's profile. It also reloads the profile after a removal, for example by
+// aa-remove-unknown, which removes every profile that has no file in /etc/apparmor.d.
 type profileLoader struct {
 	mu        sync.Mutex
 	refreshed bool // this process has loaded the profile
@@ -81,7 +81,8 @@ func (m *containerCreation) appArmor(ctx context.Context, in *spec.Input) error 
 	profile := in.AppArmorProfile()
 	switch {
 	case !in.Host.AppArmor || profile == "":
-		return nil // spec.Build rejects a profile if AppArmor is disabled
+		// Nothing to load. If a profile is requested but AppArmor is disabled, spec.Build reports the error.
+		return nil
 	case profile == defaultAppArmorProfile:
 		return m.s.appArmor.ensure(ctx)
 	}

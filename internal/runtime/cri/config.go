@@ -22,7 +22,8 @@ type Config struct {
 	// Handlers maps each RuntimeClass handler name to the command and global options of an OCI runtime. The empty name
 	// selects the built-in runtime, which is always available.
 	Handlers map[string][]string
-	// Libcontainer makes the built-in runtime start all containers with libcontainer, not with its faster launcher.
+	// Libcontainer makes the built-in runtime start all containers with libcontainer, instead of the faster package
+	// oci/launch.
 	Libcontainer bool
 	// Version is proa's version, which is reported as the runtime version.
 	Version string

@@ -82,7 +82,8 @@ type containerCreation struct {
 
 func (m *containerCreation) create(ctx context.Context) (*container, error) {
 	s := m.s
-	runtime, err := s.ociRuntime(m.sandbox.record.Handler) // the settings may have changed since the sandbox was created
+	// Look up the handler again: it may have been reconfigured since the sandbox was created.
+	runtime, err := s.ociRuntime(m.sandbox.record.Handler)
 	if err != nil {
 		return nil, err
 	}
@@ -129,8 +130,8 @@ func (m *containerCreation) create(ctx context.Context) (*container, error) {
 	return newContainer(m.sandbox, record, st), nil
 }
 
-// rollBack undoes create. Anything that cannot be removed now, for example while the keeper is down, is removed with
-// the sandbox.
+// rollBack undoes create. Anything that cannot be removed now, for example while the keeper (container supervisor) is
+// down, is removed with the sandbox.
 func (m *containerCreation) rollBack(ctx context.Context) {
 	cleanup, cancel := cleanupContext(ctx)
 	defer cancel()
@@ -213,8 +214,8 @@ func (m *containerCreation) mounts(ctx context.Context, in *spec.Input) error {
 	return nil
 }
 
-// source returns the source directory of a bind mount: the host path with symbolic links resolved or, for an image
-// volume, a path in the image, which it mounts.
+// source returns the source directory of a bind mount. For a host path, it resolves symbolic links. For an image
+// volume, it mounts the image and returns a path inside that mount.
 func (m *containerCreation) source(ctx context.Context, n int, mount *runtimeapi.Mount) (string, error) {
 	if mount.Image.GetImage() != "" {
 		if mount.HostPath != "" {

@@ -28,8 +28,8 @@ func (s *Service) snapshot(c *container) (st keeper.ContainerStatus, sandboxRead
 }
 
 // StartContainer runs the container's command. On failure, the container is reported as exited with code 128 and the error as
-// its message. If the keeper exited during creation and lost the container, the container is removed so that the caller
-// recreates it.
+// its message. If the container was lost because the keeper (container supervisor) exited while creating it, StartContainer
+// removes it so that the caller recreates it.
 func (s *Service) StartContainer(ctx context.Context, req *runtimeapi.StartContainerRequest) (*runtimeapi.StartContainerResponse, error) {
 	c := s.container(req.ContainerId)
 	if c == nil {
@@ -45,7 +45,7 @@ func (s *Service) StartContainer(ctx context.Context, req *runtimeapi.StartConta
 	return &runtimeapi.StartContainerResponse{}, nil
 }
 
-// errLost is returned if the keeper has lost a container that was created but never started.
+// errLost is returned if the keeper (container supervisor) no longer knows a container that was created but never started.
 var errLost = errors.New("the container was lost before its start")
 
 func (s *Service) startContainer(ctx context.Context, c *container) error {
@@ -90,8 +90,8 @@ func (s *Service) RemoveContainer(ctx context.Context, req *runtimeapi.RemoveCon
 	return &runtimeapi.RemoveContainerResponse{}, nil
 }
 
-// dropContainer removes a container from the keeper and the disk. It is idempotent. It removes the record last, so that the next
-// start completes a removal that a crash has interrupted.
+// dropContainer removes a container from the keeper (container supervisor) and the disk. It is idempotent. The container's
+// record is removed last, so that after a crash the restarted service finds it and completes the removal.
 func (s *Service) dropContainer(ctx context.Context, id string, volumes []string) error {
 	if err := s.cfg.Keeper.Remove(ctx, id); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (s *Service) dropContainer(ctx context.Context, id string, volumes []string
 	return s.store.removeContainer(id)
 }
 
-// removeContainer removes c from the keeper, the disk and the in-memory state. It is idempotent.
+// removeContainer removes c from the keeper (container supervisor), the disk and the in-memory state. It is idempotent.
 func (s *Service) removeContainer(ctx context.Context, c *container) error {
 	c.op.Lock()
 	defer c.op.Unlock()
@@ -122,7 +122,7 @@ func (s *Service) removeContainer(ctx context.Context, c *container) error {
 	return nil
 }
 
-// ReopenContainerLog makes the keeper open the log file again, after the caller has moved the old one away.
+// ReopenContainerLog reopens the container's log file after the caller has moved the old one away.
 func (s *Service) ReopenContainerLog(ctx context.Context, req *runtimeapi.ReopenContainerLogRequest) (*runtimeapi.ReopenContainerLogResponse, error) {
 	c := s.container(req.ContainerId)
 	if c == nil {

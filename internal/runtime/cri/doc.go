@@ -8,9 +8,10 @@
 //	                  ▼                       └──▶ Network  addresses
 //	            records in R/cri
 //
-// The keeper is the parent of all container processes and owns their state. This package owns the remaining state: the
-// CRI config, addresses and snapshot names. It stores one small record per sandbox and container in StateDir. Steps are
-// ordered so that recovery can find every resource after a crash at any point:
+// The keeper (proa-keeper, a separate process) is the parent of all container processes and owns their state. This
+// package owns the remaining state: the CRI config, addresses and snapshot names. It stores one small record per
+// sandbox and container in StateDir. Steps are ordered so that recovery can find every resource after a crash at any
+// point:
 //
 //	RunPodSandbox     record ─▶ keeper ─▶ network ─▶ record (complete)
 //	CreateContainer   snapshot ─▶ mount ─▶ record ─▶ keeper

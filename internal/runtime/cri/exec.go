@@ -48,7 +48,7 @@ func execProcess(c *container, cmd []string, tty bool) *specs.Process {
 	p := *c.record.Process
 	p.Args, p.Terminal = cmd, tty
 	if tty {
-		// The container's own TERM describes its main terminal, not the client's.
+		// Replace the container's TERM, which describes the terminal of its main process, not the client's.
 		p.Env = append(slices.DeleteFunc(slices.Clone(p.Env), func(v string) bool { return strings.HasPrefix(v, "TERM=") }), "TERM=xterm")
 	}
 	return &p
@@ -99,8 +99,8 @@ type pipes struct {
 	out, err io.Writer
 }
 
-// exec runs a command without a terminal and returns its exit code when its output pipes are closed. As with containerd,
-// that includes the copies held by children that outlive the command.
+// exec runs a command without a terminal and returns its exit code. Like containerd, it waits until the output pipes are
+// closed, both by the command and by any children that outlive it.
 func (s *Service) exec(ctx context.Context, c *container, cmd []string, p pipes) (code int, err error) {
 	return s.execWithin(ctx, 0, c, cmd, p)
 }
@@ -165,7 +165,7 @@ func (w *execPipes) stdin(in io.Reader) (*os.File, error) {
 	}
 	w.processEnds, w.ourEnds = append(w.processEnds, r), append(w.ourEnds, wr)
 	w.feed = append(w.feed, func() {
-		// The copy stops when the client's stream closes, possibly after the command exits, so nothing waits for it.
+		// Nothing waits for this copy: it runs until the client's stream closes, possibly after the command exits.
 		_, _ = idlecopy.Copy(wr, in)
 		wr.Close()
 	})
@@ -246,7 +246,7 @@ func (o *output) copy() {
 		n, err := o.from.Read(buffer.Next())
 		if n > 0 {
 			if _, werr := o.to.Write(buffer.Next()[:n]); werr != nil {
-				// The client disconnected; the command must not block on a full pipe.
+				// The client disconnected. Discard the remaining output, so that the command does not block on a full pipe.
 				_, _ = idlecopy.Copy(io.Discard, o.from)
 				return
 			}

@@ -9,7 +9,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// Keeper is the part of keeper.Keeper that this package uses.
+// Keeper is the client of proa-keeper, the process that supervises all containers. It is the subset of keeper.Keeper
+// that this package uses.
 type Keeper interface {
 	SandboxKeeper
 	ContainerKeeper

@@ -10,8 +10,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// followKeeper updates the statuses in memory from the keeper's events, until ctx is done. When the stream ends,
-// because the keeper was restarted or this reader was too slow, it subscribes again and reads all statuses.
+// followKeeper applies events from the keeper (container supervisor) to the in-memory statuses until ctx is done. If
+// the stream ends, because the keeper restarted or this reader was too slow, followKeeper resubscribes and relists.
 func (s *Service) followKeeper(ctx context.Context, changes <-chan keeper.Event) {
 	for {
 		for e := range changes {
@@ -59,9 +59,11 @@ func (s *Service) handleEvent(ctx context.Context, e keeper.Event) {
 	}
 }
 
-// resync fetches all statuses from the keeper. Sandboxes and containers missing from the keeper are treated as exited.
+// resync fetches all statuses from the keeper (container supervisor). Sandboxes and containers missing from the keeper
+// are treated as exited.
 func (s *Service) resync(ctx context.Context) error {
-	gone := s.knownIDs() // taken first, so that an ID created after the listing is not treated as gone
+	// Collect the known IDs before listing, so that an ID created after the listing is not treated as gone.
+	gone := s.knownIDs()
 	sandboxes, err := s.cfg.Keeper.Sandboxes(ctx)
 	if err != nil {
 		return err
@@ -78,7 +80,8 @@ func (s *Service) resync(ctx context.Context) error {
 		delete(gone, st.ID)
 		s.updateSandboxStatus(st)
 	}
-	for id := range gone { // sandboxes first: a container lost with its sandbox may have been started
+	// Mark the missing sandboxes as stopped before handling their containers, which may have been started.
+	for id := range gone {
 		s.updateSandboxStatus(keeper.SandboxStatus{ID: id})
 	}
 	for id := range gone {
@@ -89,8 +92,9 @@ func (s *Service) resync(ctx context.Context) error {
 	return nil
 }
 
-// containerLost handles a container that is missing from the keeper. A running container is marked as exited. An
-// unstarted container, lost when the keeper exited while preparing it, is removed so that the caller recreates it.
+// containerLost handles a container that the keeper (container supervisor) no longer knows. A running container is
+// marked as exited. An unstarted container, lost when the keeper exited while preparing it, is removed so that the
+// caller recreates it.
 func (s *Service) containerLost(ctx context.Context, c *container) {
 	switch st, _ := s.snapshot(c); st.State {
 	case keeper.Created:

@@ -79,7 +79,8 @@ func readSocketTable(dir fs.FS, name string, state int) (found []netip.AddrPort,
 				found = append(found, addr)
 			}
 		case state == unix.BPF_TCP_LISTEN && (fields[3] == "01" || fields[3] == "06"):
-			return found, nil // the kernel lists all listeners before connections that are ESTABLISHED or in TIME_WAIT
+			// Stop early: the kernel lists all listeners before connections in ESTABLISHED (01) or TIME_WAIT (06).
+			return found, nil
 		}
 	}
 	return found, rows.Err()

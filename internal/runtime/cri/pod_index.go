@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// labelPodUID is the label by which a node agent lists one pod's sandboxes and containers after each change to the pod.
+// labelPodUID is the label that holds the pod's UID. A node agent selects on it to list a pod's sandboxes and
+// containers after each change to the pod.
 const labelPodUID = "io.kubernetes.pod.uid"
 
 // podIndex indexes sandboxes or containers by labelPodUID, so that listing one pod's items does not slow down with the

@@ -14,8 +14,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper"
 )
 
-// leftState is the state found at startup: this package's records, the keeper's statuses, and the names of snapshots and
-// mount points.
+// leftState is the state left by the previous run: this package's records, the statuses reported by the keeper
+// (container supervisor), and the names of snapshots and mount points.
 type leftState struct {
 	sandboxes        map[string]*sandboxRecord
 	containers       map[string]*containerRecord
@@ -32,7 +32,8 @@ type plan struct {
 	dropSnapshots, dropDirs       []string
 }
 
-// reconcile decides whether to adopt or drop every sandbox and container that has a record or a keeper status:
+// reconcile decides whether to adopt or drop every sandbox and container that has a record or a status in the keeper
+// (container supervisor):
 //
 //	sandbox    complete record              adopted; not ready if the keeper does not have it
 //	           incomplete or no record      dropped: RunPodSandbox has not returned its ID
@@ -123,8 +124,8 @@ func (s *Service) readLeftState(ctx context.Context) (leftState, error) {
 	return p, nil
 }
 
-// restore carries out the plan computed by reconcile. Removals that fail are logged and retried at the next start; they
-// must not keep the node from starting.
+// restore adopts or removes the resources left by the previous run, as decided by reconcile. Removals that fail are
+// logged and retried at the next start; they must not keep the node from starting.
 func (s *Service) restore(ctx context.Context) error {
 	p, err := s.readLeftState(ctx)
 	if err != nil {
@@ -143,7 +144,7 @@ func (s *Service) restore(ctx context.Context) error {
 		c := newContainer(sb, *r, p.keeperContainers[id])
 		s.addContainer(c)
 		s.names[containerName(sb.id, r.Config.Metadata)] = id
-		// Earlier versions made the directory traversable by every user.
+		// Tighten the directory's permissions, because earlier versions of proa let every user traverse it.
 		if err := s.restrictContainerDir(id, sb); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.cfg.Log.Error("Failed to restrict access to a container's root file system", "container", id, "err", err)
 		}
@@ -152,7 +153,7 @@ func (s *Service) restore(ctx context.Context) error {
 	return nil
 }
 
-// clean removes the resources that the plan drops, in the same order as RemoveContainer and RemovePodSandbox.
+// clean removes the resources that todo lists for removal, in the same order as RemoveContainer and RemovePodSandbox.
 func (s *Service) clean(ctx context.Context, todo plan) {
 	report := func(what, id string, err error) {
 		if err != nil {

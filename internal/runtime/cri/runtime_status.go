@@ -20,7 +20,7 @@ func (s *Service) Version(context.Context, *runtimeapi.VersionRequest) (*runtime
 	}, nil
 }
 
-// Status reports whether pods can run: the keeper must respond and the network be ready.
+// Status reports whether pods can run: the keeper (container supervisor) must respond and the network be ready.
 func (s *Service) Status(ctx context.Context, req *runtimeapi.StatusRequest) (*runtimeapi.StatusResponse, error) {
 	version, keeperErr := s.cfg.Keeper.Version(ctx)
 	resp := &runtimeapi.StatusResponse{

@@ -18,8 +18,8 @@ type sandbox struct {
 	op     sync.Mutex // held by a stop or removal; locked before Service.mu
 	record sandboxRecord
 	status keeper.SandboxStatus
-	// closing blocks the creation of new containers. creating tracks the creations in progress, so that stopSandbox can
-	// wait for them.
+	// Once closing is set, no new containers can be created. The creating group counts the creations in progress, so
+	// that stopSandbox can wait for them.
 	closing    bool
 	creating   sync.WaitGroup
 	containers map[string]*container

@@ -209,8 +209,8 @@ func (s *Service) dropSandbox(ctx context.Context, sb *sandbox) error {
 	return s.store.removeSandbox(sb.id)
 }
 
-// writeEtc writes the files that the pod's containers mount under /etc. The hosts file serves only other CRI clients,
-// because the node agent mounts its own.
+// writeEtc writes the files that the pod's containers mount under /etc. proa's node agent mounts its own /etc/hosts, so
+// the hosts file written here matters only to other CRI clients.
 func (s *Service) writeEtc(sb *sandbox) error {
 	config, dir := sb.config(), s.store.etc(sb.id)
 	if err := os.MkdirAll(dir, 0o755); err != nil {

@@ -15,10 +15,10 @@ import (
 	"github.com/proa-project/proa/internal/sys/sepolicy"
 )
 
-// seLinuxLabels returns the labels for a new container, given its sandbox's process label, or for a new sandbox if that
-// label is empty. A sandbox gets a unique MCS level. Containers inherit unset options from the sandbox, so they have
-// the same level and can share volumes. The labels are empty if SELinux is disabled or has no container policy (package
-// container-selinux).
+// seLinuxLabels returns the labels for a new container or sandbox. For a container, the sandbox argument is its
+// sandbox's process label; for a new sandbox, it is empty. A sandbox gets a unique MCS level. Containers inherit unset
+// options from the sandbox, so they have the same level and can share volumes. The labels are empty if SELinux is
+// disabled or has no container policy (package container-selinux).
 func seLinuxLabels(sandbox string, o *runtimeapi.SELinuxOption) (spec.SELinuxLabels, error) {
 	if container, err := sepolicy.ContainerLabel(); container == "" {
 		return spec.SELinuxLabels{}, err

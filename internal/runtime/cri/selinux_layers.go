@@ -18,7 +18,8 @@ func labelLayers(mounts []mount.Mount) error {
 		if err != nil {
 			return err
 		}
-		if have, _ := selinux.FileLabel(dir); have == readOnly { // relabel does the top directory last, so the whole layer is done
+		// relabel changes the top directory last, so if that has the label, the whole layer does.
+		if have, _ := selinux.FileLabel(dir); have == readOnly {
 			continue
 		}
 		if err := relabel(dir, readOnly); err != nil {

@@ -30,8 +30,8 @@ func SELinuxProblem() error {
 	return fmt.Errorf("SELinux does not let it (%s) start containers (%s). Allow that with `%s`, as root", from, labelType(container), policyRemedy(from))
 }
 
-// policyRemedy returns a shell command that grants the SELinux type engine and its containers the same permissions as on
-// Fedora.
+// policyRemedy returns a shell command that grants the given SELinux type, and the containers that it starts, the
+// permissions that they have in Fedora's policy.
 func policyRemedy(engine string) string {
 	const (
 		file         = "/var/lib/selinux/proa.cil"   // semodule is confined, and cannot read a file in /run or /etc

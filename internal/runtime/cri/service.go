@@ -38,8 +38,8 @@ type Service struct {
 
 var _ runtimeapi.RuntimeServiceServer = (*Service)(nil)
 
-// New adopts the sandboxes and containers of an earlier run, removes incomplete ones and starts following the keeper's
-// events. Close ends the service.
+// New adopts the sandboxes and containers of an earlier run, removes incomplete ones and starts watching events from
+// the keeper (container supervisor). Close ends the service.
 func New(ctx context.Context, cfg Config) (*Service, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
@@ -84,12 +84,13 @@ func New(ctx context.Context, cfg Config) (*Service, error) {
 	return s, nil
 }
 
-// prepareSeccomp asks the keeper to precompile the most common seccomp profiles. Compilation would otherwise dominate
-// the first container's start time.
+// prepareSeccomp asks the keeper (container supervisor) to precompile the most common seccomp profiles. Compilation
+// would otherwise dominate the first container's start time.
 func (s *Service) prepareSeccomp(ctx context.Context) {
 	for _, profile := range spec.CommonSeccomp(s.host) {
 		if err := s.cfg.Keeper.PrepareSeccomp(ctx, profile); err != nil {
-			if ctx.Err() == nil { // an older keeper does not support PrepareSeccomp
+			// Not fatal: older versions of proa-keeper do not support PrepareSeccomp.
+			if ctx.Err() == nil {
 				s.cfg.Log.Info("Seccomp profiles are compiled when the first container starts", "reason", err)
 			}
 			return

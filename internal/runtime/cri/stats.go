@@ -159,7 +159,7 @@ func (s *Service) selectContainers(all bool, keep func(c *container) bool) []*co
 	return out
 }
 
-// readStats reads the statistics of all IDs with one request to the keeper.
+// readStats reads the statistics of all IDs with one request to the keeper (container supervisor).
 func (s *Service) readStats(ctx context.Context, ids []string) (map[string]keeper.Stats, error) {
 	if len(ids) == 0 {
 		return nil, nil

@@ -17,7 +17,8 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// sandboxRecord is the sandbox state that the keeper does not store. Later versions must be able to read it.
+// sandboxRecord is the sandbox state that this package persists; the keeper (container supervisor) stores the rest.
+// Later versions must be able to read it.
 type sandboxRecord struct {
 	ID      string
 	Config  *runtimeapi.PodSandboxConfig
@@ -32,7 +33,8 @@ type sandboxRecord struct {
 	Detached bool
 }
 
-// containerRecord is the container state that the keeper does not store. Later versions must be able to read it.
+// containerRecord is the container state that this package persists; the keeper (container supervisor) stores the rest.
+// Later versions must be able to read it.
 type containerRecord struct {
 	ID, SandboxID string
 	Config        *runtimeapi.ContainerConfig
@@ -71,8 +73,8 @@ func save(dir, id string, record any) error {
 	if err != nil {
 		return fmt.Errorf("encode record of %s: %w", id, err)
 	}
-	// Skip fsync, which would slow down every pod start. Only a power failure can corrupt the file, and a power failure
-	// also kills the container.
+	// Skip fsync, which would slow down every pod start. Only a power failure can corrupt the record, and then the
+	// container is gone and the record is no longer needed.
 	return atomicfile.Overwrite(filepath.Join(dir, id+".json"), data)
 }
 
@@ -87,7 +89,8 @@ func remove(path string) error {
 }
 
 func (s store) removeSandbox(id string) error {
-	if err := os.RemoveAll(s.etc(id)); err != nil { // safe, because the directory never contains mounts
+	// RemoveAll is safe here, because the directory never contains mounts.
+	if err := os.RemoveAll(s.etc(id)); err != nil {
 		return err
 	}
 	return remove(filepath.Join(s.sandboxes(), id+".json"))

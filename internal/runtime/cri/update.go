@@ -30,7 +30,7 @@ func (s *Service) UpdateContainerResources(ctx context.Context, req *runtimeapi.
 	if err := s.cfg.Keeper.UpdateResources(ctx, c.id, spec.Resources(req.Linux, s.host)); err != nil {
 		return nil, wrap(err, "update container %s", c.id)
 	}
-	record := c.record // only ever changed under c.op
+	record := c.record // no need for s.mu: writers also hold c.op
 	record.Config = proto.CloneOf(record.Config)
 	if record.Config.Linux == nil {
 		record.Config.Linux = &runtimeapi.LinuxContainerConfig{}

@@ -155,7 +155,8 @@ func (r *Runtime) StartContainer(ctx context.Context, req *runtimeapi.StartConta
 		c.program = r.program(c)
 		now := r.clock.Now()
 		if err := c.program.StartError; err != nil {
-			c.state = runtimeapi.ContainerState_CONTAINER_RUNNING // exit ignores containers that are not running
+			// Mark the container as running first, or r.exit would ignore it.
+			c.state = runtimeapi.ContainerState_CONTAINER_RUNNING
 			r.exit(c, end{code: 128, reason: "StartError", message: err.Error(), at: now})
 			c.started = time.Unix(0, 0)
 			return nil, err

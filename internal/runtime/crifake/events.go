@@ -22,7 +22,7 @@ type queue struct {
 	closed bool
 }
 
-// DropEvents sets whether events are discarded. While they are, clients can find changes only by listing.
+// DropEvents sets whether events are discarded. While events are discarded, clients can find changes only by listing.
 func (r *Runtime) DropEvents(drop bool) {
 	r.events.mu.Lock()
 	defer r.events.mu.Unlock()

@@ -24,7 +24,7 @@ func (r *Runtime) running(id string) (*container, error) {
 	return c, nil
 }
 
-// ExecSync runs the program's Exec, bounded by the timeout on the fake's clock.
+// ExecSync calls the container's scripted Program.Exec. The timeout is measured on the fake's clock.
 func (r *Runtime) ExecSync(ctx context.Context, req *runtimeapi.ExecSyncRequest) (*runtimeapi.ExecSyncResponse, error) {
 	return call(ctx, r, "ExecSync", req, func() (*runtimeapi.ExecSyncResponse, error) {
 		if len(req.Cmd) == 0 {

@@ -26,8 +26,8 @@ type faults struct {
 	calls  []*Call
 }
 
-// Fail makes the next n calls of a method fail without taking effect. If n is negative, all calls fail. A nil error
-// clears the fault.
+// Fail makes the next n calls of a method fail without taking effect. If n is negative, all calls fail until Fail is
+// called with a nil error and a negative n.
 func (r *Runtime) Fail(method string, err error, n int) {
 	r.faults.mu.Lock()
 	defer r.faults.mu.Unlock()

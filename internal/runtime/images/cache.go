@@ -90,7 +90,8 @@ func (s *Store) openCache(ctx context.Context) (err error) {
 		return err
 	}
 	for _, l := range layers {
-		if err := s.copyFromCache(ctx, l); err != nil && !errors.Is(err, layercache.ErrMissing) { // repair handles missing layers
+		// Ignore layers that are missing from the cache; Store.repair handles them later.
+		if err := s.copyFromCache(ctx, l); err != nil && !errors.Is(err, layercache.ErrMissing) {
 			return fmt.Errorf("%s=%s: %w", layercache.Env, layercache.Off, err)
 		}
 	}
@@ -126,13 +127,14 @@ func (s *Store) unpackDir() string {
 	return s.config.Root
 }
 
-// keepsBlobs reports whether imported images keep their compressed layers, which repair needs if the cache is lost or
-// the store moves to another host. A previously selected cache counts too, because new images can reuse its layers.
+// keepsBlobs reports whether imported images keep their compressed layers. Store.repair unpacks those again if the
+// shared layer cache is lost or the store moves to another host. The risk exists with any cache that the store links
+// to, even one that is no longer selected, because new images can reuse its layers.
 func (s *Store) keepsBlobs() bool {
 	return s.config.Cache.Selected != layercache.Off && s.holders.hasCache() && !layercache.InMemory(s.config.Root)
 }
 
-// PruneCache deletes the cached layers that no store holds.
+// PruneCache deletes the cached layers that no image store references.
 func (s *Store) PruneCache(ctx context.Context) error {
 	return s.holders.each(func(cache *layercache.Cache, _ *layercache.User) error { return cache.Prune(ctx) })
 }

@@ -141,7 +141,8 @@ func networkClass(err error) pullerror.Class {
 	case errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE),
 		errors.Is(err, ErrInterrupted), errors.Is(err, context.Canceled):
 		return pullerror.Interrupted
-	case op != nil, hasType[*url.Error](err), os.IsTimeout(err): // net.Error would also match every syscall.Errno
+	// Do not test for net.Error here, because every syscall.Errno implements it.
+	case op != nil, hasType[*url.Error](err), os.IsTimeout(err):
 		return pullerror.Connection
 	}
 	return ""

@@ -147,8 +147,8 @@ func (c *cloner) copyBlobs() error {
 	})
 }
 
-// copyBlob hard-links a blob, or copies it if that fails. A store on tmpfs gets a symbolic link instead of a copy of a
-// large blob, because the blob is needed only if the cache is deleted.
+// copyBlob hard-links a blob, or copies it if that fails. If the destination is on tmpfs, a large blob is symlinked
+// instead of copied, to save memory. A symlink suffices, because the blob is read only if the layer cache is deleted.
 func (c *cloner) copyBlob(from, to string) error {
 	from, err := filepath.EvalSymlinks(from)
 	if err != nil {
@@ -173,7 +173,8 @@ func (c *cloner) copySnapshots(ctx context.Context) error {
 	for _, dir := range dirs {
 		from := snapshotDir(dir)
 		err := c.copySnapshot(from, snapshotDir(filepath.Join(snapshotDirs(c.to), filepath.Base(dir))))
-		// Ignore a snapshot that disappeared. Either it was unreferenced, or attempt detects the commit that removed it.
+		// Ignore a snapshot that disappeared. Either nothing referred to it, or its removal changed the database, in
+		// which case the whole copy is retried.
 		if _, statErr := os.Lstat(from.files()); err != nil && !errors.Is(statErr, fs.ErrNotExist) || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}
@@ -181,7 +182,8 @@ func (c *cloner) copySnapshots(ctx context.Context) error {
 	return nil
 }
 
-// copySnapshot copies a layer's files, or its links. Links need no flush, because Store.repair recovers from lost links.
+// copySnapshot copies a layer's files, or its symbolic links into the layer cache. Links need no flush, because
+// Store.repair recovers from lost links.
 func (c *cloner) copySnapshot(from, to snapshotDir) error {
 	if err := os.Mkdir(string(to), 0o700); err != nil {
 		return err

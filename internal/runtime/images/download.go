@@ -102,8 +102,8 @@ func (l *download) checkDigest() error {
 	return nil
 }
 
-// fetch downloads the part of the blob that is not yet in the spool file. containerd's concurrent fetch is not used: it
-// requests each range up to the end of the blob and drops the connection, and it holds the ranges in memory.
+// fetch downloads the part of the blob that is not yet in the spool file. containerd's concurrent fetch is not used: its
+// range requests are open-ended, so it must drop the connection after each range, and it buffers the ranges in memory.
 func (l *download) fetch(ctx context.Context) error {
 	start, _ := l.spool.prefix()
 	l.tracker.downloaded(start)
@@ -182,7 +182,7 @@ type byteRange struct {
 	start, next, end int64
 	size             int64         // size of the whole blob
 	extends          bool          // extend the range to the end of the blob if the server ignores ranges
-	opened           chan struct{} // closed once the end field no longer changes
+	opened           chan struct{} // closed when the range's end offset is final
 	honored          atomic.Bool   // the server has responded with a range
 }
 

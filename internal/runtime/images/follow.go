@@ -21,12 +21,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// A store can follow a leader, which is another store on the same host. The follower replicates the leader's pinned images,
-// which may not exist in any registry. Images pulled by pods are not replicated, because they may require credentials.
+// followLock is the lock key that serializes Follow. Follow replicates the pinned images of another store on the same host
+// (the leader), because those images may not exist in any registry. Images pulled by pods are not replicated, because they
+// may require credentials.
 
 const followLock = "follow"
 
-// offer describes a pinned image that the leader makes available to followers, including the location of its files.
+// offer describes a pinned image that a store (the leader) lets other stores on the host replicate, including the location
+// of its files.
 type offer struct {
 	Image
 	Target ocispec.Descriptor `json:"target"`
@@ -34,14 +36,15 @@ type offer struct {
 	Layers map[string]string  `json:"layers"` // directories by chain ID
 }
 
-// handleFollowers registers the HTTP routes that a leader and its followers use to sync images.
+// handleFollowers registers the HTTP routes through which stores on the same host replicate pinned images.
 func (s *Store) handleFollowers(mux *http.ServeMux) {
 	mux.HandleFunc("GET /offers", func(w http.ResponseWriter, r *http.Request) {
 		offers, err := s.offers(s.context(r.Context()))
 		respond(w, offers, err)
 	})
 	mux.HandleFunc("POST /follow", func(w http.ResponseWriter, _ *http.Request) {
-		respond(w, nil, s.Follow(s.ctx)) // use the store's context, so that the sync survives the leader's disconnect
+		// Use the store's context, so that replication continues if the client disconnects.
+		respond(w, nil, s.Follow(s.ctx))
 	})
 }
 
@@ -88,8 +91,8 @@ func (s *Store) leadersOffers(ctx context.Context) (offers []offer, err error) {
 	return offers, err
 }
 
-// Follow replicates the changes made to the pinned images of Config.Leader since the last call. A tag that was reassigned
-// locally is kept until the leader changes that tag. Without a leader, Follow does nothing.
+// Follow replicates the changes made to the pinned images of another store (Config.Leader) since the last call. A tag that
+// was reassigned locally is kept until the leader changes that tag. Without a leader, Follow does nothing.
 func (s *Store) Follow(ctx context.Context) error {
 	if s.config.Leader == "" {
 		return nil
@@ -128,7 +131,7 @@ func (s *Store) Follow(ctx context.Context) error {
 	return atomicfile.Write(path, data, 0o600)
 }
 
-// dropWithdrawn removes replicated tags that the leader no longer offers.
+// dropWithdrawn removes replicated tags that are gone from the source store.
 func (s *Store) dropWithdrawn(ctx context.Context, before, now map[string]string) error {
 	for tag, id := range before {
 		if img, err := s.Get(ctx, tag); now[tag] == "" && err == nil && img.ID == id {
@@ -140,7 +143,7 @@ func (s *Store) dropWithdrawn(ctx context.Context, before, now map[string]string
 	return nil
 }
 
-// accept adds an image offered by the leader to this store under the given tags.
+// accept replicates an image from the source store into this store under the given tags.
 func (s *Store) accept(ctx context.Context, o offer, tags []string) error {
 	lease, err := s.newLease(ctx, followLock)
 	if err != nil {
@@ -163,19 +166,21 @@ func (s *Store) accept(ctx context.Context, o offer, tags []string) error {
 	return err
 }
 
-// offeredLayers is a layerSource that maps chain IDs to the leader's unpacked layer directories. It provides no blobs.
+// offeredLayers is a layerSource that maps chain IDs to unpacked layer directories in the store being replicated. It
+// provides no blobs.
 type offeredLayers map[string]string
 
 func (offeredLayers) open(context.Context, ocispec.Descriptor) (layerBlob, error) {
 	return nil, errdefs.ErrNotFound
 }
 
-// prove succeeds, because a follower may use all layers that its leader offers.
+// prove always grants access, because a replicating store may use every layer that the source store offers.
 func (offeredLayers) prove(context.Context, ocispec.Descriptor, func(string) string) bool {
 	return true
 }
 
-// mustCopy reports whether the layer comes from the leader and is not in the cache. If so, it must be copied from dir.
+// mustCopy reports whether the layer is replicated from another store and is not in the shared cache. If so, its files must
+// be copied from dir.
 func (l *layer) mustCopy() (dir string, ok bool) {
 	offered, ok := l.layers.(offeredLayers)
 	if ok && l.store.cache != nil {
@@ -185,7 +190,7 @@ func (l *layer) mustCopy() (dir string, ok bool) {
 	return offered[l.chainID], ok
 }
 
-// copyOffered copies the leader's files of the layer into the store.
+// copyOffered copies the layer's files from dir, in the source store, into this store.
 func (l *layer) copyOffered(ctx context.Context, dir string) error {
 	defer os.RemoveAll(l.dir.staged())
 	files, err := filepath.EvalSymlinks(dir)
@@ -196,7 +201,8 @@ func (l *layer) copyOffered(ctx context.Context, dir string) error {
 		return err
 	}
 	offers, err := l.store.leadersOffers(ctx)
-	if !slices.ContainsFunc(offers, func(o offer) bool { return o.Layers[l.chainID] == dir }) { // the leader removed the layer, so the copy may be incomplete
+	// If the source store removed the layer in the meantime, the copy may be incomplete.
+	if !slices.ContainsFunc(offers, func(o offer) bool { return o.Layers[l.chainID] == dir }) {
 		return cmp.Or(err, errors.New("the image was removed while it was copied"))
 	}
 	return l.store.useStaged(l.dir)

@@ -151,8 +151,9 @@ func (s *Store) endLease(lease string, abort func(context.Context), failure erro
 	if failure != nil {
 		if errors.Is(failure, ErrDiskFull) {
 			os.Remove(s.reservePath())
-			defer func() { _ = s.reserveSpace() }() // a failure is retried next time
-			_ = s.PruneCache(ctx)                   // runGC below reports cache errors
+			// Recreate the ballast file afterwards. A failure is retried at the next Open or full disk.
+			defer func() { _ = s.reserveSpace() }()
+			_ = s.PruneCache(ctx) // runGC below reports cache errors
 		}
 		abort(ctx)
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/proa-project/proa/internal/runtime/images/layercache"
 )
 
-// holders keeps a store's layer references in each cache in sync with the store's symbolic links into that cache. A
-// store can use several caches, because a layer stays in the cache that was selected when the layer was unpacked.
+// holders manages the references that protect a store's layers from deletion in shared layer caches. It keeps one
+// reference for each layer that the store links to. A store can use several caches, because a layer stays in the cache
+// that was selected when the layer was unpacked.
 type holders struct {
 	root string
 
@@ -108,7 +109,7 @@ func (h *holders) sync(ctx context.Context) error {
 // containers. The layers remain cached as unused layers. A missing store is not an error.
 func LeaveCache(ctx context.Context, root string) error {
 	return newHolders(root).each(func(_ *layercache.Cache, user *layercache.User) error {
-		// The cache keeps a blob for as long as a store has a hard link to it.
+		// Remove the store's blobs first, because the cache keeps a blob as long as any store has a hard link to it.
 		return errors.Join(os.RemoveAll(blobsDir(root)), user.Leave(ctx))
 	})
 }

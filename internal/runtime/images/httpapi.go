@@ -29,8 +29,9 @@ var (
 	_ Manager = (*Client)(nil)
 )
 
-// importHeader carries the importRequest in the store's HTTP API. The API is served on a dedicated Unix socket and by
-// the node's HTTPS server. It offers features that the CRI lacks: imports, platform selection, progress and untagging.
+// importHeader is the header that carries the importRequest in the store's HTTP API. The API is served on a dedicated
+// Unix socket and by the node's HTTPS server. It offers features that the CRI lacks: imports, platform selection,
+// progress and untagging.
 //
 //	GET    /images            → [Image]
 //	DELETE /images?ref=       → [removed names]

@@ -110,7 +110,7 @@ func (s *Store) deleteRetained(ctx context.Context, imageID string) {
 	s.requestGC()
 }
 
-// deleteUnusedRetained deletes retained images that no container uses anymore.
+// deleteUnusedRetained deletes the images that were removed while in use and that no container uses anymore.
 func (s *Store) deleteUnusedRetained(ctx context.Context) {
 	records, err := s.names.List(ctx)
 	if err != nil {

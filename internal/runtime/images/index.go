@@ -85,7 +85,8 @@ func group(records []cimages.Image) []Image {
 		}
 		switch {
 		case r.Name == img.ID:
-			img.Created, img.Pinned = r.CreatedAt, fromRecord(r).Pinned // the ID record is authoritative; name records may predate the pin
+			// Prefer the record named after the image ID. The others may have been written before the image was pinned.
+			img.Created, img.Pinned = r.CreatedAt, fromRecord(r).Pinned
 		case strings.Contains(r.Name, "@"):
 			img.Digests = append(img.Digests, r.Name)
 		default:

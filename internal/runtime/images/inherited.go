@@ -21,9 +21,9 @@ func readInherited(root string) (map[string][]string, error) {
 	return digests, err
 }
 
-// Inherit records the address and blobs of the source cluster's registry in a store created by Clone. Pods then get
-// those images from the store regardless of pull policy, so the clone does not need that registry. The source's own
-// inherited records carry over.
+// Inherit lets a cloned store serve the images of the source cluster's built-in registry. It records that registry's
+// address and blob digests in the clone. Pods then get those images from the store regardless of pull policy, without
+// contacting the registry. Registries that the source itself inherited are recorded too.
 func Inherit(from, to, address string, blobs []string) error {
 	digests, err := readInherited(from)
 	if err != nil || len(digests)+len(blobs) == 0 {
@@ -39,8 +39,8 @@ func Inherit(from, to, address string, blobs []string) error {
 	return atomicfile.Write(filepath.Join(to, inheritedFile), data, 0o600)
 }
 
-// pullForPod is like Pull but returns inherited images (see Inherit) from the store. Skipping authentication is safe,
-// because pods need no credentials for a cluster's registry.
+// pullForPod is like Pull but does not contact the registry for images that came with a cloned cluster (see Inherit).
+// Skipping authentication is safe, because pods need no credentials for a cluster's registry.
 func (s *Store) pullForPod(ctx context.Context, ref string, opts PullOptions) (Image, error) {
 	inherited, err := readInherited(s.Root())
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // These are the entries of a snapshot directory.
 const (
 	filesEntry  = "fs"     // the files of the layer, or a link to cachedEntry
-	cachedEntry = "cached" // a link into a cache; the store holds that layer for as long as the link exists
+	cachedEntry = "cached" // a link into a cache, which keeps the layer as long as the link exists
 	stagedEntry = "new"    // staging directory, renamed to filesEntry when complete
 )
 

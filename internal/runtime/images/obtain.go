@@ -52,9 +52,11 @@ func (l *layer) obtainOwn(ctx context.Context) error {
 	defer os.RemoveAll(l.dir.staged())
 	if err = l.extract(ctx, blob, l.dir.staged()); err == nil {
 		l.idle()
-		err = l.awaitParent(ctx) // keep the blob for a retry in case the parent layer fails
+		// Wait for the parent layer before releasing the blob, so that a retry can reuse the blob if the parent fails.
+		err = l.awaitParent(ctx)
 	}
-	blob.release(err == nil) // release first, so that syncfs does not write the blob to disk
+	// Release the temporary blob before syncfs, which would otherwise write it to disk needlessly.
+	blob.release(err == nil)
 	if err == nil && !l.store.config.NoSync {
 		err = os.NewSyscallError("syncfs", unix.Syncfs(int(dir.Fd())))
 	}
@@ -138,12 +140,15 @@ func (l *layer) consume(ctx context.Context, verify func(layerBlob) error) (reco
 	err = verify(blob)
 	defer blob.release(err == nil)
 	var origin, proof string
-	if p, ok := blob.(provable); ok && err == nil && l.desc.Digest != l.diffID { // an uncompressed layer ends in zeros, so its tail proves nothing
+	// Record no access proof for an uncompressed layer: the proof hashes the blob's last bytes, and a tar file always
+	// ends in zeros.
+	if p, ok := blob.(provable); ok && err == nil && l.desc.Digest != l.diffID {
 		origin, proof = p.proof()
 	}
 	return func() {
 		if origin != "" {
-			_ = l.store.cache.AddProof(l.chainID, origin, proof) // a missing proof only causes another download
+			// Ignore errors: without the access proof, a later pull just downloads the layer again.
+			_ = l.store.cache.AddProof(l.chainID, origin, proof)
 		}
 	}, err
 }

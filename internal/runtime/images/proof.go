@@ -21,8 +21,8 @@ const tailSize = 64
 
 // prover is a layerSource that can prove access to a layer without downloading it.
 type prover interface {
-	// prove reports whether one of the layer's origins still serves data that matches the proof recorded for that
-	// origin.
+	// prove reports whether this pull may access the layer. It fetches the blob's last bytes from a repository that
+	// served the blob before, and compares their digest with the one recorded for that repository.
 	prove(ctx context.Context, desc ocispec.Descriptor, recorded func(origin string) string) bool
 }
 
@@ -38,7 +38,8 @@ var (
 	_ provable = (*download)(nil)
 )
 
-// originOf identifies a blob in the source's repository. A blob with URLs has no origin, since it may come from anywhere.
+// originOf returns a string that identifies the blob and the repository that serves it. It returns "" for a blob with
+// external URLs, which may come from anywhere.
 func (s *source) originOf(desc ocispec.Descriptor) string {
 	if len(desc.URLs) > 0 {
 		return ""

@@ -76,8 +76,8 @@ func (s *Store) recordLocked(ctx context.Context, img *Image, names []string, pi
 	return err
 }
 
-// unpinUntagged unpins an image once its last tag has moved to another image, so that repeated imports of a binary do
-// not fill the disk.
+// unpinUntagged unpins an image once its last tag has moved to another image, so that it can be garbage collected.
+// Repeated imports under one tag would otherwise fill the disk.
 func (s *Store) unpinUntagged(ctx context.Context, id string) error {
 	records, err := s.names.List(ctx, fmt.Sprintf("labels.%q==%s", labelID, id))
 	if err != nil {

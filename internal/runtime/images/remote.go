@@ -118,8 +118,8 @@ func (s *source) explain(err error) *causeError {
 	return &causeError{f, fmt.Errorf("asked %s://%s: %w", e.Scheme, e.Host, err)}
 }
 
-// mostRelevant combines the failures of all endpoints. The main cause is the failure of the last endpoint that
-// responded or, if none did, of the first endpoint: on an air-gapped host the registry itself is never reachable.
+// mostRelevant combines the failures of all endpoints. It reports the last endpoint that responded as the main cause. If
+// none responded, it reports the first: the last is the upstream registry, which an air-gapped host can never reach.
 func mostRelevant(failures []*causeError) error {
 	if len(failures) == 0 {
 		return &causeError{pullerror.Failure{Class: pullerror.BadSettings}, errors.New("no endpoint may resolve tags: all mirrors have digestsOnly")}

@@ -9,8 +9,8 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// resumeWindow is how long an interrupted download is kept for the next attempt. The node agent's backoff is capped at
-// five minutes.
+// resumeWindow is how long an interrupted download is kept for the next attempt. It exceeds the node agent's maximum
+// backoff of five minutes.
 const resumeWindow = 10 * time.Minute
 
 // partialPull holds the progress of an unfinished pull: a lease on its content and layers, and the downloads of

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxRetryWait limits the total time that one request waits between retries. It is shorter than the default stall
-	// timeout. Longer waits are left to the node agent's backoff.
+	// maxRetryWait limits the total time that one request waits between retries. It is shorter than the default
+	// Config.StallTimeout. Longer waits are left to the node agent's backoff.
 	maxRetryWait = 30 * time.Second
 
 	maxRetries = 8

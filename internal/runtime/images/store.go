@@ -60,7 +60,8 @@ type Config struct {
 	Dialer *net.Dialer
 	// Leader is the socket path of another store, whose pinned images Follow replicates. It may be empty.
 	Leader string
-	// NotifyFollowers, if set, is called after an import, and after a user has removed an image.
+	// NotifyFollowers, if set, notifies the stores that replicate this one. It is called after an import, and after a
+	// user has removed an image.
 	NotifyFollowers func(context.Context) error
 	// NoSync skips flushing unpacked layers to disk. Unpacking is faster, but a power failure may corrupt layers.
 	NoSync bool
@@ -98,12 +99,12 @@ func (c *Config) setDefaults() error {
 type Store struct {
 	config Config
 
-	backing content.Store // raw blob store, used to abort writes without db when the disk is full
+	backing content.Store // blob store beneath db; can abort writes even on a full disk
 	db      *metadata.DB
 	content content.Store
 	layers  snapshots.Snapshotter
 	cache   *layercache.Cache // receives new layers; if nil, they are kept in the store
-	holder  *layercache.User  // this store's references in cache
+	holder  *layercache.User  // protects this store's layers in the cache from deletion
 	holders *holders
 	names   cimages.Store
 	leases  leases.Manager

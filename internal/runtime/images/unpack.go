@@ -67,7 +67,8 @@ func (in ingestion) unpack(ctx context.Context, descs []ocispec.Descriptor, diff
 	if len(descs) != len(diffIDs) {
 		return "", fmt.Errorf("%w: the manifest has %d layers and the config has %d", ErrCorrupt, len(descs), len(diffIDs))
 	}
-	// A chain ID is the hash of two IDs as text, so a malformed diff ID could name another image's layer.
+	// Reject malformed diff IDs. A chain ID hashes the parent's chain ID and the diff ID as text, so a crafted diff ID
+	// could produce the chain ID of another image's layer.
 	if slices.ContainsFunc(diffIDs, func(d digest.Digest) bool { return d.Validate() != nil }) {
 		return "", fmt.Errorf("%w: the config has an invalid diff ID", ErrCorrupt)
 	}
@@ -154,7 +155,8 @@ func (l *layer) run(ctx context.Context) error {
 		return err
 	}
 	if err := l.awaitParent(ctx); err != nil {
-		return err // until the lease ends, the snapshot holds the cached files for the next attempt
+		// Keep the snapshot: until the lease ends, it protects the cached files for a retry.
+		return err
 	}
 	if err := s.layers.Commit(ctx, l.chainID, key, snapshots.WithParent(l.parent), snapshots.WithLabels(labels)); err != nil {
 		return fmt.Errorf("commit layer %s: %w", l.desc.Digest, err)

@@ -62,7 +62,8 @@ type Container struct {
 	TTY       bool
 	// Runtime is the command of the OCI runtime that runs the container, with its global options; empty = the built-in one.
 	Runtime []string `json:",omitempty"`
-	// Libcontainer makes the built-in runtime start the container with libcontainer, not with its faster launcher.
+	// Libcontainer makes the built-in runtime start the container with libcontainer, instead of the faster package
+	// oci/launch.
 	Libcontainer bool `json:",omitempty"`
 	// Meta is returned in the status, for the caller's own use.
 	Meta json.RawMessage
@@ -88,7 +89,7 @@ type ContainerStatus struct {
 	StartedAt  time.Time // zero if the command has not run
 	FinishedAt time.Time // zero until exited
 	// ExitCode is 0–255, or 128 plus the signal number if the process was killed. It is valid only if ExitKnown is true.
-	// The code can be unknown if the container exited while no keeper was running.
+	// The code can be unknown if the container exited while no keeper (container supervisor) was running.
 	ExitCode  int
 	ExitKnown bool
 	Signal    int // signal that killed the container; 0 = none

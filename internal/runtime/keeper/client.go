@@ -25,7 +25,7 @@ const maxIdleConns = 4
 // restarts.
 type Client struct {
 	socket       string
-	libcontainer bool // LaunchConfig.Libcontainer
+	libcontainer bool // copied from LaunchConfig.Libcontainer
 
 	mu     sync.Mutex
 	idle   []*wire.Conn

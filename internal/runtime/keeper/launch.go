@@ -17,7 +17,7 @@ type LaunchConfig struct {
 	Program string // path of proa-keeper
 	Pause   string // path of the pause binary
 	Run     string // the cluster's run directory
-	Pool    int    // number of spare sandboxes; 0 = the default, negative = none
+	Pool    int    // number of pre-created sandboxes; 0 = the default, negative = none
 	// Cgroup is a dedicated cgroup for the keeper, so that it survives when a service manager kills the caller's
 	// cgroup. If empty, the keeper stays in the caller's cgroup.
 	Cgroup string
@@ -25,21 +25,22 @@ type LaunchConfig struct {
 	ExitLogOnly bool
 	// Libcontainer sets Container.Libcontainer in every request of the client, for tests.
 	Libcontainer bool
-	// NoReaper starts the keeper without a parent reaper process, as earlier versions did. It is for tests. An upgrade
-	// adds the reaper.
+	// NoReaper starts the keeper without the reaper, the parent process that records container exits if the keeper
+	// dies. Earlier versions had no reaper. An upgrade adds one. NoReaper is for tests.
 	NoReaper bool
 	// Log receives the keeper's log; nil = it is discarded.
 	Log *os.File
 }
 
-// defaultPoolSize is the default number of spare sandboxes. It suffices for sequential pod starts, and a burst would
-// drain any pool.
+// defaultPoolSize is the default number of pre-created sandboxes. It suffices when pods start one at a time, and a
+// burst of pods would drain a larger pool too.
 const defaultPoolSize = 2
 
 // Socket returns the path of the keeper's socket in a run directory.
 func Socket(run string) string { return filepath.Join(run, "keeper.sock") }
 
-// Launch connects to the keeper of a run directory, and starts one if none runs. The keeper outlives the caller.
+// Launch connects to the keeper (container supervisor) of a run directory, and starts one if none runs. The keeper
+// outlives the caller.
 func Launch(ctx context.Context, cfg LaunchConfig) (*Client, error) {
 	c, err := Dial(ctx, Socket(cfg.Run))
 	if errors.Is(err, ErrUnavailable) {

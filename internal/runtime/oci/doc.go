@@ -4,5 +4,5 @@
 //
 // The package owns the directory with libcontainer's state and keeps almost nothing in memory: a container's
 // configuration takes 100 KB with its seccomp profile, so it is loaded again for the few calls that need it. The
-// package starts processes; the keeper waits for them.
+// package starts processes; the keeper (container supervisor) waits for them.
 package oci

@@ -19,9 +19,9 @@ var initNames = []string{"runc:[2:INIT]", launch.Name}
 // finishTimeout is how long the init process may take to execute the command. Less than a millisecond is usual.
 const finishTimeout = 10 * time.Second
 
-// FinishStart completes a Start that was interrupted because the keeper exited. The init process may still be waiting,
-// or may already have executed the command. running is false if the process has exited; its exit code then shows
-// whether the command ran.
+// FinishStart completes a Start that was interrupted because the keeper (container supervisor) exited. The init process
+// may still be waiting, or may already have executed the command. running is false if the process has exited; its exit
+// code then shows whether the command ran.
 func (r *Runtime) FinishStart(id string, pid int) (running bool, err error) {
 	// The init process blocks until this FIFO has a reader. A completed Start removes the FIFO.
 	path := r.fifo(id)

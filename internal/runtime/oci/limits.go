@@ -57,13 +57,13 @@ func currentLimits() (limits, error) {
 	return l, nil
 }
 
-// ClampProcess returns a copy of p with its rlimits and OOM score clamped to values that the keeper can grant.
+// ClampProcess returns a copy of p with its rlimits and OOM score clamped to values that this process can grant.
 func (r *Runtime) ClampProcess(p *specs.Process) *specs.Process {
 	return r.limits.clampProcess(r.limits.withMemlock(p))
 }
 
-// withMemlock returns p with an explicit limit on locked memory. Containers must not inherit the keeper's limit: on
-// cgroup v2, loading a device filter makes it unlimited for this whole process.
+// withMemlock returns p with an explicit limit on locked memory. Containers must not inherit this process's limit,
+// which becomes unlimited as a side effect of loading a cgroup v2 device filter.
 func (l limits) withMemlock(p *specs.Process) *specs.Process {
 	const name = "RLIMIT_MEMLOCK"
 	if p == nil || slices.ContainsFunc(p.Rlimits, func(r specs.POSIXRlimit) bool { return r.Type == name }) {
@@ -74,8 +74,8 @@ func (l limits) withMemlock(p *specs.Process) *specs.Process {
 	return &limited
 }
 
-// clampProcess returns a copy of p clamped to l. It always sets an OOM score, because containers must not inherit the
-// keeper's score.
+// clampProcess returns a copy of p clamped to l. It always sets an OOM score, because containers must not inherit this
+// process's score.
 func (l limits) clampProcess(p *specs.Process) *specs.Process {
 	if p == nil {
 		return p

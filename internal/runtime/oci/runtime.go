@@ -46,8 +46,9 @@ func New(root, pause string, log *slog.Logger) (*Runtime, error) {
 	if err != nil {
 		return nil, err
 	}
-	// libcontainer passes this variable to the init processes, not to the containers. Starting one thread fewer saves 2 ms of CPU
-	// time per container. The keeper is unaffected, because Go reads the variable only at startup.
+	// libcontainer passes GOMAXPROCS to its Go init processes, but not to the containers. With a value of 1 they start one
+	// thread fewer, which saves 2 ms of CPU time per container. This process is unaffected, because Go reads the variable only
+	// at startup.
 	if err := os.Setenv("GOMAXPROCS", "1"); err != nil {
 		return nil, err
 	}
@@ -73,7 +74,7 @@ func (r *Runtime) Prepare(ctx context.Context, id string, spec *specs.Spec, io S
 	return r.prepare(ctx, id, spec, io, r.launcher != nil && !io.TTY)
 }
 
-// PrepareWithLibcontainer is like Prepare but always uses libcontainer instead of the faster launcher.
+// PrepareWithLibcontainer is like Prepare but always uses libcontainer instead of the faster package launch.
 func (r *Runtime) PrepareWithLibcontainer(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error) {
 	return r.prepare(ctx, id, spec, io, false)
 }
@@ -147,7 +148,7 @@ func (r *Runtime) Start(id string) error {
 	return run()
 }
 
-// Exec starts another process in a running container. It always uses libcontainer rather than the launcher, because a running
+// Exec starts another process in a running container. It always uses libcontainer rather than package launch, because a running
 // container is an untrusted environment (ADR 9).
 func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error) {
 	process, err := newProcess(r.ClampProcess(p))
@@ -169,7 +170,7 @@ func (r *Runtime) Exec(ctx context.Context, id string, p *specs.Process, io Stdi
 	return start(ctx, c, process, io)
 }
 
-// logFallback logs why a container was started with libcontainer instead of the launcher. It is called only if the fallback
+// logFallback logs why a container was started with libcontainer instead of package launch. It is called only if the fallback
 // succeeded.
 func (r *Runtime) logFallback(id string, reason error) {
 	level := slog.LevelWarn

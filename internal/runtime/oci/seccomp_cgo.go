@@ -61,7 +61,8 @@ func compileSeccomp() error {
 	if err := json.NewDecoder(os.Stdin).Decode(&profile); err != nil {
 		return err
 	}
-	// no_new_privs is per thread. This code runs during package initialization, so it is locked to the main thread.
+	// no_new_privs must be set on the thread that loads the filter. No LockOSThread is needed, because this code runs
+	// during package initialization, which stays on the main thread.
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}

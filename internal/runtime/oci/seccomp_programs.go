@@ -38,8 +38,9 @@ type seccompPrograms struct {
 	compiled map[[sha256.Size]byte]func() seccompProgram
 }
 
-// seccompProgram is a compiled profile. record is passed to libcontainer's processes, and filter is the final BPF program
-// for the launcher. Both are empty if the profile could not be compiled; libcontainer then reports the reason.
+// seccompProgram is a compiled profile. The record field is the compiler's output, which libcontainer's processes
+// inherit, and filter is the final BPF program for package launch. Both are empty if the profile could not be compiled;
+// libcontainer then reports the reason.
 type seccompProgram struct {
 	record []*os.File
 	filter []byte

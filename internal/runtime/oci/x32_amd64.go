@@ -10,8 +10,8 @@ import (
 // x32Bit marks the system calls of the x32 ABI (arch/x86/include/uapi/asm/unistd.h).
 const x32Bit = 0x40000000
 
-// hasX32 reports whether this kernel runs x32 binaries; few do. It returns true if probing is unsafe, because a seccomp
-// filter on this process could kill it for the probe.
+// hasX32 reports whether this kernel runs x32 binaries; few do. It probes with an x32 system call. If this process may
+// have a seccomp filter, which could kill it for that call, hasX32 assumes true.
 func hasX32() bool {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil || !bytes.Contains(status, []byte("\nSeccomp:\t0\n")) {

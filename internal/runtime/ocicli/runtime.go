@@ -23,7 +23,7 @@ type Runtime struct {
 	Command []string
 	// Root is the directory of the bundles. Its subdirectory "state" holds the runtime's own state.
 	Root string
-	// Clamp limits a process's rlimits and OOM score to values that the keeper can grant (see
+	// Clamp limits a process's rlimits and OOM score to values that this process can grant (see
 	// oci.Runtime.ClampProcess).
 	Clamp func(*specs.Process) *specs.Process
 }
@@ -63,8 +63,8 @@ func (r Runtime) Prepare(ctx context.Context, id string, spec *specs.Spec, io St
 // Start lets the prepared process run the container's command.
 func (r Runtime) Start(id string) error { return r.run(id, r.command(id, "start", id)) }
 
-// FinishStart completes a Start that was interrupted because the keeper exited. running is false if the process has
-// exited.
+// FinishStart completes a Start that was interrupted because the keeper (container supervisor) exited. running is false
+// if the process has exited.
 func (r Runtime) FinishStart(id string, _ int) (running bool, err error) {
 	cmd := r.command(id, "state", id)
 	var out bytes.Buffer
@@ -147,8 +147,8 @@ func (r Runtime) startProcess(ctx context.Context, id string, io Stdio, pidFile 
 		}
 	}
 	if err := r.run(id, cmd); err != nil {
-		// Reap any process that the failed runtime left in the container. It is now the keeper's child, and as a zombie
-		// it would block the teardown of the container's PID namespace.
+		// Reap any process that the failed runtime left in the container. It is now this process's child, and as a
+		// zombie it would block the teardown of the container's PID namespace.
 		process.ReapZombies(comm(r.Command[0]))
 		return 0, nil, err
 	}

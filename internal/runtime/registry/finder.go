@@ -20,14 +20,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/atomicfile"
 )
 
-// probeTimeout bounds a probe of the gateway. While no API server responds, pulls from other registries on localhost
-// are delayed by up to this long.
+// probeTimeout bounds the request that asks the API server whether a port belongs to the cluster's registry. While no
+// API server responds, pulls from other registries on localhost are delayed by up to this long.
 const probeTimeout = 5 * time.Second
 
 // Finder tells a node's image store which image names belong to the cluster's registry.
 type Finder struct {
 	gateway gatewayTransport
-	file    string // persists port, in case the node restarts while no API server responds
+	file    string // stores the port for use after a restart, when no API server may be reachable
 
 	mu   sync.Mutex
 	port string // the registry's last known port, or ""

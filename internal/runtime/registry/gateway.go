@@ -43,7 +43,8 @@ func (g Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case a.address != addressOf(port) || len(validation.IsDNS1123Subdomain(a.node)) > 0:
 		http.NotFound(w, r)
-	case rest != "v2": // a /v2 probe gets 200 without forwarding, so it succeeds while the hosting server is down
+	// Forward everything but the /v2 probe, which gets 200 here so that it succeeds even if the hosting server is down.
+	case rest != "v2":
 		g.forward(w, r.WithContext(ctx), a.node, rest)
 	}
 }

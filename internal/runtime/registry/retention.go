@@ -60,7 +60,8 @@ func (r *Registry) digestsInUse(ctx context.Context) (map[digest.Digest]bool, er
 		if _, d, ok := strings.Cut(name, "@"); ok {
 			used[digest.Digest(d)] = true
 		} else if repository, tag, ok := r.ownTag(name); ok {
-			m, _ := r.storage.Manifest(repository, tag) // the tag need not exist, and Collect reports an unreadable repository
+			// Ignore errors: the tag need not exist, and Storage.Collect reports an unreadable repository.
+			m, _ := r.storage.Manifest(repository, tag)
 			used[m.Digest] = true
 		}
 	}

@@ -26,8 +26,8 @@ func DefaultPolicy() Policy {
 	return Policy{IdleBytes: 2 << 20, HeapBytes: 8 << 20, BinaryBytes: 64 << 20, BinaryIdle: time.Minute, Headroom: 32 << 20, LargeHeap: 128 << 20}
 }
 
-// scaled returns the policy for a process with the given live bytes. A large process allocates more while idle, and its
-// collections cost more.
+// scaled returns p with its thresholds raised in proportion to the live heap size, in bytes. A large process allocates
+// more while idle, and its collections cost more.
 func (p Policy) scaled(live uint64) Policy {
 	p.IdleBytes = max(p.IdleBytes, live/16)
 	p.HeapBytes = max(p.HeapBytes, live/2)

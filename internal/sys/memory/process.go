@@ -18,8 +18,8 @@ const LimitEnv = "PROA_MEMORY_LIMIT"
 const minProcessLimit = 128 << 20
 
 // ProcessLimit returns the Resident size above which this process is considered to have runaway memory use. The default is
-// 4/3 of the heap limit, or 80% of the available memory. LimitEnv overrides the default and also adjusts the heap limit, so
-// call ProcessLimit after SetLimit.
+// 4/3 of the heap limit or 80% of the available memory, whichever is larger. LimitEnv overrides the default and also
+// adjusts the heap limit, so call ProcessLimit after SetLimit.
 func ProcessLimit() (uint64, error) {
 	setting := os.Getenv(LimitEnv)
 	if setting == "" {
@@ -33,7 +33,8 @@ func ProcessLimit() (uint64, error) {
 }
 
 func parseLimit(setting string) (uint64, error) {
-	size, err := humanize.ParseBytes(setting) // avoids linking resource.Quantity into the keeper (container supervisor)
+	// Avoid resource.Quantity, which would then be linked into the small proa-keeper binary too.
+	size, err := humanize.ParseBytes(setting)
 	switch {
 	case err == nil && size == 0:
 		return math.MaxUint64, nil

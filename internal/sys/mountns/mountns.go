@@ -15,11 +15,12 @@ import (
 	"github.com/proa-project/proa/internal/sys/osthread"
 )
 
-// Spare is an empty directory in the bare namespace, which otherwise has only the host's /proc and /dev/null.
+// Spare is an empty directory for use as a mount point in the minimal namespace (see JoinBare), which otherwise has only
+// the host's /proc and /dev/null.
 const Spare = "/spare"
 
-// JoinBare moves the calling thread into the bare namespace. The thread or its child must unshare the namespace before
-// mounting anything. The thread must not be reused afterward, which osthread.Do guarantees.
+// JoinBare moves the calling thread into a shared, nearly empty mount namespace. The thread or its child must unshare the
+// namespace before mounting anything. The thread must not be reused afterward, which osthread.Do guarantees.
 func JoinBare() error {
 	b, err := bare()
 	if err == nil {
@@ -56,7 +57,8 @@ func openNull(mode int) (*os.File, error) {
 // descriptors holds open file descriptors for the minimal mount namespace (see makeBare) and its /dev directory.
 type descriptors struct{ namespace, dev int }
 
-// bare returns the bare namespace, creating it on first use. The namespace lasts as long as the process.
+// bare returns the shared, nearly empty mount namespace, creating it on first use. The namespace lasts as long as the
+// process.
 var bare = sync.OnceValues(func() (b descriptors, err error) {
 	err = osthread.Do(func() (err error) {
 		if err := makeBare(); err != nil {

@@ -10,7 +10,8 @@ import (
 
 // Containing returns the mount that contains path, which must be absolute and free of symlinks.
 func Containing(path string) (*mountinfo.Info, error) {
-	table, err := mountinfo.GetMounts(mountinfo.ParentsFilter(path)) // matches string prefixes, so it also returns /dat for /data
+	// ParentsFilter compares string prefixes, so it also returns /dat for /data. The call to top skips such mounts.
+	table, err := mountinfo.GetMounts(mountinfo.ParentsFilter(path))
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func testContainerLifecycle(t *testing.T, s *suite) {
 	_, err = s.rt.ContainerStatus(within(t), &runtimeapi.ContainerStatusRequest{ContainerId: id})
 	wantCode(t, err, codes.NotFound, "status of a removed container")
 	p.stop(id, 0)
-	// The name is free again.
+	// The removed container's name can be reused.
 	if _, err := p.create(config); err != nil {
 		t.Error(err)
 	}

@@ -164,7 +164,8 @@ func testPrivileged(t *testing.T, s *suite) {
 		t.Errorf("capabilities %x, the host has %x", got, hostCaps(t))
 	}
 	const sysfs = `awk '$2=="/sys"{print $4}' /proc/mounts`
-	// Start an unprivileged container first: its read-only /sys belongs to the same network namespace.
+	// Start an unprivileged container first. A pod's containers share one sysfs instance, and this container's
+	// read-only mount must not make /sys read-only for the privileged one.
 	if got := p.sh(p.run("beside", idle), sysfs); !strings.HasPrefix(got, "ro") {
 		t.Errorf("an unprivileged container has /sys mounted %s", got)
 	}
@@ -225,7 +226,7 @@ func testMaskedPaths(t *testing.T, s *suite) {
 	if got := p.output("open", script); strings.Contains(got, "[]") {
 		t.Errorf("nothing was to be masked: %q", got)
 	}
-	// A masked binary is an empty device, which nothing can execute.
+	// Masking mounts /dev/null over the binary, so executing it must fail.
 	id := p.run("program", idle, secure(func(sc *securityContext) { sc.MaskedPaths = []string{"/bin/uname"} }))
 	_, err := s.rt.ExecSync(within(t), &runtimeapi.ExecSyncRequest{ContainerId: id, Cmd: []string{"/bin/uname"}})
 	if err == nil || !strings.Contains(err.Error(), "permission denied") {

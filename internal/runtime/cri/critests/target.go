@@ -221,7 +221,7 @@ func (p *pod) status() *runtimeapi.PodSandboxStatusResponse {
 	return must(p.rt.PodSandboxStatus(within(p.t), &runtimeapi.PodSandboxStatusRequest{PodSandboxId: p.id}))(p.t)
 }
 
-// idle is a command that runs until it is killed; PID 1 of a namespace ignores SIGTERM without a handler.
+// idle is a script that runs until SIGKILL. It survives SIGTERM, because it runs as PID 1 and has no handler.
 const idle = "while :; do sleep 0.05; done"
 
 // containerConfig returns the config of a container that runs a shell script.

@@ -106,8 +106,9 @@ func Build(in Input) (*specs.Spec, error) {
 	return s, nil
 }
 
-// checkStrings rejects NUL bytes, which the API allows but which would truncate strings passed to system calls. Process
-// fields are checked by the keeper instead, so that they cause a start error, as with runc.
+// checkStrings rejects NUL bytes, which the API allows but which would truncate strings passed to system calls. The
+// command and environment are checked later, by the keeper (container supervisor), so that a NUL byte there causes a
+// start error, as with runc.
 func checkStrings(_ *Input, s *specs.Spec) error {
 	hasNUL := func(text string) bool { return strings.ContainsRune(text, 0) }
 	names := []string{s.Process.ApparmorProfile}

@@ -28,8 +28,8 @@ func setMounts(in *Input, s *specs.Spec) error {
 	}
 	kernel, pod := free(kernelMounts(in)), free(podMounts(in))
 	if dev := slices.IndexFunc(own, func(m specs.Mount) bool { return m.Destination == "/dev" }); dev >= 0 {
-		// A volume at /dev provides its own pts and mqueue. A mount inside a Bidirectional volume would permanently
-		// shadow the host's mount, so in that case skip /dev/shm too.
+		// A volume at /dev provides its own pts and mqueue, so skip the default mounts for them. If the volume is
+		// Bidirectional, skip /dev/shm too: that mount would propagate to the host and permanently hide the host's.
 		kernel = slices.DeleteFunc(kernel, belowDev)
 		if slices.Contains(own[dev].Options, "rshared") {
 			pod = slices.DeleteFunc(pod, belowDev)
@@ -92,7 +92,8 @@ func podMounts(in *Input) []specs.Mount {
 	if shm == "" {
 		shm = "/dev/shm"
 	}
-	// "rw" clears the source's noexec, as with containerd: programs map executable memory from here.
+	// Specifying "rw" replaces the source's mount flags and so drops noexec, as with containerd. Some programs map
+	// executable memory from /dev/shm.
 	mounts := []specs.Mount{{Destination: "/dev/shm", Type: "bind", Source: shm, Options: []string{"rbind", "rprivate", "rw"}}}
 	write := "rw"
 	if in.Config.GetLinux().GetSecurityContext().GetReadonlyRootfs() {

@@ -8,26 +8,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An anchor is an empty file with one hard link in a User's directory and one in its image store. The link count shows
-// that the store still exists even after it is renamed. Errors are ignored, because a store on another file system cannot
-// have an anchor and is tracked only by its path.
+// An anchor is an empty file with one hard link in the cache and one in an image store. Its link count tells the cache
+// that the store still exists, even if the store was renamed. Errors are ignored: a store on another file system cannot
+// have an anchor, and is then tracked only by its path.
 
-// anchorPaths returns the paths of the anchor's two hard links. A store has one anchor per cache.
+// anchorPaths returns both paths of the anchor, a file that is hard-linked between the cache and the image store. A store
+// has one anchor per cache.
 func (u *User) anchorPaths() (inCache, inStore string) {
 	var st unix.Stat_t
 	_ = unix.Stat(u.cache.dir, &st)
 	return filepath.Join(u.dir, anchorFile), filepath.Join(u.root, fmt.Sprint("cache-anchor-", st.Ino))
 }
 
-// addAnchor creates the anchor. A renamed store keeps its old anchor until renewAnchor runs.
+// addAnchor creates the anchor, a hard link that tells the cache that the image store still exists. A renamed store keeps
+// its old anchor until renewAnchor runs.
 func (u *User) addAnchor() {
 	inCache, inStore := u.anchorPaths()
 	_ = unix.Mknod(inCache, unix.S_IFREG|0o600, 0)
 	_ = os.Link(inCache, inStore)
 }
 
-// renewAnchor replaces the old anchor of a renamed store, which releases the references held under the old path. u must
-// already hold all of the store's layers.
+// renewAnchor recreates the anchor (the hard link between store and cache) after the store was renamed. That lets the
+// cache drop the layer references recorded under the old path, so u must already reference all of the store's layers.
 func (u *User) renewAnchor() {
 	if isAnchored(u.dir) {
 		return
@@ -37,7 +39,7 @@ func (u *User) renewAnchor() {
 	u.addAnchor()
 }
 
-// isAnchored reports whether the anchor in the User directory dir is still linked from a store.
+// isAnchored reports whether an image store still has a hard link to the anchor file in dir, and so still exists.
 func isAnchored(dir string) bool {
 	var st unix.Stat_t
 	return unix.Lstat(filepath.Join(dir, anchorFile), &st) == nil && st.Nlink > 1

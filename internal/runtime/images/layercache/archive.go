@@ -158,7 +158,8 @@ func (c *Cache) restoreLayer(ctx context.Context, r *bufio.Reader, header string
 	}
 	for origin, proof := range saved.Proofs {
 		if originPattern.MatchString(origin) {
-			_ = c.addProof(Name(saved.ChainID), origin, proof) // a missing proof only causes another download
+			// Ignore errors: without the access proof, a later pull just downloads the layer again.
+			_ = c.addProof(Name(saved.ChainID), origin, proof)
 		}
 	}
 	return nil

@@ -23,7 +23,7 @@ const (
 	layerFile  = "layer.json"
 	originsDir = "origins"
 
-	// lockTimeout bounds the wait for the cache lock, in case its holder is suspended.
+	// lockTimeout bounds the wait for the cache lock, in case the process that holds it is suspended.
 	lockTimeout = time.Minute
 )
 
@@ -135,7 +135,7 @@ func (c *Cache) locking(ctx context.Context, fn func() error) error {
 	return fn()
 }
 
-// Lookup returns a layer, or ErrMissing. The layer may be deleted at any time unless a User holds it.
+// Lookup returns a layer, or ErrMissing. The layer may be deleted at any time unless it is protected with User.Hold.
 func (c *Cache) Lookup(chainID, parent string) (Layer, error) {
 	l, err := c.read(Name(chainID))
 	if err == nil && (l.ChainID != chainID || l.Parent != parent) {
@@ -171,14 +171,15 @@ func (c *Cache) has(name string) error {
 	return nil
 }
 
-// Proof returns the value recorded by AddProof for a layer and origin, or "" if there is none.
+// Proof returns the fingerprint that AddProof recorded when the layer was downloaded from origin, or "" if there is
+// none.
 func (c *Cache) Proof(chainID, origin string) string {
 	proof, _ := os.ReadFile(filepath.Join(c.entry(Name(chainID)), originsDir, originName(origin)))
 	return string(proof)
 }
 
-// AddProof records that a layer was downloaded from origin. Later pulls use proof to check that origin still serves the
-// layer. The record may be lost in a crash.
+// AddProof records that a layer was downloaded from origin. The proof argument is a fingerprint of the blob, with which
+// later pulls check that origin still serves it. The record may be lost in a crash.
 func (c *Cache) AddProof(chainID, origin, proof string) error {
 	return c.addProof(Name(chainID), originName(origin), proof)
 }

@@ -19,12 +19,12 @@ const (
 	maxUnusedBytes = 10 << 30
 	maxUnusedAge   = 30 * 24 * time.Hour
 
-	// missingGrace is how long a store that cannot be found keeps its layers. The store may be in another mount
-	// namespace, with running containers.
+	// missingGrace is how long the cache keeps the layers of an image store whose directory cannot be found. The store
+	// may still be running containers in another mount namespace.
 	missingGrace = 24 * time.Hour
 )
 
-// unusedLayer is a layer that no store holds.
+// unusedLayer is a layer that no image store references.
 type unusedLayer struct {
 	name     string
 	bytes    int64
@@ -50,7 +50,7 @@ func evictable(unused []unusedLayer, diskSize, diskFree int64, now time.Time) (e
 	return evict
 }
 
-// Prune deletes all layers that no store holds.
+// Prune deletes all layers that no image store references.
 func (c *Cache) Prune(ctx context.Context) error {
 	if errors.Is(c.Check(), fs.ErrNotExist) {
 		return nil
@@ -58,8 +58,9 @@ func (c *Cache) Prune(ctx context.Context) error {
 	return c.collect(ctx, true, func() ([]string, error) { return nil, nil })
 }
 
-// collect calls change with the lock held, then deletes the files left by crashed processes. If all is true, it also
-// deletes every unused layer. Otherwise it deletes only unused layers that are evictable or that change returned.
+// collect garbage collects the cache. It first runs the change callback under the cache lock, then deletes files left
+// by crashed processes. If all is true, it also deletes every unused layer. Otherwise it deletes only the unused layers
+// that the callback returned or that exceed the cache's limits (see evictable).
 func (c *Cache) collect(ctx context.Context, all bool, change func() (dropped []string, err error)) error {
 	var t trash
 	err := c.locking(ctx, func() error {
@@ -91,7 +92,8 @@ func (c *Cache) chooseEvictions(unused, dropped []string) ([]string, error) {
 	if err := unix.Statfs(c.dir, &disk); err != nil {
 		return nil, &fs.PathError{Op: "statfs", Path: c.dir, Err: err}
 	}
-	if disk.Ffree < disk.Files/10 { // act at 10% free inodes, because the node evicts pods at 5%
+	// Evict all unused layers below 10% free inodes, before the node starts evicting pods at 5%.
+	if disk.Ffree < disk.Files/10 {
 		return unused, nil
 	}
 	layers := make([]unusedLayer, len(spare))
@@ -106,7 +108,7 @@ func (c *Cache) chooseEvictions(unused, dropped []string) ([]string, error) {
 	return append(without(unused, spare), evictable(layers, int64(disk.Blocks)*block, int64(disk.Bavail)*block, time.Now())...), nil
 }
 
-// unused returns the names of the layers that no store holds.
+// unused returns the names of the layers that no image store references.
 func (c *Cache) unused() ([]string, error) {
 	users, err := names(c.usersDir())
 	if err != nil {
@@ -124,7 +126,7 @@ func (c *Cache) unused() ([]string, error) {
 	return without(all, held), err
 }
 
-// forgetMissingUsers releases the layers of stores that were deleted without Leave.
+// forgetMissingUsers releases the layers of stores that were deleted without a call to User.Leave.
 func (c *Cache) forgetMissingUsers() error {
 	users, err := names(c.usersDir())
 	for _, id := range users {

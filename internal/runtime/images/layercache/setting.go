@@ -16,8 +16,8 @@ const (
 	// Off disables the cache, so each store keeps its own layers.
 	Off = "off"
 
-	// formatDir is the subdirectory of the selected directory that holds the cache. The selected directory's mode and
-	// other files are never changed.
+	// formatDir is the subdirectory of the selected directory that holds the cache. Using a subdirectory leaves the
+	// selected directory's mode and other files untouched.
 	formatDir = "v1"
 )
 

@@ -20,8 +20,8 @@ var tarTypes = map[uint32]byte{
 	unix.S_IFCHR: tar.TypeChar, unix.S_IFBLK: tar.TypeBlock, unix.S_IFIFO: tar.TypeFifo,
 }
 
-// layerWriter turns an unpacked layer into an OCI layer archive. containerd's writer needs the layer mounted, and drops
-// most xattrs.
+// layerWriter turns an unpacked layer into an OCI layer archive. containerd's writer is not used, because it needs the
+// layer mounted and drops most xattrs.
 type layerWriter struct {
 	tar   *tar.Writer
 	root  string

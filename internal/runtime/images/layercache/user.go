@@ -24,7 +24,8 @@ const (
 )
 
 // User represents an image store that uses the cache. Its layer references are files in the cache, so they protect the
-// layers even while the store is closed. References are not flushed, because no container survives a power failure.
+// layers even while the store is closed. The files are not synced: only a power failure can lose them, and that also
+// stops every container that uses the layers.
 type User struct {
 	cache *Cache
 	root  string
@@ -32,7 +33,7 @@ type User struct {
 	mu    sync.Mutex // held while references are dropped
 }
 
-// User returns the user for the image store in the directory root.
+// User returns the handle through which the image store in the directory root references cached layers.
 func (c *Cache) User(root string) (*User, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -48,7 +49,7 @@ func (c *Cache) User(root string) (*User, error) {
 	return &User{cache: c, root: root, dir: filepath.Join(c.usersDir(), id)}, nil
 }
 
-// Cache returns the cache in which the user holds layers.
+// Cache returns the cache that u belongs to.
 func (u *User) Cache() *Cache { return u.cache }
 
 // userID hashes a directory's device, inode and path. This distinguishes stores that use the same path at different
@@ -97,7 +98,7 @@ func (u *User) addReference(name string) error {
 	return os.WriteFile(filepath.Join(u.dir, name), nil, 0o600)
 }
 
-// references returns the names of the layers in a user's directory.
+// references returns the names of the layers that an image store references, given its User directory.
 func references(dir string) ([]string, error) {
 	all, err := names(dir)
 	return without(all, []string{rootLink, anchorFile, parentsFile, missingFile}), err
@@ -115,8 +116,9 @@ func (u *User) addReferences(layers []string) error {
 	return nil
 }
 
-// Sync sets the user's references to exactly the layers that inUse returns. It deletes released layers that no other
-// store holds, and garbage collects the cache. inUse must already list a layer when Hold or Publish is called for it.
+// Sync sets the image store's references to exactly the layers that inUse returns. It deletes released layers that no
+// other store holds, and garbage collects the cache. inUse must already list a layer when Hold or Publish is called for
+// it.
 //
 // A running store must call Sync regularly. Otherwise a process that cannot see the store's directory eventually
 // releases its layers.
@@ -128,7 +130,8 @@ func (u *User) Sync(ctx context.Context, inUse func() ([]string, error)) error {
 		if err != nil {
 			return nil, err
 		}
-		if id, _ := userID(u.root); id != filepath.Base(u.dir) { // keep the references, because containers may still be running
+		// If the store was moved or deleted, fail and keep its references, because containers may still be running.
+		if id, _ := userID(u.root); id != filepath.Base(u.dir) {
 			return nil, fmt.Errorf("%s was moved or deleted while in use", u.root)
 		}
 		held, err := references(u.dir)
@@ -191,9 +194,9 @@ func parentIDs(path string) (ids []string) {
 	return ids
 }
 
-// wasDeleted reports whether a missing store was certainly deleted, which is the case if its nearest existing parent
-// directory is one of the recorded parents. It returns false for a store on an unmounted disk or in another mount
-// namespace.
+// wasDeleted reports whether a missing store was certainly deleted, as opposed to being on an unmounted disk or in
+// another mount namespace. Deletion is certain if the nearest existing ancestor of root is still the same directory
+// that was recorded in parentsFile.
 func wasDeleted(dir, root string) bool {
 	recorded, _ := os.ReadFile(filepath.Join(dir, parentsFile))
 	ids := parentIDs(root)

@@ -78,7 +78,7 @@ func (s scratch) remove() error {
 // Work is a layer that is being unpacked. The caller must call Close.
 type Work struct {
 	cache *Cache
-	user  *User // holds the layer once it is published; may be nil
+	user  *User // gets a reference to the layer in Publish; may be nil
 	scratch
 }
 

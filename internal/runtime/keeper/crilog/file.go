@@ -38,7 +38,8 @@ func (f *File) Reopen() error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	opened, err := safeopen.Append(filepath.Dir(f.path), filepath.Base(f.path), 0o640) // the directory is untrusted, because log collectors mount it
+	// Use safeopen, because log collector pods mount this directory and can replace the file.
+	opened, err := safeopen.Append(filepath.Dir(f.path), filepath.Base(f.path), 0o640)
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}

@@ -13,8 +13,8 @@ const (
 	// client is dropped until it has drained its buffer.
 	clientTimeout = 200 * time.Millisecond
 	// maxBeginning is how many bytes of a new stream are kept for the first client. `kubectl run -it` attaches a moment
-	// after the container has started, and would miss the prompt of a shell or all the output of a short command. A
-	// process that writes more than this is not interactive.
+	// after the container has started, and would miss the prompt of a shell or all the output of a short command. If a
+	// process writes more than this, it is assumed not to be interactive and nothing is kept.
 	maxBeginning = 16 << 10
 )
 
@@ -24,7 +24,7 @@ type Tee struct {
 	clients       map[*client]struct{}
 	closed        bool
 	beginning     []byte // initial output, buffered for the first client
-	beginningDone bool   // the beginning was delivered to a client or discarded
+	beginningDone bool   // the initial output was delivered to a client or discarded
 }
 
 // SkipBeginning disables the replay of initial output to the first client. Call it for a stream that started before

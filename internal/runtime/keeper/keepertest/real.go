@@ -137,7 +137,8 @@ func (r *Real) stop(t testing.TB) {
 		t.Errorf("shut the keeper down: %v", err)
 	}
 	_ = r.Client.Close()
-	// The reaper of a killed keeper runs until the last process that it inherited has exited.
+	// Wait for the keeper's parent (the reaper) too. If the keeper was killed, the reaper inherited its children and
+	// runs until they have all exited.
 	Eventually(t, "no process of the keeper left", func() bool { return !runsWith(t, r.RunDir) })
 	if t.Failed() {
 		if text, err := os.ReadFile(r.log.Name()); err == nil {
@@ -270,7 +271,7 @@ func (r *Real) spec(_ testing.TB, sb keeper.SandboxStatus, id string, args ...st
 	return s
 }
 
-// Gone waits until a process no longer exists or is a zombie.
+// Gone waits until a process has exited and been reaped.
 func Gone(t testing.TB, pid int) {
 	t.Helper()
 	Eventually(t, "end of a process", func() bool { return unix.Kill(pid, 0) == unix.ESRCH })

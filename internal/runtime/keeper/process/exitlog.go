@@ -13,13 +13,14 @@ import (
 	"github.com/proa-project/proa/internal/sys/filelock"
 )
 
-// ExitLog is a directory that records the exit statuses of processes orphaned by a keeper. Each keeper's parent is a
-// reaper (internal/runtime/pause/reaper.c) that inherits those processes and logs each exit here before reaping the
-// process. Kernels before 6.15 report an exit status only to the parent.
+// ExitLog is a directory that records the exit statuses of processes that outlive the keeper (container supervisor)
+// that started them. The keeper's parent (internal/runtime/pause/reaper.c) inherits those processes and logs each exit
+// here before reaping the process. The log is needed because kernels before 6.15 report an exit status only to the
+// parent.
 type ExitLog struct {
 	Dir string
-	// Only, if true, makes lookups ignore the exit statuses that newer kernels store in pidfds, so that tests cover
-	// older kernels.
+	// If Only is true, Process.Wait relies on this log and ignores the exit statuses that newer kernels store in
+	// pidfds, so that tests cover older kernels.
 	Only bool
 }
 
@@ -33,8 +34,8 @@ type exitRecord struct {
 // configuration.
 const ticksPerSecond = 100
 
-// Create creates and locks a log file for a new reaper. The reaper holds the only descriptor, so the lock lasts until
-// the reaper exits.
+// Create creates and locks a log file for a new reaper, the process that records the exits of orphaned containers. The
+// reaper holds the only descriptor, so the lock lasts until the reaper exits.
 func (l ExitLog) Create() (*os.File, error) {
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("exit log: %w", err)
@@ -49,7 +50,7 @@ func (l ExitLog) Create() (*os.File, error) {
 	return f, nil
 }
 
-// Find returns the exit status of a process, if a reaper has recorded it.
+// Find returns the exit status of a process, if the log has a record of it.
 func (l ExitLog) Find(pid int, startTime uint64) (Exit, bool) {
 	files, err := os.ReadDir(l.Dir)
 	if err != nil {
@@ -82,8 +83,8 @@ func findExit(records []byte, pid int, startTime uint64) (Exit, bool) {
 	}
 }
 
-// RemoveFinished removes the files of reapers that have exited. The caller must first look up all the exit statuses
-// that it needs from them.
+// RemoveFinished removes the log files whose writing process has exited. The caller must first look up all the exit
+// statuses that it needs from them.
 func (l ExitLog) RemoveFinished() {
 	files, err := os.ReadDir(l.Dir)
 	if err != nil {

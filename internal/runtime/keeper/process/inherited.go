@@ -121,7 +121,7 @@ func resetSignals() error {
 }
 
 // resetEnvironment removes the variables that make runc and crun pass sockets of a service manager to containers. Nothing
-// else in the keeper's environment reaches a container.
+// else in this process's environment reaches a container.
 func resetEnvironment() error {
 	return errors.Join(os.Unsetenv("NOTIFY_SOCKET"), os.Unsetenv("LISTEN_FDS"), os.Unsetenv("LISTEN_PID"), os.Unsetenv("LISTEN_FDNAMES"))
 }

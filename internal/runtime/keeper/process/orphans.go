@@ -34,7 +34,7 @@ func ReapOrphans(ctx context.Context, known func(pid int) bool) error {
 	return nil
 }
 
-// reapOlder reaps each zombie between age and 2*age after its exit, until ctx is done. Further child exits must not
+// reapOlder reaps each zombie once it is between age and 2*age old, until ctx is done. Further child exits must not
 // postpone the check, because the init process of a PID namespace cannot exit while the namespace contains a zombie.
 func reapOlder(ctx context.Context, died <-chan os.Signal, age time.Duration, known func(pid int) bool) {
 	candidates := map[int]uint64{} // start time by PID

@@ -171,8 +171,8 @@ func (p *Process) adoptedExit(log ExitLog) (exit Exit) {
 	deadline := time.Now().Add(reapTimeout)
 	_ = p.control(func(fd int) {
 		for {
-			// Check whether the process is reaped before reading its status. The status is recorded first, so this
-			// order cannot miss it.
+			// Check whether the process is reaped before reading its status. The status is recorded before reaping, so
+			// if a reaped process has none, there is no point in waiting.
 			reaped := p.isReaped()
 			if exit = p.recordedExit(fd, log); exit.Known || reaped || time.Now().After(deadline) {
 				return
@@ -189,7 +189,7 @@ func (p *Process) isReaped() bool {
 }
 
 // recordedExit looks for the exit status where a non-parent can read it: in /proc while the process is a zombie, in its
-// pidfd on kernels from 6.15, and in the log of the reapers.
+// pidfd on kernels from 6.15, and in the ExitLog.
 func (p *Process) recordedExit(pidfd int, log ExitLog) Exit {
 	if st, err := procstat.Read(p.PID); err == nil && st.StartTime == p.StartTime && st.State == 'Z' && canReadExitCodes() {
 		return exitOf(unix.WaitStatus(st.ExitCode))

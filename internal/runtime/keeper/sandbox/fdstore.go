@@ -16,9 +16,9 @@ const (
 	pauseReceiveFD = 4
 )
 
-// FDStore keeps descriptors open while no keeper runs, like the file descriptor store of systemd. The descriptors are queued
-// as messages in a socket pair that the pause process holds open. The next keeper gets the two ends from pause with
-// pidfd_getfd(2).
+// FDStore keeps descriptors open across restarts of the keeper (container supervisor), like the file descriptor store of
+// systemd. The descriptors are queued as messages in a socket pair that the pause process holds open. The next keeper gets
+// the two ends from pause with pidfd_getfd(2).
 type FDStore struct {
 	mu            sync.Mutex
 	send, receive *os.File
@@ -33,7 +33,7 @@ func newFDStore() (*FDStore, error) {
 	return &FDStore{send: os.NewFile(uintptr(fds[0]), "fdstore send"), receive: os.NewFile(uintptr(fds[1]), "fdstore receive")}, nil
 }
 
-// OpenFDStore returns the store in a pause process that another keeper started.
+// OpenFDStore reopens the store held by an existing pause process, given that process's pidfd.
 func OpenFDStore(pidfd int) (*FDStore, error) {
 	send, err := unix.PidfdGetfd(pidfd, pauseSendFD, 0)
 	if err != nil {
@@ -47,7 +47,7 @@ func OpenFDStore(pidfd int) (*FDStore, error) {
 	return &FDStore{send: os.NewFile(uintptr(send), "fdstore send"), receive: os.NewFile(uintptr(receive), "fdstore receive")}, nil
 }
 
-// Close closes this keeper's copies of the socket pair. The store lives as long as the pause process.
+// Close closes this process's copies of the socket pair. The store lives as long as the pause process.
 func (s *FDStore) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,7 +84,7 @@ func (s *FDStore) Files() (map[string]*os.File, error) {
 	var errs []error
 	err := s.rotate(func(name string, fd int) bool {
 		if files[name] != nil {
-			return false // duplicate left by a keeper that was killed during rotate
+			return false // drop a duplicate left by a crash during rotate
 		}
 		copied, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 		if err == nil {
@@ -97,8 +97,9 @@ func (s *FDStore) Files() (map[string]*os.File, error) {
 	return files, errors.Join(append(errs, err)...)
 }
 
-// rotate calls keep once for each stored descriptor and removes those for which it returns false. A kept descriptor is queued
-// again before it is dequeued, so that it is not lost if the keeper is killed. Losing it would send SIGPIPE to a container.
+// rotate calls the keep function once for each stored descriptor and removes those for which it returns false. A kept
+// descriptor is queued again before it is dequeued, so that it is not lost if this process is killed. Losing it would send
+// SIGPIPE to a container.
 func (s *FDStore) rotate(keep func(name string, fd int) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

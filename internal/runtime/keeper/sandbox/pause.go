@@ -86,15 +86,15 @@ func (p *Program) Close() error { return p.file.Close() }
 // for overloaded hosts.
 const pauseTimeout = 30 * time.Second
 
-// Pause is a pause process. It exits when the keeper exits, unless Detach has been called.
+// Pause is a pause process. It exits when this process exits, unless Detach has been called.
 type Pause struct {
 	PID      int // the caller must reap the process
 	FDs      *FDStore
 	recorded *os.File // pipe on which pause waits for Detach
 }
 
-// Detach lets the pause process outlive the keeper. Call it after the sandbox is recorded, so that the next keeper can
-// find the process.
+// Detach lets the pause process outlive this process. Call it after the sandbox's record is saved, so that the pause
+// process can be found after a restart.
 func (p *Pause) Detach() error {
 	_, err := p.recorded.Write([]byte{0})
 	return errors.Join(err, p.recorded.Close())

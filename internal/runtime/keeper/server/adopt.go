@@ -11,8 +11,8 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
 )
 
-// adopt takes over the sandboxes and containers of an earlier keeper, using the records on disk and the sandboxes'
-// descriptor stores. After an upgrade it also uses the descriptors in h.
+// adopt recovers the existing sandboxes and containers after a restart, from the records on disk and the file
+// descriptors kept open by each sandbox's pause process. After an in-place upgrade, it also uses the descriptors in h.
 func (s *Server) adopt(h *Handover) {
 	sandboxes, err := s.store.sandboxes()
 	if err != nil {
@@ -25,8 +25,8 @@ func (s *Server) adopt(h *Handover) {
 	stored := map[string]*os.File{}
 	for id, record := range sandboxes {
 		for name, f := range s.adoptSandbox(id, record) {
-			// Accept only descriptors for this sandbox's containers: a pod can write to its own descriptor store and
-			// could otherwise hijack another pod's streams.
+			// Accept only descriptors for this sandbox's containers: a pod can add arbitrarily named descriptors to its
+			// sandbox.FDStore and could otherwise hijack another pod's streams.
 			if container, _, _ := strings.Cut(name, "/"); containers[container].Status.SandboxID == id {
 				stored[name] = f
 			} else {
@@ -61,7 +61,7 @@ func (s *Server) isUsed(f *os.File) bool {
 	return false
 }
 
-// adoptSandbox takes over a sandbox and returns the contents of its descriptor store.
+// adoptSandbox recovers a sandbox after a restart, and returns the file descriptors that its pause process kept open.
 func (s *Server) adoptSandbox(id string, record sandboxRecord) map[string]*os.File {
 	e := &sandboxEntry{record: record, exited: make(chan struct{})}
 	s.sandboxes[id] = e
@@ -111,8 +111,8 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 		return
 	}
 	if record.PID == 0 {
-		// The previous keeper exited while creating the init process. Nothing has run in the container, so it is
-		// removed and the runtime creates a new one.
+		// A restart interrupted the creation of the init process. Nothing has run in the container, so remove it and
+		// let the client create a new one.
 		var err error
 		if cg := record.Status.Cgroup; cg != "" {
 			err = s.cgroups.KillAnywhere(cg, killTimeout)
@@ -144,7 +144,7 @@ func (s *Server) adoptContainer(id string, record containerRecord, stored map[st
 	s.watch(proc, func(exit process.Exit) { s.containerExited(c, exit) })
 }
 
-// finishStart completes the start of a container that an earlier keeper had begun.
+// finishStart completes a container start that was interrupted by a restart of this server.
 func (s *Server) finishStart(c *containerEntry) {
 	err := s.runCommand(c, func() error {
 		running, err := s.runtimeOf(c.record).FinishStart(c.id, c.record.PID)

@@ -14,7 +14,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/wire"
 )
 
-// attachment holds the keeper's ends of the pipes that connect an attached client to a container's streams.
+// attachment holds the server's ends of the pipes that connect an attached client to a container's streams.
 type attachment struct {
 	c      *containerEntry
 	stdin  *os.File // read end; nil if there is no stdin
@@ -101,7 +101,7 @@ func (a *attachment) copyStdin(s *Server, into *os.File) {
 		n, err := into.Write(a.pending)
 		a.pending = a.pending[n:]
 		if os.IsTimeout(err) {
-			return // the copy resumes after the upgrade
+			return // interrupted for an upgrade; the new binary resumes the copy
 		}
 		if err != nil {
 			break // the container has closed its input

@@ -15,7 +15,7 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/wire"
 )
 
-// These are the connection kinds. The values are also serialized in a Handover.
+// These are the connection kinds. The values are also passed to the new binary in an upgrade (see Handover).
 const (
 	kindRequests = "requests"
 	kindEvents   = "events"
@@ -261,7 +261,8 @@ func (s *Server) sendEvents(c *connection, sub *subscriber) (finished bool) {
 }
 
 // suspend stops the goroutines that serve connections of the given kinds at the next frame boundary, and waits for
-// them. The except argument is the number that may keep running. suspend returns an error if ctx is done first.
+// them. The except argument is the number of those goroutines that may keep running. suspend returns an error if ctx is
+// done first.
 func (cs *connections) suspend(ctx context.Context, except int, kinds ...string) error {
 	cs.mu.Lock()
 	for _, kind := range kinds {
@@ -291,7 +292,8 @@ func (cs *connections) suspend(ctx context.Context, except int, kinds ...string)
 	}
 }
 
-// continueServing resumes the suspended connections of a kind. It skips busy, whose goroutine is still running.
+// continueServing resumes the suspended connections of a kind. It skips the connection passed as busy, whose goroutine
+// is still running.
 func (cs *connections) continueServing(kind string, busy *connection) {
 	cs.mu.Lock()
 	cs.suspending[kind] = false

@@ -28,8 +28,8 @@ type containerEntry struct {
 	// prepared is closed when preparation finishes: either the init process is waiting for Start, or prepareErr is set.
 	prepared   chan struct{}
 	prepareErr error
-	// startInterrupted is set if a previous keeper exited while starting this container, and the container's process
-	// has exited too. The exit code shows whether the command ran.
+	// startInterrupted is set if a restart of this server interrupted the container's start, and the container's process
+	// has since exited. The exit code shows whether the command ran.
 	startInterrupted bool
 	exited           chan struct{} // closed when the container has exited
 	// execs is read-locked while an exec process starts. containerExited takes the write lock, so that it does not miss a

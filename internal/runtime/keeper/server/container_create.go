@@ -176,8 +176,8 @@ func (s *Server) watchInit(c *containerEntry, sb *sandboxEntry, pid int) error {
 	return nil
 }
 
-// storeDescriptors puts copies of the container's descriptors into the sandbox's descriptor store, where the next
-// keeper finds them if this keeper crashes. Errors are only logged, because the container can run without the copies.
+// storeDescriptors saves copies of the container's descriptors in the sandbox's FDStore, so that they survive a crash
+// of this process. Errors are only logged, because the container can run without the copies.
 func (s *Server) storeDescriptors(c *containerEntry, sb *sandboxEntry) {
 	put := func(name string, f *os.File) {
 		if f == nil {
@@ -194,8 +194,8 @@ func (s *Server) storeDescriptors(c *containerEntry, sb *sandboxEntry) {
 	}
 	put(storedStdin(c.id), c.streams.stdin)
 	put(storedTerminal(c.id), c.streams.terminal)
-	// The next keeper opens these FIFOs by their path. While no keeper runs, the stored descriptors
-	// protect the container from SIGPIPE and keep its unread output.
+	// Store the FIFOs too, although they are reopened by path after a restart. While this server is down, the stored
+	// read ends protect the container from SIGPIPE and preserve its unread output.
 	put(storedStdout(c.id), c.streams.stdout)
 	put(storedStderr(c.id), c.streams.stderr)
 	err := c.proc.Descriptor(func(fd int) {

@@ -52,8 +52,8 @@ func (s *Server) containerExited(c *containerEntry, exit process.Exit) {
 	record.Status.OOMKilled = oomKills > 0
 	s.recordExit(c, record)
 	s.releaseDescriptors(c)
-	// Remove the cgroup now, not with the container: cgroup v1 rejects a pod quota below that of any child, even an
-	// empty one.
+	// Remove the cgroup now, rather than when the container is removed: cgroup v1 does not let a pod's CPU quota drop
+	// below that of any child cgroup, even an empty one.
 	if cg := record.Status.Cgroup; cg != "" {
 		if err := s.cgroups.Remove(cg); err != nil {
 			s.cfg.Log.Warn("Failed to remove the cgroup of an exited container", "container", c.id, "err", err)
@@ -163,5 +163,6 @@ func (s *Server) deleteContainerState(c *containerEntry) error {
 	if err != nil {
 		s.cfg.Log.Warn("Failed to delete container", "container", c.id, "err", err)
 	}
-	return os.RemoveAll(s.store.containerDir(c.id)) // safe, because the directory never contains mounts
+	// RemoveAll is safe here, because the directory never contains mounts.
+	return os.RemoveAll(s.store.containerDir(c.id))
 }

@@ -28,7 +28,7 @@ func (s *Server) startContainer(ctx context.Context, id string) (keeper.Containe
 	s.idle.activity()
 	var start *keeper.StartError
 	if errors.As(err, &start) {
-		// The process may still be exiting; callers rely on the status being Exited.
+		// Wait for the failed process to exit, because callers expect the status Exited after a StartError.
 		select {
 		case <-c.exited:
 		case <-ctx.Done():
@@ -60,8 +60,8 @@ func (s *Server) startPrepared(c *containerEntry) (keeper.ContainerStatus, error
 	return c.record.Status, nil
 }
 
-// runCommand calls start, which makes the init process run the container's command, and records the container as
-// running. It first persists the Starting flag, so that the next keeper can finish the start after a crash.
+// runCommand calls the start function, which makes the init process run the container's command, and records the
+// container as running. It first persists the Starting flag, so that the start can be completed after a crash.
 func (s *Server) runCommand(c *containerEntry, start func() error) error {
 	record := c.record
 	st := &record.Status
@@ -119,5 +119,6 @@ func withStartError(record containerRecord, cause error) containerRecord {
 	return record
 }
 
-// errStartInterrupted is the start error of a container whose keeper exited before the command ran.
+// errStartInterrupted is the start error of a container whose keeper (container supervisor) exited before the command
+// ran.
 var errStartInterrupted = errors.New("the keeper exited while the container was being started")

@@ -1,5 +1,5 @@
-// Package server implements the keeper. It serves the socket, is the parent of all pause processes and containers, and
-// owns this state in the run directory (R):
+// Package server implements the keeper, a node's container supervisor. It serves the socket, is the parent of all pause
+// processes and containers, and owns this state in the run directory (R):
 //
 //	R/keeper.sock           where clients connect
 //	R/keeper/lock           held by the one keeper of this run directory

@@ -27,8 +27,8 @@ type execSession struct {
 	exit chan process.Exit // receives one value
 }
 
-// startExec starts an exec process and closes files. It starts nothing if the client disconnected while waiting for a
-// start slot, as a timed-out probe does.
+// startExec starts an exec process and closes the given files. It starts nothing if the client, such as a probe that
+// timed out, disconnected while the request was queued in s.startLimit.
 func (s *Server) startExec(r keeper.ExecRequest, files []*os.File, alive func() bool) (e *execSession, terminal *os.File, err error) {
 	defer wire.CloseAll(files)
 	defer s.startLimit.acquire()()

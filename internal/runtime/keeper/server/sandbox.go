@@ -77,7 +77,7 @@ func (s *Server) createSandbox(e *sandboxEntry, r keeper.Sandbox) (err error) {
 		ID: r.ID, PID: spare.PID, NetNS: paths.Net, IPCNS: paths.IPC, UTSNS: paths.UTS, PIDNS: paths.PID, UserNS: paths.User,
 		Shm: paths.Shm, Running: true, CreatedAt: time.Now(), Cgroup: r.Cgroup, Meta: r.Meta,
 	}}
-	// Write the record first, so that after a crash the next keeper can find and remove the resources created below.
+	// Write the record first, so that the resources created below can be found and removed after a crash.
 	if err = save(s.store.sandboxFile(r.ID), record); err == nil {
 		err = spare.Detach()
 	}
@@ -194,8 +194,8 @@ func (s *Server) stopSandbox(ctx context.Context, id string) error {
 	return s.killSandbox(ctx, e)
 }
 
-// killSandbox kills the containers of the sandbox, then the pause process. The order matters, because pause is PID 1 of
-// a shared PID namespace and would kill the containers before their own exit is recorded.
+// killSandbox kills the containers of the sandbox, then the pause process. The order matters: in a shared PID namespace
+// pause is PID 1, so its death would kill the containers before their exits are recorded.
 func (s *Server) killSandbox(ctx context.Context, e *sandboxEntry) error {
 	id := s.sandboxRecordOf(e).Status.ID
 	if id == "" {

@@ -37,8 +37,8 @@ type sandboxPool struct {
 
 func newSandboxPool(s *Server) *sandboxPool { return &sandboxPool{s: s} }
 
-// get returns a spare sandbox with these namespaces, and creates one if there is none. Pooled sandboxes can ignore
-// user, because it applies only to a shared PID namespace.
+// get returns a spare sandbox with these namespaces, and creates one if there is none. The user argument matters only
+// with a shared PID namespace, which pooled sandboxes never have.
 func (p *sandboxPool) get(ns sandbox.Namespaces, user *keeper.User) (*spareSandbox, error) {
 	if ns.AreDefault() {
 		p.mu.Lock()

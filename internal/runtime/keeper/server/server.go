@@ -34,8 +34,8 @@ type Runtime interface {
 	// the terminal's master end.
 	Prepare(ctx context.Context, id string, spec *specs.Spec, io Stdio) (pid int, terminal *os.File, err error)
 	Start(id string) error
-	// FinishStart completes a Start that was interrupted when an earlier keeper exited. running is false when the
-	// process has exited; its exit code is InitFailed if the command never ran.
+	// FinishStart completes a Start that was interrupted by a restart of this server. running is false when the process
+	// has exited; its exit code is InitFailed if the command never ran.
 	FinishStart(id string, pid int) (running bool, err error)
 	Exec(ctx context.Context, id string, p *specs.Process, io Stdio) (pid int, terminal *os.File, err error)
 	Update(id string, r *specs.LinuxResources) error
@@ -55,7 +55,8 @@ type Config struct {
 	Pool    int    // number of spare sandboxes that are kept ready
 	Cgroup  string // cgroup that the keeper joins; "" = stay in the current one
 	Version string
-	// UnderReaper is true if the parent of this process is a reaper, which writes to ExitLogOf(Run).
+	// UnderReaper is true if the parent of this process is the reaper, which inherits the containers if this process
+	// dies and records their exits in ExitLogOf(Run).
 	UnderReaper bool
 	// ExitLogOnly makes the keeper ignore the exit codes stored in pidfds, as on kernels before 6.15. It is for tests.
 	ExitLogOnly bool
@@ -71,7 +72,7 @@ type Config struct {
 	Args, Env []string
 }
 
-// Server is a keeper. Create it with New, then Run it.
+// Server is the keeper, which supervises a node's containers. Create it with New, then Run it.
 type Server struct {
 	cfg     Config
 	store   store
@@ -180,7 +181,7 @@ func (s *Server) takeLock() error {
 	if err != nil {
 		return fmt.Errorf("lock: %w", err)
 	}
-	// If a keeper is killed while starting a process, that process holds the lock until it calls execve.
+	// Retry: if the previous server was killed just after forking, its child holds the lock until it calls execve.
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		err = filelock.TryLock(f)
 		if !errors.Is(err, filelock.ErrLocked) || time.Since(began) > lockTimeout || s.isServed() {
@@ -198,8 +199,8 @@ func (s *Server) takeLock() error {
 	return nil
 }
 
-// lockTimeout is how long New waits for a killed keeper's forked children to release the lock. That usually takes
-// milliseconds; the margin is for overloaded hosts.
+// lockTimeout is how long New waits for the lock, which the forked children of a killed predecessor hold until they
+// call execve. That usually takes milliseconds; the margin is for overloaded hosts.
 const lockTimeout = time.Minute
 
 // isServed reports whether a keeper listens on the run directory's socket.
@@ -236,8 +237,7 @@ func (s *Server) listen() error {
 	return nil
 }
 
-// Run serves until a Shutdown request or until ctx is done. When ctx is done, the containers keep running without a
-// keeper.
+// Run serves until a Shutdown request or until ctx is done. When ctx is done, the containers keep running unsupervised.
 func (s *Server) Run(ctx context.Context) error {
 	if err := process.ReapOrphans(ctx, s.isWatched); err != nil {
 		return err

@@ -27,8 +27,8 @@ type containerRecord struct {
 	PID          int      // PID of the init process, once it is prepared
 	StartTime    uint64   // start time of the init process
 	Starting     bool     // a Start is in progress
-	Runtime      []string `json:",omitempty"` // keeper.Container.Runtime
-	Libcontainer bool     `json:",omitempty"` // keeper.Container.Libcontainer
+	Runtime      []string `json:",omitempty"` // see keeper.Container.Runtime
+	Libcontainer bool     `json:",omitempty"` // see keeper.Container.Libcontainer
 	Quota        int64    // CPU limit, which is set just before the command runs
 	Period       uint64
 	Burst        uint64
@@ -48,8 +48,8 @@ func (s store) containerFile(id string) string {
 }
 
 // save writes a record atomically. It skips fsync, which would take half of a container's start time unless the run
-// directory is a tmpfs. Only a power failure can corrupt the file, and a power failure also kills the processes that
-// the file describes.
+// directory is a tmpfs. Only a power failure can corrupt the file, and then the processes that it describes are gone
+// and it is no longer needed.
 func save(file string, record any) error {
 	text, err := json.Marshal(record)
 	if err != nil {
@@ -83,7 +83,7 @@ func load[T any](dir string, file func(id string) string, id func(name string) s
 			continue // a crash occurred between creating the directory and writing the file
 		}
 		if err == nil && len(text) == 0 {
-			// The record was corrupted by a power failure, which also killed the processes.
+			// Remove an empty record. It results from a power failure, so the processes that it described are gone.
 			errs = append(errs, os.Remove(file(name)))
 			continue
 		}

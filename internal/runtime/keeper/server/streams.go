@@ -15,11 +15,11 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/sandbox"
 )
 
-// streams holds the keeper's ends of a container's stdin, stdout and stderr.
+// streams holds the server's ends of a container's stdin, stdout and stderr.
 //
-// stdout and stderr are FIFOs, which the container has open for writing only. Copies of all the keeper's ends are in the
-// sandbox's descriptor store (sandbox.FDStore), for the next keeper. The copies also count as readers, so while no keeper
-// runs, the container blocks on a full FIFO instead of receiving SIGPIPE.
+// stdout and stderr are FIFOs, which the container has open for writing only. The sandbox.FDStore holds copies of the
+// server's ends, so that they survive a restart. The copies also count as readers, so while the server is down, the
+// container blocks on a full FIFO instead of receiving SIGPIPE.
 type streams struct {
 	file           *crilog.File
 	stdin          *os.File // nil if the container has no stdin pipe or the pipe was closed
@@ -39,7 +39,7 @@ func makeFIFO(dir, name string) error {
 }
 
 func openFIFO(dir, name string, flags int) (*os.File, error) {
-	// os.OpenFile would make the container's end non-blocking.
+	// Avoid os.OpenFile, which would make the container's end non-blocking.
 	fd, err := unix.Open(filepath.Join(dir, name), flags|unix.O_CLOEXEC|unix.O_NOFOLLOW, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", name, err)
@@ -98,7 +98,7 @@ func stdinPipe() (r, w *os.File, err error) {
 	if err := unix.Pipe2(fds[:], unix.O_CLOEXEC); err != nil {
 		return nil, nil, fmt.Errorf("make stdin: %w", err)
 	}
-	// Only the keeper's end is used by Go's poller; the container expects a blocking stdin.
+	// Make only the write end non-blocking, for Go's poller. The container expects a blocking stdin.
 	if err := unix.SetNonblock(fds[1], true); err != nil {
 		_, _ = unix.Close(fds[0]), unix.Close(fds[1])
 		return nil, nil, fmt.Errorf("make stdin: %w", err)
@@ -106,7 +106,7 @@ func stdinPipe() (r, w *os.File, err error) {
 	return os.NewFile(uintptr(fds[0]), "stdin"), os.NewFile(uintptr(fds[1]), "stdin"), nil
 }
 
-// adoptStreams opens the keeper's ends for a container that an earlier keeper started. On error, the result still holds the
+// adoptStreams reopens the server's ends of a container's streams after a restart. On error, the result still holds the
 // streams that could be opened.
 func adoptStreams(dir string, st keeper.ContainerStatus, stored map[string]*os.File) (*streams, error) {
 	s := &streams{}
@@ -159,7 +159,7 @@ func (s *streams) startLogging(log *slog.Logger) error {
 	)
 }
 
-// suspend stops reading. Unread output stays in the FIFOs for the next binary.
+// suspend stops reading. Unread output stays in the FIFOs for the new binary to read after an upgrade.
 func (s *streams) suspend() {
 	for _, copier := range s.copiers {
 		copier.Suspend()

@@ -19,9 +19,9 @@ import (
 	"github.com/proa-project/proa/internal/runtime/keeper/wire"
 )
 
-// Handover lists the descriptors that stay open across the execve of an in-place upgrade. The next binary adopts
-// everything else from disk, as after a crash, except that the containers are still its children. The JSON form must
-// stay readable by later versions.
+// Handover lists the descriptors that stay open across the execve of an in-place upgrade. The new binary recovers all
+// other state from disk, as after a crash, except that the containers are still its children. The JSON form must stay
+// readable by later versions.
 type Handover struct {
 	Lock, Listener int
 	Conns          []ConnHandover
@@ -29,7 +29,7 @@ type Handover struct {
 	Files map[string]int
 }
 
-// ConnHandover is one open connection.
+// ConnHandover describes a client connection that stays open across an upgrade.
 type ConnHandover struct {
 	FD   int
 	Kind string
@@ -38,7 +38,7 @@ type ConnHandover struct {
 	PID         int    `json:",omitempty"`
 	StartTime   uint64 `json:",omitempty"`
 	OOMKills    uint64 `json:",omitempty"`
-	// For an attach session, these are the keeper's ends of the pipes, or -1 if absent.
+	// For an attach session, these are the server's ends of the pipes, or -1 if absent.
 	Stdin, Stdout, Stderr int
 	Pending               []byte `json:",omitempty"` // input that is read and not yet written
 }
@@ -56,7 +56,7 @@ const HandoverFlag = "-handover"
 // CheckFlag makes a keeper print CheckResponse and exit. An upgrade rejects binaries that do not support it.
 const CheckFlag = "-check"
 
-// ReadHandover reads the Handover of the binary that was replaced.
+// ReadHandover reads the state that the previous binary passed on in an in-place upgrade.
 func ReadHandover(fd int) (*Handover, error) {
 	f := os.NewFile(uintptr(fd), "handover")
 	defer f.Close()
@@ -134,8 +134,8 @@ func (s *Server) upgrade(requester *connection, path string) error {
 	return nil
 }
 
-// abandon terminates a keeper that can neither continue nor be replaced. Its containers keep running, and proa starts
-// another keeper, which adopts them.
+// abandon exits the process after an upgrade failure that cannot be rolled back. The containers keep running, and proa
+// starts a new keeper (container supervisor), which takes them over.
 func (s *Server) abandon(err error) {
 	s.cfg.Log.Error("Upgrade failed; exiting so that a new keeper can adopt the containers", "err", err)
 	os.Exit(1)
@@ -151,7 +151,7 @@ func checkBinary(path string) error {
 	}
 	got := strings.TrimSpace(string(out))
 	protocol, err := strconv.Atoi(strings.TrimPrefix(got, checkPrefix))
-	// A newer protocol is accepted: every keeper reads the records and the handover of older ones.
+	// A newer protocol is accepted: every version can read the records and the Handover written by older versions.
 	if err != nil || protocol < keeper.Protocol {
 		return fmt.Errorf("upgrade to %s: it reports %q instead of %q: %w", path, got, CheckResponse(), keeper.ErrInvalid)
 	}

@@ -1,2 +1,2 @@
-// Package supervisor starts, upgrades and restarts the keeper of a cluster.
+// Package supervisor starts, upgrades and restarts proa-keeper, the parent process of a node's containers.
 package supervisor

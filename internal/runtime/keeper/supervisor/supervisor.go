@@ -64,7 +64,7 @@ func launch(ctx context.Context, l layout.Layout, binaries string) (*keeper.Clie
 // enableCgroupNesting lets proa set pod limits when proa itself runs in a container without an init system, such as a
 // CI job. It does nothing under systemd, which has exclusive control of the cgroup tree.
 func enableCgroupNesting() error {
-	if _, err := os.Stat("/run/systemd/system"); err == nil { // sd_booted(3)
+	if _, err := os.Stat("/run/systemd/system"); err == nil { // systemd is running; see sd_booted(3)
 		return nil
 	}
 	return cgroup.EnableNesting("/sys/fs/cgroup")

@@ -90,7 +90,7 @@ func (c *Conn) Send(head string, body any, files ...*os.File) error {
 			if err != nil {
 				return fmt.Errorf("descriptor of %s: %w", f.Name(), err)
 			}
-			// f.Fd would make the file blocking.
+			// Avoid f.Fd, which would put the file into blocking mode.
 			if err := raw.Control(func(fd uintptr) { fds = append(fds, int(fd)) }); err != nil {
 				return fmt.Errorf("descriptor of %s: %w", f.Name(), err)
 			}
@@ -125,7 +125,7 @@ func (c *Conn) Receive() (head string, body []byte, files []*os.File, err error)
 	if n == 0 {
 		return "", nil, nil, io.EOF
 	}
-	// A frame has begun: the deadline must not interrupt it.
+	// Clear the deadline, so that a timeout cannot leave the frame half read.
 	_ = c.u.SetReadDeadline(time.Time{})
 	files, err = receivedFiles(oob[:oobn], flags)
 	if err == nil {

@@ -26,7 +26,9 @@ const protocol = "proa-launch-2"
 
 // Launcher starts containers.
 type Launcher struct {
-	pause []byte // content of the pause binary; each container runs a private copy, because it can open /proc/1/exe
+	// pause is the content of the pause binary. Each container runs a private copy, so that it cannot reach the host's
+	// file through /proc/1/exe.
+	pause []byte
 }
 
 // New returns a Launcher that runs the pause binary at path.
@@ -80,7 +82,8 @@ func (l *Launcher) start(ctx context.Context, c *Container, fifo string) (pid in
 	return p.pid, nil
 }
 
-// onHost runs f on another goroutine, and therefore in the keeper's namespaces rather than the container's.
+// onHost runs f in the host's namespaces. The caller is locked to a thread in the container's namespaces, so f runs on a
+// new goroutine, which gets a different thread.
 func onHost(f func() error) error {
 	done := make(chan error)
 	go func() { done <- f() }()
@@ -150,7 +153,8 @@ func (c *Container) enterNamespaces() error {
 	return nil
 }
 
-// setUp configures the cgroup, limits and file system of the spawned process, and then sends the process its plan.
+// setUp configures the cgroup, limits and file system of the spawned process, and then sends the process its remaining
+// setup instructions (see plan).
 func (c *Container) setUp(p *process, r *rootfs) error {
 	var mounts []*configs.Mount
 	var links map[string]string
@@ -199,7 +203,8 @@ func join(path string, kind int) error {
 
 // limit applies the limits that the process cannot set for itself.
 func (c *Container) limit(pid int) error {
-	// Containers must not inherit the keeper's CPU affinity. The kernel intersects this set with the cgroup's CPUs.
+	// Containers must not inherit this process's CPU affinity, so allow all CPUs. The kernel intersects the set with the
+	// cgroup's CPUs.
 	var cpus unix.CPUSet
 	cpus.Fill()
 	if err := unix.SchedSetaffinity(pid, &cpus); err != nil {

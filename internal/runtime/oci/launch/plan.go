@@ -22,7 +22,7 @@ import (
 	"github.com/proa-project/proa/internal/sys/safeopen"
 )
 
-// planAddress is where the container's process maps the plan.
+// planAddress is the fixed address at which the container's init process maps its setup instructions (see plan).
 const planAddress = 0x1000000000
 
 // plan mirrors struct plan in pause/launch.c. It describes the setup that the init process performs before executing the
@@ -39,7 +39,8 @@ type plan struct {
 	Errors, ErrorCount                                  uint64
 }
 
-// image is the memory region that the init process maps: a plan, followed by the data that the plan points to.
+// image is the memory region that the init process maps: its setup instructions (struct plan), followed by the data that
+// they point to.
 type image struct{ data []byte }
 
 func (i *image) add(data []byte) (address uint64) {
@@ -60,7 +61,8 @@ func (i *image) texts(all []string) uint64 {
 	return i.add(append(addresses, make([]byte, 8)...))
 }
 
-// image serializes the container's plan. root is a path to the container's root directory.
+// image serializes the setup instructions for the container's init process. root is a path to the container's root
+// directory.
 func (c *Container) image(root string) ([]byte, error) {
 	p, config := c.Process, c.Config
 	env, err := environment(p.Env, root, p.UID)

@@ -18,7 +18,7 @@ import (
 type process struct {
 	pid    int // 0 when there is no child to kill
 	socket *os.File
-	plan   *os.File // memory that the process maps
+	plan   *os.File // memfd with the setup instructions, which the process maps
 }
 
 // request mirrors struct request in pause/launch.c.
@@ -120,7 +120,7 @@ func (p *process) send(r request) error {
 	}
 	status, err := p.wait()
 	if err != nil || status != 0 {
-		p.interrupt() // keep report from blocking if a child still holds the socket open
+		p.interrupt() // so that p.report cannot block if a child still holds the socket open
 	}
 	if err != nil {
 		return fmt.Errorf("wait for process: %w", err)
@@ -165,7 +165,7 @@ func (p *process) take(number int) (int, error) {
 	return fd, nil
 }
 
-// run sends the serialized plan to the process and returns once the process is waiting for Start.
+// run sends the serialized setup instructions to the process and returns once the process is waiting for Start.
 func (p *process) run(image []byte) error {
 	if _, err := p.plan.Write(image); err != nil {
 		return err

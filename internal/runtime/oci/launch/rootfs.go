@@ -77,7 +77,7 @@ func (r *rootfs) enter(config *configs.Config) (err error) {
 func (r *rootfs) find(path string, resolve uint64) (fd int, err error) {
 	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_MAGICLINKS | resolve}
 	for range 128 {
-		// EAGAIN: a concurrent mount or rename raced with the resolution of "..".
+		// Retry on EAGAIN, which means that a concurrent mount or rename raced with the resolution of "..".
 		if fd, err = unix.Openat2(r.dir, path, &how); err != unix.EAGAIN && err != unix.EINTR {
 			break
 		}
@@ -117,7 +117,8 @@ func (r *rootfs) link(path, to string) error {
 func (r *rootfs) target(m *configs.Mount, isFile bool) (int, error) {
 	var resolve uint64
 	if m.Device == "proc" || m.Device == "sysfs" || isDev(m) {
-		resolve = unix.RESOLVE_NO_SYMLINKS // masked paths and security modules rely on the standard paths of these mounts
+		// Do not let a symlink relocate these mounts: masked paths and security modules rely on their standard paths.
+		resolve = unix.RESOLVE_NO_SYMLINKS
 	}
 	if !isFile {
 		return r.directory(m.Destination, resolve)

@@ -23,7 +23,8 @@ func (p process) check(self process) error {
 	if p.binary == self.binary || slices.Contains([]string{"proa", "kubelet"}, p.binary) {
 		return errors.New("access denied for port forwards, probes and nodes of other clusters")
 	}
-	own := strings.Split(self.cgroups, "\n") // the server itself may run in a pod
+	// Exempt the server's own cgroups, because the server itself may run in a pod.
+	own := strings.Split(self.cgroups, "\n")
 	for line := range strings.SplitSeq(p.cgroups, "\n") {
 		if strings.Contains(line, "kubepods") && !slices.Contains(own, line) {
 			return errors.New("access denied for pods")
@@ -35,7 +36,9 @@ func (p process) check(self process) error {
 // readProcess reads an open /proc/PID directory. The open handle refers to the same process even if the PID is reused.
 func readProcess(dir *os.Root) (process, error) {
 	cgroups, err := dir.ReadFile("cgroup")
-	binary, binaryErr := dir.Readlink("exe") // fails for an exiting process, which may already have left its cgroups
+	// Readlink fails for an exiting process. That must be an error, because the process may already have left its
+	// cgroups.
+	binary, binaryErr := dir.Readlink("exe")
 	return process{string(cgroups), filepath.Base(strings.TrimSuffix(binary, " (deleted)"))}, errors.Join(err, binaryErr)
 }
 

@@ -70,8 +70,8 @@ func (s *Storage) blobPath(d digest.Digest) string {
 	return filepath.Join(s.dir, blobsDir, d.Algorithm().String()+"-"+d.Encoded())
 }
 
-// OpenBlob opens a blob. It also updates the blob's mtime to postpone garbage collection, because a pushing client
-// skips blobs that already exist.
+// OpenBlob opens a blob. It also updates the blob's mtime to postpone garbage collection, because a pushing client that
+// finds the blob will refer to it without uploading it again.
 func (s *Storage) OpenBlob(d digest.Digest) (*os.File, error) {
 	if err := checkDigest(d); err != nil {
 		return nil, err
